@@ -4,8 +4,14 @@ use std::ops::RangeInclusive;
 
 use super::terminal::Entry;
 
-/// How many IDs a client takes from one value of a pooled or hi/lo sequence.
+/// How many IDs a client takes from one value of a pooled or hi/lo counter.
 pub(super) const BLOCK: i64 = 4;
+/// How far a clock advances between two IDs: one millisecond of a Snowflake ID.
+pub(super) const TICK: i64 = 1 << 22;
+/// The last value of an `int` column.
+pub(super) const INT_MAX: i64 = 2_147_483_647;
+/// How many values each shard has, if shards are divided by ranges.
+const RANGE: i64 = 1_000_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Dialect {
@@ -27,11 +33,40 @@ impl Dialect {
             _ => format!("nextval({sequence})"),
         }
     }
+
+    /// Returns the query that reads a counter table and advances it, in one atomic statement.
+    pub(super) fn take_next_val(self, table: &str, increment: i64) -> String {
+        match self {
+            Self::Postgres | Self::Sqlite => format!(
+                "UPDATE {table} SET next_val = next_val + {increment}
+                 RETURNING next_val - {increment}"
+            ),
+            Self::MySql | Self::MariaDb => format!(
+                "UPDATE {table} SET next_val = last_insert_id(next_val) + {increment};
+                 SELECT CAST(last_insert_id() AS SIGNED)"
+            ),
+        }
+    }
+}
+
+/// How the databases of an application divide each ID space.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Layout {
+    Unsharded,
+    /// Every counter advances by the number of shards, from another offset in each.
+    Interleaved,
+    /// Every counter starts in a later range than that of the previous shard.
+    Ranges,
 }
 
 #[derive(Debug)]
 pub(super) struct Application {
     pub(super) dialect: Dialect,
+    pub(super) layout: Layout,
+    /// The number of databases, which all have the same schema.
+    pub(super) shards: usize,
+    /// The ID space of an `int` key that is nearly exhausted, and its first ID.
+    pub(super) near_limit: Option<(usize, i64)>,
     /// The statements that create everything but triggers.
     pub(super) schema: Vec<String>,
     pub(super) triggers: Vec<Trigger>,
@@ -44,7 +79,90 @@ impl Application {
     /// Returns the statements that create the application, for a failure report.
     pub(super) fn to_sql(&self) -> String {
         let triggers = self.triggers.iter().map(|trigger| trigger.create.as_str());
-        self.schema.iter().map(String::as_str).chain(triggers).collect::<Vec<_>>().join(";\n")
+        let schema = self.schema.iter().map(String::as_str).chain(triggers).map(str::to_owned);
+        let shards = (0..self.shards)
+            .map(|shard| format!("-- Shard {shard}\n{}", self.placement(shard).join(";\n")));
+        schema.chain(shards).collect::<Vec<_>>().join(";\n")
+    }
+
+    /// Returns the statements that move a shard's counters to its part of each ID space.
+    pub(super) fn placement(&self, shard: usize) -> Vec<String> {
+        let (shard, stride) = (i64::try_from(shard).unwrap(), self.stride());
+        let start = |space: usize, first: i64| self.start_counter(space, first);
+        let all = |first: i64| (0..self.spaces.len()).filter_map(move |space| start(space, first));
+        match (self.layout, self.dialect) {
+            (Layout::Unsharded, _) => {
+                self.near_limit.and_then(|(space, first)| start(space, first)).into_iter().collect()
+            }
+            (Layout::Ranges, _) => all(BLOCK + shard * RANGE).collect(),
+            (Layout::Interleaved, Dialect::Postgres) => all(BLOCK + shard).collect(),
+            (Layout::Interleaved, _) => {
+                let session = format!(
+                    "SET SESSION auto_increment_increment = {stride}, auto_increment_offset = {}",
+                    shard + 1
+                );
+                all(BLOCK + shard).chain([session]).collect()
+            }
+        }
+    }
+
+    /// Returns the statement that makes the unused counter of `space` start at `first`.
+    fn start_counter(&self, space: usize, first: i64) -> Option<String> {
+        let table = match &self.spaces[space] {
+            Space::Sequence { name, allocation } => {
+                let increment = allocation.increment() * self.stride();
+                return Some(format!(
+                    "ALTER SEQUENCE {name} INCREMENT BY {increment} START WITH {first} \
+                     RESTART WITH {first}"
+                ));
+            }
+            Space::CounterTable { table, .. } => {
+                return Some(format!("UPDATE {table} SET next_val = {first}"));
+            }
+            Space::Tickets { table } => table,
+            Space::AutoIncrement => &self.tables.iter().find(|table| table.space == space)?.name,
+            Space::Rowid | Space::Independent { .. } | Space::Clock | Space::Natural => {
+                return None;
+            }
+        };
+        Some(match self.dialect {
+            Dialect::Sqlite => {
+                format!("INSERT INTO sqlite_sequence VALUES ('{table}', {first} - 1)")
+            }
+            _ => format!("ALTER TABLE {table} AUTO_INCREMENT = {first}"),
+        })
+    }
+
+    /// Returns the factor by which interleaving multiplies each counter's increment.
+    fn stride(&self) -> i64 {
+        if self.layout == Layout::Interleaved { i64::try_from(self.shards).unwrap() } else { 1 }
+    }
+
+    /// Returns how far the IDs of `space` advance each time that a shard uses its generator.
+    pub(super) fn step(&self, space: usize) -> i64 {
+        match &self.spaces[space] {
+            Space::Clock => TICK,
+            Space::Sequence { allocation, .. } | Space::CounterTable { allocation, .. }
+                if *allocation != Allocation::Single =>
+            {
+                BLOCK * self.stride()
+            }
+            _ => self.stride(),
+        }
+    }
+
+    pub(super) fn is_near_limit(&self, space: usize) -> bool {
+        self.near_limit.is_some_and(|(own, _)| own == space)
+    }
+
+    /// Returns whether a trigger fills an audit log through dynamic SQL.
+    pub(super) fn has_dynamic_trigger(&self) -> bool {
+        self.tables.iter().any(|table| table.insert == Insert::Never && table.has_hidden_origin)
+    }
+
+    /// Returns the ID spaces that a plan entry supplies IDs to.
+    pub(super) fn spaces_of(&self, entry: &Entry) -> Vec<usize> {
+        (0..self.spaces.len()).filter(|space| self.feeds(entry, *space)).collect()
     }
 
     /// Returns whether a plan entry supplies IDs to `space`, through a column or its counter.
@@ -75,8 +193,13 @@ pub(super) enum Space {
     Tickets { table: String },
     /// A sequence, including that of a `serial` or identity column.
     Sequence { name: String, allocation: Allocation },
-    /// A generator that is not a counter. The query returns its next ID.
-    Independent { query: String },
+    /// A table whose one row has the next value in `next_val`, as Hibernate keeps it.
+    CounterTable { table: String, allocation: Allocation },
+    /// The time, which every shard reads from the same clock.
+    Clock,
+    /// A generator that the operator calls independent. The query returns its next ID, which
+    /// follows that in the table `counter`, or else the largest ID.
+    Independent { query: String, counter: Option<String> },
     /// Values that have a meaning, such as IPv4 addresses.
     Natural,
 }
@@ -90,21 +213,14 @@ impl Space {
         }
     }
 
-    /// Returns whether a counter in the catalog covers every ID that was ever issued.
+    /// Returns whether a counter in the database covers every ID that was ever issued.
     pub(super) fn is_counted(&self) -> bool {
-        matches!(self, Self::AutoIncrement | Self::Tickets { .. }) || self.counter().is_some()
-    }
-
-    /// Returns how far the IDs advance each time that the generator is used.
-    pub(super) fn step(&self) -> i64 {
-        match self {
-            Self::Sequence { allocation, .. } if *allocation != Allocation::Single => BLOCK,
-            _ => 1,
-        }
+        matches!(self, Self::AutoIncrement | Self::Tickets { .. } | Self::CounterTable { .. })
+            || self.counter().is_some()
     }
 }
 
-/// How a sequence's value becomes IDs. The first four are Hibernate's optimizers.
+/// How a counter's value becomes IDs. The first four are Hibernate's optimizers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Allocation {
     Single,

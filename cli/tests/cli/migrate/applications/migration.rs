@@ -4,132 +4,225 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use fastrand::Rng;
 
-use super::application::{Application, Dialect, Insert, Table};
-use super::operator::Operator;
+use super::announcements::{Announcements, announcement};
+use super::application::{Application, Dialect, INT_MAX, Space, TICK};
+use super::operator::{Operator, Rows};
 use super::terminal::{Entry, Reply, Terminal};
-use super::workload::{Rejection, Workload, Write};
+use super::workload::{Rejection, Traffic, Workload, Write};
 use crate::env::{TestEnv, ids};
 use crate::migrate::server::Session;
 
-const FENCE: &str = "migrate fence plan.toml --measure 1ms --execute --lock-timeout 2m --json";
-const CUTOVER: &str = "migrate cutover plan.toml --measure 1ms --execute --lock-timeout 2m --json";
-const ROLLBACK: &str = "migrate rollback plan.toml --execute --lock-timeout 2m --json";
-const VERIFY: &str = "migrate verify plan.toml";
+const SEED: &str = "seed plan.toml --execute";
+const FENCE: &str = "fence plan.toml --measure 1ms --execute --lock-timeout 2m --json";
+const EXTEND: &str = "extend plan.toml --measure 1ms --execute --lock-timeout 2m --json";
+const CUTOVER: &str = "cutover plan.toml --measure 1ms --execute --lock-timeout 2m --json";
+const ROLLBACK: &str = "rollback plan.toml --execute --lock-timeout 2m --json";
+const VERIFY: &str = "verify plan.toml";
 
 /// How many rounds of writes go beyond the headroom.
 const EXCESS: i64 = 6;
+/// How many IDs the target issues for each table before the workload runs.
+const IDS_PER_TABLE: usize = 4;
 /// The most IDs that the target issues to catch up with a source that has passed it.
 const MAX_CATCH_UP: i64 = 10_000;
 
 pub(super) struct Outcome {
     /// The error of a step that ended the migration early.
     pub(super) refusal: Option<String>,
-    /// What went wrong after `verify` had passed.
+    /// What went wrong although no step had refused.
     pub(super) faults: BTreeSet<String>,
     pub(super) transcript: String,
 }
 
+/// Migrates an application. `shards` has the URL of each empty database, and a connection to it.
 pub(super) fn migrate(
     application: &Application,
     env: &TestEnv,
-    session: Session,
+    shards: Vec<(String, Session)>,
     mut rng: Rng,
 ) -> Outcome {
+    let (mut sources, sessions): (Vec<_>, _) = shards.into_iter().unzip();
+    rng.shuffle(&mut sources);
+    let operator = Operator {
+        application,
+        terminal: Terminal::new(env),
+        workload: Workload::install(application, sessions, rng.fork()),
+        rows: Rows::Unstated,
+        rng: rng.fork(),
+    };
     let mut migration = Migration {
         application,
-        workload: Workload::install(application, session, &mut rng),
-        operator: Operator { application, terminal: Terminal::new(env), rng: rng.fork() },
-        headroom: [8, 16][rng.usize(..2)],
+        operator,
+        headroom: [16, 24][rng.usize(..2)],
         rng,
-        entries: Vec::new(),
-        fenced: Announcement::new(),
-        closed: Announcement::new(),
+        announced: Announcements::default(),
         target_ids: BTreeMap::new(),
+        reserved: BTreeMap::new(),
         faults: BTreeSet::new(),
     };
-    let refusal = migration.prepare().and_then(|()| migration.complete()).err();
+    let refusal = migration.run(sources).err();
     let transcript = migration.operator.terminal.transcript();
     Outcome { refusal, faults: migration.faults, transcript }
 }
 
-/// The tables whose inserts a step said will fail, by plan entry.
-type Announcement = BTreeMap<String, Vec<String>>;
-
-fn announcement(reply: &Reply) -> Announcement {
-    let limited = reply.objects().filter(|object| object["filled_by"].is_null());
-    let entries = limited.map(|object| {
-        let tables = object["tables"].as_array().into_iter().flatten();
-        let names = tables.map(|table| table.as_str().unwrap().rsplit('.').next().unwrap());
-        (object["sequence"].as_str().unwrap().to_owned(), names.map(str::to_owned).collect())
-    });
-    entries.collect()
-}
-
 struct Migration<'a> {
     application: &'a Application,
-    workload: Workload<'a>,
     operator: Operator<'a>,
     rng: Rng,
     headroom: i64,
-    /// The plan entries that have not been rolled back.
-    entries: Vec<Entry>,
-    fenced: Announcement,
-    closed: Announcement,
+    announced: Announcements,
     /// The IDs that the target has issued, by ID space and plan entry.
     target_ids: BTreeMap<(usize, String), BTreeSet<i64>>,
+    /// The last ID that each plan entry's sequence has given to a client or to the source.
+    reserved: BTreeMap<String, i64>,
     faults: BTreeSet<String>,
 }
 
 impl Migration<'_> {
-    fn lseq(&mut self, arguments: &str) -> Reply {
-        self.operator.terminal.run(arguments)
+    fn run(&mut self, sources: Vec<String>) -> Result<(), String> {
+        self.operator.choose_headroom(self.headroom);
+        if sources.len() > 1 && !self.operator.terminal.knows_shared_generators() {
+            return self.run_with_one_plan_each(sources);
+        }
+        self.operator.terminal.sources = sources;
+        self.prepare(0)?;
+        self.operator.workload.traffic = Traffic::default();
+        self.deploy_and_verify(FENCE)?;
+        self.verify_without_a_shard();
+        self.complete()
     }
 
-    /// Runs every step up to a passing `verify`.
-    fn prepare(&mut self) -> Result<(), String> {
+    /// Migrates shards as the messages of an earlier release advise, up to running side by side.
+    fn run_with_one_plan_each(&mut self, sources: Vec<String>) -> Result<(), String> {
+        for (shard, source) in sources.into_iter().enumerate() {
+            self.operator.terminal.sources = vec![source];
+            self.prepare(shard)?;
+            self.step(VERIFY).ok()?;
+            self.operator.terminal.delete_plan();
+        }
+        self.work(self.headroom + EXCESS);
+        Ok(())
+    }
+
+    /// Runs a step that changes nothing about which writes may fail.
+    fn step(&mut self, step: &str) -> Reply {
+        self.step_and(step, |_, _| {})
+    }
+
+    /// Runs a step, and lets `note` record its effect. That may begin at any moment during the
+    /// step, so a write may fail if this was announced either before or after it.
+    fn step_and(&mut self, step: &str, note: impl FnOnce(&mut Self, &Reply)) -> Reply {
+        let before = self.announced.clone();
+        let reply = self.operator.step(step);
+        note(self, &reply);
+        self.judge_rejections(&before, step.split(' ').next().unwrap());
+        reply
+    }
+
+    fn judge_rejections(&mut self, before: &Announcements, during: &str) {
+        let Application { tables, .. } = self.application;
+        for rejection in std::mem::take(&mut self.operator.workload.rejections) {
+            let Rejection { shard, table, write, error, needed, .. } = &rejection;
+            let is_expected = before.cover(self.application, &rejection)
+                || self.announced.cover(self.application, &rejection)
+                || needed.iter().any(|at| self.operator.workload.is_full(tables[*at].space));
+            // No step announces that it aborts a transaction.
+            if !is_expected || error.to_lowercase().contains("deadlock") {
+                let place = format!("{} in shard {shard} during {during}", tables[*table].name);
+                self.faults.insert(format!("unannounced failure: {write:?} on {place}: {error}"));
+            }
+        }
+    }
+
+    /// Runs every step up to `fence`. The writers leave some headroom for each of them.
+    fn prepare(&mut self, shard: usize) -> Result<(), String> {
+        self.operator.workload.traffic.reserve = Some(self.headroom / 2);
         self.operator.plan(self.headroom)?;
-        self.workload.set_headroom(self.headroom);
+        self.judge_rejections(&self.announced.clone(), "discover");
+        self.check_situation();
         let lifts_first = self.rng.bool();
         if lifts_first {
             self.operator.lift_table_fences();
         }
-        self.lseq("migrate seed plan.toml --execute").ok()?;
-        self.fenced = announcement(&self.lseq(FENCE).ok()?);
+        let mut seeded = self.step(SEED);
+        if shard > 0 && self.operator.rename_entries(&seeded.stderr, shard) {
+            seeded = self.step(SEED);
+        }
+        seeded.ok()?;
+        self.operator.workload.traffic.reserve = Some(2);
+        let earlier = self.announced.entries.clone();
+        let note = |migration: &mut Self, reply: &Reply| {
+            migration.announced.fenced.extend(announcement(reply));
+            migration.announced.entries =
+                [&earlier[..], &migration.operator.terminal.entries()].concat();
+        };
+        self.step_and(FENCE, note).ok()?;
         if !lifts_first && self.operator.lift_table_fences() {
-            self.lseq(FENCE).ok()?;
-        }
-        self.entries = self.operator.terminal.entries();
-        self.deploy_and_verify(FENCE)
-    }
-
-    /// Perhaps deploys, then verifies. If that fails, repeats the last `step`, as `verify` advises.
-    fn deploy_and_verify(&mut self, step: &str) -> Result<(), String> {
-        if self.rng.bool() {
-            self.operator.terminal.note("deployed: every trigger was created again");
-            self.workload.deploy();
-        }
-        if !self.lseq(VERIFY).is_success {
-            self.lseq(step).ok()?;
-            self.lseq(VERIFY).ok()?;
+            self.step_and(FENCE, note).ok()?;
         }
         Ok(())
     }
 
-    /// Runs the workload side by side with the target, after cutover and after rollback.
+    /// Checks that `--rows stay` needs no edit for the tables that store a counter's own values.
+    fn check_situation(&mut self) {
+        for entry in self.operator.terminal.entries() {
+            let spaces = self.application.spaces_of(&entry);
+            let is_counted = spaces.iter().all(|space| self.operator.is_counted(*space));
+            // The operator answers a finding about such code with a table fence.
+            let mut tables = self.application.tables.iter().filter(|table| table.is_in(&entry));
+            let is_edited = tables.any(|table| table.undelete.is_some());
+            if self.operator.rows == Rows::Stay && is_counted && !is_edited && entry.has_table_fence
+            {
+                self.faults.insert(format!("refusal: {} rejects target IDs", entry.name));
+            }
+        }
+    }
+
+    /// Perhaps deploys, then verifies. If that fails, repeats the last `step`, as `verify` advises.
+    fn deploy_and_verify(&mut self, step: &str) -> Result<(), String> {
+        let idle = std::mem::take(&mut self.operator.workload.traffic.idle);
+        if self.rng.bool() {
+            self.operator.terminal.note("deployed: every trigger was created again");
+            self.operator.workload.deploy();
+            // A fence may now be disabled, and nothing is promised until `verify` passes.
+            let closed = self.announced.entries.iter();
+            let closed = closed.filter(|entry| self.announced.closed.contains_key(&entry.name));
+            let idle = closed.flat_map(|entry| self.application.spaces_of(entry)).collect();
+            self.operator.workload.traffic = Traffic { reserve: Some(0), idle };
+        }
+        if !self.step(VERIFY).is_success {
+            self.operator.workload.traffic.idle.extend(idle);
+            self.step(step).ok()?;
+            self.step(VERIFY).ok()?;
+        }
+        self.operator.workload.traffic = Traffic::default();
+        Ok(())
+    }
+
+    fn verify_without_a_shard(&mut self) {
+        if self.application.shards > 1 && self.rng.u8(..4) == 0 {
+            let missing = self.operator.terminal.sources.pop().unwrap();
+            if self.step(VERIFY).is_success {
+                self.faults.insert(format!("verify passed without reading {missing}"));
+            }
+            self.operator.terminal.sources.push(missing);
+        }
+    }
+
+    /// Runs the workload side by side with the target, and after each of the remaining steps.
     fn complete(&mut self) -> Result<(), String> {
         let past_boundary = self.headroom + EXCESS;
-        let rounds = if self.rng.bool() { past_boundary } else { 1 };
+        let mut rounds = if self.rng.bool() { past_boundary } else { 1 };
         self.work(rounds);
-        if self.rng.u8(..4) > 0 {
-            let cutover = format!("{CUTOVER} {}", self.operator.choose_entries(&self.entries));
-            // The guide says to stop old instances first, because they hold pools of IDs.
-            self.workload.restart();
-            let reply = self.lseq(&cutover);
-            self.closed = announcement(&reply);
-            if !reply.is_success {
-                self.faults.insert("refusal: cutover failed after a passing verify".to_owned());
+        for _ in 0..[0, 0, 1, 1, 2][self.rng.usize(..5)] {
+            if self.operator.terminal.offers("", "extend") {
+                self.extend();
+                rounds = if self.rng.bool() { past_boundary } else { 1 };
+                self.work(rounds);
             }
-            self.deploy_and_verify(&cutover)?;
+        }
+        if self.rng.u8(..4) > 0 {
+            self.cut_over()?;
             self.work(past_boundary);
         } else if rounds < past_boundary {
             self.work(past_boundary);
@@ -141,20 +234,125 @@ impl Migration<'_> {
         Ok(())
     }
 
-    fn roll_back(&mut self) {
-        let mut replies = vec![self.lseq(ROLLBACK)];
-        if self.operator.confirm_rollback(&replies[0].stderr) {
-            replies.push(self.lseq(ROLLBACK));
+    /// Gives more IDs to one entry, or to those that need them.
+    fn extend(&mut self) {
+        let Application { spaces, .. } = self.application;
+        let only = self.rng.choice(self.announced.entries.clone()).filter(|_| self.rng.bool());
+        let chosen = only.clone().map_or_else(|| self.announced.entries.clone(), |only| vec![only]);
+        let fed: Vec<_> =
+            chosen.iter().flat_map(|entry| self.application.spaces_of(entry)).collect();
+        let headroom = match (&only, &fed[..]) {
+            (Some(_), [space]) if matches!(spaces[*space], Space::Clock) => self.headroom * TICK,
+            _ => self.headroom,
+        };
+        let option =
+            only.as_ref().map(|entry| format!("--only {}", entry.name)).unwrap_or_default();
+        let extend = format!("{EXTEND} --headroom {headroom} {option}");
+        let reply = self.step_and(&extend, |migration, reply| {
+            for object in reply.objects() {
+                let [first, last] = ["first", "last"].map(|key| object[key].as_i64().unwrap());
+                migration.note_range(object["sequence"].as_str().unwrap(), first, last);
+            }
+            for Entry { name, .. } in &chosen {
+                if let Some(range) = reply.numbers_after(name, "the fence now allows the IDs from ")
+                {
+                    migration.note_range(name, range[0], range[1]);
+                }
+            }
+        });
+        let can_move = |space: &usize| {
+            !self.application.is_near_limit(*space)
+                && (spaces[*space].is_counted() || matches!(spaces[*space], Space::Clock))
+        };
+        let is_done = reply.is_success && (only.is_none() || reply.objects().count() == 1);
+        if !is_done && !fed.is_empty() && fed.iter().all(can_move) {
+            self.faults.insert(format!("refusal: extend failed: {}", reply.stderr));
         }
-        for object in replies.iter().flat_map(Reply::objects) {
-            let name = object["sequence"].as_str().unwrap();
-            self.entries.retain(|entry| entry.name != name);
+        if let Err(errors) = self.step(VERIFY).ok() {
+            self.faults.insert(format!("refusal: verify failed after extend: {errors}"));
+        }
+    }
+
+    /// Notes that `extend` has reserved the IDs from `first` to `last` for the source.
+    fn note_range(&mut self, name: &str, first: i64, last: i64) {
+        self.reserved.insert(name.to_owned(), last);
+        let entry = self.announced.entries.iter().find(|entry| entry.name == name).unwrap();
+        let workload = &mut self.operator.workload;
+        for index in self.application.spaces_of(entry) {
+            workload.resume_after(index, first - 1);
+            let headroom = match &self.application.spaces[index] {
+                // A clock that is still before the range will be rejected on its way there.
+                Space::Clock if workload.time_before_step(index) + TICK >= first => {
+                    last - workload.time_before_step(index)
+                }
+                Space::Independent { .. } if workload.continue_after(index, first) => last - first,
+                // The range also has the IDs that a counter skips to keep its offset or its pools.
+                space if space.is_counted() => self.headroom.min(last - first + 1),
+                _ => continue,
+            };
+            workload.set_headroom(index, headroom);
+        }
+    }
+
+    fn cut_over(&mut self) -> Result<(), String> {
+        let entries = self.announced.entries.clone();
+        let (options, chosen) = self.operator.choose_entries(&entries);
+        let mut cutover = format!("{CUTOVER} {options}");
+        if self.application.dialect != Dialect::Postgres && self.rng.bool() {
+            cutover += " --in-use";
+        } else {
+            let spaces = chosen.into_iter().flat_map(|entry| self.application.spaces_of(entry));
+            self.operator.workload.traffic.idle = spaces.collect();
+        }
+        // The guide says to stop old instances first, because they hold pools of IDs.
+        self.operator.workload.restart();
+        let note = |migration: &mut Self, reply: &Reply| {
+            migration.announced.closed.extend(announcement(reply));
+        };
+        let mut reply = self.step_and(&cutover, note);
+        if !reply.is_success && options.is_empty() && self.application.has_dynamic_trigger() {
+            cutover += " --idle";
+            self.announced.closes_idle = true;
+            reply = self.step_and(&cutover, note);
+        }
+        if let Err(errors) = reply.ok() {
+            self.faults.insert(format!("refusal: cutover failed after a passing verify: {errors}"));
+        }
+        self.deploy_and_verify(&cutover)
+    }
+
+    fn roll_back(&mut self) {
+        // The guide says to switch the application back to IDs from the source first.
+        self.operator.workload.target_ids.iter_mut().for_each(Vec::clear);
+        let mut reply = self.step_and(ROLLBACK, Self::note_rollback);
+        if self.operator.confirm_rollback(&reply) {
+            reply = self.step_and(ROLLBACK, Self::note_rollback);
         }
         // Only a generator that `rollback` cannot advance may keep its entry from returning.
-        for (index, space) in self.application.spaces.iter().enumerate() {
-            let entry = self.entries.iter().find(|entry| self.application.feeds(entry, index));
-            if let Some(entry) = entry.filter(|_| space.is_counted()) {
-                self.faults.insert(format!("refusal: {} was not rolled back", entry.name));
+        for entry in self.announced.entries.clone() {
+            for space in self.application.spaces_of(&entry) {
+                let cannot_resume = !self.operator.is_counted(space)
+                    || self.operator.workload.has_left_range(space)
+                    || self.application.is_near_limit(space)
+                        && self.reserved[&entry.name] >= INT_MAX;
+                if !cannot_resume {
+                    let (name, errors) = (&entry.name, &reply.stderr);
+                    self.faults.insert(format!("refusal: {name} was not rolled back: {errors}"));
+                }
+            }
+        }
+    }
+
+    fn note_rollback(&mut self, reply: &Reply) {
+        for object in reply.objects() {
+            let name = object["sequence"].as_str().unwrap();
+            let entries = &mut self.announced.entries;
+            let Some(at) = entries.iter().position(|entry| entry.name == name) else { continue };
+            for space in self.application.spaces_of(&entries.remove(at)) {
+                self.operator.workload.resume_after(space, self.reserved[name]);
+                if self.application.is_near_limit(space) && self.reserved[name] > INT_MAX {
+                    self.faults.insert(format!("{name} was rolled back beyond its column's range"));
+                }
             }
         }
     }
@@ -162,48 +360,76 @@ impl Migration<'_> {
     /// Writes to every table with both releases of the application, then looks for duplicates.
     fn work(&mut self, rounds: i64) {
         self.operator.terminal.note(&format!("workload: {rounds} rounds"));
-        let tables = &self.application.tables;
-        for entry in self.entries.clone() {
-            let issued = self.allocate(&entry, i64::try_from(tables.len()).unwrap());
-            for (table, id) in issued.into_iter().enumerate() {
+        let Application { tables, shards, .. } = self.application;
+        for entry in self.announced.entries.clone() {
+            let issued = self.allocate(&entry, IDS_PER_TABLE * tables.len());
+            for (table, ids) in issued.chunks(IDS_PER_TABLE).enumerate() {
                 if tables[table].is_in(&entry) && self.rng.bool() {
-                    self.write(table, Write::InsertTargetId(id));
+                    let workload = &mut self.operator.workload;
+                    workload.write(self.rng.usize(..*shards), table, Write::InsertTargetId(ids[0]));
+                    workload.target_ids[table].extend(&ids[1..]);
                 }
+            }
+            // A target that has escaped from `int` soon passes its limit.
+            let mut spaces = self.application.spaces_of(&entry).into_iter();
+            if spaces.any(|space| self.application.is_near_limit(space))
+                && self.operator.rows == Rows::Move
+                && self.rng.u8(..4) == 0
+            {
+                self.allocate(&entry, 500);
             }
         }
         for _ in 0..rounds {
             for (index, table) in tables.iter().enumerate() {
-                self.write(index, Write::Insert);
-                if table.audit.is_some() || self.rng.u8(..8) == 0 {
-                    self.write(index, Write::Update);
+                for shard in 0..*shards {
+                    self.operator.workload.write(shard, index, Write::Insert);
+                    if table.audit.is_some() || self.rng.u8(..8) == 0 {
+                        self.operator.workload.write(shard, index, Write::Update);
+                    }
                 }
             }
         }
+        self.judge_rejections(&self.announced.clone(), "the workload");
         (0..self.application.spaces.len()).for_each(|space| self.find_duplicates(space));
     }
 
-    fn allocate(&mut self, entry: &Entry, count: i64) -> Vec<i64> {
-        let reply = self.lseq(&format!("alloc {} --count {count}", entry.name)).ok().unwrap();
+    /// Takes IDs from the target: `count` of them, or as many as its sequence has left.
+    fn allocate(&mut self, entry: &Entry, mut count: usize) -> Vec<i64> {
+        if self.operator.rows != Rows::Move {
+            let reserved = self.reserved.get(&entry.name).map_or(entry.start - 1, |last| *last);
+            count = count.min(usize::try_from(entry.max - reserved).unwrap());
+        }
+        if count == 0 {
+            return Vec::new();
+        }
+        let reply = self.operator.terminal.run(&format!("alloc {} --count {count}", entry.name));
+        if !reply.is_success {
+            self.faults.insert(format!("unannounced failure: alloc: {}", reply.stderr));
+        }
         let issued = ids(reply.stdout.as_bytes());
-        let spaces = 0..self.application.spaces.len();
-        for space in spaces.filter(|space| self.application.feeds(entry, *space)) {
+        self.reserved.extend(issued.last().map(|last| (entry.name.clone(), *last)));
+        for space in self.application.spaces_of(entry) {
             self.target_ids.entry((space, entry.name.clone())).or_default().extend(&issued);
         }
         issued
     }
 
     fn find_duplicates(&mut self, space: usize) {
-        let mut issued = self.workload.source_ids(space).clone();
+        let stored = self.operator.workload.source_ids(space);
+        if let Some([(id, one), (_, other)]) = stored.windows(2).find(|ids| ids[0].0 == ids[1].0) {
+            self.faults.insert(format!("duplicate: shards {one} and {other} both issued {id}"));
+        }
+        let source: BTreeSet<i64> = stored.into_iter().map(|(id, _)| id).collect();
         // The target would reach the source's IDs sooner or later.
-        for entry in self.entries.clone() {
-            let target = self.target_ids.get(&(space, entry.name.clone()));
-            if let (Some(source), Some(target)) = (issued.last(), target.and_then(BTreeSet::last))
+        for entry in self.announced.entries.clone() {
+            if let (Some(source), Some(target)) = (source.last(), self.reserved.get(&entry.name))
                 && source > target
+                && self.application.feeds(&entry, space)
             {
-                self.allocate(&entry, (source - target).min(MAX_CATCH_UP));
+                self.allocate(&entry, (source - target).min(MAX_CATCH_UP).try_into().unwrap());
             }
         }
-        let source = issued.clone();
+        let mut issued = source.clone();
         for ((_, entry), target) in self.target_ids.iter().filter(|((own, _), _)| *own == space) {
             let both = target.intersection(&source).next().map(|id| (id, "the source"));
             let other = || target.intersection(&issued).next().map(|id| (id, "another sequence"));
@@ -212,41 +438,5 @@ impl Migration<'_> {
             }
             issued.extend(target);
         }
-    }
-
-    fn write(&mut self, index: usize, write: Write) {
-        let Err(Rejection { error, needed }) = self.workload.write(index, write) else { return };
-        let table = &self.application.tables[index];
-        let is_announced = needed.iter().any(|table| self.may_lack_ids(*table))
-            || matches!(write, Write::InsertTargetId(_)) && self.may_reject_target_ids(table);
-        if !is_announced {
-            let fault = format!("unannounced failure: {write:?} on {}: {error}", table.name);
-            self.faults.insert(fault);
-        }
-    }
-
-    /// Returns whether the source was said to stop issuing IDs for a table by now.
-    fn may_lack_ids(&self, index: usize) -> bool {
-        let table = &self.application.tables[index];
-        let is_in = |announcement: &Announcement| {
-            self.entries.iter().any(|entry| {
-                let Some(names) = announcement.get(&entry.name) else { return false };
-                // For a table that `lseq` cannot connect to a counter, naming the counter must do.
-                let is_unknown = table.has_hidden_origin && !table.is_in(entry);
-                names.contains(&table.name)
-                    || is_unknown && self.application.feeds(entry, table.space)
-            })
-        };
-        // An audit log must stay open, whatever is announced.
-        table.insert != Insert::Never && is_in(&self.closed)
-            || self.workload.is_out_of_headroom(table.space) && is_in(&self.fenced)
-    }
-
-    /// Returns whether the guide says that a table rejects explicit target IDs at this point.
-    fn may_reject_target_ids(&self, table: &Table) -> bool {
-        self.entries.iter().filter(|entry| table.is_in(entry)).any(|entry| {
-            let is_closed = self.closed.contains_key(&entry.name);
-            entry.has_table_fence || self.application.dialect != Dialect::Postgres && !is_closed
-        })
     }
 }

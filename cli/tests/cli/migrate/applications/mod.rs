@@ -1,11 +1,13 @@
 //! Migrates generated applications with the `lseq` binary, as a truthful operator would.
 //!
-//! Whenever `verify` exits with 0, no ID may be issued twice within an ID space, and the workload
-//! may fail only where `fence` or `cutover` said that it would.
+//! The application keeps writing during every step. Whenever `verify` exits with 0, no ID may be
+//! issued twice within an ID space, and the workload may fail only where a step said that it would.
 //!
-//! `LSEQ_TEST_SEEDS=500` sets the number of seeds, `LSEQ_TEST_SEED=7` replays one and prints its
-//! transcript, and `LSEQ_TEST_BINARY` selects another build of `lseq`.
+//! `LSEQ_TEST_SEEDS=500` sets the number of seeds, and `LSEQ_TEST_FIRST_SEED=100` the first one.
+//! `LSEQ_TEST_SEED=7` replays one and prints its transcript; the timing of the writes differs on
+//! each run. `LSEQ_TEST_BINARY` selects another build of `lseq`.
 
+mod announcements;
 mod application;
 mod generator;
 mod large_schema;
@@ -26,28 +28,47 @@ use crate::seeds::{report, seeds};
 
 const DEFAULT_SEEDS: u64 = 10;
 
-fn migrate_in_new_database(application: &Application, rng: Rng) -> Outcome {
-    let database = match application.dialect {
-        Dialect::Postgres => Database::postgres(),
-        Dialect::MySql => Database::mysql(),
-        Dialect::MariaDb => Database::mariadb(),
+fn migrate_in_new_databases(application: &Application, rng: Rng) -> Outcome {
+    let (database, scheme) = match application.dialect {
+        Dialect::Postgres => (Database::postgres(), "postgres"),
+        Dialect::MySql => (Database::mysql(), "mysql"),
+        Dialect::MariaDb => (Database::mariadb(), "mysql"),
         Dialect::Sqlite => {
-            let env = TestEnv::embedded().with("LSEQ_SOURCE", "sqlite:shop.db");
-            return migrate(application, &env, Session::sqlite(&env.path("shop.db")), rng);
+            let env = TestEnv::embedded();
+            let files = (0..application.shards).map(|shard| format!("shop{shard}.db"));
+            let shards =
+                files.map(|file| (format!("sqlite:{file}"), Session::sqlite(&env.path(&file))));
+            return migrate(application, &env, shards.collect(), rng);
         }
     };
-    migrate(application, &database.env, database.session(), rng)
+    // A second `Database` would take the server's lock again, which can deadlock.
+    let [user, password, host, port, first] = database.parts();
+    let others: Vec<_> = (1..application.shards).map(|shard| format!("{first}_{shard}")).collect();
+    for name in &others {
+        database.run(&format!("CREATE DATABASE {name}"));
+    }
+    let shards = [&first].into_iter().chain(&others).map(|name| {
+        let session = Session::open(&format!("{scheme}://{user}:{password}@{host}:{port}/{name}"));
+        (format!("{scheme}://{user}@{host}:{port}/{name}"), session)
+    });
+    let outcome = migrate(application, &database.env, shards.collect(), rng);
+    for name in &others {
+        database.run(&format!("DROP DATABASE {name}"));
+    }
+    outcome
 }
 
 /// Runs every seed, so that one long run reports all failures.
 fn check(dialect: Dialect) {
     let total = seeds(DEFAULT_SEEDS).count();
     let (mut verified, mut failed) = (0, BTreeSet::new());
-    for seed in seeds(DEFAULT_SEEDS) {
+    let first = std::env::var("LSEQ_TEST_FIRST_SEED").map_or(0, |text| text.parse().unwrap());
+    for seed in seeds(DEFAULT_SEEDS).map(|seed: u64| first + seed) {
         let mut rng = Rng::with_seed(seed);
         let application = generator::generate(dialect, &mut rng);
-        let Outcome { refusal, faults, transcript } = migrate_in_new_database(&application, rng);
-        if total == 1 {
+        let Outcome { refusal, faults, transcript } = migrate_in_new_databases(&application, rng);
+        // A fault may depend on timing, so a replay is not certain to show it again.
+        if total == 1 || failed.is_empty() && !faults.is_empty() {
             report(&format!("{}\n{transcript}", application.to_sql()));
         }
         match refusal {

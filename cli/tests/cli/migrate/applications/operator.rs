@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use fastrand::Rng;
 
-use super::application::{Application, Dialect, Insert, Space, Table};
+use super::application::{Application, Dialect, Insert, Space, TICK, Table};
 use super::generator::OTHER_SCHEMA;
-use super::terminal::{Entry, Terminal};
+use super::terminal::{Entry, Reply, Terminal};
+use super::workload::Workload;
 
 const TABLE_FENCE: &str = ", fence = \"table\"";
 
@@ -14,6 +15,8 @@ const TABLE_FENCE: &str = ", fence = \"table\"";
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Origin {
     Counter(String),
+    /// A clock, and the last ID that it may issue.
+    Clock(i64),
     Independent,
     Natural,
 }
@@ -23,46 +26,79 @@ impl Origin {
     fn option(&self, keys: &str) -> String {
         match self {
             Self::Counter(counter) => format!("--counter {keys}={counter}"),
+            Self::Clock(last) => format!("--clock {keys}={last}"),
             Self::Independent => format!("--independent {keys}"),
             Self::Natural => format!("--ignore {keys}"),
         }
     }
 }
 
+/// Where the operator says that the rows will be stored.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Rows {
+    Move,
+    Stay,
+    /// The operator chooses each entry's fence instead.
+    Unstated,
+}
+
 pub(super) struct Operator<'a> {
     pub(super) application: &'a Application,
     pub(super) terminal: Terminal<'a>,
+    pub(super) workload: Workload<'a>,
+    pub(super) rows: Rows,
     pub(super) rng: Rng,
 }
 
-impl Operator<'_> {
+impl<'a> Operator<'a> {
+    /// Runs a step of `lseq migrate` while the application writes.
+    pub(super) fn step(&mut self, step: &str) -> Reply {
+        self.workload.begin_step();
+        self.terminal.run_step(step, || self.workload.write_during_step())
+    }
+
+    /// Tells the workload how many IDs the operator is about to leave to the source.
+    pub(super) fn choose_headroom(&mut self, headroom: i64) {
+        self.workload.begin_step();
+        for (index, space) in self.application.spaces.iter().enumerate() {
+            let unit = if matches!(space, Space::Clock) { TICK } else { 1 };
+            self.workload.set_headroom(index, headroom * unit);
+        }
+    }
+
     /// Writes a plan and answers its decisions. `verify` will tell whether any are left.
     pub(super) fn plan(&mut self, headroom: i64) -> Result<(), String> {
-        let mut discover = format!("migrate discover --headroom {headroom}");
-        if self.rng.u8(..3) == 0 && self.terminal.offers("discover", "--fence") {
-            discover += " --fence table";
+        let mut discover = format!("discover --headroom {headroom}");
+        let situation = self.choose_situation();
+        if self.rows == Rows::Unstated {
+            discover = format!("{discover} {situation}");
         }
         let scope = self.choose_scope();
-        let mut errors = self.terminal.run(&format!("{discover} {scope} -o plan.toml")).stderr;
+        let create = match self.rows {
+            Rows::Unstated => format!("{discover} {scope} -o plan.toml"),
+            _ => format!("{discover} {situation} {scope} -o plan.toml"),
+        };
+        let add = format!("{discover} --add-to plan.toml");
+        let mut errors = self.step(&create).stderr;
+        self.call_clock_independent(&add);
         let plan = self.terminal.plan();
-        let undecided: Vec<&str> =
-            plan.lines().filter_map(|line| line.strip_prefix("# UNDECIDED: ")).collect();
+        let undecided = undecided(&plan);
         if !undecided.is_empty() {
             let keeps_plan = self.rng.bool();
             let again = if keeps_plan {
-                format!("{discover} --add-to plan.toml")
+                add
             } else {
                 self.terminal.delete_plan();
                 errors.clear();
-                format!("{discover} {scope} -o plan.toml")
+                create
             };
             let answers = self.answer(&undecided, keeps_plan);
-            errors += &self.terminal.run(&format!("{again} {answers}")).stderr;
+            errors += &self.discover(&format!("{again} {answers}"), keeps_plan);
             if let Some((_, others)) =
                 errors.split_once("may also feed these keys outside the scope: ")
             {
                 let answers = self.answer_beyond_scope(&undecided, others.lines().next().unwrap());
-                errors += &self.terminal.run(&format!("{again} {answers}")).stderr;
+                errors += &self.discover(&format!("{again} {answers}"), keeps_plan);
             }
         }
         if self.terminal.plan().is_empty() {
@@ -73,8 +109,60 @@ impl Operator<'_> {
         Ok(())
     }
 
+    /// Runs `discover` with answers, and returns its errors. If it takes a counter table for the
+    /// generator of an independent key, says that it is not.
+    fn discover(&mut self, step: &str, keeps_plan: bool) -> String {
+        let errors = self.step(step).stderr;
+        let advice = errors.split_once("if it feeds none, add `").map(|(_, rest)| rest);
+        let option = advice.and_then(|rest| rest.split('`').next());
+        let Some(option) = option.filter(|option| !step.contains(option)) else { return errors };
+        if !keeps_plan && !self.terminal.plan().is_empty() {
+            self.terminal.delete_plan();
+        }
+        self.discover(&format!("{step} {option}"), keeps_plan)
+    }
+
+    /// Returns the option of `discover` that selects the fences, if any.
+    fn choose_situation(&mut self) -> &'static str {
+        let offers_rows = self.terminal.offers("discover", "--rows");
+        // Running out of IDs is a reason to move the rows.
+        let is_escaping = self.application.near_limit.is_some() && self.rng.u8(..4) > 0;
+        let option;
+        (self.rows, option) = match if is_escaping { 0 } else { self.rng.u8(..6) } {
+            0 if offers_rows => (Rows::Move, "--rows move"),
+            1 | 2 if offers_rows => (Rows::Stay, "--rows stay"),
+            0 | 3 if self.terminal.offers("discover", "--fence") => {
+                (Rows::Unstated, "--fence table")
+            }
+            _ => (Rows::Unstated, ""),
+        };
+        option
+    }
+
+    /// Perhaps gives the answer that earlier releases had for a clock, which must decide nothing.
+    fn call_clock_independent(&mut self, discover: &str) {
+        let plan = self.terminal.plan();
+        let mut keys = undecided(&plan);
+        keys.retain(|key| matches!(self.application.spaces[self.table(key).space], Space::Clock));
+        if !keys.is_empty() && self.rng.u8(..3) == 0 {
+            self.step(&format!("{discover} --independent {}", keys.join(",")));
+        }
+    }
+
+    /// Returns the table of a `schema.table.column`.
+    fn table(&self, key: &str) -> &'a Table {
+        let name = key.split('.').nth(1);
+        let table = self.application.tables.iter().find(|table| Some(&*table.name) == name);
+        table.unwrap_or_else(|| panic!("{key} holds no IDs"))
+    }
+
     fn choose_scope(&mut self) -> String {
-        let tables = &self.application.tables;
+        let Application { tables, spaces, .. } = self.application;
+        // Nothing bounds a clock but the fences of its tables, so all of them must be planned.
+        let clocked = tables.iter().filter(|table| matches!(spaces[table.space], Space::Clock));
+        if clocked.count() > 1 {
+            return String::new();
+        }
         match self.rng.u8(..6) {
             0 | 1 => {
                 let first = self.rng.usize(..tables.len());
@@ -100,8 +188,7 @@ impl Operator<'_> {
             let [schema, name, column] = key.split('.').collect::<Vec<_>>()[..] else {
                 panic!("not a key: {key}")
             };
-            let table = self.application.tables.iter().find(|table| table.name == name);
-            let origin = self.origin(table.unwrap_or_else(|| panic!("{key} holds no IDs")));
+            let origin = self.origin(self.table(key));
             if origin == Origin::Natural && keeps_plan && self.rng.bool() {
                 self.terminal
                     .edit_line("ignored", |line| line.replacen('[', &format!("[\"{key}\", "), 1));
@@ -152,6 +239,14 @@ impl Operator<'_> {
             }
             Space::Sequence { name, .. } => Origin::Counter(name.clone()),
             Space::Tickets { table } => Origin::Counter(format!("{table}.id")),
+            Space::CounterTable { .. } | Space::Clock
+                if !self.terminal.knows_shared_generators() =>
+            {
+                Origin::Independent
+            }
+            Space::CounterTable { table, .. } if self.rng.bool() => Origin::Counter(table.clone()),
+            Space::CounterTable { table, .. } => Origin::Counter(format!("{table}.next_val")),
+            Space::Clock => Origin::Clock(self.workload.clock_boundary(table.space)),
             Space::Independent { .. } => Origin::Independent,
             Space::AutoIncrement | Space::Rowid => Origin::Counter(format!("{}.id", table.name)),
         }
@@ -201,6 +296,9 @@ impl Operator<'_> {
 
     /// Lets some tables accept target IDs, where that is safe. Returns whether the plan changed.
     pub(super) fn lift_table_fences(&mut self) -> bool {
+        if self.rows != Rows::Unstated {
+            return false;
+        }
         let mut has_changed = false;
         for entry in self.terminal.entries() {
             if entry.has_table_fence && self.stores_counter_values(&entry) && self.rng.bool() {
@@ -215,9 +313,31 @@ impl Operator<'_> {
     fn stores_counter_values(&self, entry: &Entry) -> bool {
         let mut tables = self.application.tables.iter().filter(|table| table.is_in(entry));
         tables.all(|table| {
-            let space = &self.application.spaces[table.space];
-            space.is_counted() || matches!(space, Space::Rowid)
+            self.is_counted(table.space)
+                || matches!(self.application.spaces[table.space], Space::Rowid)
         })
+    }
+
+    /// Returns whether a counter that `lseq` can read covers every ID of a space.
+    pub(super) fn is_counted(&self, space: usize) -> bool {
+        match &self.application.spaces[space] {
+            Space::CounterTable { .. } => self.terminal.knows_shared_generators(),
+            space => space.is_counted(),
+        }
+    }
+
+    /// Follows the advice of a `seed` that found a sequence of another shard's plan. Returns
+    /// whether the plan changed.
+    pub(super) fn rename_entries(&mut self, errors: &str, shard: usize) -> bool {
+        let advice = errors.lines().filter(|line| line.contains("rename the plan entry"));
+        let names = advice.filter_map(|line| line.strip_prefix("error: ")?.split(": ").next());
+        let names: Vec<_> = names.collect();
+        for name in &names {
+            self.terminal.edit_line(name, |line| {
+                format!("\"{name}_{shard}\" = {}", line.split_once(" = ").unwrap().1)
+            });
+        }
+        !names.is_empty()
     }
 
     fn accept(&mut self, entry: &Entry, reason: &str) {
@@ -231,21 +351,26 @@ impl Operator<'_> {
         });
     }
 
-    /// Confirms, where `rollback` asks, that advancing an entry's counter advances its IDs. Returns
-    /// whether the plan changed.
-    pub(super) fn confirm_rollback(&mut self, errors: &str) -> bool {
+    /// Confirms, where `rollback` asks and it is true, that the source will resume beyond the
+    /// target's IDs. Returns whether the plan changed.
+    pub(super) fn confirm_rollback(&mut self, reply: &Reply) -> bool {
         let mut has_changed = false;
         for entry in self.terminal.entries() {
-            let mut spaces = self.application.spaces.iter().enumerate();
-            let has_counter = entry.counter.is_some()
-                || spaces
-                    .any(|(at, space)| space.is_counted() && self.application.feeds(&entry, at));
-            if !has_counter {
+            let question = reply.numbers_after(&entry.name, "cannot advance the source past ");
+            let Some(last) = question.map(|numbers| numbers[0]) else { continue };
+            let spaces = self.application.spaces_of(&entry);
+            let advances = |space: &usize| {
+                self.is_counted(*space) || matches!(self.application.spaces[*space], Space::Clock)
+            };
+            if entry.counter.is_none() && !spaces.iter().any(advances)
+                || spaces.iter().any(|space| self.workload.has_left_range(*space))
+            {
                 continue;
             }
-            let question = format!("{}: cannot advance the source past ", entry.name);
-            let Some((_, rest)) = errors.split_once(&question) else { continue };
-            let reason = format!("the counter takes it past {}", rest.split_once(' ').unwrap().0);
+            for space in spaces {
+                self.workload.skip_past(space, last);
+            }
+            let reason = format!("the next ID is beyond {last}");
             self.terminal.edit_line(&entry.name, |line| {
                 let rest = line.split_once(", accepted = ").map_or(line, |(rest, _)| rest);
                 format!("{}, accepted = \"{reason}\" }}", rest.trim_end_matches(" }"))
@@ -255,18 +380,27 @@ impl Operator<'_> {
         has_changed
     }
 
-    /// Returns options for `cutover` that choose every entry but those of audit logs, or none.
-    pub(super) fn choose_entries(&mut self, entries: &[Entry]) -> String {
+    /// Returns options for `cutover` that choose every entry but those of audit logs, or no option.
+    /// Also returns the entries that it may then close.
+    pub(super) fn choose_entries<'e>(&mut self, entries: &'e [Entry]) -> (String, Vec<&'e Entry>) {
         let logs = self.application.tables.iter().filter(|table| table.insert == Insert::Never);
         let is_log =
             |entry: &&Entry| logs.clone().any(|log| self.application.feeds(entry, log.space));
         let (logs, others): (Vec<_>, Vec<_>) = entries.iter().partition(is_log);
-        let (option, chosen) = match self.rng.u8(..3) {
-            _ if others.is_empty() => return String::new(),
-            0 => ("--only", others),
-            1 if self.terminal.offers("cutover", "--except") => ("--except", logs),
-            _ => return String::new(),
+        let (option, named) = match self.rng.u8(..3) {
+            0 if !others.is_empty() => ("--only", &others),
+            1 if !others.is_empty() && self.terminal.offers("cutover", "--except") => {
+                ("--except", &logs)
+            }
+            _ => return (String::new(), entries.iter().collect()),
         };
-        chosen.iter().map(|entry| format!("{option} {}", entry.name)).collect::<Vec<_>>().join(" ")
+        let options: Vec<_> =
+            named.iter().map(|entry| format!("{option} {}", entry.name)).collect();
+        (options.join(" "), others)
     }
+}
+
+/// Returns the keys that a plan lists as undecided.
+fn undecided(plan: &str) -> Vec<&str> {
+    plan.lines().filter_map(|line| line.strip_prefix("# UNDECIDED: ")).collect()
 }

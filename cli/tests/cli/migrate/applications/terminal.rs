@@ -1,16 +1,26 @@
 //! Runs the `lseq` under test, edits its plan, and keeps a transcript for failure reports.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::process::Command;
+use std::process::{Command, Output};
+use std::sync::{Mutex, mpsc};
+use std::time::{Duration, Instant};
 
+use fastrand::Rng;
 use serde_json::Value;
 
 use crate::env::{LSEQ, TestEnv};
+
+/// The most writes that the application makes during one command.
+const MAX_WRITES: u32 = 24;
 
 /// A plan entry, with names that are not qualified by a schema.
 #[derive(Clone)]
 pub(super) struct Entry {
     pub(super) name: String,
+    /// The first and the last ID of the sequence.
+    pub(super) start: i64,
+    pub(super) max: i64,
     pub(super) counter: Option<String>,
     pub(super) tables: Vec<String>,
     pub(super) has_table_fence: bool,
@@ -22,6 +32,8 @@ impl Entry {
         let columns = entry.get("columns").and_then(toml::Value::as_array);
         Self {
             name: name.to_owned(),
+            start: entry["start_value"].as_integer().unwrap(),
+            max: entry.get("max_value").and_then(toml::Value::as_integer).unwrap_or(i64::MAX),
             counter: entry.get("counter").map(object),
             tables: columns.into_iter().flatten().map(object).collect(),
             has_table_fence: entry.get("fence").and_then(toml::Value::as_str) == Some("table"),
@@ -41,6 +53,14 @@ impl Reply {
         self.stdout.lines().map(|line| serde_json::from_str(line).unwrap())
     }
 
+    /// Returns the numbers after `phrase` in a JSON error about a plan entry.
+    pub(super) fn numbers_after(&self, entry: &str, phrase: &str) -> Option<Vec<i64>> {
+        let subject = format!("{{\"error\":\"{entry}: ");
+        let mut errors = self.stderr.lines().filter(|line| line.starts_with(&subject));
+        let (_, rest) = errors.find_map(|line| line.split_once(phrase))?;
+        Some(rest.split([' ', ',']).filter_map(|word| word.parse().ok()).collect())
+    }
+
     /// Turns a refusal into its message.
     pub(super) fn ok(self) -> Result<Self, String> {
         if self.is_success { Ok(self) } else { Err(self.stderr) }
@@ -49,37 +69,78 @@ impl Reply {
 
 pub(super) struct Terminal<'a> {
     env: &'a TestEnv,
+    /// The URL of each shard. If there is none, `LSEQ_SOURCE` applies.
+    pub(super) sources: Vec<String>,
+    /// How long the previous step took.
+    duration: Duration,
     transcript: String,
 }
 
 impl<'a> Terminal<'a> {
     pub(super) fn new(env: &'a TestEnv) -> Self {
-        Self { env, transcript: String::new() }
+        let duration = Duration::from_millis(50);
+        Self { env, sources: Vec::new(), duration, transcript: String::new() }
     }
 
-    fn output(&self, arguments: &str) -> Reply {
+    fn command(&self, arguments: &str) -> Command {
         let binary = std::env::var_os("LSEQ_TEST_BINARY").unwrap_or_else(|| LSEQ.into());
         let mut command = self.env.isolate(Command::new(binary));
-        let output = command.args(arguments.split_whitespace()).output().unwrap();
-        let [stdout, stderr] =
-            [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
-        let transcript = &self.transcript;
-        assert!(matches!(output.status.code(), Some(0 | 1)), "{transcript}{arguments}: {stderr}");
-        Reply { is_success: output.status.success(), stdout, stderr }
+        command.args(arguments.split_whitespace());
+        command
     }
 
     /// Runs `lseq`, which must either succeed or refuse.
     pub(super) fn run(&mut self, arguments: &str) -> Reply {
-        let reply = self.output(arguments);
-        let stdout = if arguments.starts_with("alloc") { "" } else { &reply.stdout };
-        self.note(&format!("$ lseq {arguments}\n{stdout}{}", reply.stderr));
-        reply
+        let output = self.command(arguments).output().unwrap();
+        self.record(arguments, output)
+    }
+
+    /// Runs a step on every shard, and calls `write` at random moments until the step has ended.
+    pub(super) fn run_step(&mut self, step: &str, mut write: impl FnMut()) -> Reply {
+        let mut rng = Rng::new();
+        let mut sources: Vec<_> =
+            self.sources.iter().map(|url| format!("--source {url}")).collect();
+        // Until there is a plan, the first shard determines the names of the keys.
+        if !self.plan().is_empty() {
+            rng.shuffle(&mut sources);
+        }
+        let arguments = format!("migrate {step} {}", sources.join(" "));
+        let (mut command, started) = (self.command(&arguments), Instant::now());
+        let (sender, receiver) = mpsc::channel();
+        std::thread::spawn(move || sender.send(command.output().unwrap()));
+        // The pauses follow the previous step's duration, so that the writes span this one.
+        let early = (0..MAX_WRITES).find_map(|_| {
+            write();
+            receiver.recv_timeout((self.duration * 3 / MAX_WRITES).mul_f64(rng.f64())).ok()
+        });
+        let output = early.unwrap_or_else(|| receiver.recv().unwrap());
+        self.duration = started.elapsed();
+        self.record(&arguments, output)
+    }
+
+    fn record(&mut self, arguments: &str, output: Output) -> Reply {
+        let [stdout, stderr] =
+            [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
+        let shown = if arguments.starts_with("alloc") { "" } else { &stdout };
+        self.note(&format!("$ lseq {arguments}\n{shown}{stderr}"));
+        assert!(matches!(output.status.code(), Some(0 | 1)), "{}", self.transcript);
+        Reply { is_success: output.status.success(), stdout, stderr }
     }
 
     /// Returns whether a step has this option. The build in `LSEQ_TEST_BINARY` may be older.
-    pub(super) fn offers(&self, step: &str, option: &str) -> bool {
+    pub(super) fn offers(&self, step: &'static str, option: &str) -> bool {
+        static HELP: Mutex<BTreeMap<&str, String>> = Mutex::new(BTreeMap::new());
+        let help = || {
+            let output = self.command(&format!("migrate {step} --help")).output().unwrap();
+            String::from_utf8(output.stdout).unwrap()
+        };
         std::env::var_os("LSEQ_TEST_BINARY").is_none()
-            || self.output(&format!("migrate {step} --help")).stdout.contains(option)
+            || HELP.lock().unwrap().entry(step).or_insert_with(help).contains(option)
+    }
+
+    /// Returns whether the build knows shards, counter tables and clocks, which came together.
+    pub(super) fn knows_shared_generators(&self) -> bool {
+        self.offers("discover", "--clock")
     }
 
     pub(super) fn note(&mut self, text: &str) {

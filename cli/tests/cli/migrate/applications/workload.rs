@@ -1,14 +1,20 @@
-//! Plays the application against a real database, and remembers every ID that the source issues.
+//! Plays the application against real databases, and remembers every ID that the source issues.
 
 use std::collections::{BTreeSet, VecDeque};
 
 use fastrand::Rng;
 
-use super::application::{Application, Dialect, Event, Insert, Space};
+use super::application::{
+    Allocation, Application, Dialect, Event, INT_MAX, Insert, Layout, Space, TICK,
+};
 use crate::migrate::server::Session;
 
 /// 192.0.2.0, after which the values of natural keys start.
 const NETWORK: i64 = 3_221_225_984;
+/// A Snowflake ID of 2024, at which the first clock starts.
+const EPOCH: i64 = 1_750_000_000_000_000_000;
+/// How many IDs a busy table has taken from a counter table, in addition to those of its rows.
+const BUSY: i64 = 5_000;
 
 /// What the application does to a table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,176 +23,403 @@ pub(super) enum Write {
     Insert,
     /// Inserts a row with this ID from the target.
     InsertTargetId(i64),
+    /// Inserts a row with this ID, which `extend` has given to the source.
+    InsertFirstId(i64),
     /// Updates one row, if there is any.
     Update,
 }
 
 /// A write that the database rejected.
 pub(super) struct Rejection {
+    pub(super) shard: usize,
+    pub(super) table: usize,
+    pub(super) write: Write,
     pub(super) error: String,
     /// The tables for which the write needed an ID from the source.
     pub(super) needed: Vec<usize>,
+    /// Those of `needed` that may have had no headroom left.
+    pub(super) exhausted: Vec<usize>,
 }
 
+/// The limits on what the application writes while a step runs.
 #[derive(Default)]
-struct SpaceState {
+pub(super) struct Traffic {
+    /// The headroom that must be left, because nothing stops the source before it is fenced.
+    pub(super) reserve: Option<i64>,
+    /// The ID spaces that must be idle.
+    pub(super) idle: BTreeSet<usize>,
+}
+
+/// One shard's generator for an ID space.
+#[derive(Default)]
+struct Generator {
     /// The IDs that the client has taken and not used yet.
     pool: VecDeque<i64>,
-    issued: BTreeSet<i64>,
-    /// The headroom that is certainly left, once the source has a boundary.
-    headroom: i64,
+    /// How far the generator has advanced, at most.
+    spent: i64,
+    /// The value of `spent` when the latest step began.
+    spent_before_step: i64,
+    /// The value of `spent` up to which the generator is certainly within its boundary.
+    allowance: i64,
 }
 
 pub(super) struct Workload<'a> {
     application: &'a Application,
-    session: Session,
-    spaces: Vec<SpaceState>,
+    /// The connection to each shard.
+    sessions: Vec<Session>,
+    /// The generators, by ID space and shard. A clock uses only the first shard's.
+    generators: Vec<Vec<Generator>>,
+    /// The IDs of deleted rows and their shards, by ID space.
+    deleted: Vec<Vec<(i64, usize)>>,
+    /// The tables that get rows so rarely that none arrives before they are fenced.
+    quiet: BTreeSet<usize>,
+    /// The target IDs that the application has not used yet, by table.
+    pub(super) target_ids: Vec<Vec<i64>>,
+    /// The value of `spent` up to which the `int` key near its limit certainly has IDs.
+    capacity: i64,
     /// The latest value of a natural key.
     address: i64,
+    pub(super) traffic: Traffic,
+    /// The rejections that have not been judged yet.
+    pub(super) rejections: Vec<Rejection>,
+    rng: Rng,
 }
 
 impl<'a> Workload<'a> {
-    /// Creates the application's schema, and gives its tables a history.
-    pub(super) fn install(application: &'a Application, session: Session, rng: &mut Rng) -> Self {
-        let spaces = application.spaces.iter().map(|_| SpaceState::default()).collect();
-        let mut workload = Self { application, session, spaces, address: NETWORK };
-        if application.dialect == Dialect::Postgres {
-            workload.run("SET synchronous_commit = off");
-        }
-        let triggers = application.triggers.iter().filter(|trigger| !trigger.is_new);
-        for statement in application.schema.iter().chain(triggers.map(|trigger| &trigger.create)) {
-            workload.run(statement);
-        }
-        workload.run("BEGIN");
-        for table in 0..application.tables.len() {
-            workload.add_history(table, rng);
-        }
-        workload.run("COMMIT");
+    /// Creates the application's schema in every shard, and gives its tables a history.
+    pub(super) fn install(application: &'a Application, sessions: Vec<Session>, rng: Rng) -> Self {
+        let generators = |_| sessions.iter().map(|_| Generator::default()).collect();
+        let mut workload = Self {
+            application,
+            generators: application.spaces.iter().map(generators).collect(),
+            sessions,
+            deleted: vec![Vec::new(); application.spaces.len()],
+            quiet: BTreeSet::new(),
+            target_ids: vec![Vec::new(); application.tables.len()],
+            capacity: application.near_limit.map_or(0, |(_, first)| INT_MAX - first + 1),
+            address: NETWORK,
+            traffic: Traffic::default(),
+            rejections: Vec::new(),
+            rng,
+        };
+        (0..application.shards).for_each(|shard| workload.install_shard(shard));
         workload
     }
 
-    fn add_history(&mut self, index: usize, rng: &mut Rng) {
-        let table = &self.application.tables[index];
-        // Without a counter, only the rows show how far the source has got.
-        let needs_rows = !self.application.spaces[table.space].is_counted();
-        for _ in 0..[usize::from(needs_rows), 3, 40][rng.usize(..3)] {
-            if let Err(Rejection { error, .. }) = self.write(index, Write::Insert) {
-                panic!("the application fails without a migration: {error}");
-            }
+    fn install_shard(&mut self, shard: usize) {
+        let application = self.application;
+        if application.dialect == Dialect::Postgres {
+            self.run(shard, "SET synchronous_commit = off");
         }
-        if !needs_rows && rng.u8(..3) == 0 {
-            self.source_ids(table.space);
-            self.run(&format!("DELETE FROM {}", table.path()));
+        let triggers = application.triggers.iter().filter(|trigger| !trigger.is_new);
+        let schema = application.schema.iter().chain(triggers.map(|trigger| &trigger.create));
+        for statement in schema.chain(&application.placement(shard)) {
+            self.run(shard, statement);
+        }
+        self.run(shard, "BEGIN");
+        (0..application.tables.len()).for_each(|table| self.add_history(shard, table));
+        self.run(shard, "COMMIT");
+        if let Some(Rejection { error, .. }) = self.rejections.first() {
+            panic!("the application fails without a migration: {error}");
         }
     }
 
-    fn run(&mut self, sql: &str) {
-        self.session.run(sql).unwrap_or_else(|error| panic!("{error}: {sql}"));
+    fn add_history(&mut self, shard: usize, index: usize) {
+        let table = &self.application.tables[index];
+        let space = &self.application.spaces[table.space];
+        // Without a counter in the catalog, only the rows show how far the source has got.
+        let mut needs_rows = !space.is_counted();
+        if let Space::CounterTable { table: counter, .. } = space {
+            needs_rows = true;
+            if self.rng.u8(..3) == 0 {
+                self.run(shard, &format!("UPDATE {counter} SET next_val = next_val + {BUSY}"));
+                self.generator(shard, table.space).pool.clear();
+            }
+        }
+        let rows = [usize::from(needs_rows), 3, 40][self.rng.usize(..3)];
+        if rows <= 1 {
+            self.quiet.insert(index);
+        }
+        for _ in 0..rows {
+            self.write(shard, index, Write::Insert);
+        }
+        if !needs_rows && self.rng.u8(..3) == 0 {
+            let ids = self.ids(shard, &table.path(), "true");
+            self.deleted[table.space].extend(ids.into_iter().map(|id| (id, shard)));
+            self.run(shard, &format!("DELETE FROM {}", table.path()));
+        }
+    }
+
+    fn run(&mut self, shard: usize, sql: &str) {
+        self.sessions[shard].run(sql).unwrap_or_else(|error| panic!("{error}: {sql}"));
     }
 
     /// Drops and creates every trigger, which changes the order in which triggers fire.
     pub(super) fn deploy(&mut self) {
-        for trigger in &self.application.triggers {
-            self.run(&trigger.drop);
-            self.run(&trigger.create);
+        for shard in 0..self.application.shards {
+            for trigger in &self.application.triggers {
+                self.run(shard, &trigger.drop);
+                self.run(shard, &trigger.create);
+            }
         }
     }
 
     /// Restarts the client, which forgets its pools.
     pub(super) fn restart(&mut self) {
-        self.spaces.iter_mut().for_each(|space| space.pool.clear());
+        self.generators.iter_mut().flatten().for_each(|generator| generator.pool.clear());
     }
 
-    /// Starts to count IDs against `headroom`.
-    pub(super) fn set_headroom(&mut self, headroom: i64) {
-        for (state, space) in self.spaces.iter_mut().zip(&self.application.spaces) {
-            // A fence keeps a whole block clear of the boundary, at whichever end its value is.
-            state.headroom = headroom - (space.step() - 1);
+    fn generator(&mut self, shard: usize, space: usize) -> &mut Generator {
+        let is_clock = matches!(self.application.spaces[space], Space::Clock);
+        &mut self.generators[space][if is_clock { 0 } else { shard }]
+    }
+
+    /// Notes that a step begins, which may read or move a generator at any moment until it ends.
+    pub(super) fn begin_step(&mut self) {
+        for generator in self.generators.iter_mut().flatten() {
+            generator.spent_before_step = generator.spent;
         }
     }
 
-    pub(super) fn write(&mut self, index: usize, write: Write) -> Result<(), Rejection> {
-        let table = &self.application.tables[index];
-        let path = table.path();
-        let mut needed = Vec::new();
+    /// Notes that the latest step gave each shard `headroom` IDs of a space.
+    pub(super) fn set_headroom(&mut self, space: usize, headroom: i64) {
+        // A fence keeps a whole block clear of the boundary, at whichever end its value is.
+        let certain = headroom - (self.application.step(space) - 1);
+        for generator in &mut self.generators[space] {
+            generator.allowance = generator.spent_before_step + certain;
+        }
+        // The writes during the step may have used all of it.
+        for Rejection { shard, needed, exhausted, .. } in &mut self.rejections {
+            let Generator { spent, allowance, .. } = self.generators[space][*shard];
+            let own = needed.iter().filter(|table| self.application.tables[**table].space == space);
+            exhausted.extend(own.filter(|_| spent > allowance));
+        }
+    }
+
+    /// Returns the headroom that is certainly left. It is negative if more may have been needed.
+    pub(super) fn headroom(&mut self, shard: usize, space: usize) -> i64 {
+        let generator = self.generator(shard, space);
+        generator.allowance - generator.spent
+    }
+
+    /// Notes that the latest step moved the counter of a space past `id`.
+    pub(super) fn resume_after(&mut self, space: usize, id: i64) {
+        if self.application.is_near_limit(space) {
+            let capacity = self.generators[space][0].spent_before_step + INT_MAX - id;
+            self.capacity = self.capacity.min(capacity);
+        }
+    }
+
+    /// Returns whether a space may have needed more IDs than its column can hold.
+    pub(super) fn is_full(&self, space: usize) -> bool {
+        self.application.is_near_limit(space) && self.generators[space][0].spent > self.capacity
+    }
+
+    /// Returns the ID that a clock gave when the latest step began.
+    pub(super) fn time_before_step(&self, space: usize) -> i64 {
+        epoch(space) + self.generators[space][0].spent_before_step
+    }
+
+    /// Returns a boundary that gives a clock its headroom. The clock's first ID beyond it is one
+    /// that the target issues.
+    pub(super) fn clock_boundary(&self, space: usize) -> i64 {
+        epoch(space) + self.generators[space][0].allowance + TICK - 3
+    }
+
+    /// Makes sure that the next ID of a clock or a hi/lo generator is beyond `id`, if it gives any.
+    pub(super) fn skip_past(&mut self, space: usize, id: i64) {
+        match self.application.spaces[space] {
+            Space::Clock => {
+                let generator = &mut self.generators[space][0];
+                generator.spent = generator.spent.max(id - epoch(space));
+            }
+            Space::Sequence { allocation: Allocation::HiLo, .. } => {
+                let Application { layout, shards, .. } = *self.application;
+                // The earlier ranges never reach the target's IDs.
+                for shard in if layout == Layout::Ranges { shards - 1 } else { 0 }..shards {
+                    while self.take_id(shard, space).is_ok_and(|next| next <= id) {}
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Makes an independent generator go on after `first`, and returns whether that worked.
+    pub(super) fn continue_after(&mut self, space: usize, first: i64) -> bool {
+        let Application { spaces, tables, .. } = self.application;
+        if let Space::Independent { counter: Some(counter), .. } = &spaces[space] {
+            self.run(0, &format!("UPDATE {counter} SET next_val = {first}"));
+            return true;
+        }
+        let rejected = self.rejections.len();
+        let table = tables.iter().position(|table| table.space == space).unwrap();
+        self.write(0, table, Write::InsertFirstId(first));
+        self.rejections.len() == rejected
+    }
+
+    /// Makes one random write that the traffic allows, in a transaction that may read first.
+    pub(super) fn write_during_step(&mut self) {
+        let tables = &self.application.tables;
+        let (shard, index) =
+            (self.rng.usize(..self.sessions.len()), self.rng.usize(..tables.len()));
+        let mut writes = vec![Write::Insert, Write::Insert, Write::Update];
+        writes.extend(self.target_ids[index].last().copied().map(Write::InsertTargetId));
+        writes.retain(|write| {
+            self.needed(index, *write).into_iter().all(|table| self.may_spend(shard, table))
+        });
+        let Some(write) = self.rng.choice(writes) else { return };
+        if matches!(write, Write::InsertTargetId(_)) {
+            self.target_ids[index].pop();
+        }
+        // SQLite fails such a transaction whenever another connection writes.
+        let reads_first = self.application.dialect != Dialect::Sqlite && self.rng.bool();
+        self.write_with(shard, index, write, |session, statement| {
+            if !reads_first {
+                return session.run(statement);
+            }
+            let read = format!("BEGIN; SELECT count(*) FROM {}", tables[index].path());
+            let result = session.run(&read).and_then(|()| session.run(statement));
+            result.and(session.run("COMMIT"))
+        });
+    }
+
+    fn may_spend(&mut self, shard: usize, table: usize) -> bool {
+        let space = self.application.tables[table].space;
+        let left = self.headroom(shard, space) - self.application.step(space);
+        let unit = if matches!(self.application.spaces[space], Space::Clock) { TICK } else { 1 };
+        let is_spare = |reserve: i64| left >= reserve * unit && !self.quiet.contains(&table);
+        !self.traffic.idle.contains(&space) && self.traffic.reserve.is_none_or(is_spare)
+    }
+
+    /// Returns the tables for which a write needs an ID from the source.
+    fn needed(&self, index: usize, write: Write) -> Vec<usize> {
+        let event = if write == Write::Update { Event::Update } else { Event::Insert };
+        let audit = self.application.tables[index].audit.filter(|audit| audit.event == event);
+        let own = (write == Write::Insert).then_some(index);
+        own.into_iter().chain(audit.map(|audit| audit.log)).collect()
+    }
+
+    pub(super) fn write(&mut self, shard: usize, index: usize, write: Write) {
+        self.write_with(shard, index, write, Session::run);
+    }
+
+    fn write_with(
+        &mut self,
+        shard: usize,
+        index: usize,
+        write: Write,
+        run: impl FnOnce(&mut Session, &str) -> Result<(), String>,
+    ) {
+        let tables = &self.application.tables;
+        let (table, path) = (&tables[index], tables[index].path());
         let statement = match (write, &table.insert) {
-            (_, Insert::Never) => return Ok(()),
+            (_, Insert::Never) => return,
             (Write::Insert, Insert::Statement(statement)) => {
-                needed.push(index);
-                self.spend(table.space, self.application.spaces[table.space].step());
+                self.spend(shard, table.space);
                 Ok(statement.clone())
             }
             (Write::Insert, Insert::Explicit) => {
-                needed.push(index);
-                let id = self.take_id(table.space);
+                let id = self.take_id(shard, table.space);
                 id.map(|id| format!("INSERT INTO {path} (id) VALUES ({id})"))
             }
             (Write::InsertTargetId(id), _) => {
                 Ok(format!("INSERT INTO {path} (id, side) VALUES ({id}, 2)"))
             }
+            (Write::InsertFirstId(id), _) => Ok(format!("INSERT INTO {path} (id) VALUES ({id})")),
             (Write::Update, _) => {
-                let Some(id) = self.ids(&path, "true").pop() else { return Ok(()) };
+                let Some(id) = self.ids(shard, &path, "true").pop() else { return };
                 Ok(format!("UPDATE {path} SET version = version + 1 WHERE id = {id}"))
             }
         };
-        let event = if write == Write::Update { Event::Update } else { Event::Insert };
-        if let Some(audit) = table.audit.filter(|audit| audit.event == event) {
-            needed.push(audit.log);
-            self.spend(self.application.tables[audit.log].space, 1);
+        let needed = self.needed(index, write);
+        for log in needed.iter().filter(|table| **table != index) {
+            self.spend(shard, tables[*log].space);
         }
-        let result = statement.and_then(|statement| self.session.run(&statement));
-        result.map_err(|error| Rejection { error, needed })
+        if let Err(error) = statement.and_then(|sql| run(&mut self.sessions[shard], &sql)) {
+            let mut exhausted = needed.clone();
+            exhausted.retain(|table| self.headroom(shard, tables[*table].space) < 0);
+            self.rejections.push(Rejection {
+                shard,
+                table: index,
+                write,
+                error,
+                needed,
+                exhausted,
+            });
+        }
     }
 
-    /// Returns whether a space may have needed more IDs than its headroom.
-    pub(super) fn is_out_of_headroom(&self, space: usize) -> bool {
-        self.spaces[space].headroom < 0
-    }
-
-    fn spend(&mut self, space: usize, count: i64) {
-        self.spaces[space].headroom -= count;
+    fn spend(&mut self, shard: usize, space: usize) {
+        self.generator(shard, space).spent += self.application.step(space);
     }
 
     /// Obtains an ID as the client would.
-    fn take_id(&mut self, index: usize) -> Result<i64, String> {
-        match &self.application.spaces[index] {
+    fn take_id(&mut self, shard: usize, space: usize) -> Result<i64, String> {
+        if let Some(id) = self.generator(shard, space).pool.pop_front() {
+            return Ok(id);
+        }
+        self.spend(shard, space);
+        let dialect = self.application.dialect;
+        let (query, allocation) = match &self.application.spaces[space] {
             Space::Natural => {
                 self.address += 1;
-                Ok(self.address)
+                return Ok(self.address);
             }
-            Space::Independent { query } => {
-                self.spend(index, 1);
-                Ok(self.session.try_ids(query)?[0])
-            }
+            Space::Clock => return Ok(epoch(space) + self.generator(shard, space).spent),
+            Space::Independent { query, .. } => (query.clone(), Allocation::Single),
             Space::Tickets { table } => {
-                self.spend(index, 1);
-                self.session.run(&format!("REPLACE INTO {table} (stub) VALUES (1)"))?;
-                Ok(self.ids(table, "true")[0])
+                self.sessions[shard].run(&format!("REPLACE INTO {table} (stub) VALUES (1)"))?;
+                (format!("SELECT id FROM {table}"), Allocation::Single)
             }
             Space::Sequence { name, allocation } => {
-                if self.spaces[index].pool.is_empty() {
-                    self.spend(index, self.application.spaces[index].step());
-                    let query = format!("SELECT {}", self.application.dialect.nextval(name));
-                    let value = self.session.try_ids(&query)?[0];
-                    self.spaces[index].pool.extend(allocation.ids(value));
-                }
-                Ok(self.spaces[index].pool.pop_front().unwrap())
+                (format!("SELECT {}", dialect.nextval(name)), *allocation)
+            }
+            Space::CounterTable { table, allocation } => {
+                (dialect.take_next_val(table, allocation.increment()), *allocation)
             }
             Space::AutoIncrement | Space::Rowid => unreachable!("the database assigns these IDs"),
-        }
+        };
+        let value = self.sessions[shard].try_ids(&query)?[0];
+        let pool = &mut self.generator(shard, space).pool;
+        pool.extend(allocation.ids(value));
+        Ok(pool.pop_front().unwrap())
     }
 
-    fn ids(&mut self, table: &str, condition: &str) -> Vec<i64> {
+    fn ids(&mut self, shard: usize, table: &str, condition: &str) -> Vec<i64> {
         let id = if self.application.dialect == Dialect::Postgres { "id::bigint" } else { "id" };
-        self.session.ids(&format!("SELECT {id} FROM {table} WHERE {condition} ORDER BY 1"))
+        self.sessions[shard].ids(&format!("SELECT {id} FROM {table} WHERE {condition} ORDER BY 1"))
     }
 
-    /// Returns every ID of a space that the source has stored, including those of deleted rows.
-    pub(super) fn source_ids(&mut self, space: usize) -> &BTreeSet<i64> {
+    /// Returns the IDs of a space and their shards, for the rows that meet `condition`.
+    fn stored(&mut self, space: usize, condition: &str) -> Vec<(i64, usize)> {
+        let mut stored = Vec::new();
         for table in self.application.tables.iter().filter(|table| table.space == space) {
-            let stored = self.ids(&table.path(), "side = 1");
-            self.spaces[space].issued.extend(stored);
+            for shard in 0..self.application.shards {
+                let ids = self.ids(shard, &table.path(), condition);
+                stored.extend(ids.into_iter().map(|id| (id, shard)));
+            }
         }
-        &self.spaces[space].issued
+        stored
     }
+
+    /// Returns, in order, every ID of a space that a shard has issued and stored, and that shard.
+    pub(super) fn source_ids(&mut self, space: usize) -> Vec<(i64, usize)> {
+        let mut issued = self.stored(space, "side = 1");
+        issued.extend(&self.deleted[space]);
+        issued.sort_unstable();
+        issued
+    }
+
+    /// Returns whether a shard has a row with a target ID that would take it out of its range.
+    pub(super) fn has_left_range(&mut self, space: usize) -> bool {
+        let Application { dialect, layout, shards, .. } = *self.application;
+        layout == Layout::Ranges
+            && dialect != Dialect::Postgres
+            && self.stored(space, "side = 2").iter().any(|(_, shard)| shard + 1 < shards)
+    }
+}
+
+/// Returns the time at which the clock of a space starts. Each clock has its own.
+fn epoch(space: usize) -> i64 {
+    EPOCH + i64::try_from(space).unwrap() * 1_000_000 * TICK
 }
