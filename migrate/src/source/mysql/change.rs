@@ -163,8 +163,8 @@ impl MySql {
         let table = qualified(object);
         match self.connection.run(format!("{prefix}LOCK TABLES {table} READ")).await {
             // Writers can overtake that request forever. They cannot overtake this one, but it
-            // needs the RELOAD privilege.
-            Err(error) if error.is_busy() => {
+            // needs the RELOAD privilege. MariaDB reports an exceeded time limit as another error.
+            Err(error) if error.is_busy() || self.is_mariadb => {
                 self.try_lock(format!("{prefix}FLUSH TABLES {table} WITH READ LOCK")).await
             }
             result => result,
