@@ -50,13 +50,15 @@ async fn fence_statements(
         return source.statements(supply, *fence, limit).await;
     }
     // These tables generate no IDs, so they need no triggers and may hold target IDs already.
-    // Closing them replaces any table fence that the entry had before.
+    // Closing or extending them removes any table fence that the entry had before.
     let counter = supply.without_columns();
     let mut statements = source.statements(&counter, *fence, limit).await?;
-    if matches!(limit, Limit::Close(_)) {
-        let tables = supply.without_counter();
-        statements.extend(source.statements(&tables, *fence, Limit::Close(NO_BOUNDARY)).await?);
-    }
+    let limit = match limit {
+        Limit::Close(_) => Limit::Close(NO_BOUNDARY),
+        Limit::Extend { boundary, .. } => Limit::Reopen { last: i64::MIN, boundary },
+        _ => return Ok(statements),
+    };
+    statements.extend(source.statements(&supply.without_counter(), *fence, limit).await?);
     Ok(statements)
 }
 

@@ -40,7 +40,7 @@ pub(crate) fn flatten(batches: Vec<Batch>) -> Vec<String> {
 }
 
 impl Database {
-    /// Runs the batches in order, and gives up if it has not got their locks within `timeout`. A
+    /// Runs the batches in order, and gives up if one has not got its lock within `timeout`. A
     /// rehearsal only checks that they can run.
     pub(crate) fn run<'a>(
         &'a mut self,
@@ -49,9 +49,8 @@ impl Database {
         is_rehearsal: bool,
     ) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
-            let (timeout, since) = (bounded(timeout), Instant::now());
             for (done, batch) in batches.iter().enumerate() {
-                let Err(error) = self.retry(batch, timeout, since, is_rehearsal).await else {
+                let Err(error) = self.retry(batch, bounded(timeout), is_rehearsal).await else {
                     continue;
                 };
                 if done == 0 || is_rehearsal {
@@ -71,12 +70,11 @@ impl Database {
         &mut self,
         batch: &Batch,
         timeout: Duration,
-        since: Instant,
         is_rehearsal: bool,
     ) -> Result<(), Error> {
         // Nothing queues behind a SQLite connection that waits for a lock.
         let first = if matches!(self.driver, Driver::Sqlite(_)) { timeout } else { FIRST_WAIT };
-        let mut wait = first.min(timeout);
+        let (mut wait, since) = (first.min(timeout), Instant::now());
         loop {
             let result = if is_rehearsal {
                 dispatch!(self, database => database.rehearse(batch, wait).await)
@@ -89,7 +87,8 @@ impl Database {
             let Some(remaining) = timeout.checked_sub(since.elapsed()) else {
                 return Err(Error::refused(format!(
                     "timed out after {timeout:?} waiting for a lock on {}: end the transactions \
-                     that keep it in use, retry at a quieter time, or increase --lock-timeout",
+                     that keep it in use, pause its writers for a moment, or keep trying for longer with \
+                     --lock-timeout",
                     dotted(&batch.object)
                 )));
             };

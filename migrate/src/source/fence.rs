@@ -236,7 +236,9 @@ impl Table {
             .main
             .iter()
             .partition(|trigger| trigger.name.eq_ignore_ascii_case(&new.name));
-        let mut statements = dialect.check(last, boundary);
+        // A table that is closed while in use may have gained rows since its largest ID was read.
+        let allowed = if let Limit::Close(boundary) = limit { boundary } else { last };
+        let mut statements = dialect.check(allowed, boundary);
         // Rows may have been inserted and deleted since the last read. Skip the check on a fenced
         // table, where rejected rows also advance the counter.
         if let Limit::Fence(boundary) | Limit::Close(boundary) = limit

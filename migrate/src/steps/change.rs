@@ -15,15 +15,15 @@ use crate::source::{Batch, Database, Limit, flatten};
 pub struct Change {
     /// Whether to apply the changes. `false` is a dry run.
     pub execute: bool,
-    /// How long to keep trying to get the locks of one entry, from 1 ms to 1 hour. Each attempt
+    /// How long to keep trying to get the lock of each table or counter, from 1 ms to 1 hour. Each attempt
     /// holds up the application for at most a hundredth of this, or half a second.
     pub lock_timeout: Duration,
 }
 
 impl Default for Change {
-    /// Returns a dry run with a lock timeout of one minute.
+    /// Returns a dry run with a lock timeout of 5 seconds.
     fn default() -> Self {
-        Self { execute: false, lock_timeout: Duration::from_mins(1) }
+        Self { execute: false, lock_timeout: Duration::from_secs(5) }
     }
 }
 

@@ -19,7 +19,7 @@ use crate::rules::{
     Decisions, description, findings, is_undecided, needs_table_fence, open_routines, unplanned,
 };
 use crate::source::{CounterTable, Database, Found, Source, Survey};
-use crate::supply::{ColumnPath, Fence, Supply};
+use crate::supply::{ColumnPath, Fence, Supply, dotted};
 
 /// The new columns of existing entries.
 type Columns = Vec<(SequenceName, ColumnPath)>;
@@ -118,6 +118,10 @@ impl<'a> Draft<'a> {
                 Ok(proposal) => proposal,
                 Err(problem) => {
                     self.review.missing.push(format!("{}: {problem}", found.supply));
+                    // The keys of a clock stay undecided, so that another boundary can be given.
+                    let keys = found.supply.columns.iter().filter(|_| found.clock.is_some());
+                    let keys: Vec<_> = keys.map(|key| dotted(key)).collect();
+                    self.plan.independent.retain(|key| !keys.contains(key));
                     continue;
                 }
             };
@@ -264,7 +268,7 @@ fn new_columns(plan: &Plan, found: &Found) -> Option<Columns> {
     let mut entries = plan.sequences.iter().filter(|own| own.supply.overlaps(&found.supply));
     let (planned, None) = (entries.next()?, entries.next()) else { return None };
     let Supply { counter, columns } = &planned.supply;
-    let fits = counter.is_some()
+    let fits = (counter.is_some() || found.is_auto_increment())
         && *counter == found.supply.counter
         && (planned.fence == Fence::Table || !needs_table_fence(plan, found));
     let new = found.supply.columns.iter().filter(|column| !columns.contains(column));

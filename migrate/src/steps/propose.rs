@@ -61,7 +61,7 @@ pub(super) fn propose(
         return Err(format!(
             "the source is at {furthest} of {end}, so a headroom of {wanted} leaves no IDs for \
              the target{}",
-            if is_wide { "" } else { "; with `--rows move`, the target is a bigint" }
+            if max == i64::MAX { "" } else { "; with `--rows move`, the target is a bigint" }
         ));
     }
     let start = direction.after(from, wanted + 1);

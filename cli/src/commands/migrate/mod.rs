@@ -90,10 +90,10 @@ struct ChangeArgs {
     /// Apply the changes (the default is a dry run)
     #[arg(long)]
     execute: bool,
-    /// How long to keep trying to lock the tables of one sequence
+    /// How long to keep trying to lock each table or counter
     ///
     /// Each attempt holds up the application for at most a hundredth of this, or half a second.
-    #[arg(long, value_name = "TIME", default_value = "1m", value_parser = duration::parse)]
+    #[arg(long, value_name = "TIME", default_value = "5s", value_parser = duration::parse)]
     lock_timeout: Duration,
 }
 

@@ -213,7 +213,7 @@ fn behind_transaction(database: &Database, first: &str, time: Duration, step: &s
             session.run(INSERT).unwrap();
             session.run("COMMIT").unwrap();
         });
-        lseq(database, step);
+        lseq(database, &format!("{step} --lock-timeout {}s", time.as_secs() + 20));
     });
 }
 
@@ -223,10 +223,12 @@ fn check_rounds(server: &Server) {
         create_child_table(server, database);
     }
     server.schema.iter().for_each(|statement| database.run(statement));
+    // The quick form shares the servers with other tests, whose transactions can keep it waiting.
+    let patience = if setting("LSEQ_TEST_ROWS").is_some() { "" } else { "--lock-timeout 2m" };
     for (fence, options) in [("default fence", ""), ("table fence", "--fence table")] {
         with_writers(server, database, fence, || {
             for _ in 0..setting("LSEQ_TEST_ROUNDS").unwrap_or(2) {
-                round(database, options, |step| lseq(database, step));
+                round(database, options, |step| lseq(database, &format!("{step} {patience}")));
             }
         });
         let Some(time) = setting("LSEQ_TEST_OPEN_SECONDS").map(Duration::from_secs) else {
@@ -253,7 +255,7 @@ fn check_open_transaction(server: &Server, database: &Database, first: &str, sec
     // A queued lock request is what can deadlock. If `fence` queues none, it gets as much time as
     // it has just needed to give up.
     let deadline = Instant::now() + started.elapsed();
-    let mut fence = command(database, FENCE).spawn().unwrap();
+    let mut fence = command(database, &format!("{FENCE} --lock-timeout 2m")).spawn().unwrap();
     wait_until("the fence has tried to lock a table", || {
         !observer.ids(server.waiting).is_empty() || Instant::now() > deadline
     });

@@ -200,7 +200,7 @@ fn a_csv_file_is_a_source() {
     {"sequence":"orders","source":"orders.id","furthest":60,"start_value":71,"remarks":[]}
     {"sequence":"a,b","source":"a,b.id","furthest":7,"start_value":18,"remarks":[]}
     --- exit 1
-    {"error":"full.id: the source is at 2147483647 of 2147483647, so a headroom of 10 leaves no IDs for the target","causes":[],"hint":null,"exit":1}
+    {"error":"full.id: the source is at 2147483647 of 2147483647, so a headroom of 10 leaves no IDs for the target; with `--rows move`, the target is a bigint","causes":[],"hint":null,"exit":1}
     {"error":"the plan is incomplete: 1 problem","causes":[],"hint":"fix the errors above and discover again, or resolve them in the plan","exit":1}
     "#);
     let env = csv("orders,id,int,,\n");

@@ -170,10 +170,12 @@ fn sources_no_id_origin_causes_duplicates() {
         .map(|(_, create, insert)| format!("{create}; {insert}; {insert}; {insert}"))
         .collect();
     let database = Database::postgres_with(&sql.join("; "));
+    let timed = format!("timed={}", database.session().ids("SELECT max(id) + 100 FROM timed")[0]);
     let decisions = [
         ["--counter", "hilo=hibernate_sequence"],
         ["--counter", "hidden=s3"],
-        ["--independent", "timed,tabled"],
+        ["--independent", "tabled"],
+        ["--clock", &timed],
     ];
     let discover = [&["migrate", "discover", "--headroom", HEADROOM], decisions.as_flattened()];
     database.env.fails(1, "public.s10 may feed public.ruled.id", &discover.concat());
@@ -311,10 +313,10 @@ fn sources_row_level_security_is_reported() {
     assert_contains!(output, "--- exit 1\n", "public.orders.id: ", "row-level security policy");
 }
 
-/// A lock timeout on one table must leave the other unchanged too.
+/// Tables are locked one at a time, so a lock timeout leaves the earlier ones fenced.
 #[test]
 #[ignore = "sources: needs PostgreSQL"]
-fn sources_a_sequence_is_fenced_in_all_its_tables_or_in_none() {
+fn sources_partly_fenced_sequence_is_reported_and_finished() {
     let database = discovered(
         "CREATE SEQUENCE s; CREATE TABLE a (id bigint PRIMARY KEY DEFAULT nextval('s') * 2);
          CREATE TABLE b (id bigint PRIMARY KEY DEFAULT nextval('s') * 2)",
@@ -324,10 +326,11 @@ fn sources_a_sequence_is_fenced_in_all_its_tables_or_in_none() {
     let mut long = database.session();
     long.run("BEGIN; SELECT * FROM b").unwrap();
     let fence = ["migrate", "fence", PLAN, "--measure", "1ms", "--execute", "--lock-timeout", "1s"];
-    env.fails(1, "fencing incomplete: 1", &fence);
+    env.fails(1, "2 of 3 tables and counters were changed", &fence);
+    env.fails(1, "not fenced, or only in part", &VERIFY);
     let fences = "SELECT count(*) FROM pg_constraint WHERE conname LIKE 'lseq%'";
     let mut session = database.session();
-    assert_eq!(session.ids(fences), [0]);
+    assert_eq!(session.ids(fences), [1]);
     long.run("COMMIT").unwrap();
     env.ok(&FENCE);
     assert_eq!(session.ids(fences), [2]);

@@ -20,9 +20,8 @@ struct Server {
     id: &'static str,
     /// Takes a lock that blocks changes to the counter of `t2`.
     lock: &'static str,
-    /// Lists the sessions blocked on `t2`, excluding brief waits caused by server maintenance.
-    waiting: &'static str,
-    terminate: fn(i64) -> String,
+    /// Lists the sessions of a killed step that could still change `t2`.
+    sessions: Option<&'static str>,
 }
 
 impl Server {
@@ -31,10 +30,10 @@ impl Server {
             database: Database::postgres(),
             id: "serial",
             lock: "BEGIN; ALTER SEQUENCE t2_id_seq CACHE 1",
-            waiting: "SELECT pid::bigint FROM pg_stat_activity \
-                      WHERE datname = current_database() AND wait_event_type = 'Lock' \
-                        AND query LIKE '%t2_id_seq%'",
-            terminate: |session| format!("SELECT pg_terminate_backend({session})"),
+            sessions: Some(
+                "SELECT pid::bigint FROM pg_stat_activity \
+                 WHERE datname = current_database() AND application_name = 'lseq migrate'",
+            ),
         }
     }
 
@@ -43,10 +42,8 @@ impl Server {
             database,
             id: "int AUTO_INCREMENT",
             lock: "BEGIN; SELECT * FROM t2",
-            waiting: "SELECT CAST(ID AS SIGNED) FROM information_schema.PROCESSLIST \
-                      WHERE DB = DATABASE() AND STATE LIKE 'Waiting for table metadata lock%' \
-                        AND INFO LIKE '%`t2`%'",
-            terminate: |session| format!("KILL {session}"),
+            // A change is sent only after its lock has been granted.
+            sessions: None,
         })
     }
 
@@ -69,27 +66,25 @@ impl Server {
         TABLES.into_iter().filter(|table| generates_id(table)).collect()
     }
 
-    /// Kills a step after it has finished `t0` and `t1`, while it waits for `t2`.
-    fn kill_halfway(&self, step: &[&str]) {
-        let Self { database, lock, waiting, terminate, .. } = self;
+    /// Kills a step once it `is_halfway`: it has finished `t0` and `t1`, and tries to lock `t2`.
+    fn kill_halfway(&self, step: &[&str], is_halfway: impl FnMut() -> bool) {
+        let Self { database, lock, sessions, .. } = self;
         let (mut application, mut session) = (database.session(), database.session());
         application.run(lock).unwrap();
         let mut killed = database.env.spawn(step);
-        wait_until("the step is blocked", || !session.ids(waiting).is_empty());
+        wait_until("the step is blocked", is_halfway);
         killed.kill().unwrap();
         killed.wait().unwrap();
-        // The server would otherwise still execute the pending statement.
-        for waiting in session.ids(waiting) {
-            session.run(&terminate(waiting)).unwrap();
-        }
-        wait_until("the step's session has ended", || session.ids(waiting).is_empty());
+        wait_until("the step's session has ended", || {
+            sessions.is_none_or(|sessions| session.ids(sessions).is_empty())
+        });
         application.run("ROLLBACK").unwrap();
     }
 }
 
 fn assert_fence_resumes(server: &Server) {
     let env = &server.database.env;
-    server.kill_halfway(&FENCE);
+    server.kill_halfway(&FENCE, || !env.run(&VERIFY).contains("error: t1:"));
     let output = env.run(&VERIFY);
     let unfenced =
         |table: &&str| output.contains(&format!("error: {table}: the source is not fenced"));
@@ -101,7 +96,8 @@ fn assert_fence_resumes(server: &Server) {
 
 fn assert_cutover_resumes(server: &Server) {
     let env = &server.database.env;
-    server.kill_halfway(&CUTOVER);
+    let watch = ["migrate", "watch", "plan.toml", "--measure", "1ms"];
+    server.kill_halfway(&CUTOVER, || env.run(&watch).contains("t1: the source is closed"));
     assert_eq!(server.open_tables(), ["t2", "t3", "t4"]);
     let again = env.ok(&CUTOVER);
     assert_eq!(again.matches(", already closed").count(), 2, "{again}");
@@ -117,7 +113,10 @@ fn assert_rollback_resumes(server: &Server, rehearses: bool) {
     assert!(TABLES.iter().all(is_active));
     env.ok(&CUTOVER);
     assert_eq!(server.open_tables(), [""; 0]);
-    server.kill_halfway(&ROLLBACK);
+    let mut session = server.database.session();
+    server.kill_halfway(&ROLLBACK, || {
+        session.run("INSERT INTO t1 (what) VALUES (1)").is_ok() && (rehearses || !is_active(&"t2"))
+    });
     assert_eq!(server.open_tables(), ["t0", "t1"]);
     let left = if rehearses { &TABLES[2..] } else { &TABLES[3..] };
     assert_eq!(TABLES.into_iter().filter(is_active).collect::<Vec<_>>(), left);
@@ -128,7 +127,6 @@ fn assert_rollback_resumes(server: &Server, rehearses: bool) {
     assert_eq!(TABLES.into_iter().filter(is_active).collect::<Vec<_>>(), [""; 0]);
     assert_eq!(server.open_tables(), TABLES);
     let reserved = objects(&env.ok(&["list", "--json"]), "sequence");
-    let mut session = server.database.session();
     for table in TABLES {
         let value = reserved[table]["value"].as_i64().unwrap();
         assert!(value >= 1051, "{table}: {value}");

@@ -95,8 +95,8 @@ fn sources_a_plan_for_mariadb_is_seeded_and_verified() {
         assert_eq!(env.ok(&["alloc", "int_signed_by_hand"]), "1000121\n");
         assert_eq!(
             env.ok(&["alloc", "tinyint_signed_new"]),
-            "2\n",
-            "headroom is capped at 1% of the type's range"
+            "64\n",
+            "headroom is capped at half of the remaining IDs"
         );
     }
 }

@@ -2,12 +2,17 @@
 
 mod analysis;
 mod applications;
+mod busy;
 mod cluster;
+mod copied_fences;
 mod derived_keys;
 mod discover;
+mod engine;
 mod explicit_ids;
+mod extend;
 mod fence_bypass;
 mod file_formats;
+mod hidden_generators;
 mod id_origins;
 mod ids_first;
 mod interrupted;
@@ -28,6 +33,8 @@ mod schema_changes;
 mod scripts;
 mod seed;
 pub(crate) mod server;
+mod shards;
+mod situations;
 mod sqlite;
 mod timeouts;
 mod triggers;

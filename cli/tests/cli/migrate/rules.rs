@@ -1,4 +1,4 @@
-//! The five rules at the top of docs/guides/migration.md, and plans that earlier releases wrote.
+//! The rules in migrate/src/rules/mod.rs, and plans that earlier releases wrote.
 
 use test_support::assert_contains;
 
@@ -104,7 +104,7 @@ fn keys_without_a_counter_are_one_decision() {
         (&["--ignore", "t1", "--independent", "t1"], "`t1` matches no key"),
         (&["--counter", "*=ids"], "the source has no counter `ids`"),
         (&["--counter", "t1"], "expected KEYS=COUNTER"),
-        (&["--ignore", "*", "--independent", "*"], "cannot both apply"),
+        (&["--ignore", "*", "--independent", "*"], "only one of"),
     ] {
         env.fails(2, message, &[&ADD, options].concat());
         assert_eq!(env.plan(), unchanged);
@@ -238,12 +238,34 @@ fn sources_cutover_leaves_open_what_a_trigger_may_fill() {
     let (env, mut session) = (&database.env, database.session());
     env.plan_with("100", &["--fence", "table"]);
     env.seed_and_fence();
-    assert_eq!(env.ok(&CUTOVER).matches("not closed, because trigger keep").count(), 3);
+    let open = env.run(&CUTOVER);
+    assert_eq!(open.matches("not closed, because trigger keep").count(), 3);
+    assert_contains!(open, "--- exit 1", "2 of the entries were left open");
     env.fails(2, "no sequence `user_log`", &[&CUTOVER[..], &["--except", "user_log"]].concat());
     let closed = env.ok(&[&CUTOVER[..], &["--except", "users_log"]].concat());
     assert_contains!(closed, "audit: not closed", "inserts into public.users now fail");
     session.run("UPDATE users SET name = 'b'").unwrap();
     session.run("INSERT INTO users DEFAULT VALUES").unwrap_err();
+}
+
+#[test]
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_cutover_of_idle_tables_leaves_a_busy_one_open() {
+    let database = Database::postgres_with(
+        "CREATE TABLE busy (id serial PRIMARY KEY); CREATE TABLE idle (id serial PRIMARY KEY)",
+    );
+    let (env, mut session) = (&database.env, database.session());
+    env.plan_with("10000000", &["--rows", "move"]);
+    env.seed_and_fence();
+    let cutover = ["migrate", "cutover", "plan.toml", "--idle", "--measure", "2s", "--execute"];
+    let mut running = env.spawn(&cutover);
+    while running.try_wait().unwrap().is_none() {
+        session.run("INSERT INTO busy DEFAULT VALUES").unwrap();
+    }
+    let output = crate::env::finish(running);
+    assert_eq!(output.status.code(), Some(1));
+    assert_contains!(String::from_utf8_lossy(&output.stderr), "busy: the source issued");
+    session.run("INSERT INTO idle DEFAULT VALUES").unwrap_err();
 }
 
 /// The guide of an earlier release advised one accepted entry for each table.

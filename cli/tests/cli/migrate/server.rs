@@ -104,6 +104,14 @@ impl Database {
         Self { env, name, server, _guard: guard }
     }
 
+    /// Creates another database on the same server, under this one's share of `SERVER_LOCK`.
+    pub(super) fn sibling(&self) -> Self {
+        let env = TestEnv::embedded();
+        let name = format!("lseq_{}", env.name().to_lowercase());
+        Session::open(&self.server).run(&format!("CREATE DATABASE {name}")).unwrap();
+        Self { env, name, server: self.server.clone(), _guard: None }
+    }
+
     pub(super) fn name(&self) -> &str {
         &self.name
     }

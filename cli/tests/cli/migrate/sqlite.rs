@@ -51,7 +51,8 @@ fn the_source_stops_at_the_fence() {
     CREATE TRIGGER "lseq_moves_5003_orders" BEFORE UPDATE ON "orders" WHEN NEW."id" > 5003 AND NEW."id" IS NOT OLD."id" BEGIN SELECT RAISE(ABORT, 'lseq migrate: cannot update an ID to a value beyond 5003'); END;
     COMMIT;
     --- exit 0
-    note: each statement waits for other writers, up to the lock timeout; at the fence, an INSERT fails with SQLITE_CONSTRAINT_TRIGGER and a message from lseq migrate. Until cutover, a table that generates IDs also rejects target IDs
+    note: at the fence, an INSERT fails with SQLITE_CONSTRAINT_TRIGGER and a message from lseq migrate. Until cutover, a table that generates IDs also rejects target IDs
+    note: each entry takes the database's write lock, like any other writer; in WAL mode, reads do not wait
     note: dry run, nothing was changed; pass --execute to apply
     "#);
     let first = env.ok(&FENCE);
@@ -60,7 +61,7 @@ fn the_source_stops_at_the_fence() {
     -- old "items: already fenced, 3 IDs left, and the source is idle; inserts into main.old "items fail at the boundary
     -- orders: already fenced, 3 IDs left, and the source is idle; inserts into main.orders fail at the boundary
     --- exit 0
-    note: each statement waits for other writers, up to the lock timeout; at the fence, an INSERT fails with SQLITE_CONSTRAINT_TRIGGER and a message from lseq migrate. Until cutover, a table that generates IDs also rejects target IDs
+    note: at the fence, an INSERT fails with SQLITE_CONSTRAINT_TRIGGER and a message from lseq migrate. Until cutover, a table that generates IDs also rejects target IDs
     "#);
     env.ok(&VERIFY);
     let issued: Vec<i64> = (0..3).map(|_| insert(&env, "orders").unwrap()).collect();
@@ -227,14 +228,14 @@ fn watch_fails_when_headroom_is_exhausted() {
     error: orders: 0 IDs left, and the source is idle
     error: headroom is low: 1 problem
 
-    hint: cut over soon, or run `lseq migrate rollback --execute plan.toml` and create a new plan with more headroom
+    hint: cut over soon, or give the source more IDs with `lseq migrate extend --execute plan.toml`
     "#);
     assert_snapshot!(env.run(&["migrate", "watch", "plan.toml", "--measure", "1ms", "--json", "-q"]), @r#"
     {"sequence":"old \"items","furthest":70,"left":3,"per_day":0.0,"days_left":null}
     {"sequence":"orders","furthest":5003,"left":0,"per_day":0.0,"days_left":null}
     --- exit 1
     {"error":"orders: 0 IDs left, and the source is idle","causes":[],"hint":null,"exit":1}
-    {"error":"headroom is low: 1 problem","causes":[],"hint":"cut over soon, or run `lseq migrate rollback --execute plan.toml` and create a new plan with more headroom","exit":1}
+    {"error":"headroom is low: 1 problem","causes":[],"hint":"cut over soon, or give the source more IDs with `lseq migrate extend --execute plan.toml`","exit":1}
     "#);
 }
 
@@ -291,6 +292,7 @@ fn source_stops_after_cutover_and_resumes_after_rollback() {
     CREATE TRIGGER "lseq_moves_5003_orders" BEFORE UPDATE ON "orders" WHEN NEW."id" > 5003 AND NEW."id" IS NOT OLD."id" BEGIN SELECT RAISE(ABORT, 'lseq migrate: cannot update an ID to a value beyond 5003'); END;
     COMMIT;
     --- exit 0
+    note: each entry takes the database's write lock, like any other writer; in WAL mode, reads do not wait
     note: running generators need no restart: their blocks are beyond the boundary
     "#);
     assert_snapshot!(env.run(&CUTOVER), @r#"

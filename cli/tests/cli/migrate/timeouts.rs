@@ -79,7 +79,7 @@ fn sources_lock_timeout_can_exceed_the_request_timeout() {
     let fence = env.spawn(&[&FENCE[..], &["--timeout", "1s"]].concat());
     // Other requests time out after six seconds, including the grace period.
     let waits = "SELECT pid::bigint FROM pg_stat_activity WHERE datname = current_database() \
-                 AND wait_event_type = 'Lock' AND now() - query_start > interval '7 seconds'";
+                 AND wait_event_type = 'Lock' AND now() - backend_start > interval '7 seconds'";
     wait_until("the fence has outlasted the request timeout", || !session.ids(waits).is_empty());
     blocker.run("ROLLBACK").unwrap();
     let output = finish(fence);

@@ -26,6 +26,8 @@ fn sources_documented_walkthrough_works() {
             continue;
         }
         for step in block.split("$ ").skip(1) {
+            // Blocks in a list are indented.
+            let step = step.replace("\n   ", "\n");
             let (command, expected) = step.split_once('\n').unwrap();
             let Some(arguments) = command.strip_prefix("lseq ") else {
                 assert!(command.starts_with("export LSEQ_"), "unsupported command `{command}`");

@@ -166,14 +166,15 @@ async fn original_text(
     Ok(statement[start.unwrap_or(0)..].to_owned())
 }
 
-/// Loads the tables, views and sequences of every database that a routine belongs to or names.
+/// Loads the tables, views and sequences of this database, and of any that a routine belongs to or
+/// names.
 async fn load_relations(source: &mut MySql, schema: &mut Schema) -> Result<(), Error> {
     let mut databases = source.catalog(["SCHEMA_NAME"], "SCHEMATA").await?;
     databases.retain(|[name]| {
-        schema
-            .routines
-            .iter()
-            .any(|routine| routine.path[0] == *name || uses_database(&routine.text, name))
+        let mut routines = schema.routines.iter();
+        *name == source.database
+            || routines
+                .any(|routine| routine.path[0] == *name || uses_database(&routine.text, name))
     });
     for [database] in databases {
         let filter = format!("WHERE TABLE_SCHEMA = {}", literal(&database));
