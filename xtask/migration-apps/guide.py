@@ -66,7 +66,7 @@ def walkthrough(migration: Migration) -> None:
     """The rows move to another database, so every table is fenced."""
     old = migration.start("old")
     old.keeps_writing()
-    discover(migration, "--fence", "table")
+    discover(migration, "--rows", "move")
     seed_and_fence(migration, old)
     new = migration.start("new", migration.new_database())
     new.keeps_writing()
@@ -87,8 +87,7 @@ def ids_first(migration: Migration) -> None:
     """The rows stay in PostgreSQL, where the old and new releases run side by side."""
     old = migration.start("old")
     old.keeps_writing()
-    discover(migration, *ignore_framework_tables(migration))
-    migration.edit_plan('fence = "table"', 'accepted = "the sequence is the only origin"')
+    discover(migration, "--rows", "stay", *ignore_framework_tables(migration))
     seed_and_fence(migration, old)
     new = migration.start("new")
     new.keeps_writing()
@@ -104,7 +103,7 @@ def transitional_release(migration: Migration) -> None:
     """The rows stay in SQLite, where a release falls back to target IDs at cutover."""
     old = migration.start("old")
     old.keeps_writing()
-    discover(migration, *ignore_framework_tables(migration))
+    discover(migration, "--rows", "stay", *ignore_framework_tables(migration))
     seed_and_fence(migration, old)
     transitional = migration.start("transitional")
     transitional.keeps_writing()

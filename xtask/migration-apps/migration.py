@@ -94,11 +94,6 @@ class Migration(contextlib.ExitStack):
         """Runs a step of the migration that takes the plan."""
         return self.lseq("migrate", name, "plan.toml", *options)
 
-    def edit_plan(self, old: str, new: str) -> None:
-        """Replaces text in the plan."""
-        plan = self._directory / "plan.toml"
-        plan.write_text(plan.read_text().replace(old, new))
-
     def count_distinct_ids(self) -> int:
         """Returns how many IDs all releases have stored, and fails on a duplicate."""
         sales = (sale for release in self._releases for sale in release.sales)

@@ -147,7 +147,6 @@ class SpringMigration(Migration):
 
         def deploy() -> Release:
             self.follow(f"{discover.strip()} {flyway}", old)
-            self.edit_plan(*re.findall(r'`((?:fence|accepted) = ".*?")`', guide))
             self.follow(prepare, old)
             new = self.start("new")
             new.keeps_writing(100)
