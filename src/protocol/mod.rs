@@ -127,6 +127,7 @@ impl Protocol {
             Some(known) => known,
             None => self.read_row(&mut retry).await?,
         };
+        self.turns.begin();
         let mut old = self.await_turn(known, &mut retry).await?;
         loop {
             old = protection.before_write(old, &mut retry).await?;
@@ -219,7 +220,7 @@ impl Protocol {
                 self.outage.succeeded(&self.state);
                 retry.conflicts = retry.conflicts.saturating_add(1);
                 self.counts.conflicts.fetch_add(1, Ordering::Relaxed);
-                self.turns.lost();
+                self.turns.lost(began.elapsed(), &self.rng);
                 let found = found.inspect(|found| self.turns.saw(found.node, &self.rng));
                 // S1: never claim a write that was reported as not applied.
                 Ok(match found.and_then(|found| hinted(row, found)) {
@@ -265,7 +266,10 @@ impl Protocol {
         let sent = self.state.row();
         let found = self.read_unchecked(retry).await?;
         let row = self.state.check_read(sent.as_ref(), found)?;
-        self.turns.saw(row.timestamp.node, &self.rng);
+        // The writer of the first row that a client reads may be long gone.
+        if sent.is_some_and(|sent| sent.timestamp != row.timestamp) {
+            self.turns.saw(row.timestamp.node, &self.rng);
+        }
         Ok(row)
     }
 

@@ -88,7 +88,8 @@ impl Retry {
         }
     }
 
-    fn waited(&self) -> Duration {
+    /// Returns the time since the call began.
+    pub(crate) fn waited(&self) -> Duration {
         self.began.elapsed()
     }
 }

@@ -1,8 +1,11 @@
-//! Fairness under contention: clients take turns of several consecutive writes.
+//! Fairness under contention: clients take turns of one write, in the order of their tags.
 //!
 //! Clients discover each other through the row, whose `node` starts with the writer's tag (S2).
-//! Counting conflicts would not work: a client that always wins sees none, never yields, and
-//! starves the others.
+//! The row therefore shows whose turn is next, and a client only needs to know the rivals just
+//! before it. Retrying after a random delay would not be fair: the winner knows the row's value and
+//! sees no conflict, so it would keep winning.
+//!
+//! Turns only delay writes. Uniqueness does not depend on them.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};
@@ -17,60 +20,67 @@ use crate::runtime::{ClientRng, Tag, lock};
 const RIVAL_EXPIRY: Duration = Duration::from_secs(20);
 /// More rivals than this could not all be seen within [`RIVAL_EXPIRY`].
 const MAX_RIVALS: usize = 1024;
-/// Longer turns waste less time on handovers, but make other clients wait longer.
-const WRITES_PER_TURN: u32 = 24;
 /// The initial estimate of write latency. The first sample does not replace it, because a fault may
 /// have inflated that sample.
 const INITIAL_LATENCY: Duration = Duration::from_millis(10);
-/// The longest that a client yields after its turn.
-const MAX_ROUND: Duration = Duration::from_secs(5);
+/// How long a rival may take for its turn, as a multiple of the latency. It is generous because
+/// latency varies, and a conflict costs more than waiting.
+const TURN_LATENCIES: u32 = 6;
+/// The most turns that a client waits for while none of them is taken.
+const MAX_MISSED_TURNS: u32 = 24;
+/// The longest delay after a conflict.
+const MAX_BACKOFF: Duration = Duration::from_secs(5);
 
 /// Decides when this client may write.
 #[derive(Debug, Default)]
 pub(crate) struct Turns {
-    rivals: Mutex<Rivals>,
+    state: Mutex<State>,
     /// See [`Turns::eager`].
     is_eager: bool,
 }
 
 #[derive(Debug)]
-struct Rivals {
-    /// When each other client was last seen to have written the row.
-    seen: BTreeMap<Tag, Instant>,
+struct State {
+    rivals: BTreeMap<Tag, Rival>,
     /// The moving average of reservation latency.
     latency: Duration,
-    /// The writes remaining in this turn.
-    left: u32,
-    /// Whether a write has conflicted since this turn began.
-    lost: bool,
-    /// Whether this client is writing without having seen the row idle.
-    is_forced: bool,
-    /// Whether a forced write has just conflicted. The conflict revealed the current row, so an
-    /// immediate retry can beat the rival's next write.
-    retry_now: bool,
     last_write: Option<Instant>,
+    /// Whether the current reservation began right after the previous one.
+    is_busy: bool,
+    /// The number of conflicts in the current reservation.
+    conflicts: u32,
+    /// The highest latency of those conflicts. It grows with the number of clients that wrote at
+    /// once, so it measures contention before their tags are known.
+    congestion: Duration,
+    /// The end of the backoff after a conflict.
+    not_before: Option<Instant>,
 }
 
-impl Default for Rivals {
+/// Another client that writes the row.
+#[derive(Debug)]
+struct Rival {
+    seen: Instant,
+    /// Whether it has missed a turn since it was seen. It is forgotten if it misses another.
+    has_missed_turn: bool,
+}
+
+impl Default for State {
     fn default() -> Self {
         Self {
-            seen: BTreeMap::new(),
+            rivals: BTreeMap::new(),
             latency: INITIAL_LATENCY,
-            left: WRITES_PER_TURN,
-            lost: false,
-            is_forced: true,
-            retry_now: false,
             last_write: None,
+            is_busy: false,
+            conflicts: 0,
+            congestion: Duration::ZERO,
+            not_before: None,
         }
     }
 }
 
-impl Rivals {
-    /// Returns the time needed for every active rival to take one turn.
-    fn round(&mut self) -> Duration {
-        self.seen.retain(|_, seen| seen.elapsed() < RIVAL_EXPIRY);
-        let rivals = u32::try_from(self.seen.len()).unwrap_or(u32::MAX);
-        self.latency.saturating_mul(rivals).saturating_mul(WRITES_PER_TURN).min(MAX_ROUND)
+impl State {
+    fn backoff(&self) -> Duration {
+        self.not_before.map_or(Duration::ZERO, |end| end.saturating_duration_since(Instant::now()))
     }
 }
 
@@ -78,13 +88,25 @@ impl Turns {
     /// Returns turns for a key, which many clients use but rarely at the same time.
     ///
     /// A single conflict then means a stale value rather than contention. The client waits only
-    /// after two conflicts in a row, or after a full turn of uninterrupted writes.
+    /// after two conflicts in a row, or if it writes without a pause.
     pub(crate) fn eager() -> Self {
         Self { is_eager: true, ..Self::default() }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Rivals> {
-        lock(&self.rivals)
+    fn lock(&self) -> MutexGuard<'_, State> {
+        lock(&self.state)
+    }
+
+    fn skips_turns(&self, state: &State) -> bool {
+        self.is_eager && !state.is_busy && state.conflicts < 2
+    }
+
+    /// Records the start of a reservation.
+    pub(crate) fn begin(&self) {
+        let mut state = self.lock();
+        state.rivals.retain(|_, rival| rival.seen.elapsed() < RIVAL_EXPIRY);
+        state.is_busy = state.last_write.is_some_and(|last| last.elapsed() < 2 * state.latency);
+        (state.conflicts, state.congestion) = (0, Duration::ZERO);
     }
 
     /// Records that `node` wrote the row.
@@ -93,72 +115,85 @@ impl Turns {
         if node.is_nil() || tag == rng.tag() {
             return;
         }
-        let mut rivals = self.lock();
-        if rivals.seen.len() < MAX_RIVALS || rivals.seen.contains_key(&tag) {
-            rivals.seen.insert(tag, Instant::now());
+        let rivals = &mut self.lock().rivals;
+        if rivals.len() < MAX_RIVALS || rivals.contains_key(&tag) {
+            rivals.insert(tag, Rival { seen: Instant::now(), has_missed_turn: false });
         }
     }
 
-    /// Records a conflict, which ends this client's turn unless the write was forced.
-    pub(crate) fn lost(&self) {
-        let mut rivals = self.lock();
-        if std::mem::take(&mut rivals.is_forced) {
-            rivals.retry_now = true;
-        } else {
-            (rivals.left, rivals.lost) = (0, true);
-        }
-    }
-
-    /// Forces the next write, because this client cannot wait any longer for its turn.
-    pub(crate) fn force_write(&self) {
-        self.lock().is_forced = true;
+    /// Records a conflict and its latency, and starts a random backoff in proportion to it.
+    pub(crate) fn lost(&self, took: Duration, rng: &ClientRng) {
+        let mut state = self.lock();
+        state.conflicts = state.conflicts.saturating_add(1);
+        state.congestion = state.congestion.max(took);
+        let backoff = (6 * took).min(MAX_BACKOFF).mul_f64(rng.fraction());
+        state.not_before = Some(Instant::now() + backoff);
     }
 
     /// Records a successful reservation and its latency.
     pub(crate) fn won(&self, took: Duration) {
-        let mut rivals = self.lock();
-        rivals.left = rivals.left.saturating_sub(1);
-        rivals.is_forced = self.is_eager;
-        rivals.last_write = Some(Instant::now());
+        let (now, mut state) = (Instant::now(), self.lock());
+        if self.skips_turns(&state) {
+            state.rivals.clear();
+            state.not_before = None;
+        } else {
+            // Yield to the clients that are still backing off, whose tags nobody has seen.
+            state.not_before = Some(now + (2 * state.congestion).min(MAX_BACKOFF));
+        }
+        state.last_write = Some(now);
         // Clamp the sample, since a fault may have inflated it.
-        rivals.latency = (rivals.latency * 7 + took.min(rivals.latency * 4)) / 8;
+        state.latency = (state.latency * 7 + took.min(state.latency * 4)) / 8;
     }
 
-    /// Returns the delay before polling for a turn and the time after which to force a write, or
-    /// `None` if this client may write now.
+    /// Returns whether this client must poll the row before it writes.
+    pub(crate) fn is_contended(&self) -> bool {
+        let state = self.lock();
+        let is_alone = state.rivals.is_empty() && state.backoff().is_zero();
+        !is_alone && !self.skips_turns(&state)
+    }
+
+    /// Returns the delay before the next poll, or `None` if this client may write now.
     ///
-    /// After its turn, a client yields for a random fraction of a round, less any time it has been
-    /// idle. A client that has seen no rival never yields; rivals make themselves visible by
-    /// forcing a write.
-    pub(crate) fn next_wait(&self, rng: &ClientRng) -> Option<(Duration, Duration)> {
-        let mut rivals = self.lock();
-        let round = rivals.round();
-        let idle = rivals.last_write.map(|last_write| last_write.elapsed());
-        // A rival with the same tag (S2) is invisible, but still causes conflicts.
-        let is_alone = round.is_zero() && !rivals.lost;
-        let is_busy = idle.is_none_or(|idle| idle < 2 * rivals.latency);
-        if self.is_eager && !rivals.lost && (rivals.retry_now || !is_busy) {
-            rivals.left = WRITES_PER_TURN;
+    /// The row has shown the tag `writer` for the time `unchanged`, and the reservation has
+    /// `waited` in total.
+    pub(crate) fn next_poll(
+        &self,
+        writer: Tag,
+        unchanged: Duration,
+        waited: Duration,
+        rng: &ClientRng,
+    ) -> Option<Duration> {
+        let mut state = self.lock();
+        let (backoff, pace) = (state.backoff(), state.latency + state.congestion / 10);
+        if !backoff.is_zero() {
+            // Keep polling, to learn the tags of the rivals.
+            return Some(backoff.min(2 * pace));
         }
-        let has_turn = rivals.left > 0 && (is_busy || self.is_eager);
-        if std::mem::take(&mut rivals.retry_now) || is_alone || has_turn {
+        let State { rivals, latency, is_busy, congestion, .. } = &mut *state;
+        let is_ahead = |tag: &Tag| is_between(writer, *tag, rng.tag());
+        let count = |rivals: usize| u32::try_from(rivals).unwrap_or(u32::MAX);
+        let ahead = count(rivals.keys().filter(|tag| is_ahead(tag)).count());
+        let turn = *latency * TURN_LATENCIES;
+        // Rivals that do not know this client yet pass over it. A write out of turn introduces it.
+        if ahead == 0 || waited > turn * (count(rivals.len()) + 4) + 3 * *congestion {
             return None;
         }
-        (rivals.left, rivals.lost) = (WRITES_PER_TURN, false);
-        let wait = round.mul_f64(rng.fraction()).saturating_sub(idle.unwrap_or(round));
-        Some((wait, wait + round + rivals.latency * WRITES_PER_TURN))
+        // After a pause, the rivals that this client remembers have probably gone.
+        if unchanged >= turn * ahead.min(if *is_busy { MAX_MISSED_TURNS } else { 1 }) {
+            rivals.retain(|tag, rival| {
+                !is_ahead(tag) || !std::mem::replace(&mut rival.has_missed_turn, true)
+            });
+            return None;
+        }
+        // Poll more often as the turn approaches.
+        let distance = (0.4 * f64::from(ahead - 1)).max(0.7);
+        Some(pace.mul_f64(distance * (0.5 + rng.fraction())))
     }
+}
 
-    /// Returns how long the row must be idle before a rival's turn counts as over. It is generous
-    /// because latency varies, and interrupting a turn costs more than waiting.
-    pub(crate) fn idle_threshold(&self, rng: &ClientRng) -> Duration {
-        self.lock().latency.mul_f64(3.0 + rng.fraction())
-    }
-
-    /// Returns a random delay between polls that averages one turn.
-    pub(crate) fn poll_delay(&self, rng: &ClientRng) -> Duration {
-        (self.lock().latency * 2 * WRITES_PER_TURN).mul_f64(rng.fraction())
-    }
+/// Returns whether `tag` comes after `first` and before `last`, wrapping around after the highest.
+fn is_between(first: Tag, tag: Tag, last: Tag) -> bool {
+    if first < last { first < tag && tag < last } else { first < tag || tag < last }
 }
 
 #[cfg(test)]
@@ -167,97 +202,70 @@ mod tests {
     use crate::runtime::OsEntropy;
     use std::sync::Arc;
 
-    const MS: Duration = Duration::from_millis(1);
+    const ZERO: Duration = Duration::ZERO;
+    const TURN: Duration = INITIAL_LATENCY.saturating_mul(TURN_LATENCIES);
 
-    fn client() -> ClientRng {
-        ClientRng::draw(Arc::new(OsEntropy)).unwrap()
+    fn client(tag: u8) -> ClientRng {
+        ClientRng::with_tag([tag; 6], Arc::new(OsEntropy))
     }
 
-    /// Writes until the turn is over, and returns how many writes it had.
-    async fn turn(turns: &Turns, own: &ClientRng) -> u32 {
-        for write in 0.. {
-            if write > 0 && turns.next_wait(own).is_some() {
-                return write;
+    /// Returns the turns of a client that has just written and has seen these rivals.
+    fn busy(own: &ClientRng, rivals: &[u8]) -> Turns {
+        let turns = Turns::default();
+        turns.won(INITIAL_LATENCY);
+        for rival in rivals {
+            turns.saw(client(*rival).attempt().unwrap(), own);
+        }
+        turns.begin();
+        turns
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_client_writes_after_the_rival_before_it() {
+        for (own, before) in [(1, 6), (3, 2), (7, 6)] {
+            let rng = client(own);
+            let turns = busy(&rng, &[2, 4, 6]);
+            for writer in [2, 4, 6, own] {
+                let poll = turns.next_poll(client(writer).tag(), ZERO, ZERO, &rng);
+                assert_eq!(poll.is_none(), writer == before, "{own} after {writer}");
             }
-            tokio::time::advance(5 * MS).await;
-            turns.won(5 * MS);
-        }
-        unreachable!("a turn ends")
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn an_uncontended_client_never_waits() {
-        let (turns, own) = (Turns::default(), client());
-        turns.saw(own.attempt().unwrap(), &own);
-        turns.saw(Uuid::nil(), &own);
-        for _ in 0..10 * WRITES_PER_TURN {
-            assert_eq!(turns.next_wait(&own), None);
-            turns.won(5 * MS);
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_client_yields_to_its_rivals_after_each_turn() {
-        let (turns, own) = (Turns::default(), client());
-        for _ in 0..3 {
-            turns.saw(client().attempt().unwrap(), &own);
+    async fn rivals_are_forgotten_after_two_missed_turns_or_when_they_expire() {
+        let own = client(3);
+        let turns = busy(&own, &[1, 2, 4]);
+        for _ in 0..2 {
+            assert!(turns.next_poll(client(4).tag(), TURN, TURN, &own).is_some());
+            assert_eq!(turns.next_poll(client(4).tag(), 2 * TURN, 2 * TURN, &own), None);
         }
-        assert_eq!(turn(&turns, &own).await, WRITES_PER_TURN);
-        assert_eq!(turn(&turns, &own).await, WRITES_PER_TURN);
-        let round = turns.lock().round();
-        assert!(
-            round > 3 * WRITES_PER_TURN * 5 * MS && round <= 3 * WRITES_PER_TURN * INITIAL_LATENCY,
-            "{round:?}"
-        );
-        tokio::time::advance(round).await;
-        assert_eq!(
-            turns.next_wait(&own).unwrap().0,
-            Duration::ZERO,
-            "the client was idle for a full round"
-        );
+        assert_eq!(turns.next_poll(client(4).tag(), ZERO, ZERO, &own), None);
+        assert!(turns.is_contended());
         tokio::time::advance(RIVAL_EXPIRY).await;
-        assert_eq!(turns.lock().round(), Duration::ZERO, "the rivals have expired");
+        turns.begin();
+        assert!(!turns.is_contended());
     }
 
     #[tokio::test(start_paused = true)]
-    async fn s2_a_rival_with_the_same_tag_still_ends_a_turn() {
-        let (turns, own) = (Turns::default(), client());
-        turns.won(5 * MS);
-        turns.saw(own.attempt().unwrap(), &own);
-        turns.lost();
-        assert_eq!(turns.next_wait(&own).unwrap().0, Duration::ZERO);
-        assert!(
-            turns.idle_threshold(&own) >= 5 * MS
-                && turns.poll_delay(&own) <= 2 * WRITES_PER_TURN * INITIAL_LATENCY
-        );
+    async fn s2_a_rival_with_the_same_tag_still_causes_a_backoff() {
+        let own = client(1);
+        let turns = busy(&own, &[1]);
+        assert!(!turns.is_contended());
+        turns.lost(Duration::from_secs(100), &own);
+        assert!(turns.is_contended());
+        tokio::time::advance(MAX_BACKOFF).await;
+        assert!(!turns.is_contended());
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_forced_write_is_retried_once_before_yielding() {
-        let (turns, own) = (Turns::default(), client());
-        turns.saw(client().attempt().unwrap(), &own);
-        for is_forced in ["its first write", "a turn that never came"] {
-            turns.lost();
-            assert_eq!(turns.next_wait(&own), None, "{is_forced}");
-            turns.lost();
-            let (wait, max_wait) = turns.next_wait(&own).unwrap();
-            assert!(
-                wait <= max_wait && max_wait <= 4 * WRITES_PER_TURN * INITIAL_LATENCY,
-                "{max_wait:?}"
-            );
-            turns.force_write();
-        }
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn latency_outliers_are_clamped_and_waits_are_bounded() {
-        let (turns, own) = (Turns::default(), client());
+    async fn latency_outliers_are_clamped_and_rivals_are_bounded() {
+        let (turns, own) = (Turns::default(), client(1));
         turns.won(Duration::from_secs(100));
         assert!(turns.lock().latency < 2 * INITIAL_LATENCY);
         for _ in 0..MAX_RIVALS + 10 {
             turns.saw(Uuid::new_v4(), &own);
         }
-        let mut rivals = turns.lock();
-        assert_eq!((rivals.seen.len(), rivals.round()), (MAX_RIVALS, MAX_ROUND));
+        assert_eq!(turns.lock().rivals.len(), MAX_RIVALS);
     }
 }

@@ -4,6 +4,7 @@
 
 mod bounds;
 mod catalog;
+mod contention;
 mod crash;
 mod creation;
 mod deadlines;

@@ -1,0 +1,153 @@
+//! Clients that share a row take turns. All times are simulated.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
+
+use futures::future::join_all;
+use lamport_seq::store::{Change, Row, Store, StoreFuture, Swapped};
+use lamport_seq::testing::MemoryStore;
+use lamport_seq::testing::simulation::Chance;
+use lamport_seq::{Definition, LamportTimestamp, Sequence, SequenceName, StoreHandle};
+use test_support::{Intercepted, Interceptor, StoreResult};
+use tokio::sync::Mutex;
+use tokio::time::{Instant, sleep};
+
+/// The mean time of a reservation without contention: a write and a serial read.
+const RESERVATION: Duration = Duration::from_millis(30);
+const RUN: Duration = Duration::from_secs(20);
+
+/// A store that runs one transaction at a time, like the coordinator of a row under Paxos v2. A
+/// write that conflicts delays the others almost as much as one that is applied.
+#[derive(Clone)]
+struct Coordinator {
+    memory: MemoryStore,
+    paxos: Arc<Mutex<()>>,
+    peeks: Arc<AtomicU32>,
+    chance: Chance,
+}
+
+impl Coordinator {
+    fn new(seed: u64) -> Self {
+        let (memory, paxos, peeks) = Default::default();
+        Self { memory, paxos, peeks, chance: Chance::new(seed) }
+    }
+
+    async fn delay(&self, mean_ms: u64) {
+        sleep(Duration::from_millis(self.chance.number(mean_ms / 2..=mean_ms * 3 / 2))).await;
+    }
+
+    async fn client(&self, is_strict: bool) -> Sequence {
+        let definition = Definition::builder().strict(is_strict).build().unwrap();
+        let open = Sequence::open(&StoreHandle::new(Intercepted(self.clone())), "orders");
+        let open = if is_strict { open } else { open.block_size(100) };
+        open.entropy(Arc::new(self.chance.clone())).create_if_missing(definition).await.unwrap()
+    }
+}
+
+impl Interceptor for Coordinator {
+    fn inner(&self) -> &dyn Store {
+        &self.memory
+    }
+
+    fn peek<'a>(
+        &'a self,
+        name: &'a SequenceName,
+        deadline: Instant,
+    ) -> Option<StoreFuture<'a, Option<LamportTimestamp>>> {
+        self.peeks.fetch_add(1, Ordering::Relaxed);
+        Some(Box::pin(async move {
+            let row = self.memory.read(name, deadline).await?;
+            self.delay(2).await;
+            Ok(row.map(|row| row.timestamp))
+        }))
+    }
+
+    async fn read(&self, name: &SequenceName, deadline: Instant) -> StoreResult<Option<Row>> {
+        let paxos = self.paxos.lock().await;
+        self.delay(6).await;
+        let row = self.memory.read(name, deadline).await;
+        drop(paxos);
+        self.delay(4).await;
+        row
+    }
+
+    async fn swap(
+        &self,
+        name: &SequenceName,
+        expected: &Row,
+        change: Change,
+        deadline: Instant,
+    ) -> StoreResult<Swapped> {
+        self.delay(4).await;
+        let _paxos = self.paxos.lock().await;
+        self.delay(10).await;
+        let swapped = self.memory.swap(name, expected, change, deadline).await?;
+        if swapped == Swapped::Applied {
+            self.delay(6).await;
+        }
+        Ok(swapped)
+    }
+}
+
+/// Takes IDs for the time of a run, with a `pause` between calls. Returns the time of each call.
+async fn take_ids(sequence: &Sequence, pause: Duration) -> Vec<Duration> {
+    let (end, mut waits) = (Instant::now() + RUN, Vec::new());
+    while Instant::now() < end {
+        let began = Instant::now();
+        sequence.next_id().await.unwrap();
+        waits.push(began.elapsed());
+        if !pause.is_zero() {
+            sleep(pause).await;
+        }
+    }
+    waits
+}
+
+/// Keeps all `clients` busy for one run, and returns the time of the longest call.
+async fn longest_wait(clients: &[Sequence]) -> Duration {
+    let waits = join_all(clients.iter().map(|client| take_ids(client, Duration::ZERO))).await;
+    waits.into_iter().flatten().max().unwrap()
+}
+
+#[tokio::test(start_paused = true)]
+async fn clients_that_start_at_once_take_turns() {
+    for (seed, count, is_strict) in [(1, 16, true), (2, 32, true), (3, 16, false), (4, 32, false)] {
+        let store = Coordinator::new(seed);
+        let mut clients = Vec::new();
+        for _ in 0..count {
+            clients.push(store.client(is_strict).await);
+        }
+        let (began, round) = (Instant::now(), RESERVATION * count);
+        // The order is not settled until the clients have seen each other's tags.
+        let first = longest_wait(&clients).await;
+        assert!(first < 6 * round, "{count} clients waited up to {first:?} at the start");
+        let later = longest_wait(&clients).await;
+        assert!(later < 2 * round, "{count} clients waited up to {later:?}");
+        let reservations: u64 = clients.iter().map(|client| client.statistics().reservations).sum();
+        let used = RESERVATION * u32::try_from(reservations).unwrap();
+        assert!(used > began.elapsed().mul_f64(0.9), "{count} clients used the row for {used:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn clients_do_not_wait_long_for_idle_rivals() {
+    let store = Coordinator::new(1);
+    let mut clients = Vec::new();
+    for pause in [0, 3, 4, 5, 6] {
+        clients.push((store.client(true).await, Duration::from_secs(pause)));
+    }
+    let waits = join_all(clients.iter().map(|(client, pause)| take_ids(client, *pause))).await;
+    let used = RESERVATION * u32::try_from(waits[0].len()).unwrap();
+    assert!(used > RUN / 3, "the busy client used the row for {used:?}");
+    let longest = waits.into_iter().flatten().max().unwrap();
+    assert!(longest < 30 * RESERVATION, "{longest:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_does_not_wait_for_the_one_that_it_replaces() {
+    let store = Coordinator::new(1);
+    store.client(true).await.next_id().await.unwrap();
+    take_ids(&store.client(true).await, Duration::ZERO).await;
+    assert_eq!(store.peeks.load(Ordering::Relaxed), 0);
+}
