@@ -112,6 +112,7 @@ impl Protocol {
         self.recording = recording.start(recorder, sequence, &definition, value, began);
     }
 
+    #[inline]
     pub(crate) fn name(&self) -> &SequenceName {
         &self.state.sequence
     }

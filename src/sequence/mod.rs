@@ -297,6 +297,7 @@ impl Sequence {
     }
 
     /// Returns the sequence's name.
+    #[inline]
     pub fn name(&self) -> &SequenceName {
         self.generator.protocol.name()
     }

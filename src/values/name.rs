@@ -89,6 +89,7 @@ impl SequenceName {
     }
 
     /// Returns the name as a string slice.
+    #[inline]
     pub fn as_str(&self) -> &str {
         &self.0
     }

@@ -44,6 +44,7 @@ impl IdRange {
     }
 
     /// Returns the step between IDs.
+    #[inline]
     pub const fn increment(&self) -> i64 {
         self.increment.get()
     }
@@ -118,6 +119,7 @@ pub struct Ids {
 impl Iterator for Ids {
     type Item = i64;
 
+    #[inline]
     fn next(&mut self) -> Option<i64> {
         let id = self.next?;
         // Do not step past the last ID, which may be at the limit of `i64`.
