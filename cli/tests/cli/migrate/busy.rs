@@ -231,15 +231,16 @@ fn check_rounds(server: &Server) {
                 round(database, options, |step| lseq(database, &format!("{step} {patience}")));
             }
         });
-        let Some(time) = setting("LSEQ_TEST_OPEN_SECONDS").map(Duration::from_secs) else {
-            continue;
-        };
-        for (kind, first) in [("read", READ), ("written", INSERT)] {
-            let label = format!("{fence}, behind a {time:?} transaction that has {kind}");
-            with_writers(server, database, &label, || {
-                round(database, options, |step| behind_transaction(database, first, time, step));
+    }
+    let Some(time) = setting("LSEQ_TEST_OPEN_SECONDS").map(Duration::from_secs) else { return };
+    // A table fence takes every kind of lock.
+    for (kind, first) in [("read", READ), ("written", INSERT)] {
+        let label = format!("table fence, behind a {time:?} transaction that has {kind}");
+        with_writers(server, database, &label, || {
+            round(database, "--fence table", |step| {
+                behind_transaction(database, first, time, step)
             });
-        }
+        });
     }
 }
 
