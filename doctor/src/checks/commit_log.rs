@@ -1,23 +1,19 @@
 //! What a crash can do to a cluster that syncs its commit log periodically.
 
-use std::time::Duration;
-
 use lamport_seq::__private::Suggestion;
 use lamport_seq::__private::server::settings::{
-    COMMIT_LOG, batch_commit_log, has_periodic_commit_log,
+    COMMIT_LOG, batch_commit_log, duration, has_periodic_commit_log,
 };
-use lamport_seq::store::Row;
+use lamport_seq::store::{NodeStatus, Row};
 
 use super::replicas::visible;
-use super::settings::{assume_default, by_node, duration, read_settings};
+use super::settings::{assume_default, by_node, read_settings};
 use super::{CheckResult, cluster_if};
 use crate::facts::{Facts, Node};
 use crate::finding::{Draft, Fix};
 use crate::format::{format_duration, join_names, verb};
 
 pub(super) const COMMITLOG_PERIODIC: &str = "commitlog-periodic";
-
-const DEFAULT_PERIOD: Duration = Duration::from_secs(10);
 
 pub(super) fn commitlog_periodic(facts: &Facts) -> CheckResult {
     // On vnodes, ScyllaDB syncs every step of a transaction in any mode.
@@ -27,7 +23,8 @@ pub(super) fn commitlog_periodic(facts: &Facts) -> CheckResult {
     let detect = |node: &Node| {
         let (server, settings) = read_settings(cluster, node)?;
         let period = settings.as_ref().ok().and_then(|all| duration(all, "commitlog_sync_period"));
-        let period = period.filter(|period| !period.is_zero()).unwrap_or(DEFAULT_PERIOD);
+        let period =
+            period.filter(|period| !period.is_zero()).unwrap_or(NodeStatus::DEFAULT_SYNC_PERIOD);
         let is_periodic = settings.clone().map_or(true, has_periodic_commit_log);
         Ok(is_periodic.then(|| (period, batch_commit_log(server), settings.err())))
     };

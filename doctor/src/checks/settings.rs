@@ -1,11 +1,10 @@
 //! Checks of node settings.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use lamport_seq::__private::Suggestion;
 use lamport_seq::__private::server::settings::{
-    CACHE_READ_BALANCING, COMMIT_LOG, DYNAMIC_SNITCH, PAXOS, PROXIMITY, SNITCH, Settings,
+    CACHE_READ_BALANCING, COMMIT_LOG, DYNAMIC_SNITCH, PAXOS, PROXIMITY, SNITCH, Settings, duration,
     has_nonlinearizable_reads, uses_paxos_v1,
 };
 use lamport_seq::__private::server::{Product, Server};
@@ -99,15 +98,6 @@ fn unreported(name: &str) -> Unreadable {
 /// Returns a setting that the node's version is known to have.
 fn required<'a>(settings: &'a Settings, name: &str) -> ReadResult<&'a str> {
     settings.get(name).map(String::as_str).ok_or_else(|| unreported(name))
-}
-
-/// Parses a setting such as `10000ms` or `10s`, or its legacy `_in_ms` form.
-pub(super) fn duration(settings: &Settings, name: &str) -> Option<Duration> {
-    let text = settings.get(name).or_else(|| settings.get(&format!("{name}_in_ms")))?;
-    text.parse()
-        .map(Duration::from_millis)
-        .or_else(|_| lamport_seq::__private::text::duration(text))
-        .ok()
 }
 
 /// Returns a node's server and settings, for a check that assumes the default of an unread setting.
