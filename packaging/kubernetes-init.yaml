@@ -16,7 +16,7 @@ spec:
       automountServiceAccountToken: false
       containers:
         - name: init
-          image: lseq:0.1.3
+          image: lseq:0.1.4
           args:
             - init
             # Three replicas in every datacenter. To choose datacenters, use --replication=dc1=3.

@@ -63,7 +63,7 @@
 //! - `testing`: an in-memory store and the store conformance suite.
 //! - `history`: a recorder and checker for operation histories.
 //! - `metrics`: reporting to the [`metrics`](https://docs.rs/metrics) facade; see
-//!   `docs/guides/operations.md`.
+//!   `docs/reference/metrics.md`.
 //! - `serde`: `Serialize` for [`Definition`]; `Serialize` and `Deserialize` for
 //!   [`LamportTimestamp`].
 
