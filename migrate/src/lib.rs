@@ -57,7 +57,7 @@ pub use self::supply::{ColumnPath, CounterPath, Fence, Supply};
 /// Items for `lseq`. They are not covered by the compatibility policy.
 #[doc(hidden)]
 pub mod __private {
-    pub use crate::plan::{Rows, is_clock};
+    pub use crate::plan::{Rows, Sharding, is_clock};
     pub use crate::rules::{Decisions, assumptions, is_enforced, tables};
     pub use crate::source::{connect_shards, locks};
     pub use crate::steps::{

@@ -13,6 +13,16 @@ pub enum Rows {
     Move,
 }
 
+/// How shards divide each ID space.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Sharding {
+    /// Each has the same increment and its own offset.
+    Interleaved,
+    /// Each has its own range.
+    Ranges,
+}
+
 /// The optional keys of a plan entry that [`Planned`] has no field for.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Details {
@@ -28,9 +38,10 @@ pub(crate) struct Details {
 #[serde(deny_unknown_fields)]
 pub(crate) struct ShardPosition {
     pub(crate) furthest: i64,
-    /// The boundary of a shard whose range comes before another shard's. Such a shard is never
-    /// advanced, because it would then issue the other's IDs.
-    pub(crate) boundary: Option<i64>,
+    /// Whether its range comes before another shard's. It is then never advanced, because it would
+    /// issue the other's IDs.
+    #[serde(default)]
+    pub(crate) keeps_range: bool,
 }
 
 static NONE: Details = Details { shards: Vec::new(), counter_table: None, is_clock: false };

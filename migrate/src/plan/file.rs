@@ -7,7 +7,9 @@ use lamport_seq::__private::text::{line_at, one_line, visible};
 use lamport_seq::{Definition, SequenceName};
 use serde_json::json;
 
-use super::{Acceptance, Details, Plan, Planned, Review, Rows, Scope, Seeded, ShardPosition};
+use super::{
+    Acceptance, Details, Plan, Planned, Review, Rows, Scope, Seeded, ShardPosition, Sharding,
+};
 use crate::source::{CounterTable, Identity, Opaque};
 use crate::supply::{ColumnPath, CounterPath, Fence, Supply};
 
@@ -21,6 +23,7 @@ struct File {
     source: Identity,
     #[serde(default)]
     shards: Vec<Identity>,
+    sharding: Option<Sharding>,
     rows: Option<Rows>,
     #[serde(default)]
     scope: ScopeTable,
@@ -72,7 +75,18 @@ pub(super) fn parse(text: &str) -> Result<Plan, String> {
         let at = error.span().map_or(0, |span| span.start);
         format!("{}: {}", line_at(text, at), one_line(error.message()))
     })?;
-    let File { version, source, shards, rows, scope, sequence, sequences, seeded, accepted } = file;
+    let File {
+        version,
+        source,
+        shards,
+        sharding,
+        rows,
+        scope,
+        sequence,
+        sequences,
+        seeded,
+        accepted,
+    } = file;
     if !(1..=VERSION).contains(&version) {
         return Err(format!("unsupported plan version {version}; expected 1 to {VERSION}"));
     }
@@ -95,7 +109,7 @@ pub(super) fn parse(text: &str) -> Result<Plan, String> {
     }
     let ScopeTable { schemas, tables, ignored, independent } = scope;
     let scope = Scope { schemas, tables, ignored };
-    let plan = Plan { scope, sequences, shards, rows, details, ..Plan::new(source) };
+    let plan = Plan { scope, sequences, shards, sharding, rows, details, ..Plan::new(source) };
     Ok(Plan { seeded, independent, accepted, ..plan })
 }
 
@@ -137,6 +151,11 @@ pub(crate) fn render(plan: &Plan, review: &Review) -> String {
         let shards: Vec<_> = plan.shards.iter().map(identity).collect();
         let _ = writeln!(text, "shards = [\n    {},\n]", shards.join(",\n    "));
     }
+    text += match plan.sharding {
+        Some(Sharding::Interleaved) => "sharding = \"interleaved\"\n",
+        Some(Sharding::Ranges) => "sharding = \"ranges\"\n",
+        None => "",
+    };
     text += match plan.rows {
         Some(Rows::Stay) => "rows = \"stay\"\n",
         Some(Rows::Move) => "rows = \"move\"\n",
@@ -221,9 +240,9 @@ fn line(planned: &Planned, details: &Details) -> String {
         members.push("clock = true".to_owned());
     }
     if !details.shards.is_empty() {
-        let item = |ShardPosition { furthest, boundary }: &ShardPosition| match boundary {
-            Some(boundary) => format!("{{ furthest = {furthest}, boundary = {boundary} }}"),
-            None => format!("{{ furthest = {furthest} }}"),
+        let item = |ShardPosition { furthest, keeps_range }: &ShardPosition| {
+            let keeps_range = if *keeps_range { ", keeps_range = true" } else { "" };
+            format!("{{ furthest = {furthest}{keeps_range} }}")
         };
         let items: Vec<_> = details.shards.iter().map(item).collect();
         members.push(format!("shards = [{}]", items.join(", ")));

@@ -16,7 +16,7 @@ use lamport_seq::__private::text;
 use lamport_seq::{Definition, SequenceName};
 
 pub(crate) use self::details::{Details, ShardPosition};
-pub use self::details::{Rows, is_clock};
+pub use self::details::{Rows, Sharding, is_clock};
 pub(crate) use self::file::{acceptance, render};
 pub(crate) use self::review::Review;
 pub(crate) use self::seeded::{SeedRecord, Seeded};
@@ -40,6 +40,8 @@ pub struct Plan {
     pub sequences: Vec<Planned>,
     /// The other databases that share the ID spaces of `source`.
     pub(crate) shards: Vec<Identity>,
+    /// How those databases divide each ID space, according to the operator.
+    pub(crate) sharding: Option<Sharding>,
     /// The situation that the operator stated, if any.
     pub(crate) rows: Option<Rows>,
     pub(crate) details: BTreeMap<SequenceName, Details>,
@@ -157,6 +159,7 @@ impl Plan {
             scope: Scope::default(),
             sequences: Vec::new(),
             shards: Vec::new(),
+            sharding: None,
             rows: None,
             details: BTreeMap::new(),
             file: PathBuf::new(),
@@ -231,14 +234,10 @@ impl Plan {
                 ));
             }
             let positions = &plan.details(planned).shards;
-            let mut boundaries = positions.iter().filter_map(|position| position.boundary);
-            if boundaries.any(|own| planned.direction().is_beyond(own, planned.last_of_source())) {
-                return Err(format!("a shard's `boundary` must precede the start of `{name}`"));
+            if !positions.is_empty() && positions.iter().all(|own| own.keeps_range) {
+                return Err(format!("the furthest shard of `{name}` must not have `keeps_range`"));
             }
-            if !positions.is_empty() && positions.iter().all(|own| own.boundary.is_some()) {
-                return Err(format!("the furthest shard of `{name}` must have no `boundary`"));
-            }
-            if !positions.is_empty() && positions.len() != plan.shards.len() + 1 {
+            if positions.len() != plan.shards.len() + usize::from(!plan.shards.is_empty()) {
                 return Err(format!("`shards` of sequence `{name}` needs one item for each shard"));
             }
         }

@@ -70,20 +70,15 @@ impl Plan {
         ))
     }
 
-    /// Returns the plan with the names, high-water marks and boundaries of one shard. Its entries
-    /// describe only the source, so they must not be compared with the store.
+    /// Returns the plan with the names and high-water marks of one shard.
     pub(crate) fn of_shard(&self, index: usize) -> Self {
         let entry = |planned: &Planned| {
             let position = self.details(planned).shards.get(index);
-            let mut own = Planned {
+            Planned {
                 supply: self.supply_in(index, &planned.supply),
                 furthest: position.map_or(planned.furthest, |position| position.furthest),
                 ..planned.clone()
-            };
-            if let Some(boundary) = position.and_then(|position| position.boundary) {
-                own.move_boundary(boundary);
             }
-            own
         };
         let names = |names: &[String]| names.iter().map(|name| self.name_in(index, name)).collect();
         let mut scope = self.scope.clone();
@@ -99,6 +94,7 @@ impl Plan {
             seeded: self.seeded.clone(),
             accepted: self.accepted.clone(),
             details: self.details.clone(),
+            sharding: self.sharding,
             rows: self.rows,
         }
     }

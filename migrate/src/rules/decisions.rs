@@ -6,7 +6,7 @@ use lamport_seq::__private::Suggestion;
 
 use super::{counter_tables, some_of};
 use crate::error::{Error, Problem};
-use crate::plan::{Plan, Rows};
+use crate::plan::{Plan, Rows, Sharding};
 use crate::source::{Feed, Found, Survey};
 use crate::supply::{ColumnPath, Fence, Supply, dotted};
 
@@ -29,6 +29,8 @@ pub struct Decisions {
     pub fence: Fence,
     /// The situation, which takes precedence over `fence`.
     pub rows: Option<Rows>,
+    /// How the source's shards divide each ID space.
+    pub sharding: Option<Sharding>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]

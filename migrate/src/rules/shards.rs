@@ -1,15 +1,17 @@
-//! Tells shards that issue separate ranges from shards that interleave their IDs.
+//! Checks what the operator says about how shards divide an ID space.
 //!
 //! To pass the target's IDs, interleaved shards all advance, each keeping its offset. Of shards with
 //! separate ranges only the furthest does: the others would land on its IDs, and they cannot reach
-//! the target's without crossing its range first.
+//! the target's without crossing its range first. Treating either kind as the other causes
+//! duplicates, and neither the catalog nor the rows can tell them apart.
 
-use crate::error::Error;
-use crate::plan::ShardPosition;
+use std::collections::BTreeSet;
+
+use crate::plan::{ShardPosition, Sharding};
 use crate::source::{Database, Found, Reading, Survey};
 use crate::supply::Supply;
 
-/// A shard with another's rows this close ahead of it has no range of its own.
+/// A shard with another's IDs this close ahead of its counter has no range of its own.
 const NEARBY: u64 = 100;
 
 /// One supply in one shard.
@@ -20,69 +22,79 @@ pub(crate) struct Part<'a> {
     pub(crate) reading: Reading,
 }
 
-impl Part<'_> {
-    /// Returns the catalog's description of the counter. That of the first shard is `first`.
-    fn counter<'f>(&'f self, first: &'f Found) -> &'f Found {
-        let mut found = self.survey.found.iter();
-        let is_counter = |own: &&Found| own.supply.counter == self.supply.counter;
-        found.find(is_counter).filter(|own| own.supply.counter.is_some()).unwrap_or(first)
-    }
-
-    /// Returns the counter's increment and offset. An ORM that pools IDs fills its increment, so
-    /// that counts as an increment of 1.
-    async fn steps(&mut self, first: &Found) -> Result<[i64; 2], Error> {
-        let (direction, increment) =
-            (first.direction(), self.counter(first).increment_by.saturating_abs());
-        let next = direction.after(self.reading.counter.unwrap_or(0), 1);
-        let [increment, offset] = match self.survey.interleaving {
-            Some(settings) if self.supply.counter.is_none() => settings,
-            _ => [increment, next],
-        };
-        let last = self.reading.stored.unwrap_or(0);
-        let first = last.saturating_sub((increment - 1) * direction.unit());
-        let is_pooled = increment > 1 && self.has_rows([first, last], 2).await?;
-        Ok(if is_pooled { [1, 0] } else { [increment, offset.rem_euclid(increment)] })
-    }
-
-    async fn has_rows(&mut self, [a, b]: [i64; 2], count: i64) -> Result<bool, Error> {
-        for column in &self.supply.columns {
-            if self.source.has_rows(column, [a.min(b), a.max(b)], count).await? {
-                return Ok(true);
-            }
-        }
-        Ok(false)
-    }
-}
-
-/// Returns the position of each shard in the entry for `first`, the first shard's supply.
+/// Returns the position of each shard, or the evidence against `sharding`. `first` describes the
+/// supply in the first shard.
 pub(crate) async fn positions(
     parts: &mut [Part<'_>],
     first: &Found,
-    boundary: i64,
-) -> Result<Vec<ShardPosition>, Error> {
-    let (direction, mut steps) = (first.direction(), Vec::new());
-    for part in parts.iter_mut() {
-        steps.push(part.steps(first).await?);
-    }
-    let mut positions = Vec::new();
-    for own in 0..parts.len() {
-        let (furthest, end) =
-            (parts[own].reading.furthest(direction), parts[own].counter(first).end);
-        let is_counted = parts[own].reading.counter.is_some() && parts[own].source.has_counters();
-        let nearby = [direction.after(furthest, 1), direction.after(furthest, NEARBY)];
-        let mut has_own_range = false;
-        for (other, other_steps) in parts.iter_mut().zip(&steps).filter(|_| is_counted) {
-            let ahead = other.reading.furthest(direction);
-            let interleaves = steps[own][0] == other_steps[0] && steps[own][1] != other_steps[1];
-            has_own_range |= end.is_some_and(|end| direction.is_beyond(ahead, end))
-                || (direction.is_beyond(ahead, nearby[1])
-                    && !interleaves
-                    && !other.has_rows(nearby, 1).await?);
+    sharding: Sharding,
+) -> Result<Vec<ShardPosition>, String> {
+    let direction = first.direction();
+    // Only the operator moves a generator that has no counter.
+    let counters: Option<Vec<i64>> = parts.iter().map(|part| part.reading.counter).collect();
+    let counters = counters.filter(|_| parts[0].source.has_counters());
+    let mut last = None;
+    match (sharding, &counters) {
+        (_, None) => {}
+        (Sharding::Interleaved, Some(counters)) => check_offsets(parts, first, counters)?,
+        (Sharding::Ranges, Some(counters)) => {
+            check_ranges(parts, first, counters).await?;
+            last = counters.iter().copied().reduce(|a, b| direction.furthest(a, b));
         }
-        // A fence that ends before the counter's own limit saves that limit for the rollback.
-        let before_end = end.map(|end| direction.furthest(furthest, end - direction.unit()));
-        let boundary = before_end.map_or(boundary, |end| direction.nearest(end, boundary));
-        positions.push(ShardPosition { furthest, boundary: has_own_range.then_some(boundary) });
     }
-    Ok(positions)
+    let position = |Part { reading, .. }: &Part<'_>| ShardPosition {
+        furthest: reading.furthest(direction),
+        keeps_range: last.is_some() && reading.counter != last,
+    };
+    Ok(parts.iter().map(position).collect())
+}
+
+/// Fails unless the sequences have one increment and different offsets. Those of an auto-increment
+/// column are settings of the application's sessions, which cannot be read.
+fn check_offsets(parts: &[Part<'_>], first: &Found, counters: &[i64]) -> Result<(), String> {
+    if first.supply.counter.is_none() {
+        return Ok(());
+    }
+    let mut offsets = BTreeSet::new();
+    for (Part { survey, supply, .. }, counter) in parts.iter().zip(counters) {
+        let own = survey.found.iter().find(|found| found.supply.counter == supply.counter);
+        let increment = own.unwrap_or(first).increment_by;
+        if increment != first.increment_by || !offsets.insert(counter.checked_rem_euclid(increment))
+        {
+            return Err(mismatch("do not have one increment and a different offset in each shard"));
+        }
+    }
+    Ok(())
+}
+
+async fn check_ranges(
+    parts: &mut [Part<'_>],
+    first: &Found,
+    counters: &[i64],
+) -> Result<(), String> {
+    let direction = first.direction();
+    for (own, &counter) in counters.iter().enumerate() {
+        let [near, far] = [1, NEARBY].map(|ids| direction.after(counter, ids));
+        for (other, part) in parts.iter_mut().enumerate().filter(|(other, _)| *other != own) {
+            let mut overlaps = counters[other].abs_diff(counter) <= NEARBY;
+            for column in &part.supply.columns {
+                let rows = part.source.has_rows(column, [near.min(far), near.max(far)], 1).await;
+                overlaps |= rows.map_err(|error| error.in_one_line())?;
+            }
+            if overlaps {
+                let shard = &part.source.address;
+                return Err(mismatch(&format!(
+                    "have no separate ranges: one is at {counter}, next to the IDs of shard {shard}"
+                )));
+            }
+        }
+    }
+    Ok(())
+}
+
+fn mismatch(evidence: &str) -> String {
+    format!(
+        "its counters {evidence}. Correct --shards, or leave the table out with --ignore and give it \
+         a plan of its own"
+    )
 }

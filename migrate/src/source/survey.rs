@@ -24,8 +24,6 @@ pub(crate) struct Survey {
     pub(crate) standalone: BTreeSet<CounterPath>,
     /// Warnings about objects that the database user lacks the privileges to see.
     pub(crate) hidden: Vec<String>,
-    /// MySQL's `auto_increment_increment` and `auto_increment_offset`.
-    pub(crate) interleaving: Option<[i64; 2]>,
     pub(crate) analysis: Analysis,
 }
 
@@ -103,8 +101,6 @@ pub(crate) struct Found {
     pub(crate) is_computed: bool,
     /// The range of the narrowest column.
     pub(crate) bounds: (i64, i64),
-    /// The last value that the definition of the sequence allows.
-    pub(crate) end: Option<i64>,
     /// The column that holds the next ID, if the counter is a table.
     pub(crate) counter_column: Option<String>,
     /// The boundary that the operator chose, because the IDs come from a clock.
@@ -125,7 +121,6 @@ impl Found {
             feed: Feed::Counter,
             is_computed: false,
             bounds,
-            end: None,
             counter_column: None,
             clock: None,
             rejections: Vec::new(),

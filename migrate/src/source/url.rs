@@ -51,7 +51,10 @@ pub async fn connect_shards(urls: &[String], options: SourceOptions) -> Result<S
     for url in urls {
         let not_read = format!("shard {} was not read", address(split(url)?.1));
         let shard = Box::pin(Database::open(url, options.clone())).await;
-        databases.push(shard.map_err(|error| error.about(not_read))?);
+        databases.push(shard.map_err(|error| {
+            let hint = error.hint().unwrap_or("nothing was changed: check its URL").to_owned();
+            error.about(not_read).with_hint(hint)
+        })?);
     }
     let kind = databases.first().map(|first| discriminant(&first.driver));
     if kind.is_none() || databases.iter().any(|own| Some(discriminant(&own.driver)) != kind) {

@@ -78,8 +78,8 @@ pub async fn discover_with(
     options: &Discover,
     decisions: &Decisions,
 ) -> Result<Discovery, Error> {
-    let empty =
-        Plan { scope: options.scope.clone(), rows: decisions.rows, ..Plan::of(source).await? };
+    let (scope, Decisions { rows, sharding, .. }) = (options.scope.clone(), decisions);
+    let empty = Plan { scope, rows: *rows, sharding: *sharding, ..Plan::of(source).await? };
     let (mut discovery, _) = Draft::new(&empty, source, options, decisions).await?.finish().await?;
     discovery.review.missing.extend(shard_problems(&discovery.plan, &discovery, source).await?);
     if discovery.plan.sequences.is_empty() && discovery.missing().is_empty() {
@@ -119,11 +119,11 @@ pub async fn extend_with(
     options: &Discover,
     decisions: &Decisions,
 ) -> Result<Discovery, Error> {
-    if decisions.rows.is_some_and(|rows| Some(rows) != plan.rows) {
-        return Err(Error::invalid("--rows differs from the situation that the plan states")
-            .with_hint(
-                "nothing was added: leave --rows out, or use another plan for these tables",
-            ));
+    if decisions.rows.is_some_and(|rows| Some(rows) != plan.rows)
+        || decisions.sharding.is_some_and(|sharding| Some(sharding) != plan.sharding)
+    {
+        return Err(Error::invalid("--rows or --shards differs from what the plan states")
+            .with_hint("nothing was added: leave it out, or use another plan for these tables"));
     }
     let (mut added, columns) = Draft::new(plan, source, options, decisions).await?.finish().await?;
     plan.add(&added.plan, &columns, &added.review, source.options().timeout)?;

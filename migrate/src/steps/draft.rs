@@ -13,7 +13,7 @@ use super::propose::{Wishes, names, propose};
 use super::shard::Shard;
 use super::{Discover, Discovery};
 use crate::error::Error;
-use crate::plan::{Details, Plan, Planned, Review, Rows, acceptance};
+use crate::plan::{Details, Plan, Planned, Review, Rows, ShardPosition, acceptance};
 use crate::rules::shards::{Part, positions};
 use crate::rules::{
     Decisions, description, findings, is_undecided, needs_table_fence, open_routines, unplanned,
@@ -45,6 +45,12 @@ impl<'a> Draft<'a> {
         options: &'a Discover,
         decisions: &Decisions,
     ) -> Result<Self, Error> {
+        if existing.shards.is_empty() == existing.sharding.is_some() {
+            return Err(Error::invalid("--shards is needed exactly if --source is repeated").with_hint(
+                "nothing was written: pass --source for each shard, with `--shards interleaved` if \
+                 each has its own offset, or `--shards ranges` if each has its own range of IDs",
+            ));
+        }
         let mut shards = Shard::unscoped(existing, source).await?;
         let mut plan = Plan { shards: existing.shards.clone(), ..existing.of_shard(0) };
         let Shard { survey, source, .. } = &mut shards[0];
@@ -172,10 +178,7 @@ impl<'a> Draft<'a> {
         let by_shard = try_join_all(shards.collect::<Vec<_>>()).await?;
         let of_supply = |supply: usize| {
             let each = self.shards.iter().zip(&by_shard).map(|(shard, measured)| {
-                measured[supply]
-                    .as_ref()
-                    .copied()
-                    .map_err(|error| shard.locate(error.in_one_line()))
+                measured[supply].as_ref().copied().map_err(|error| unreadable(shard, error))
             });
             each.collect()
         };
@@ -190,7 +193,11 @@ impl<'a> Draft<'a> {
         others: Option<i64>,
     ) -> Result<Proposal, String> {
         let (all, direction) = (all?, found.direction());
-        let is_ahead = all.iter().any(|own| own.reading.is_ahead(direction));
+        let shards = self.positions(found, &all).await?;
+        let mut advancing = all.iter().enumerate();
+        let is_ahead = advancing.any(|(index, own)| {
+            own.reading.is_ahead(direction) && shards.get(index).is_none_or(|own| !own.keeps_range)
+        });
         if !needs_table_fence(&self.plan, found)
             && self.plan.rows == Some(Rows::Stay)
             && !(found.lacks_counter() || found.clock.is_some() || is_ahead)
@@ -211,25 +218,26 @@ impl<'a> Draft<'a> {
         if self.plan.rows.is_none() && found.fence == Fence::Counter {
             remarks.extend(found.rejections.iter().cloned());
         }
-        let mut details = Details {
+        let details = Details {
             counter_table: generators::counter_table(found, all.iter().map(|own| own.reading)),
             is_clock: found.clock.is_some(),
-            shards: Vec::new(),
+            shards,
         };
-        if self.shards.len() > 1 {
-            let parts = self.shards.iter_mut().zip(&all).enumerate();
-            let parts = parts.map(|(index, (Shard { source, survey, .. }, measured))| {
-                let supply = self.plan.supply_in(index, &found.supply);
-                Part { source, survey, supply, reading: measured.reading }
-            });
-            let mut parts: Vec<_> = parts.collect();
-            let positions = positions(&mut parts, found, planned.last_of_source()).await;
-            details.shards = positions.map_err(|error| error.in_one_line())?;
-        }
-        if details.shards.iter().any(|position| position.boundary.is_some()) {
-            remarks.push(RANGES.to_owned());
-        }
         Ok(Proposal { planned, details, remarks, measured })
+    }
+
+    async fn positions(
+        &mut self,
+        found: &Found,
+        all: &[Measured],
+    ) -> Result<Vec<ShardPosition>, String> {
+        let Some(sharding) = self.plan.sharding else { return Ok(Vec::new()) };
+        let parts = self.shards.iter_mut().zip(all).enumerate();
+        let parts = parts.map(|(index, (Shard { source, survey, .. }, measured))| {
+            let supply = self.plan.supply_in(index, &found.supply);
+            Part { source, survey, supply, reading: measured.reading }
+        });
+        positions(&mut parts.collect::<Vec<_>>(), found, sharding).await
     }
 
     /// Reports an entry that cannot be fenced, or not as the situation requires.
@@ -256,12 +264,15 @@ struct Proposal {
     measured: Measured,
 }
 
-const RANGES: &str = "the shards with a `boundary` issue a range before another shard's, so `extend` \
-    and `rollback` leave them in it. If they interleave their IDs instead, remove `boundary`";
-
 const NO_TARGET_IDS: &str = "its IDs are not a counter's own values, so only a table fence can stop \
     them, and that also rejects target IDs. Discover again with --ignore for it, or switch it with a \
     short downtime: see \"Keys that need a table fence\" in docs/reference/migration-reference.md";
+
+fn unreadable(shard: &Shard<'_>, error: &Error) -> String {
+    let advice =
+        "; if only some shards have it, leave it out with --ignore and give it a plan of its own";
+    shard.locate(error.in_one_line() + if shard.index.is_some() { advice } else { "" })
+}
 
 /// Returns the columns that `found` adds to the entry of its counter, if that entry's fence suffices.
 fn new_columns(plan: &Plan, found: &Found) -> Option<Columns> {

@@ -131,8 +131,9 @@ impl Resumption {
     }
 }
 
-const LEFT_RANGE: &str = "it stores target IDs, which have moved its counter out of its range. It \
-    needs a new range, far beyond that of the shard that resumes right after this number";
+const LEFT_RANGE: &str = "it stores target IDs, which have moved its counter out of its range. The \
+    shard with the last range resumes right after this number, so this one needs a new range beyond \
+    all that the other will issue";
 
 /// Says why moving an entry's counter does not move its IDs, if that is so.
 pub(super) async fn why_manual(

@@ -93,7 +93,10 @@ pub async fn rollback_warnings(
         let is_planned = |own: &ColumnPath| shard.plan.entry_of(&Supply::of(own.clone())).is_some();
         for &entry in &chosen {
             let planned = &shard.plan.sequences[entry];
-            if shard.has_own_range(entry) && shard.source.generates_ids(&planned.supply) {
+            if shard.has_own_range(entry)
+                && planned.fence == Fence::Table
+                && shard.source.generates_ids(&planned.supply)
+            {
                 let warning = "it stays in its own range, which a row with a target ID would make \
                     it leave: copy such rows only to the shard with the last range";
                 found.push(Problem::new(&planned.name, warning));

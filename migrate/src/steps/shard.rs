@@ -14,7 +14,8 @@ use crate::source::{Database, Gap, Limit, Source, Survey};
 use crate::supply::Fence;
 
 pub(super) struct Shard<'s> {
-    /// The entries in plan order, each with the boundary that this database enforces.
+    /// The entries in plan order, each with the boundary that this database enforces. That moves
+    /// with `extend`, so they must not be compared with the store.
     pub(super) plan: Plan,
     pub(super) source: &'s mut Database,
     /// The part of the schema that is in scope.
@@ -103,7 +104,7 @@ impl<'s> Shard<'s> {
     pub(super) fn has_own_range(&self, entry: usize) -> bool {
         let positions = &self.plan.details(&self.plan.sequences[entry]).shards;
         let position = self.index.and_then(|index| positions.get(index));
-        position.is_some_and(|position| position.boundary.is_some())
+        position.is_some_and(|position| position.keeps_range)
     }
 
     /// Returns an entry as this database enforces it, and the connection.

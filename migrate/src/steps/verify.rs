@@ -87,6 +87,10 @@ async fn check_counter(
             Suggestion::Extend(&shard.plan.file)
         ));
     }
+    // Rows of the later ranges may have moved here. The shard with the last range is checked.
+    if shard.has_own_range(entry) {
+        return Ok(());
+    }
     let planned = &shard.plan.sequences[entry];
     check_ids_follow_counter(shard.source, planned, &shard.survey, reading).await
 }

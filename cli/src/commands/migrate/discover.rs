@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use lamport_seq::__private::Suggestion;
-use lamport_seq_migrate::__private::{Decisions, Rows, discover_with, extend_with};
+use lamport_seq_migrate::__private::{Decisions, Rows, Sharding, discover_with, extend_with};
 use lamport_seq_migrate::{Discover, Discovery, Fence, Plan, Planned, Scope};
 use serde_json::json;
 
@@ -44,6 +44,9 @@ pub(crate) struct Args {
     /// a bigint.
     #[arg(long, value_name = "WHAT", value_parser = ["stay", "move"], conflicts_with = "fence")]
     rows: Option<String>,
+    /// How the shards, one for each --source, divide their IDs
+    #[arg(long, value_name = "HOW", value_parser = ["interleaved", "ranges"])]
+    shards: Option<String>,
     /// Without --rows, the weakest fence to use; `table` rejects rows with target IDs
     #[arg(long, value_name = "KIND", default_value = "counter", value_parser = ["counter", "table"])]
     fence: String,
@@ -99,6 +102,9 @@ impl Args {
             clocks.flat_map(|(keys, last)| keys.split(',').map(|key| (key.to_owned(), *last)));
         let decisions = Decisions {
             clocks: clocks.collect(),
+            sharding: self
+                .shards
+                .map(|how| if how == "ranges" { Sharding::Ranges } else { Sharding::Interleaved }),
             rows: self.rows.map(|rows| if rows == "stay" { Rows::Stay } else { Rows::Move }),
             counters: counters.collect(),
             independent: self.independent,

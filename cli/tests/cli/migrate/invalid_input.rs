@@ -95,7 +95,7 @@ fn invalid_plan_is_rejected() {
     --- exit 1
     error: the plan is for sqlite [FOLDER]/shop.db, but this source is sqlite [FOLDER]/copy.db
 
-    hint: nothing was changed; if the database has moved, update `source.identity` in the plan
+    hint: nothing was changed; if the database has moved, update `source.identity` in the plan. To add a shard, roll the plan back and discover a new one with --source for each shard
     ");
     assert!(!exists(&env.path("ids.db")), "no store may be created");
 }

@@ -10,6 +10,11 @@ use super::{CUTOVER, FENCE, ROLLBACK, SEED, VERIFY};
 const ORDERS: &str = "CREATE TABLE orders (id SERIAL, n int)";
 const DISCOVER: [&str; 8] =
     ["migrate", "discover", "--rows", "move", "--headroom", "20", "-o", "plan.toml"];
+fn discover<'a>(rows: &'a str, how: &'a str) -> Vec<&'a str> {
+    let discover = DISCOVER.map(|word| if word == "move" { rows } else { word });
+    [&discover[..], &["--shards", how]].concat()
+}
+
 const EXTEND: [&str; 10] = [
     "migrate",
     "extend",
@@ -67,7 +72,7 @@ fn assert_offsets_are_kept(mut shards: Shards, rows: [usize; 2]) {
     for (shop, rows) in shards.0.iter_mut().zip(rows) {
         shop.insert(rows);
     }
-    shards.ok(&[&DISCOVER, &SEED, &FENCE, &VERIFY]);
+    shards.ok(&[&discover("move", "interleaved"), &SEED, &FENCE, &VERIFY]);
     let mut target = Vec::new();
     for steps in [&[&EXTEND[..], &VERIFY][..], &[&CUTOVER, &VERIFY, &ROLLBACK, &ROLLBACK]] {
         target.extend(shards.0[0].alloc("orders", 5));
@@ -113,7 +118,7 @@ fn ranges(engine: Engine) -> Shards {
     for shop in &mut shards.0 {
         shop.insert(5);
     }
-    shards.ok(&[&DISCOVER, &SEED, &FENCE, &VERIFY]);
+    shards.ok(&[&discover("move", "ranges"), &SEED, &FENCE, &VERIFY]);
     shards
 }
 
@@ -169,12 +174,39 @@ fn second_database_is_asked_about_its_id_space(engine: Engine) {
 fn rollback_refuses_a_shard_that_target_ids_have_moved_out_of_its_range() {
     let mut shards = Shards::new(Engine::Sqlite, [ORDERS; 2]);
     shards.0[1].skip_to(1001);
-    let discover = DISCOVER.map(|word| if word == "move" { "stay" } else { word });
-    shards.ok(&[&discover, &SEED, &FENCE, &CUTOVER]);
+    shards.ok(&[&discover("stay", "ranges"), &SEED, &FENCE, &CUTOVER]);
     let id = shards.0[0].alloc("orders", 1)[0];
     assert!(shards.0[0].accepts("orders", id));
     shards.with(&ROLLBACK, |shop, arguments| shop.env().fails(1, "needs a new range", arguments));
     assert_eq!(shards.0[0].alloc("orders", 1), [id + 1]);
+}
+
+#[test]
+fn operator_must_say_how_the_shards_divide_their_ids() {
+    let shards = Shards::new(Engine::Sqlite, [ORDERS; 2]);
+    shards.with(&DISCOVER, |shop, arguments| shop.env().fails(2, "--shards ranges", arguments));
+    let ranges = discover("move", "ranges");
+    shards.with(&ranges, |shop, arguments| shop.env().fails(1, "no separate ranges", arguments));
+}
+
+/// The first shard's largest ID is one of the target's, and says nothing about its range.
+#[test]
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_ranges_survive_a_second_migration() {
+    let mut shards = Shards::new(Engine::Postgres, [ORDERS; 2]);
+    shards.0[1].skip_to(1001);
+    let interleaved = discover("stay", "interleaved");
+    shards.with(&interleaved, |shop, arguments| shop.env().fails(1, "different offset", arguments));
+    for _ in 0..2 {
+        std::fs::remove_file(shards.0[0].env().path("plan.toml")).unwrap();
+        shards.ok(&[&discover("stay", "ranges"), &SEED, &FENCE, &VERIFY]);
+        for id in shards.0[0].alloc("orders", 20) {
+            assert!(shards.0[0].accepts("orders", id));
+        }
+        shards.ok(&[&EXTEND, &VERIFY, &ROLLBACK]);
+        assert_eq!(shards.0.each_mut().map(|shop| shop.insert(5)), [5, 5]);
+    }
+    shards.assert_unique(&[]);
 }
 
 /// The statements of one shard would give another the wrong offset.

@@ -68,7 +68,11 @@ fn sources_rows_stay_without_an_edit_of_the_plan() {
         "--headroom",
         "500",
     ];
-    shop.env().fails(2, "--rows differs", &[&add[..], &["--rows", "move"]].concat());
+    shop.env().fails(
+        2,
+        "differs from what the plan states",
+        &[&add[..], &["--rows", "move"]].concat(),
+    );
     shop.env().ok(&add);
     shop.env().seed_and_fence();
     for name in ["orders", "refunds"] {

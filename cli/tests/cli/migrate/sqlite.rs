@@ -322,6 +322,7 @@ fn source_stops_after_cutover_and_resumes_after_rollback() {
     DROP TRIGGER "lseq_moves_5003_orders";
     COMMIT;
     --- exit 0
+    note: each entry takes the database's write lock, like any other writer; in WAL mode, reads do not wait
     note: dry run, nothing was changed; pass --execute to apply
     "#);
     assert_eq!(env.ok(&["alloc", "orders"]), "5005\n", "a dry run drops nothing");

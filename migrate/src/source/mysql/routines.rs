@@ -124,9 +124,7 @@ pub(super) async fn load(source: &mut MySql) -> Result<Schema, Error> {
             });
         }
     }
-    if !schema.routines.is_empty() {
-        load_relations(source, &mut schema).await?;
-    }
+    load_relations(source, &mut schema).await?;
     schema.cascades = cascades(source).await?;
     Ok(schema)
 }

@@ -17,7 +17,7 @@ pub(super) struct Sequence {
     /// The smallest `MAXVALUE` that the server accepts.
     lowest_end: i64,
     start: i64,
-    pub(super) end: i64,
+    end: i64,
     pub(super) increment: i64,
     cycles: bool,
 }

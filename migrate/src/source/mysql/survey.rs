@@ -10,7 +10,7 @@ use super::routines::{self, FOREIGN_KEYS};
 use crate::error::{Error, ErrorKind};
 use crate::source::analysis::{Analysis, RoutineKind, Schema};
 use crate::source::connection::get;
-use crate::source::{Found, Survey, bigint};
+use crate::source::{Found, Survey};
 use crate::supply::{CounterPath, Supply};
 
 const COLUMNS: &str = "
@@ -28,9 +28,6 @@ const PERIODS: &str = "PERIODS WHERE TABLE_SCHEMA = DATABASE() AND PERIOD <> 'SY
 
 /// MariaDB sequence objects.
 const SEQUENCES: &str = "TABLES WHERE TABLE_SCHEMA = DATABASE() AND TABLE_TYPE = 'SEQUENCE'";
-
-const INTERLEAVING: &str =
-    "SELECT CAST(@@auto_increment_increment AS CHAR), CAST(@@auto_increment_offset AS CHAR)";
 
 /// The SQLSTATE that a user with only table-level grants gets for any other table, existing or not.
 const ACCESS_DENIED: &str = "42000";
@@ -53,9 +50,6 @@ pub(super) async fn survey(source: &mut MySql) -> Result<Survey, Error> {
     let schema = routines::load(source).await?;
     let mut survey = Survey { analysis: Analysis::new(&schema), ..Survey::default() };
     survey.hidden = hidden(source, &privileges, &schema).await?;
-    let settings = source.row(INTERLEAVING).await?;
-    let setting = |index| bigint(&get::<_, String>(&settings, index)?);
-    survey.interleaving = Some([setting(0)?, setting(1)?]);
     source.error_handlers = std::mem::take(&mut survey.analysis.error_handlers);
     source.row_triggers = std::mem::take(&mut survey.analysis.row_triggers);
     source.cascades = schema.cascades;
@@ -114,7 +108,6 @@ async fn sequences(
             Ok(sequence) => {
                 let found = Found {
                     increment_by: sequence.increment,
-                    end: Some(sequence.end),
                     ..Found::counted(supply, (i64::MIN, i64::MAX))
                 };
                 sequences.insert(path, found);

@@ -93,11 +93,10 @@ impl State {
     /// issued nothing.
     fn close(&self, path: &str, last: i64) -> Vec<String> {
         let direction = self.direction();
-        let is_open = self.next().is_some_and(|next| !direction.is_beyond(next, self.bound.end));
         // A sequence that ends at the fence needs a marker to distinguish closed from exhausted.
         let annotate =
             |end| self.annotate(path, last, !direction.is_beyond(self.fence_bound(last), end));
-        if !is_open && !self.bound.cycles {
+        if !self.is_open() && !self.bound.cycles {
             return annotate(self.bound.end).into_iter().collect();
         }
         // `MINVALUE` and `MAXVALUE` must differ.
@@ -160,6 +159,11 @@ impl State {
         format!("SELECT setval({}, {furthest}(last_value, {value})) FROM {path}", literal(path))
     }
 
+    /// Returns whether the next value is within the bound.
+    fn is_open(&self) -> bool {
+        self.next().is_some_and(|next| !self.direction().is_beyond(next, self.bound.end))
+    }
+
     /// Returns the next value, or `None` on overflow.
     fn next(&self) -> Option<i64> {
         self.last_value.checked_add(if self.is_called { self.increment } else { 0 })
@@ -179,7 +183,10 @@ impl State {
     /// is fenced. The saved bound comes last, where earlier releases expect it.
     fn annotate(&self, path: &str, boundary: i64, mark_closed: bool) -> Option<String> {
         let (comment, saved) = self.parse_comment();
-        let is_original = self.bound.cycles || self.direction().is_beyond(self.bound.end, boundary);
+        // A fence of the first release has no note. It is at the boundary, unless it was closed.
+        let is_fence = self.bound.end == self.fence_bound(boundary) || !self.is_open();
+        let is_original =
+            self.bound.cycles || self.direction().is_beyond(self.bound.end, boundary) || !is_fence;
         let marker =
             Some(closed_marker(boundary)).filter(|marker| mark_closed && !comment.contains(marker));
         if marker.is_none() && (saved.is_some() || !is_original) {

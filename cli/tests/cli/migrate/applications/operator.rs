@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use fastrand::Rng;
 
-use super::application::{Application, Dialect, Insert, Space, TICK, Table};
+use super::application::{Application, Dialect, Insert, Layout, Space, TICK, Table};
 use super::generator::OTHER_SCHEMA;
 use super::terminal::{Entry, Reply, Terminal};
 use super::workload::Workload;
@@ -74,6 +74,13 @@ impl<'a> Operator<'a> {
             discover = format!("{discover} {situation}");
         }
         let scope = self.choose_scope();
+        let scope = match self.application.layout {
+            Layout::Interleaved if self.terminal.knows_shared_generators() => {
+                scope + " --shards interleaved"
+            }
+            Layout::Ranges if self.terminal.knows_shared_generators() => scope + " --shards ranges",
+            _ => scope,
+        };
         let create = match self.rows {
             Rows::Unstated => format!("{discover} {scope} -o plan.toml"),
             _ => format!("{discover} {situation} {scope} -o plan.toml"),

@@ -219,7 +219,6 @@ impl Sequence {
             fence: if feed == Feed::Counter { Fence::Counter } else { Fence::Table },
             feed,
             is_computed: feed == Feed::Expression,
-            end: Some(self.end),
             rejections,
             remarks,
             ..Found::counted(Supply { counter: Some(self.path), columns }, bounds)
