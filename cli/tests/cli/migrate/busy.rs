@@ -238,7 +238,7 @@ fn check_rounds(server: &Server) {
         let label = format!("table fence, behind a {time:?} transaction that has {kind}");
         with_writers(server, database, &label, || {
             round(database, "--fence table", |step| {
-                behind_transaction(database, first, time, step)
+                behind_transaction(database, first, time, step);
             });
         });
     }
