@@ -7,7 +7,7 @@ use lamport_seq::__private::Suggestion;
 use super::decisions::{is_undecided, question};
 use super::some_of;
 use crate::error::Problem;
-use crate::plan::{Plan, Planned, Rows, acceptance};
+use crate::plan::{Plan, Planned, Rows, Sharding, acceptance};
 use crate::source::{Found, Opaque, Survey};
 use crate::supply::{ColumnPath, CounterPath, Fence, dotted};
 
@@ -54,7 +54,13 @@ pub fn assumptions(plan: &Plan) -> Vec<String> {
         "clients insert only generated IDs and target IDs into tables with a counter fence"
             .to_owned()
     });
-    entries.chain(lists).chain(explicit).collect()
+    let stay = (plan.rows == Some(Rows::Stay))
+        .then(|| "keys with a counter fence store their counter's values unchanged".to_owned());
+    let sharding = plan.sharding.map(|sharding| match sharding {
+        Sharding::Interleaved => "each shard has its own offset".to_owned(),
+        Sharding::Ranges => "each shard has its own range of IDs".to_owned(),
+    });
+    entries.chain(lists).chain(explicit).chain(stay).chain(sharding).collect()
 }
 
 /// Returns whether stored code could write target IDs to an entry without the operator knowing.

@@ -46,7 +46,7 @@ impl<'a> Draft<'a> {
         decisions: &Decisions,
     ) -> Result<Self, Error> {
         if existing.shards.is_empty() == existing.sharding.is_some() {
-            return Err(Error::invalid("--shards is needed exactly if --source is repeated").with_hint(
+            return Err(Error::invalid("--shards and a repeated --source need each other").with_hint(
                 "nothing was written: pass --source for each shard, with `--shards interleaved` if \
                  each has its own offset, or `--shards ranges` if each has its own range of IDs",
             ));

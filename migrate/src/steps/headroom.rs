@@ -116,6 +116,10 @@ impl Need {
             per_day = per_day.max(measured.per_day());
             let manual = why_manual(shard, entry, measured.reading).await;
             need.manual = need.manual.or(manual.map_err(|own| shard.locate(own.in_one_line()))?);
+            // A SQLite table without `AUTOINCREMENT` continues after its largest row.
+            if need.manual.is_none() && measured.reading.counter.is_none() {
+                need.manual = Some("its IDs do not come from a counter".to_owned());
+            }
             let own = &shard.plan.sequences[entry];
             need.end = direction.nearest(need.end, end_of_columns(own, &shard.survey));
             // A counter skips some IDs at the start of its range, to keep its offset and its pools.

@@ -145,6 +145,9 @@ pub(super) async fn why_manual(
         return Ok(Some("it is a CSV source".to_owned()));
     }
     let planned = &shard.plan.sequences[entry];
+    if reading.counter == Some(0) && shard.source.counter_table(&planned.supply).is_some() {
+        return Ok(Some("its counter table may have no row".to_owned()));
+    }
     let ahead = ids_ahead_of_counter(shard.source, planned, &shard.survey, reading).await?;
     Ok(manual_generator(planned, &shard.survey, reading).or(ahead))
 }

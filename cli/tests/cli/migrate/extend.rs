@@ -102,6 +102,15 @@ fn store_that_lost_the_range_is_reported() {
 }
 
 #[test]
+fn table_without_a_counter_is_not_reported_as_moved() {
+    let shop = Shop::new(Engine::Sqlite, "CREATE TABLE orders (id INTEGER PRIMARY KEY, n int)");
+    shop.env().plan_and_fence("10");
+    let extend = [&EXTEND[..], &["--only", "orders"]].concat();
+    shop.env().fails(1, "its IDs do not come from a counter", &extend);
+    assert_eq!(shop.alloc("orders", 1), [11]);
+}
+
+#[test]
 fn watch_warns_about_an_idle_table_before_it_is_full() {
     let mut shop = Shop::new(Engine::Sqlite, ORDERS);
     shop.env().plan_and_fence("100");

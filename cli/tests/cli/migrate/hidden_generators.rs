@@ -71,6 +71,18 @@ fn counter_table_is_no_independent_key(engine: Engine) {
     env.seed_and_fence();
 }
 
+/// Hibernate inserts the row when it first needs an ID, and starts it at 1.
+#[test]
+fn empty_counter_table_is_not_reported_as_advanced() {
+    let sql =
+        "CREATE TABLE orders_seq (next_val bigint); CREATE TABLE orders (id bigint PRIMARY KEY)";
+    let shop = Shop::new(Engine::Sqlite, sql);
+    shop.env().plan_with("200", &["--rows", "stay", "--counter", "*={table}_seq"]);
+    shop.env().seed_and_fence();
+    shop.alloc("orders", 1);
+    shop.env().fails(1, "its counter table may have no row", &super::ROLLBACK);
+}
+
 fn clock_needs_a_boundary(engine: Engine) {
     let mut shop = Shop::new(
         engine,
