@@ -97,7 +97,11 @@ fn supply_problem(plan: &Plan, found: &Found, survey: &Survey) -> Option<Problem
 /// Describes a supply that no single plan entry covers, and how to add it.
 pub(crate) fn unplanned(plan: &Plan, Found { supply, fence, .. }: &Found) -> Problem {
     let entries: Vec<_> = plan.sequences.iter().filter(|own| own.supply.overlaps(supply)).collect();
-    let fence = if *fence == Fence::Table { ", with `fence = \"table\"`" } else { "" };
+    let fence = if *fence == Fence::Table {
+        ", with `fence = \"table\"`, which rejects target IDs"
+    } else {
+        ""
+    };
     match (&entries[..], &supply.counter) {
         ([], _) => {
             let problem = format!(

@@ -203,11 +203,13 @@ impl Need {
         let planned = &plan.sequences[entry];
         let before = first.saturating_sub(planned.direction().unit());
         let (mut statements, mut has_gap) = (Vec::new(), false);
-        for (shard, _) in shards {
+        for (shard, measured) in shards {
             shard.set_gaps(&plan.gaps(planned, Some(range)), entry);
             let own = &shard.plan.sequences[entry];
             has_gap |= own.last_of_source() != before;
-            let supply = if self.manual.is_some() {
+            // IDs that are computed from a counter would pass the new range if it jumped there.
+            let is_ahead = measured.reading.is_ahead(planned.direction());
+            let supply = if self.manual.is_some() && is_ahead {
                 own.supply.without_counter()
             } else {
                 own.supply.clone()
@@ -221,8 +223,8 @@ impl Need {
         }
         match &self.manual {
             Some(why) if has_gap && !plan.details(planned).is_clock => Err(format!(
-                "the fence {} the IDs from {first} to {last}, but the source cannot be moved there \
-                 because {why}: make its generator go on from {first}",
+                "the fence {} the IDs from {first} to {last}, but the source may not have moved \
+                 there, because {why}: make its generator go on from {first}",
                 if change.execute { "now allows" } else { "would allow" }
             )),
             _ => Ok(Extended { sequence: planned.name.clone(), range, statements }),

@@ -16,7 +16,9 @@ pub(super) struct Sequence {
     next: i64,
     /// The smallest `MAXVALUE` that the server accepts.
     lowest_end: i64,
+    /// The start value, moved to the offset of the values if `RESTART WITH` has changed that.
     start: i64,
+    is_start_moved: bool,
     end: i64,
     pub(super) increment: i64,
     cycles: bool,
@@ -37,13 +39,18 @@ impl MySql {
         let fields = fields.map(|field| format!("CAST({field} AS CHAR)")).join(", ");
         let row = self.row(&format!("SELECT {fields} FROM {name}")).await?;
         let number = |index| bigint(&get::<_, String>(&row, index)?);
+        let (next, end, increment, original) = (number(0)?, number(2)?, number(3)?, number(5)?);
+        // An exhausted sequence stops just after its end, whatever its offset.
+        let value = if next > end { original } else { next };
+        let start = Direction::Ascending.align(original, value, increment.max(1));
         let sequence = Sequence {
             name,
-            next: number(0)?,
-            lowest_end: number(1)?,
-            start: number(5)?,
-            end: number(2)?,
-            increment: number(3)?,
+            next,
+            lowest_end: number(1)?.max(start),
+            start,
+            is_start_moved: start != original,
+            end,
+            increment,
             cycles: number(4)? != 0,
         };
         if sequence.increment < 0 {
@@ -68,18 +75,19 @@ impl Sequence {
     /// Returns the first value whose IDs all lie beyond `last` and beyond those issued so far. It
     /// keeps the sequence's offset, which other shards rely on.
     fn resume_after(&self, last: i64) -> i64 {
-        // An exhausted sequence stops just after its end, whatever its offset.
-        let value = if self.next - 1 == self.end { self.start } else { self.next };
         // A pooling ORM may use the IDs just before a value.
         let from = last.max(self.last_covered_id()).saturating_add(self.increment);
-        Direction::Ascending.align(from, value, self.increment)
+        Direction::Ascending.align(from, self.start, self.increment)
     }
 
     /// Returns the statements that enforce `limit`. `ALTER SEQUENCE` also empties the cache.
     pub(super) fn statements(&self, limit: Limit) -> Vec<String> {
         let name = &self.name;
         let fence_end = |boundary: i64| boundary.saturating_sub(self.increment - 1);
-        let end_at = |end: i64| format!("ALTER SEQUENCE {name} MAXVALUE {end} NOCYCLE");
+        // The start value remembers the offset after the sequence is exhausted.
+        let start =
+            if self.is_start_moved { format!(" START WITH {}", self.start) } else { String::new() };
+        let end_at = |end: i64| format!("ALTER SEQUENCE {name} MAXVALUE {end} NOCYCLE{start}");
         match limit {
             Limit::Fence(boundary) if self.end <= fence_end(boundary) => Vec::new(),
             Limit::Fence(boundary) => vec![end_at(fence_end(boundary))],

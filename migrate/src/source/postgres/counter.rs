@@ -66,6 +66,9 @@ impl State {
     /// Its values may be only a part of each ID, so a cycle that ends before the boundary is kept.
     /// Under the table fences of earlier releases, it may have passed the boundary.
     pub(super) fn statements_with_table_fence(&self, path: &str, limit: Limit) -> Vec<String> {
+        if self.bound.cycles && matches!(limit, Limit::Extend { .. }) {
+            return Vec::new();
+        }
         let Limit::Fence(last) = limit else { return self.statements(path, limit) };
         let is_beyond = |value| self.direction().is_beyond(value, self.fence_bound(last));
         match (is_beyond(self.bound.end), is_beyond(self.last_value)) {

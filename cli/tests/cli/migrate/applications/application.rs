@@ -109,7 +109,7 @@ impl Application {
     /// Returns the statement that makes the unused counter of `space` start at `first`.
     fn start_counter(&self, space: usize, first: i64) -> Option<String> {
         let table = match &self.spaces[space] {
-            Space::Sequence { name, allocation } => {
+            Space::Sequence { name, allocation, .. } => {
                 let increment = allocation.increment() * self.stride();
                 return Some(format!(
                     "ALTER SEQUENCE {name} INCREMENT BY {increment} START WITH {first} \
@@ -131,6 +131,11 @@ impl Application {
             }
             _ => format!("ALTER TABLE {table} AUTO_INCREMENT = {first}"),
         })
+    }
+
+    /// Returns whether the catalog leaves open if a space's IDs are its counter's own values.
+    pub(super) fn is_indirect(&self, space: usize) -> bool {
+        self.tables.iter().any(|table| table.space == space && table.has_indirect_default)
     }
 
     /// Returns the factor by which interleaving multiplies each counter's increment.
@@ -192,7 +197,7 @@ pub(super) enum Space {
     /// A table with one row, which the client replaces to take an ID from its counter.
     Tickets { table: String },
     /// A sequence, including that of a `serial` or identity column.
-    Sequence { name: String, allocation: Allocation },
+    Sequence { name: String, allocation: Allocation, is_cached: bool },
     /// A table whose one row has the next value in `next_val`, as Hibernate keeps it.
     CounterTable { table: String, allocation: Allocation },
     /// The time, which every shard reads from the same clock.
@@ -208,7 +213,7 @@ impl Space {
     /// Returns the name of the sequence whose values are this space's IDs.
     pub(super) fn counter(&self) -> Option<&str> {
         match self {
-            Self::Sequence { name, allocation } if !allocation.is_computed() => Some(name),
+            Self::Sequence { name, allocation, .. } if !allocation.is_computed() => Some(name),
             _ => None,
         }
     }
@@ -264,6 +269,8 @@ pub(super) struct Table {
     pub(super) audit: Option<Audit>,
     /// Whether only the client or dynamic SQL knows where the IDs come from.
     pub(super) has_hidden_origin: bool,
+    /// Whether its default calls the counter through a function, which could change the value.
+    pub(super) has_indirect_default: bool,
     /// The name of the code that restores deleted rows with their old IDs.
     pub(super) undelete: Option<String>,
 }

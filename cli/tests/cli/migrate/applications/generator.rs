@@ -96,6 +96,7 @@ impl Generator<'_> {
             insert: Insert::Never,
             audit: None,
             has_hidden_origin: false,
+            has_indirect_default: false,
             undelete: None,
         };
         let path = table.path();
@@ -220,7 +221,7 @@ impl Generator<'_> {
         let table = self.table(self.application.spaces.len(), id, shape);
         let name = format!("{}_id_seq", self.path(table));
         self.space(match self.dialect {
-            Postgres => Space::Sequence { name, allocation: Allocation::Single },
+            Postgres => Space::Sequence { name, allocation: Allocation::Single, is_cached: false },
             _ => Space::AutoIncrement,
         });
         table
@@ -258,7 +259,7 @@ impl Generator<'_> {
         self.define(format!(
             "CREATE SEQUENCE {name} START WITH {start} INCREMENT BY {increment} {cache}"
         ));
-        self.space(Space::Sequence { name, allocation })
+        self.space(Space::Sequence { name, allocation, is_cached: cache == "CACHE 3" })
     }
 
     fn add_shared_sequence(&mut self) {
@@ -285,7 +286,8 @@ impl Generator<'_> {
                     "CREATE FUNCTION next_{name}() RETURNS bigint LANGUAGE sql AS
                      $$ SELECT {next} $$"
                 ));
-                self.table(space, &format!("bigint DEFAULT next_{name}()"), shape);
+                let table = self.table(space, &format!("bigint DEFAULT next_{name}()"), shape);
+                self.application.tables[table].has_indirect_default = true;
             }
             (3, _) => {
                 let table = self.table(space, "bigint", shape);

@@ -11,6 +11,7 @@ use super::terminal::{Entry, Reply, Terminal};
 use super::workload::{Rejection, Traffic, Workload, Write};
 use crate::env::{TestEnv, ids};
 use crate::migrate::server::Session;
+use crate::seeds::report;
 
 const SEED: &str = "seed plan.toml --execute";
 const FENCE: &str = "fence plan.toml --measure 1ms --execute --lock-timeout 2m --json";
@@ -126,8 +127,12 @@ impl Migration<'_> {
             let is_expected = before.cover(self.application, &rejection)
                 || self.announced.cover(self.application, &rejection)
                 || needed.iter().any(|at| self.operator.workload.is_full(tables[*at].space));
-            // No step announces that it aborts a transaction.
-            if !is_expected || error.to_lowercase().contains("deadlock") {
+            let is_deadlock = error.to_lowercase().contains("deadlock");
+            // The manual says that MySQL can abort a transaction that starts at the very instant of
+            // a lock request. No other source may, and `busy.rs` checks that MySQL seldom does.
+            if is_deadlock && self.application.dialect == Dialect::MySql {
+                report(&format!("MySQL aborted a transaction during {during}"));
+            } else if !is_expected || is_deadlock {
                 let place = format!("{} in shard {shard} during {during}", tables[*table].name);
                 self.faults.insert(format!("unannounced failure: {write:?} on {place}: {error}"));
             }
@@ -167,7 +172,9 @@ impl Migration<'_> {
     fn check_situation(&mut self) {
         for entry in self.operator.terminal.entries() {
             let spaces = self.application.spaces_of(&entry);
-            let is_counted = spaces.iter().all(|space| self.operator.is_counted(*space));
+            let is_counted = spaces.iter().all(|space| {
+                self.operator.is_counted(*space) && !self.application.is_indirect(*space)
+            });
             // The operator answers a finding about such code with a table fence.
             let mut tables = self.application.tables.iter().filter(|table| table.is_in(&entry));
             let is_edited = tables.any(|table| table.undelete.is_some());
@@ -262,6 +269,7 @@ impl Migration<'_> {
         });
         let can_move = |space: &usize| {
             !self.application.is_near_limit(*space)
+                && !self.application.is_indirect(*space)
                 && (spaces[*space].is_counted() || matches!(spaces[*space], Space::Clock))
         };
         let is_done = reply.is_success && (only.is_none() || reply.objects().count() == 1);

@@ -184,7 +184,12 @@ impl<'a> Workload<'a> {
     /// Notes that the latest step gave each shard `headroom` IDs of a space.
     pub(super) fn set_headroom(&mut self, space: usize, headroom: i64) {
         // A fence keeps a whole block clear of the boundary, at whichever end its value is.
-        let certain = headroom - (self.application.step(space) - 1);
+        let step = self.application.step(space);
+        // MariaDB discards up to two cached values when a step locks or alters a sequence, and the
+        // manual counts them as issued.
+        let is_cached =
+            matches!(self.application.spaces[space], Space::Sequence { is_cached: true, .. });
+        let certain = headroom - (step - 1) - if is_cached { 4 * step } else { 0 };
         for generator in &mut self.generators[space] {
             generator.allowance = generator.spent_before_step + certain;
         }
@@ -371,7 +376,7 @@ impl<'a> Workload<'a> {
                 self.sessions[shard].run(&format!("REPLACE INTO {table} (stub) VALUES (1)"))?;
                 (format!("SELECT id FROM {table}"), Allocation::Single)
             }
-            Space::Sequence { name, allocation } => {
+            Space::Sequence { name, allocation, .. } => {
                 (format!("SELECT {}", dialect.nextval(name)), *allocation)
             }
             Space::CounterTable { table, allocation } => {
