@@ -224,7 +224,7 @@ impl Need {
         match &self.manual {
             Some(why) if has_gap && !plan.details(planned).is_clock => Err(format!(
                 "the fence {} the IDs from {first} to {last}, but the source may not have moved \
-                 there, because {why}: make its generator go on from {first}",
+                 there, because {why}: if its generator is still before {first}, advance it to that",
                 if change.execute { "now allows" } else { "would allow" }
             )),
             _ => Ok(Extended { sequence: planned.name.clone(), range, statements }),

@@ -59,7 +59,7 @@ fn table_fence_keeps_rejecting_target_ids(engine: Engine) {
     shop.env().seed_and_fence();
     shop.alloc("orders", 5);
     let extend = [&EXTEND[..], &["--only", "orders"]].concat();
-    shop.env().fails(1, "make its generator go on from 17", &extend);
+    shop.env().fails(1, "still before 17, advance it", &extend);
     shop.env().ok(&VERIFY);
     for (id, belongs_to_source) in [(11, true), (12, false), (16, false), (17, true), (37, false)] {
         assert_eq!(shop.accepts("orders", id), belongs_to_source, "{engine:?} {id}");

@@ -253,8 +253,13 @@ impl<'a> Workload<'a> {
     pub(super) fn continue_after(&mut self, space: usize, first: i64) -> bool {
         let Application { spaces, tables, .. } = self.application;
         if let Space::Independent { counter: Some(counter), .. } = &spaces[space] {
-            self.run(0, &format!("UPDATE {counter} SET next_val = {first}"));
-            return true;
+            // Rejected inserts may already have taken it into the range.
+            let is_before =
+                self.sessions[0].ids(&format!("SELECT next_val FROM {counter}"))[0] < first;
+            if is_before {
+                self.run(0, &format!("UPDATE {counter} SET next_val = {first}"));
+            }
+            return is_before;
         }
         let rejected = self.rejections.len();
         let table = tables.iter().position(|table| table.space == space).unwrap();
