@@ -417,6 +417,8 @@ impl<'a> Workload<'a> {
         let mut issued = self.stored(space, "side = 1");
         issued.extend(&self.deleted[space]);
         issued.sort_unstable();
+        // With or without a migration, MySQL repeats the last ID of a full column.
+        issued.dedup_by(|one, other| one == other && one.0 == i64::from(i32::MAX));
         issued
     }
 
