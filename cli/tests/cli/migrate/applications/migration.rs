@@ -124,7 +124,10 @@ impl Migration<'_> {
         let Application { tables, .. } = self.application;
         for rejection in std::mem::take(&mut self.operator.workload.rejections) {
             let Rejection { shard, table, write, error, needed, .. } = &rejection;
-            let is_expected = before.cover(self.application, &rejection)
+            // MySQL's own error for a full column, which it reaches early by skipping values.
+            let is_full = error.contains("Duplicate entry '2147483647'");
+            let is_expected = is_full
+                || before.cover(self.application, &rejection)
                 || self.announced.cover(self.application, &rejection)
                 || needed.iter().any(|at| self.operator.workload.is_full(tables[*at].space));
             let is_deadlock = error.to_lowercase().contains("deadlock");
