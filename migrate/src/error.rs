@@ -77,6 +77,12 @@ impl Error {
         Self { hint: error.hint(), ..Self::new(kind, with_cause(error)) }
     }
 
+    /// Reports that the error interrupted a step after it had made the changes in `progress`.
+    pub(crate) fn after(&self, progress: &str) -> Self {
+        let message = format!("{progress}; run this step again to finish it");
+        Self::new(self.kind, message).with_source(self.in_one_line())
+    }
+
     /// Prefixes the message with the affected columns or shard.
     pub(crate) fn about(mut self, what: impl fmt::Display) -> Self {
         self.message = format!("{what}: {}", self.message);

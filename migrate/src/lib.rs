@@ -61,7 +61,7 @@ pub mod __private {
     pub use crate::rules::{Decisions, assumptions, is_enforced, tables};
     pub use crate::source::{connect_shards, locks};
     pub use crate::steps::{
-        Extended, Headroom, add_headroom, cutover_idle, discover_with, extend_with, is_low,
+        Extended, Headroom, add_headroom, cutover_with, discover_with, extend_with, is_low,
         rollback_warnings,
     };
     pub use crate::watermarks::SqlWatermarks;

@@ -91,9 +91,8 @@ impl Decisions {
         let (mut general, named): (Vec<_>, Vec<_>) = answers.partition(|(key, _)| *key == ALL);
         let has = |answer| general.iter().any(|(_, given)| *given == answer);
         let has_clock = general.iter().any(|(_, answer)| matches!(answer, Answer::Clock(_)));
-        if (has(Answer::Independent) && has(Answer::Ignored))
-            || (has_clock && (has(Answer::Independent) || has(Answer::Ignored)))
-        {
+        let given = [has_clock, has(Answer::Independent), has(Answer::Ignored)];
+        if given.into_iter().filter(|is_given| *is_given).count() > 1 {
             let message = "only one of --clock, --independent and --ignore can apply to '*'";
             return Err(invalid(message.to_owned()));
         }

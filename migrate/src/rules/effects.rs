@@ -82,6 +82,6 @@ pub(crate) fn other_generators(plan: &Plan, survey: &Survey) -> Option<Problem> 
 /// Returns the last ID that the source's columns can store for an entry.
 pub(crate) fn end_of_columns(planned: &Planned, survey: &Survey) -> i64 {
     let direction = planned.direction();
-    let ends = survey.sharing(&planned.supply).map(Found::end_of_columns);
+    let ends = survey.overlapping(&planned.supply).map(Found::end_of_columns);
     ends.reduce(|a, b| direction.nearest(a, b)).unwrap_or(direction.after(0, u64::MAX))
 }

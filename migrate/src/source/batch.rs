@@ -56,11 +56,10 @@ impl Database {
                 if done == 0 || is_rehearsal {
                     return Err(error);
                 }
-                let message = format!(
-                    "{done} of {} tables and counters were changed; run this step again to finish it",
-                    batches.len()
+                let total = batches.len();
+                return Err(
+                    error.after(&format!("{done} of {total} tables and counters were changed"))
                 );
-                return Err(Error::new(error.kind(), message).with_source(error.in_one_line()));
             }
             Ok(())
         })

@@ -35,7 +35,7 @@ impl Survey {
     }
 
     /// Returns the supplies that have the counter or a column of `supply`.
-    pub(crate) fn sharing<'a>(&'a self, supply: &'a Supply) -> impl Iterator<Item = &'a Found> {
+    pub(crate) fn overlapping<'a>(&'a self, supply: &'a Supply) -> impl Iterator<Item = &'a Found> {
         self.found.iter().filter(|found| found.supply.overlaps(supply))
     }
 }

@@ -62,26 +62,16 @@ pub async fn cutover(
     change: Change,
     options: &Cutover,
 ) -> Result<Result<Report<Closed>, Vec<Problem>>, Error> {
-    close(plan, source, store, change, options, false).await
+    cutover_with(plan, source, store, change, options, false).await
 }
 
-/// Like [`cutover()`], but closes the entries that issue no ID while it watches, even if a trigger
-/// runs dynamic SQL. The others are reported as problems, and stay fenced.
+/// Like [`cutover()`]. With `only_idle`, closes the entries that issue no ID while it watches, even
+/// if a trigger runs dynamic SQL. The others are reported as problems, and stay fenced.
 ///
 /// # Errors
 ///
 /// Those of [`cutover()`].
-pub async fn cutover_idle(
-    plan: &Plan,
-    source: &mut Source,
-    store: &StoreHandle,
-    change: Change,
-    options: &Cutover,
-) -> Result<Result<Report<Closed>, Vec<Problem>>, Error> {
-    close(plan, source, store, change, options, true).await
-}
-
-async fn close(
+pub async fn cutover_with(
     plan: &Plan,
     source: &mut Source,
     store: &StoreHandle,

@@ -125,7 +125,7 @@ impl Need {
             // A counter skips some IDs at the start of its range, to keep its offset and its pools.
             let block = shard.source.counter_table(&own.supply).map(|(_, block)| block.into());
             let steps =
-                shard.survey.sharing(&own.supply).map(|own| own.increment_by.unsigned_abs());
+                shard.survey.overlapping(&own.supply).map(|own| own.increment_by.unsigned_abs());
             skipped =
                 steps.map(|step| (step - 1).saturating_mul(2)).chain(block).fold(skipped, u64::max);
         }

@@ -18,7 +18,7 @@ mod verify;
 mod watch;
 
 pub use self::change::Change;
-pub use self::cutover::{Closed, Cutover, cutover, cutover_idle};
+pub use self::cutover::{Closed, Cutover, cutover, cutover_with};
 pub use self::discover::{Discover, Discovery, discover, discover_with, extend, extend_with};
 pub use self::fence::{Fenced, fence};
 pub use self::headroom::{Extended, Headroom, add_headroom};

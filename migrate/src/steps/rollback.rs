@@ -109,8 +109,7 @@ pub async fn rollback_warnings(
                 found.extend(copies.into_iter().map(|copy| Problem::new(&dotted(column), copy)));
             }
         }
-        let locate = |own: Problem| Problem { problem: shard.locate(&own.problem), ..own };
-        warnings.extend(found.into_iter().map(locate));
+        warnings.extend(found.into_iter().map(|problem| shard.locate_problem(problem)));
     }
     Ok(warnings)
 }

@@ -120,6 +120,10 @@ impl<'s> Shard<'s> {
         }
     }
 
+    pub(super) fn locate_problem(&self, problem: Problem) -> Problem {
+        Problem { problem: self.locate(&problem.problem), ..problem }
+    }
+
     pub(super) fn not_read(&self, error: Error) -> Error {
         match self.index {
             Some(_) => error.about(format!("shard {} was not read", self.source.address)),
@@ -132,7 +136,7 @@ impl<'s> Shard<'s> {
         let hidden = self.survey.hidden.iter();
         let hidden = hidden.map(|problem| Problem::new(&self.plan.source, problem.clone()));
         let problems = findings(&self.plan, &self.survey).into_iter().chain(hidden);
-        problems.map(|own| Problem { problem: self.locate(&own.problem), ..own }).collect()
+        problems.map(|problem| self.locate_problem(problem)).collect()
     }
 }
 

@@ -62,7 +62,7 @@ pub(super) async fn watch_entry(
 ) -> Watched {
     let planned = &shard.plan.sequences[entry];
     let is_closed = is_closed(shard.source, planned).await;
-    let found = shard.survey.sharing(&planned.supply);
+    let found = shard.survey.overlapping(&planned.supply);
     let increment = found.map(|found| found.increment_by.unsigned_abs()).max().unwrap_or(1);
     // This step does not read the store, so it assumes that stored IDs beyond the boundary came from
     // the target.

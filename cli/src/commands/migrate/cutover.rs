@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use lamport_seq::SequenceName;
-use lamport_seq_migrate::__private::cutover_idle;
-use lamport_seq_migrate::{Closed, Cutover, Plan, cutover};
+use lamport_seq_migrate::__private::cutover_with;
+use lamport_seq_migrate::{Closed, Cutover, Plan};
 use serde_json::json;
 
 use super::{
@@ -58,11 +58,8 @@ impl Args {
         let only = if self.except.is_empty() { self.only } else { all_but(&plan, &self.except)? };
         let options = Cutover { over: self.measure, in_use: self.in_use, only };
         let (store, change) = (&client.store, self.change.into());
-        let report = if self.idle {
-            client.wait(cutover_idle(&plan, &mut source, store, change, &options))?
-        } else {
-            client.wait(cutover(&plan, &mut source, store, change, &options))?
-        };
+        let report =
+            client.wait(cutover_with(&plan, &mut source, store, change, &options, self.idle))?;
         let mut outcome = Outcome::new(context, execute);
         let report = match report {
             Ok(report) => report,

@@ -224,11 +224,11 @@ fn check_rounds(server: &Server) {
     }
     server.schema.iter().for_each(|statement| database.run(statement));
     // The quick form shares the servers with other tests, whose transactions can keep it waiting.
-    let patience = if setting("LSEQ_TEST_ROWS").is_some() { "" } else { "--lock-timeout 2m" };
+    let timeout = if setting("LSEQ_TEST_ROWS").is_some() { "" } else { "--lock-timeout 2m" };
     for (fence, options) in [("default fence", ""), ("table fence", "--fence table")] {
         with_writers(server, database, fence, || {
             for _ in 0..setting("LSEQ_TEST_ROUNDS").unwrap_or(2) {
-                round(database, options, |step| lseq(database, &format!("{step} {patience}")));
+                round(database, options, |step| lseq(database, &format!("{step} {timeout}")));
             }
         });
     }

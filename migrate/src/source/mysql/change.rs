@@ -228,11 +228,7 @@ impl MySql {
             if !statements[..done].iter().any(is_change) {
                 return Err(error);
             }
-            let message = format!(
-                "{done} of {} statements were run; run this step again to finish it",
-                statements.len()
-            );
-            return Err(Error::new(error.kind(), message).with_source(error.in_one_line()));
+            return Err(error.after(&format!("{done} of {} statements were run", statements.len())));
         }
         Ok(())
     }

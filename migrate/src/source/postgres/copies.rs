@@ -5,17 +5,19 @@ use super::check::{boundary_in_name, drop_constraint};
 use super::{Postgres, literal, path};
 use crate::error::Error;
 use crate::source::connection::get;
+use crate::source::quoted;
 use crate::supply::{ColumnPath, Supply, dotted};
 
 /// The fences that other tables have on a column of the same name. A copy is certainly ours if its
 /// column takes IDs from the same sequence, or is in a child table with no generator of its own.
+/// `{column}` stands for the condition that selects the fenced column.
 const COPIES: &str = "
 WITH RECURSIVE tree AS (
     SELECT oid FROM own UNION SELECT inhrelid FROM pg_inherits, tree WHERE inhparent = tree.oid
 ), own AS (
     SELECT attrelid AS oid, attname, (SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef
         WHERE adrelid = attrelid AND adnum = attnum) AS expression
-    FROM pg_attribute WHERE attrelid = $1::regclass AND attname = $2
+    FROM pg_attribute WHERE {column}
 )
 SELECT ARRAY[n.nspname, t.relname, a.attname]::text[] AS path, c.conname::text AS name,
     (a.attidentity = '' AND CASE WHEN t.oid IN (SELECT oid FROM tree)
@@ -32,7 +34,7 @@ WHERE c.contype = 'c' AND c.conislocal AND starts_with(c.conname::text, 'lseq_fe
   AND t.oid <> own.oid AND a.attname = own.attname AND t.relpersistence <> 't'
 ORDER BY t.oid";
 
-struct Copy {
+struct CopiedFence {
     column: ColumnPath,
     name: String,
     is_ours: bool,
@@ -40,16 +42,19 @@ struct Copy {
 }
 
 impl Postgres {
-    async fn copies(&mut self, [schema, table, column]: &ColumnPath) -> Result<Vec<Copy>, Error> {
-        let arguments = format!(
-            "{}::regclass AND attname = {}",
+    async fn copies(
+        &mut self,
+        [schema, table, column]: &ColumnPath,
+    ) -> Result<Vec<CopiedFence>, Error> {
+        let condition = format!(
+            "attrelid = {}::regclass AND attname = {}",
             literal(&path([schema, table])),
             literal(column)
         );
-        let sql = COPIES.replace("$1::regclass AND attname = $2", &arguments);
+        let sql = COPIES.replace("{column}", &condition);
         let mut copies = Vec::new();
         for row in self.rows(&sql).await? {
-            copies.push(Copy {
+            copies.push(CopiedFence {
                 column: get(&row, "path")?,
                 name: get(&row, "name")?,
                 is_ours: get(&row, "is_ours")?,
@@ -69,9 +74,12 @@ impl Postgres {
         let copies = self.copies(column).await?.into_iter();
         let ours = copies.filter(|copy| copy.is_ours && !supply.columns.contains(&copy.column));
         // Several columns of an entry can find the same copy.
-        let drop = |copy: Copy| {
-            let statement = drop_constraint(&copy.column, &copy.name);
-            statement.replacen(" DROP CONSTRAINT \"lseq_", " DROP CONSTRAINT IF EXISTS \"lseq_", 1)
+        let drop = |CopiedFence { column: [schema, table, _], name, .. }| {
+            format!(
+                "ALTER TABLE {} DROP CONSTRAINT IF EXISTS {}",
+                path([&schema, &table]),
+                quoted(&name)
+            )
         };
         Ok(ours.map(drop).collect())
     }
@@ -84,7 +92,9 @@ impl Postgres {
         is_planned: impl Fn(&ColumnPath) -> bool,
     ) -> Result<Vec<String>, Error> {
         let mut warnings = Vec::new();
-        for Copy { column: other, name, is_ours, has_same_name } in self.copies(column).await? {
+        for CopiedFence { column: other, name, is_ours, has_same_name } in
+            self.copies(column).await?
+        {
             let is_alike = has_same_name || boundary_in_name(&name) == Some(boundary);
             if is_alike && !is_ours && !is_planned(&other) {
                 warnings.push(format!(
