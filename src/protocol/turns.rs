@@ -126,7 +126,7 @@ impl Turns {
         let mut state = self.lock();
         state.conflicts = state.conflicts.saturating_add(1);
         state.congestion = state.congestion.max(took);
-        let backoff = (6 * took).min(MAX_BACKOFF).mul_f64(rng.fraction());
+        let backoff = (3 * took).min(MAX_BACKOFF).mul_f64(rng.fraction());
         state.not_before = Some(Instant::now() + backoff);
     }
 
@@ -138,11 +138,12 @@ impl Turns {
             state.not_before = None;
         } else {
             // Yield to the clients that are still backing off, whose tags nobody has seen.
-            state.not_before = Some(now + (2 * state.congestion).min(MAX_BACKOFF));
+            state.not_before = Some(now + state.congestion.min(MAX_BACKOFF));
         }
         state.last_write = Some(now);
-        // Clamp the sample, since a fault may have inflated it.
-        state.latency = (state.latency * 7 + took.min(state.latency * 4)) / 8;
+        // A round yields only one sample, so adapt quickly. Clamp it, since a fault may have
+        // inflated it.
+        state.latency = (state.latency + took.min(state.latency * 4)) / 2;
     }
 
     /// Returns whether this client must poll the row before it writes.
@@ -185,9 +186,9 @@ impl Turns {
             });
             return None;
         }
-        // Poll more often as the turn approaches.
-        let distance = (0.4 * f64::from(ahead - 1)).max(0.7);
-        Some(pace.mul_f64(distance * (0.5 + rng.fraction())))
+        // Sleep through most of the turns ahead, because polls take capacity from the writers.
+        let distance = (0.9 * f64::from(ahead - 1)).max(0.5);
+        Some(pace.mul_f64(distance * (0.8 + 0.4 * rng.fraction())))
     }
 }
 
@@ -262,7 +263,7 @@ mod tests {
     async fn latency_outliers_are_clamped_and_rivals_are_bounded() {
         let (turns, own) = (Turns::default(), client(1));
         turns.won(Duration::from_secs(100));
-        assert!(turns.lock().latency < 2 * INITIAL_LATENCY);
+        assert!(turns.lock().latency < 3 * INITIAL_LATENCY);
         for _ in 0..MAX_RIVALS + 10 {
             turns.saw(Uuid::new_v4(), &own);
         }
