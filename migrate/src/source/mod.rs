@@ -133,8 +133,8 @@ trait Catalog {
         format!("UPDATE {table} SET {0} = {value} WHERE {0} < {value}", quoted(column))
     }
 
-    /// Checks privileges by running the statements and rolling back. Does nothing on databases
-    /// without transactional DDL.
+    /// Checks privileges without changing anything. Databases with transactional DDL run the
+    /// statements and roll back.
     fn rehearse(
         &mut self,
         _batch: &Batch,

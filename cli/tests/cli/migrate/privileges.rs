@@ -5,7 +5,7 @@ use std::process::Output;
 use test_support::assert_contains;
 
 use super::server::Database;
-use super::{FENCE, ROLLBACK, SEED, VERIFY};
+use super::{CUTOVER, FENCE, ROLLBACK, SEED, VERIFY};
 
 /// A database user that is dropped when the test ends.
 struct User<'d> {
@@ -150,6 +150,21 @@ fn sources_the_binary_log_error_names_the_required_setting() {
         user.exits(0, &SEED);
         assert_contains!(user.exits(1, &FENCE), "SET GLOBAL log_bin_trust_function_creators = 1");
         database.run("INSERT INTO orders VALUES (NULL)");
+    }
+}
+
+/// A cutover drops triggers before it creates others, and each statement commits.
+#[test]
+#[ignore = "sources: needs MariaDB and MySQL"]
+fn sources_a_cutover_that_cannot_create_triggers_keeps_the_fence() {
+    for database in Database::mariadb_and_mysql() {
+        database.run("CREATE TABLE orders (id int AUTO_INCREMENT PRIMARY KEY)");
+        database.env.plan_and_fence("5");
+        let user = User::new(&database, &["ALL ON {}.*"]);
+        let message = user.exits(1, &CUTOVER);
+        assert_contains!(message, "requires the SUPER privilege");
+        assert!(!message.contains("statements were run"), "{message}");
+        database.env.ok(&VERIFY);
     }
 }
 

@@ -34,6 +34,9 @@ const INTERVAL: Duration = Duration::from_millis(10);
 /// The SQLSTATE of a scalar subquery that returns two rows.
 const TWO_ROWS: &str = "21000";
 
+/// The SQLSTATE of errors without a class of their own, including a missing `SUPER` privilege.
+const GENERAL_ERROR: &str = "HY000";
+
 /// MySQL's table locks, with the transaction that owns each.
 const METADATA_LOCKS: &str = "performance_schema.metadata_locks LEFT JOIN \
      performance_schema.events_transactions_current ON THREAD_ID = OWNER_THREAD_ID AND STATE = \
@@ -42,6 +45,7 @@ const METADATA_LOCKS: &str = "performance_schema.metadata_locks LEFT JOIN \
 impl MySql {
     /// Runs a batch under its lock, or returns [`Error::busy`] if nothing was changed.
     pub(super) async fn attempt(&mut self, batch: &Batch, wait: Duration) -> Result<(), Error> {
+        self.check_trigger_privilege(batch).await?;
         let mut settings = vec![
             // MySQL accepts no shorter timeouts.
             Setting("lock_wait_timeout", 1),
@@ -58,6 +62,22 @@ impl MySql {
         let unlocked = self.connection.run("UNLOCK TABLES".to_owned()).await;
         let restore = self.restore(&settings).await;
         done.and(unlocked).and(restore)
+    }
+
+    /// Fails if the batch creates a trigger and binary logging forbids that. The batch would
+    /// otherwise fail after it has dropped the triggers that it replaces.
+    pub(super) async fn check_trigger_privilege(&mut self, batch: &Batch) -> Result<(), Error> {
+        if !batch.statements.iter().any(|sql| sql.starts_with("CREATE TRIGGER")) {
+            return Ok(());
+        }
+        // The server checks the privilege before it finds that the table does not exist.
+        let name = qualified(&[batch.object[0].clone(), "lseq_privilege_check".to_owned()]);
+        let probe = format!("CREATE TRIGGER {name} BEFORE INSERT ON {name} FOR EACH ROW DO 0");
+        match self.connection.refusal(probe.clone()).await?.as_deref() {
+            // Repeat the statement to get the error itself.
+            Some(GENERAL_ERROR) => self.connection.run(probe).await,
+            _ => Ok(()),
+        }
     }
 
     async fn lock_and_change(&mut self, batch: &Batch, wait: Duration) -> Result<(), Error> {

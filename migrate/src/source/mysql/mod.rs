@@ -269,6 +269,10 @@ impl Catalog for MySql {
         self.attempt(batch, wait).await
     }
 
+    async fn rehearse(&mut self, batch: &Batch, _: Duration) -> Result<(), Error> {
+        self.check_trigger_privilege(batch).await
+    }
+
     fn raise(&self, path: &ColumnPath, value: i64) -> String {
         let [schema, table, column] = path.each_ref().map(|name| quoted(name));
         format!("UPDATE {schema}.{table} SET {column} = {value} WHERE {column} < {value}")
