@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use lamport_seq::__private::Suggestion;
+use lamport_seq::__private::text::shell_word;
 use lamport_seq::Error as StoreError;
 
 use super::measure::Measured;
@@ -109,8 +110,12 @@ pub(super) fn check_bounds(planned: &Planned, survey: &Survey) -> Result<(), Str
 pub(super) fn check_ranges(plan: &Plan, planned: &Planned, value: i64) -> Result<(), String> {
     match plan.ranges(planned).last() {
         Some(&[_, last]) if planned.direction().is_beyond(last, value) => Err(format!(
-            "the store has lost the reservation of the source's IDs up to {last}: run {}",
-            Suggestion::RecoverAbove { name: planned.name.as_str(), above: Some(last) }
+            "the store has lost the reservation of the source's IDs up to {last}, so both sides \
+             can issue them: stop the source's writers and run {}; unless you are rolling back, \
+             then give the source a new range with {} and `--only {}`",
+            Suggestion::RecoverAbove { name: planned.name.as_str(), above: Some(last) },
+            Suggestion::Extend(&plan.file),
+            shell_word(planned.name.as_str())
         )),
         _ => Ok(()),
     }

@@ -99,6 +99,7 @@ fn store_that_lost_the_range_is_reported() {
     for step in [&VERIFY[..], &super::ROLLBACK] {
         shop.env().fails(1, "recover --above 36 orders", step);
     }
+    shop.env().fails(1, "`--only orders`", &VERIFY);
 }
 
 #[test]
