@@ -181,8 +181,9 @@ impl Protocol {
     }
 }
 
-/// Returns the deadline for a concurrent creator to finish its second write.
+/// Returns the deadline for a concurrent creator to finish its second write. A long timeout
+/// suggests a slow store, so it extends this wait too.
 pub(crate) fn creation_grace(deadline: Instant) -> Instant {
     let left = deadline.saturating_duration_since(Instant::now());
-    Instant::now() + Duration::from_millis(500).min(left / 2)
+    Instant::now() + Duration::from_millis(500).max(left / 20).min(left / 2)
 }
