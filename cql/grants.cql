@@ -11,7 +11,7 @@ GRANT SELECT ON counters TO lseq_client;
 GRANT MODIFY ON counters TO lseq_client;
 GRANT SELECT ON sequences TO lseq_client;
 GRANT SELECT ON lseq_meta TO lseq_client;
--- Durable watermarks. Without these grants IDs are issued, but a rollback may go undetected.
+-- Durable watermarks. Without these grants IDs are issued, but lost writes may go undetected.
 GRANT SELECT ON watermarks TO lseq_client;
 GRANT MODIFY ON watermarks TO lseq_client;
 -- Notices. Without these grants, servers need a restart after `advance`, `drop` or `recover`.

@@ -146,7 +146,7 @@ pub(crate) fn store(
             target: "lamport_seq::watermarks",
             hint = "set LSEQ_WATERMARK_DIR to a directory, or to `off`",
             "neither XDG_STATE_HOME nor HOME is an absolute path, so this host keeps no \
-             watermarks and a rollback may go undetected"
+             watermarks and lost writes may go undetected"
         );
     }
     #[cfg(feature = "migrate")]

@@ -30,7 +30,7 @@ impl Protocol {
                 let sequence = self.name();
                 tracing::warn!(
                     target: "lamport_seq::watermarks", %sequence,
-                    "cannot report the rollback to other clients: {error}"
+                    "cannot report the lost writes to other clients: {error}"
                 );
             }
         }

@@ -446,7 +446,7 @@ async fn s18_optional_locations_warn_once_and_resume_when_fixed() {
         alloc(&store).await.unwrap();
         sleep(60 * SECOND).await;
     }
-    assert_eq!(log.text().matches("a rollback may go undetected").count(), 2, "{}", log.text());
+    assert_eq!(log.text().matches("lost writes may go undetected").count(), 2, "{}", log.text());
     *host.write_error.lock().unwrap() = None;
     alloc(&store).await.unwrap();
     assert_eq!(host.value("test").await, 40);

@@ -105,7 +105,7 @@ fn live_s17_s19_default_options_detect_a_rollback() {
     for env in [unwritable, live.new_env().without("XDG_STATE_HOME")] {
         let output = env.run(&["alloc", "orders", "--count", "3", "--block", "1"]);
         assert!(output.contains("--- exit 0"), "{output}");
-        assert_eq!(output.matches("a rollback may go undetected").count(), 2, "{output}");
+        assert_eq!(output.matches("lost writes may go undetected").count(), 2, "{output}");
     }
 }
 

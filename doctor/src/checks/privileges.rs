@@ -97,7 +97,7 @@ pub(super) fn missing_watermark_grants(facts: &Facts) -> Vec<Draft> {
     }
     roles.dedup();
     let problem = format!(
-        "clients may miss a rollback: {} can reserve IDs but cannot use {}",
+        "clients may miss lost writes: {} can reserve IDs but cannot use {}",
         join_names(&roles),
         keyspace.watermarks
     );

@@ -73,14 +73,14 @@ fn describe_location(location: &UnavailableLocation) -> Draft {
     let UnavailableLocation { is_required, if_missing, cause } = location;
     if let Some(advice) = if_missing {
         let problem = format!(
-            "{}; clients would create it empty, and could then miss a rollback",
+            "{}; clients would create it empty, and could then miss lost writes",
             cause.reason
         );
         let lost = "if the directory was lost, create it in the same way; if the store may have lost \
             writes too, follow docs/guides/recovery.md before you start a client";
         return Draft::new(problem, Fix::manual(advice).and(lost)).danger();
     }
-    let effect = if *is_required { "allocation fails" } else { "clients may miss a rollback" };
+    let effect = if *is_required { "allocation fails" } else { "clients may miss lost writes" };
     let fix = match &cause.grant {
         Some(command) => Fix::run([command.clone()]),
         None => Fix::manual("restore access to that location; see docs/reference/lost-writes.md"),

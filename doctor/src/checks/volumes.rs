@@ -19,7 +19,7 @@ pub(super) fn watermark_space(facts: &Facts) -> CheckResult {
             Err(cause) => return Some(Draft::unreadable(cause)),
         };
         let effect =
-            if origin.is_required { "allocation fails" } else { "clients may miss a rollback" };
+            if origin.is_required { "allocation fails" } else { "clients may miss lost writes" };
         let problem = format!(
             "the volume of {} has {} of {} MiB free; when it is full, {effect}",
             origin.location,

@@ -30,7 +30,7 @@ pub(crate) enum AllocError {
     ShuttingDown,
     #[error("the server has not been able to check its store yet, and allocated nothing")]
     Starting,
-    #[error("`{0}` is being recovered after a rollback, and nothing was allocated")]
+    #[error("`{0}` is being recovered after lost writes, and nothing was allocated")]
     Recovering(SequenceName),
     #[error("too many clients are listing sequences; retry, or filter by name")]
     Busy,

@@ -159,7 +159,7 @@ impl Location {
             // `lseq` shows this target even without `-v`.
             tracing::warn!(
                 target: "lamport_seq::watermarks", hint,
-                "{context}, so a rollback may go undetected: {error}"
+                "{context}, so lost writes may go undetected: {error}"
             );
         }
         Ok(T::default())

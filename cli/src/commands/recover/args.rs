@@ -37,7 +37,7 @@ pub(crate) struct Args {
     /// Apply the proposed changes
     #[arg(long)]
     pub(super) execute: bool,
-    /// Copy this host's evidence of a rollback to the store, so that all clients refuse and a
+    /// Copy this host's evidence of lost writes to the store, so that all clients refuse and a
     /// recovery on any host finds it; advances nothing
     #[arg(long, conflicts_with_all = [
         "execute", "from", "keys", "without_keys", "all_keys", "above", "margin", "key_margin",

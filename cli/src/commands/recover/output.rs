@@ -16,7 +16,7 @@ pub(super) fn text(plan: &Plan, sources: &[Source], is_executed: bool) -> String
             "keys not checked"
         }
         (Action::Keep, _) if evidence.contradictions().next().is_some() => "cannot advance",
-        (Action::Keep, _) => "no rollback found",
+        (Action::Keep, _) => "no lost writes found",
         (Action::Advance, false) => "would advance",
         (Action::Advance, true) => "advanced",
         (Action::Restore, false) => "would restore",
@@ -98,7 +98,7 @@ fn describe_keys(plan: &Plan, sources: &[Source], add: &mut impl FnMut(&str, Str
     let state = match row {
         None => "missing",
         Some(row) if row.retired => "dropped",
-        Some(_) if plan.evidence.is_awaiting_recovery() => "stopped after the rollback of a key",
+        Some(_) if plan.evidence.is_awaiting_recovery() => "stopped because a key has lost writes",
         Some(_) => "present",
     };
     add("parent row", state.to_owned());

@@ -54,7 +54,7 @@ fn only_execute_changes_a_sequence_and_only_once() {
     ");
     let execute = ["recover", "orders", "--execute", "--complete", "--margin=1000000"];
     assert_snapshot!(env.run(&[&execute[..], &["--json", "-q"]].concat()), @r#"{"sequence":"orders","action":"advance","before":10,"after":1000050,"next":1000051,"margin":1000000,"changed":true,"dry_run":false,"definition":{"start_value":1,"increment_by":1,"min_value":1,"max_value":9223372036854775807,"strict":false},"may_be_incomplete":true,"sources":["the store watermark in sqlite:[FOLDER]/ids.db","the reservation records"],"evidence":[{"kind":"watermark","source":"the store watermark in sqlite:[FOLDER]/ids.db","value":50,"contradicts":true},{"kind":"records","source":"the reservation records","value":50,"contradicts":true}],"blockers":[],"warnings":[]}"#);
-    assert!(env.ok(&execute).contains("no rollback found"));
+    assert!(env.ok(&execute).contains("no lost writes found"));
     assert_eq!(env.ok(&["alloc", "orders"]), "1000051\n");
     env.fails(1, "lseq recover", &["alloc", "invoices"]);
 }

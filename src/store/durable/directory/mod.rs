@@ -76,7 +76,7 @@ fn warn_if_unread(database: Option<&std::path::Path>) {
         WARNED.call_once(|| {
             tracing::warn!(
                 target: "lamport_seq::watermarks", hint = "enable the `sqlite` feature",
-                "cannot read {}, so the rollback of a key may go undetected", path.display()
+                "cannot read {}, so lost writes of keys may go undetected", path.display()
             );
         });
     }

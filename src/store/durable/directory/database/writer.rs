@@ -61,7 +61,7 @@ impl Writer {
             let path = self.path.display();
             tracing::warn!(
                 target: "lamport_seq::watermarks",
-                "{path} was removed or replaced, so a rollback of keys may go undetected"
+                "{path} was removed or replaced, so lost writes of keys may go undetected"
             );
             self.open = None;
         }
