@@ -18,7 +18,7 @@ use crate::secret;
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Validated connection settings.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Settings {
     pub(crate) url: String,
     pub(crate) password: Option<String>,
@@ -32,16 +32,19 @@ pub(crate) struct Settings {
 }
 
 /// The watermark locations outside the store.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct WatermarkSettings {
     /// The host location and the scope.
     pub(crate) options: WatermarkOptions,
     pub(crate) independent: Option<Independent>,
+    /// Whether `lseq init` was told that the store needs no independent store.
+    pub(crate) is_independent_off: bool,
     /// Whether the default host location applies, but the user has no state directory.
     pub(crate) lacks_state_dir: bool,
 }
 
 /// The store that `--watermark-store` selects.
+#[derive(Clone)]
 pub(crate) enum Independent {
     /// A cluster or a SQLite file.
     Store(Box<Settings>),

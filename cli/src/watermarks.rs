@@ -46,6 +46,7 @@ impl WatermarkFlags {
         let url = resolve("store", self.watermark_store.as_ref(), config.watermark_store.as_ref());
         if self.is_for_init {
             if let Ok(Some(url)) = url {
+                settings.watermarks.is_independent_off = url.eq_ignore_ascii_case("off");
                 settings.watermarks.independent = sql_database(&url, settings.timeout())?;
             }
             return Ok(settings);

@@ -17,8 +17,8 @@ use super::record_queue::RecordQueue;
 use super::record_writer::RecordWriter;
 use super::sequence_state::SequenceState;
 use super::{
-    Locations, Row, Store, StoreError, StoreFuture, Urgency, WatermarkFailure, WatermarkOptions,
-    WatermarkOrigin, WatermarkReport,
+    Locations, Row, Store, StoreError, StoreFuture, Urgency, WatermarkFailure, WatermarkKind,
+    WatermarkOptions, WatermarkOrigin, WatermarkReport,
 };
 use crate::error::Error;
 use crate::runtime::{Backoff, ClientRng, Clock, OsClock, OsEntropy, deadline, lock};
@@ -155,6 +155,31 @@ impl StoreHandle {
     pub async fn check_watermark_locations(&self, timeout: Duration) -> Result<(), Error> {
         let checked = self.0.locations.check_exist(deadline(timeout)?).await;
         checked.map_err(|error| Error::from_read_error(self.0.location.clone(), timeout, error))
+    }
+
+    /// Fails if the store requires an independent store that this handle does not use.
+    #[doc(hidden)]
+    pub async fn check_independent_store(&self, deadline: Instant) -> Result<(), StoreError> {
+        self.0.locations.check_registration(deadline).await
+    }
+
+    /// Makes clients that start from now on use this handle's independent store, and fails if the
+    /// store requires another. If the handle has none, lifts the requirement.
+    #[doc(hidden)]
+    pub async fn register_independent_store(&self, timeout: Duration) -> Result<(), Error> {
+        let (rng, deadline) = self.begin(timeout).await?;
+        let locations = &self.0.locations;
+        if !self.has_independent_store() {
+            return self
+                .retry_read(&rng, deadline, || Box::pin(locations.unregister(deadline)))
+                .await;
+        }
+        let tag = rng.attempt()?;
+        self.retry_read(&rng, deadline, || Box::pin(locations.register(tag, deadline))).await
+    }
+
+    pub(crate) fn has_independent_store(&self) -> bool {
+        self.watermark_origins().iter().any(|origin| origin.kind == WatermarkKind::Independent)
     }
 
     /// Fails unless each of `failures` comes from an optional location that does not exist.

@@ -35,7 +35,9 @@ const FIRST_SEQUENCE_NOTE: &str = if cfg!(feature = "migrate") {
 /// unchanged. A step that times out is retried until --timeout, which is two minutes by default.
 ///
 /// If --watermark-store names a PostgreSQL, MySQL or MariaDB database, also creates the table
-/// `lseq_watermarks` there, and reports that on standard error.
+/// `lseq_watermarks` there, and reports that on standard error. Clients that start without that
+/// database are then refused. `--watermark-store off` lifts this requirement: stop every client
+/// first, and see docs/reference/lost-writes.md.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"With --json:
   {"statement":"CQL","dry_run":..} for each statement.
@@ -91,15 +93,25 @@ impl Args {
             let runner = context.runner(settings.timeout.unwrap_or(TIMEOUT))?;
             // Checked first, so that an unsuitable database is refused before anything changes.
             let table = watermarks::Table::inspect(database, runner)?;
-            self.store(context, settings, !table.exists)?;
-            table.create(context.printer, self.dry_run)?;
+            self.store(context, settings.clone(), true)?;
+            if self.dry_run {
+                table.create(context.printer, true)?;
+            } else {
+                table.register(&context.connect_with(settings, false)?, context.printer)?;
+            }
             return Ok(Exit::Done);
         }
-        self.store(context, settings, false)?;
+        let unregisters = settings.watermarks.is_independent_off && !self.dry_run;
+        self.store(context, settings.clone(), unregisters)?;
+        if unregisters {
+            let client = context.connect_with(settings, false)?;
+            client.wait(client.store.register_independent_store(client.timeout()))?;
+            context.printer.note("clients no longer need an independent store");
+        }
         Ok(Exit::Done)
     }
 
-    /// Initializes the store. `has_more` says that a change to the watermark store follows.
+    /// Initializes the store. `has_more` says that a change concerning the watermark store may follow.
     fn store(&self, context: &Context, settings: Settings, has_more: bool) -> anyhow::Result<()> {
         match settings.url.strip_prefix("sqlite:") {
             Some(path) => {

@@ -8,6 +8,7 @@ use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::{Listed, StoreError, StoreErrorKind, WatermarkFailure, WatermarkKind};
 use lamport_seq::{Catalog, Error, SequenceName, StoreHandle};
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::{Options, is_transient, unreadable};
@@ -26,6 +27,15 @@ pub(super) async fn read(
 ) -> ReadResult<Rollbacks> {
     let mut names = names(facts)?;
     let listed = store.list_watermarks(options.timeout).await;
+    if listed.is_err()
+        && let Err(error) = store.check_independent_store(Instant::now() + options.timeout).await
+        && error.kind() == StoreErrorKind::Refused
+    {
+        let cause = Unreadable::because("cannot read the watermarks", &error).hint(error.hint());
+        let unreadable = [(cause.clone(), Vec::new())].into();
+        let unavailable = vec![UnavailableLocation { is_required: true, if_missing: None, cause }];
+        return Ok(Rollbacks { unreadable, unavailable, ..Rollbacks::default() });
+    }
     let (watermarked, failures) =
         listed.map_err(|error| Unreadable::because("cannot list the watermarks", &error))?;
     names.extend(watermarked);

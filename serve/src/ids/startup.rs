@@ -13,12 +13,17 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Ids {
-    /// Checks that the store responds and has valid tables, and returns a follower for it.
+    /// Checks that the store responds, has valid tables and needs no other independent store, and
+    /// returns a follower for it.
     ///
     /// Without the check, a follower would blame a missing keyspace on its own table.
     pub(crate) async fn check_store(&self) -> Result<Follower, StoreError> {
         let deadline = Instant::now() + CHECK_TIMEOUT;
-        let checked = timeout_at(deadline, self.store.store().check(deadline)).await;
+        let check = async {
+            self.store.store().check(deadline).await?;
+            self.store.check_independent_store(deadline).await
+        };
+        let checked = timeout_at(deadline, check).await;
         checked.map_err(|_| StoreError::new(StoreErrorKind::Unknown, "it did not respond"))??;
         let mut follower = Follower::new(&self.store).await;
         if self.auto_recover {

@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use tokio::time::Instant;
 
 use super::locations::Locations;
-use super::report::{WatermarkFailure, WatermarkReport};
+use super::report::{WatermarkFailure, WatermarkKind, WatermarkReport};
 use crate::store::StoreError;
 use crate::values::SequenceName;
 
@@ -38,6 +38,7 @@ impl Locations {
                 Err(error) => report.failures.push(location.failure(error)),
             }
         }
+        self.check_complete(&report.failures, deadline).await?;
         Ok(report)
     }
 
@@ -58,7 +59,21 @@ impl Locations {
                 Err(error) => failures.push(location.failure(error)),
             }
         }
+        self.check_complete(&failures, deadline).await?;
         Ok((names, failures))
+    }
+
+    /// Fails if the registered independent store was not read, unless `failures` already show that
+    /// evidence is missing.
+    async fn check_complete(
+        &self,
+        failures: &[WatermarkFailure],
+        deadline: Instant,
+    ) -> Result<(), StoreError> {
+        if failures.iter().any(|failure| failure.origin.kind != WatermarkKind::Host) {
+            return Ok(());
+        }
+        self.check_registration(deadline).await
     }
 
     /// Fails if a configured location does not exist.

@@ -1,5 +1,6 @@
 //! Reads and raises all watermark locations of a store handle concurrently.
 
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 
 use futures_util::future::{join, join_all};
@@ -33,6 +34,7 @@ pub(crate) struct Locations {
     scope: Option<String>,
     /// The store's identity when it was last read.
     identity: Mutex<Option<StoreIdentity>>,
+    pub(super) is_registration_checked: AtomicBool,
     last_raised: Mutex<Option<SequenceName>>,
     /// The sequences and keys with a scheduled background write.
     scheduled: Mutex<Vec<Arc<SequenceState>>>,
@@ -42,8 +44,9 @@ impl Locations {
     pub(crate) fn new(store: Arc<dyn Store>, options: WatermarkOptions) -> Self {
         let own = store.watermarks().map(|own| Location::optional(WatermarkKind::Store, own));
         let all = own.map(Arc::new).into_iter().chain(options.locations).collect();
-        let (identity, last_raised, scheduled) = Default::default();
-        Self { store, all, scope: options.scope, identity, last_raised, scheduled }
+        let (identity, is_registration_checked, last_raised, scheduled) = Default::default();
+        let scope = options.scope;
+        Self { store, all, scope, identity, is_registration_checked, last_raised, scheduled }
     }
 
     pub(crate) fn options(&self) -> WatermarkOptions {
@@ -144,7 +147,9 @@ impl Locations {
         });
         let (instance, ancestors) = (identity.instance, instances.ancestors.clone());
         let mut report = WatermarkReport { instance, ancestors, ..Default::default() };
-        for (location, read) in self.all.iter().zip(join_all(reads).await) {
+        let (checked, reads) = join(self.check_registration(deadline), join_all(reads)).await;
+        checked?;
+        for (location, read) in self.all.iter().zip(reads) {
             report.found.extend(location.found(read?));
         }
         Ok(report)

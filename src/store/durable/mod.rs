@@ -11,6 +11,7 @@ mod locations;
 mod log;
 mod notes;
 mod options;
+mod registration;
 mod report;
 mod state;
 

@@ -1,19 +1,19 @@
-//! Creates the table of a watermark store in PostgreSQL, MySQL or MariaDB.
+//! Creates and registers the table of a watermark store in PostgreSQL, MySQL or MariaDB.
 
 use std::sync::Arc;
 
-use lamport_seq::store::{StoreError, StoreErrorKind, WatermarkStore as _};
+use lamport_seq::store::{StoreError, StoreErrorKind, WatermarkOptions, WatermarkStore as _};
 use lamport_seq_migrate::__private::SqlWatermarks;
 use tokio::time::Instant;
 
-use crate::client::Runner;
+use crate::client::{Client, Runner};
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::Printer;
 
 /// The table `lseq_watermarks` in a database that is suitable for it.
 pub(super) struct Table {
-    pub(super) exists: bool,
+    exists: bool,
     database: Arc<SqlWatermarks>,
     runner: Runner,
 }
@@ -25,6 +25,21 @@ impl Table {
         let message = format!("cannot use {location}; nothing was changed");
         let exists = exists.map_err(|error| failure(message, Exit::Unavailable, error))?;
         Ok(Self { exists, database, runner })
+    }
+
+    /// Creates the table if it is missing, and makes the clients of the store use it. Fails if they
+    /// use another one.
+    pub(super) fn register(&self, client: &Client, printer: Printer) -> anyhow::Result<()> {
+        if !self.exists {
+            let deadline = Instant::now() + self.runner.timeout;
+            let message = format!("cannot use {}", self.database.watermark_location());
+            let checked = client.wait(client.store.check_independent_store(deadline));
+            checked.map_err(|error| failure(message, Exit::Unavailable, error))?;
+        }
+        self.create(printer, false)?;
+        let options = WatermarkOptions::default().independent(self.database.clone());
+        let store = client.store.with_watermarks(options);
+        Ok(client.wait(store.register_independent_store(self.runner.timeout))?)
     }
 
     /// Creates the table if it is missing. Standard output is reserved for the store itself.

@@ -234,6 +234,36 @@ fn sources_init_creates_a_table_that_migration_ignores() {
 }
 
 #[test]
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_every_client_must_use_the_database_of_init() {
+    const REQUIRED: &str = "requires an independent store that this client does not use";
+    let (right, wrong) = (Durable::postgres(), Durable::postgres());
+    let env = right.initialized_host();
+    env.ok(ALLOC);
+    let store = format!("sqlite:{}", env.path("ids.db").display());
+    let without = TestEnv::bare().with("LSEQ_STORE", &store);
+    let other = wrong.host().with("LSEQ_STORE", &store);
+    without.ok(&["init"]);
+    without.fails(1, REQUIRED, ALLOC);
+    other.fails(1, REQUIRED, &["init"]);
+    other.fails(1, "no table `lseq_watermarks`", ALLOC);
+
+    // The other database may have a table already, for another store.
+    wrong.initialized_host();
+    other.fails(1, REQUIRED, &["init"]);
+    other.fails(1, REQUIRED, ALLOC);
+    assert_eq!(env.ok(ALLOC), "2\n");
+
+    without.ok(&["init", "--watermark-store=off", "--dry-run"]);
+    without.fails(1, REQUIRED, ALLOC);
+    without.ok(&["init", "--watermark-store=off"]);
+    assert_eq!(without.ok(ALLOC), "3\n");
+    other.ok(&["init"]);
+    assert_eq!(other.ok(ALLOC), "4\n");
+    env.fails(1, REQUIRED, ALLOC);
+}
+
+#[test]
 #[ignore = "sources: needs PostgreSQL, MariaDB and MySQL"]
 fn sources_restore_is_detected_and_keys_continue_without_a_gap() {
     for durable in Durable::all() {

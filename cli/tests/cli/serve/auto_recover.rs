@@ -89,6 +89,40 @@ pub(super) fn wait_for_stop(server: &Served, name: &str) -> String {
     reply
 }
 
+/// The recovery would reissue IDs that are missing from the independent store.
+#[test]
+fn clients_without_the_independent_store_are_refused() {
+    const REQUIRED: &str = "requires an independent store that this client does not use";
+    let env = deployment();
+    env.ok(&["create", "tickets", "--per-key"]);
+    let store = format!("sqlite:{}", env.path("ids.db").display());
+    let without = TestEnv::bare().with("LSEQ_STORE", &store);
+    without.write("keys.csv", "acme,5\n");
+    without.ok(&["alloc", "orders"]);
+    let _server = Served::start(&env, &["--auto-recover"]);
+    wait_until("the server registers it", || without.run(&["list"]).contains(REQUIRED));
+
+    let before = env.ok(&["list", "--json"]);
+    for command in [
+        "alloc orders",
+        "alloc tickets --key acme",
+        "import tickets keys.csv",
+        "create items",
+        "advance orders --above 100",
+        "alter orders --max 1000",
+        "drop orders --yes",
+        "status orders",
+        "backup ids.jsonl",
+        "recover --execute",
+        "move --to sqlite:new.db --execute",
+        "doctor",
+    ] {
+        without.fails(1, REQUIRED, &command.split(' ').collect::<Vec<_>>());
+    }
+    assert_eq!(env.ok(&["list", "--json"]), before);
+    without.ok(&["lease", "list"]);
+}
+
 #[test]
 fn sequences_and_keys_continue_after_a_restore() {
     let env = deployment();

@@ -23,7 +23,7 @@ use crate::error::{Error, Suggestion};
 use crate::protocol::{Follower, resume_recovered};
 use crate::runtime::{self, ClientRng, Entropy, Tag};
 use crate::store::crash::{Guard, Losses, Method};
-use crate::store::{NodeStatus, Nodes, Notice, NoticeKind, StoreHandle, WatermarkKind};
+use crate::store::{NodeStatus, Nodes, Notice, NoticeKind, StoreHandle};
 use crate::values::SequenceName;
 
 /// The pause between two looks at the guard.
@@ -56,7 +56,7 @@ impl Follower {
     /// Also recovers the handle's sequences after a crash, as `lseq serve --auto-recover` does.
     ///
     /// With an [independent store](crate::store::WatermarkOptions::independent), sequences and keys
-    /// continue from its watermarks. Without one, every ordinary sequence of the store skips at
+    /// continue from its watermarks, and clients that start without it are refused. Without one, every ordinary sequence of the store skips at
     /// least a million IDs whenever the cluster may have lost writes. A generator that has stopped
     /// in the meantime [can be reopened](crate::Sequence::can_reopen). See
     /// `docs/guides/production.md` for the conditions.
@@ -66,9 +66,7 @@ impl Follower {
     /// `sqlite` feature.
     pub fn auto_recover(mut self) -> Self {
         let (store, entropy) = (self.store.clone(), self.entropy.clone());
-        let mut origins = store.watermark_origins().into_iter();
-        let is_independent = origins.any(|origin| origin.kind == WatermarkKind::Independent);
-        let method = if is_independent { Method::Evidence } else { Method::Skip };
+        let method = if store.has_independent_store() { Method::Evidence } else { Method::Skip };
         let has_nodes = store.store().nodes(&Nodes::default(), Instant::now()).is_some();
         if store.guard().enable(method, has_nodes) {
             let (sender, dropped) = oneshot::channel();
@@ -88,12 +86,15 @@ impl Automatic {
     }
 
     async fn work(&self) {
-        let mut saved = BTreeMap::new();
+        let (mut saved, mut registered) = (BTreeMap::new(), None);
         loop {
             if let Some(losses) = self.guard().losses() {
                 let result = match self.method {
                     Method::Skip => self.skip_if_due(&losses, &mut saved).await,
-                    Method::Evidence => self.continue_if_due(&losses).await,
+                    Method::Evidence => {
+                        let continued = self.continue_if_due(&losses).await;
+                        continued.and(self.register_if_due(&losses, &mut registered).await)
+                    }
                 };
                 if let Err(error) = result {
                     tracing::warn!(%error, hint = error.hint(), "automatic recovery will be retried");
@@ -102,6 +103,30 @@ impl Automatic {
             }
             sleep(TICK).await;
         }
+    }
+
+    /// Registers the independent store at the start and after each possible loss, which may have
+    /// undone that. `registered` is the number of losses at the last time.
+    async fn register_if_due(
+        &self,
+        losses: &Losses,
+        registered: &mut Option<u64>,
+    ) -> Result<(), Error> {
+        if *registered == Some(losses.count) {
+            return Ok(());
+        }
+        let (rng, deadline) = self.catalog(0).begin().await?;
+        let tag = rng.attempt()?;
+        let register = || Box::pin(self.store.locations().register(tag, deadline)) as _;
+        match self.store.retry_read(&rng, deadline, register).await {
+            Err(error) if error.is_retryable() => return Err(error),
+            Err(error) => {
+                tracing::warn!(%error, hint = error.hint(), "cannot register the independent store");
+            }
+            Ok(()) => {}
+        }
+        *registered = Some(losses.count);
+        Ok(())
     }
 
     /// S25: skips after a possible loss, and then records the nodes unless they are `saved`.
