@@ -68,7 +68,8 @@ where
 {
     let runtime =
         || Builder::new_current_thread().enable_time().build().expect("cannot start a runtime");
-    bencher.counter(ItemsCount::new(IDS)).with_inputs(runtime).bench_refs(|runtime| {
+    // Each sample drops its runtime. A prefetch left on an idle one would hold up the other threads.
+    bencher.counter(ItemsCount::new(IDS)).with_inputs(runtime).bench_values(|runtime| {
         runtime.block_on(async {
             for _ in 0..calls {
                 black_box(next().await.expect("the in-memory store cannot fail"));
