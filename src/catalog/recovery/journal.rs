@@ -13,7 +13,7 @@ use crate::catalog::Catalog;
 use crate::error::Error;
 use crate::protocol::moved;
 use crate::runtime::{Clock as _, OsClock};
-use crate::store::{DurableWatermark, Row, StoreError, StoreErrorKind};
+use crate::store::{DurableWatermark, StoreError, StoreErrorKind};
 use crate::values::{LamportTimestamp, SequenceName};
 
 /// The sequences that a recovery has yet to move by the margin.
@@ -102,9 +102,8 @@ impl Journal {
         let next = entries.get(name).map_or(0, |entry| (entry.0.value / 2).saturating_add(1));
         let value = now().max(next).saturating_mul(2).saturating_add(i64::from(is_open));
         let timestamp = LamportTimestamp::new(value, tag);
-        let row = Row { timestamp, created: None, definition: None, retired: false, written: None };
         let (rng, deadline) = catalog.begin().await?;
-        let watermark = DurableWatermark::new(row, Uuid::nil());
+        let watermark = DurableWatermark::journal_entry(timestamp);
         let raise = || table.raise_watermark(scope, name, watermark, deadline);
         catalog.store.retry_read(&rng, deadline, raise).await?;
         entries.insert(name.clone(), Entry(timestamp));

@@ -6,12 +6,11 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use tokio::time::Instant;
-use uuid::Uuid;
 
 use super::entry::DurableWatermark;
 use super::locations::Locations;
 use super::report::WatermarkKind;
-use crate::store::{Row, StoreError};
+use crate::store::StoreError;
 use crate::values::SequenceName;
 
 /// Twice the Unix time of a sequence's last drop or revival, plus 1 after a drop (S26).
@@ -43,11 +42,9 @@ impl Locations {
         deadline: Instant,
     ) -> Result<(), StoreError> {
         let identity = &self.identity(deadline).await?;
-        let timestamp = value.into();
-        let row = Row { timestamp, created: None, definition: None, retired: false, written: None };
+        let note = DurableWatermark::journal_entry(value.into());
         let writes = self.all.iter().map(|location| async move {
             let scope = format!("{kind}/{}/{}", identity.instance, location.scope(identity, None));
-            let note = DurableWatermark::new(row, Uuid::nil());
             let written = location.raise(&scope, name, note, deadline).await;
             if location.origin.kind == WatermarkKind::Host { Ok(()) } else { written }
         });

@@ -13,7 +13,7 @@ use super::entry::DurableWatermark;
 use super::location::Location;
 use super::locations::Locations;
 use super::report::WatermarkKind;
-use crate::store::{Row, StoreError, StoreErrorKind};
+use crate::store::{StoreError, StoreErrorKind};
 use crate::values::{LamportTimestamp, SequenceName};
 
 const SCOPE: &str = "journal/independent";
@@ -93,8 +93,7 @@ impl Locations {
         timestamp: LamportTimestamp,
         deadline: Instant,
     ) -> Result<(), StoreError> {
-        let row = Row { timestamp, created: None, definition: None, retired: false, written: None };
-        let (name, entry) = (name(key)?, DurableWatermark::new(row, Uuid::nil()));
+        let (name, entry) = (name(key)?, DurableWatermark::journal_entry(timestamp));
         for location in self.of_kind(kind) {
             location.store.raise_watermark(SCOPE, &name, entry, deadline).await?;
         }

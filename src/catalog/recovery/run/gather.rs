@@ -10,7 +10,7 @@ use crate::catalog::recovery::plan::MARGIN_IDS;
 use crate::catalog::recovery::{Inventory, RecoveryOptions};
 use crate::error::Error;
 use crate::store::sqlite::SqliteStore;
-use crate::store::{StoreError, StoreErrorKind, WatermarkKind};
+use crate::store::{StoreError, StoreErrorKind};
 use crate::values::SequenceName;
 
 /// The time within which a running server reacts to a notice (S20).
@@ -134,8 +134,7 @@ impl<I: Input> Recovery<I> {
     fn server_delay(&self) -> Duration {
         let store = &self.catalog.store;
         // In both cases, all clients share their evidence before they issue an ID.
-        let is_shared = store.downcast::<SqliteStore>().is_some()
-            || store.watermark_origins().iter().any(|at| at.kind == WatermarkKind::Independent);
+        let is_shared = store.downcast::<SqliteStore>().is_some() || store.has_independent_store();
         self.options.wait.unwrap_or(if is_shared { Duration::ZERO } else { FOLLOWER_DELAY })
     }
 }

@@ -56,10 +56,11 @@ impl Follower {
     /// Also recovers the handle's sequences after a crash, as `lseq serve --auto-recover` does.
     ///
     /// With an [independent store](crate::store::WatermarkOptions::independent), sequences and keys
-    /// continue from its watermarks, and clients that start without it are refused. Without one, every ordinary sequence of the store skips at
-    /// least a million IDs whenever the cluster may have lost writes. A generator that has stopped
-    /// in the meantime [can be reopened](crate::Sequence::can_reopen). See
-    /// `docs/guides/production.md` for the conditions.
+    /// continue from its watermarks, and clients that start without it are refused. Without one,
+    /// every ordinary sequence of the store skips at least a million IDs whenever the cluster may
+    /// have lost writes. A generator that has stopped in the meantime
+    /// [can be reopened](crate::Sequence::can_reopen). See `docs/guides/production.md` for the
+    /// conditions.
     ///
     /// Call this before opening sequences. The recovery runs in a task of its own until the
     /// follower is dropped, and reservations through this handle can fail after that. Requires the
