@@ -26,9 +26,11 @@ impl StoreHandle {
     /// whether they succeeded. Call this before the process exits, even after an error.
     pub async fn flush_watermarks(&self, max_wait: Duration) -> bool {
         let deadline = Instant::now() + max_wait.min(TIMEOUT);
-        let states = self.states_to_flush();
+        let (states, keys) = (self.states(), self.locations().scheduled_keys());
         let flushes = states.iter().map(|state| self.flush_state(state, deadline));
-        timeout(max_wait, join_all(flushes)).await.is_ok_and(|all| all.iter().all(Result::is_ok))
+        let writes = keys.iter().map(|key| self.locations().write_deferred(key, deadline));
+        let results = timeout(max_wait, join(join_all(flushes), join_all(writes))).await;
+        results.is_ok_and(|(sequences, keys)| sequences.iter().chain(&keys).all(Result::is_ok))
     }
 
     async fn flush_state(
@@ -38,10 +40,10 @@ impl StoreHandle {
     ) -> Result<(), StoreError> {
         match state.check() {
             // S19: callers see a stop before the task that detected it has finished publishing.
-            Err(stop) if stop.cause.is_rollback() && state.parent.is_none() => {
+            Err(stop) if stop.cause.is_rollback() => {
                 publish(&**self.store(), self.locations(), state, deadline).await
             }
-            _ => self.locations().write_deferred(state, deadline).await,
+            _ => self.locations().write_deferred(&state.watermarks, deadline).await,
         }
     }
 }

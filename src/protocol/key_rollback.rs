@@ -72,7 +72,7 @@ impl Protocol {
         &self,
         deadline: Instant,
     ) -> Result<Option<(KeyWatermark, Arc<Stop>)>, Error> {
-        let read = || Box::pin(self.locations.recent_keys(&self.state, deadline)) as _;
+        let read = || Box::pin(self.locations.recent_keys(&self.state.watermarks, deadline)) as _;
         let keys: Vec<(KeyWatermark, bool)> =
             self.retry_locations(&mut Retry::until(deadline), read).await?;
         let checks = keys.iter().map(|(key, _)| async move {

@@ -12,7 +12,7 @@ use tokio::time::{Instant, timeout};
 
 use super::{Protocol, Retry};
 use crate::error::{Error, Stop, StopCause};
-use crate::store::{Row, SequenceState, Urgency, WatermarkReport};
+use crate::store::{Row, Urgency, WatermarkReport, WatermarkState};
 use crate::values::{Definition, Key, SequenceName};
 
 /// How long to wait for a quorum read, which one stalled replica can delay, before reading
@@ -201,7 +201,7 @@ impl Protocol {
             Some(created) => Row::is_per_key_identity(created),
             // S17: a watermark outlives the loss of both tables.
             None => {
-                let state = SequenceState::new(parent.clone(), self.state.location.clone());
+                let state = WatermarkState::new(parent.clone(), None);
                 let read = self.retry_read(retry, |p, until| {
                     Box::pin(p.locations.read(&state, Urgency::Immediate, until))
                 });

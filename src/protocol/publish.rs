@@ -46,7 +46,7 @@ pub(super) async fn publish(
     state: &SequenceState,
     deadline: Instant,
 ) -> Result<(), StoreError> {
-    let identity = &locations.identity_of(state, deadline).await?;
+    let identity = &locations.identity_of(&state.watermarks, deadline).await?;
     let (mut known, keys) = (state.watermarks.evidence(), state.watermarks.lost_keys());
     if let Some(row) = state.row() {
         DurableWatermark::new(row, identity.instance).merge_into(&mut known);

@@ -42,7 +42,7 @@ impl<'a> Protection<'a> {
         if self.purpose == Purpose::Operator {
             return self.compare(start, retry).await;
         }
-        let admit = || protocol.guard.admit(&protocol.state);
+        let admit = || protocol.guard.admit(protocol.name(), protocol.parent.is_some());
         loop {
             self.ticket = protocol.ask_guard(retry, admit).await?;
             // S17: read before every attempt, because the retries can span a crash.
@@ -167,7 +167,7 @@ impl Protocol {
             let read = || Box::pin(self.locations.instance_for(&evidence, row, deadline)) as _;
             evidence.instance = self.retry_locations(&mut Retry::until(deadline), read).await?;
         }
-        self.locations.attribute(&self.state, &mut evidence, row);
+        self.locations.attribute(&self.state.watermarks, &mut evidence, row);
         Ok(evidence)
     }
 
@@ -178,7 +178,7 @@ impl Protocol {
         retry: &mut Retry,
     ) -> Result<WatermarkReport, Error> {
         let deadline = retry.deadline;
-        let read = || Box::pin(self.locations.read(&self.state, urgency, deadline)) as _;
+        let read = || Box::pin(self.locations.read(&self.state.watermarks, urgency, deadline)) as _;
         self.retry_locations(retry, read).await
     }
 
@@ -212,7 +212,7 @@ impl Protocol {
         let raise = || {
             // A retry must not be deferred on account of the write that has just failed.
             let urgency = std::mem::replace(&mut urgency, Urgency::Immediate);
-            Box::pin(self.locations.raise(&self.state, row, urgency, deadline)) as _
+            self.send_raise(row, urgency, deadline)
         };
         let raised = self.retry_locations(&mut Retry::until(deadline), raise).await;
         if raised.is_err() {
@@ -228,13 +228,22 @@ impl Protocol {
         })
     }
 
+    fn send_raise<'a>(
+        &'a self,
+        row: &'a Row,
+        urgency: Urgency,
+        deadline: Instant,
+    ) -> StoreFuture<'a, ()> {
+        let (state, parent_row) = (&self.state.watermarks, self.state.parent_row());
+        Box::pin(self.locations.raise(state, row, parent_row, urgency, deadline))
+    }
+
     /// Repeats the last failed watermark write. Reserving before it succeeds would burn one range
     /// after another.
     pub(super) async fn raise_outstanding(&self, deadline: Instant) -> Result<(), Error> {
         let Some(row) = self.state.watermarks.unraised() else { return Ok(()) };
-        let raise =
-            || Box::pin(self.locations.raise(&self.state, &row, Urgency::Immediate, deadline)) as _;
-        self.retry_locations::<()>(&mut Retry::until(deadline), raise).await?;
+        let raise = || self.send_raise(&row, Urgency::Immediate, deadline);
+        self.retry_locations(&mut Retry::until(deadline), raise).await?;
         self.state.watermarks.set_unraised(None);
         Ok(())
     }

@@ -138,11 +138,9 @@ impl StoreHandle {
         self.0.records.flush(timeout).await
     }
 
-    /// Returns the sequences and keys that may have watermarks to write.
-    pub(crate) fn states_to_flush(&self) -> Vec<Arc<SequenceState>> {
-        let mut states = self.0.locations.scheduled_keys();
-        states.extend(lock(&self.0.states).values().cloned());
-        states
+    /// Returns the state of every sequence that has been used through this handle.
+    pub(crate) fn states(&self) -> Vec<Arc<SequenceState>> {
+        lock(&self.0.states).values().cloned().collect()
     }
 
     /// Describes the locations in which this handle keeps durable watermarks.
@@ -228,8 +226,15 @@ impl StoreHandle {
     ) -> Result<(), Error> {
         let (rng, deadline) = self.begin(timeout).await?;
         let (state, _) = self.track(name);
-        let raise =
-            || Box::pin(self.0.locations.raise(&state, row, Urgency::Immediate, deadline)) as _;
+        let raise = || {
+            Box::pin(self.0.locations.raise(
+                &state.watermarks,
+                row,
+                None,
+                Urgency::Immediate,
+                deadline,
+            )) as _
+        };
         self.retry_read(&rng, deadline, raise).await
     }
 

@@ -44,7 +44,7 @@ pub use self::durable::{
     DurableWatermark, FoundWatermark, StoreIdentity, Upkeep, WatermarkDirectory, WatermarkFailure,
     WatermarkKind, WatermarkOptions, WatermarkOrigin, WatermarkReport, WatermarkStore,
 };
-pub(crate) use self::durable::{KeyWatermark, Locations, Urgency};
+pub(crate) use self::durable::{KeyWatermark, Locations, Urgency, WatermarkState};
 pub use self::handle::StoreHandle;
 pub use self::lease::{LeaseChange, LeaseRow, ListedLease};
 pub(crate) use self::lease_watch::LeaseObservation;

@@ -30,7 +30,7 @@ pub(crate) struct SequenceState {
     /// lock-free path checks it before issuing an ID.
     generation: CachePadded<AtomicU64>,
     pub(crate) recording: SharedRecording,
-    pub(crate) watermarks: WatermarkState,
+    pub(crate) watermarks: Arc<WatermarkState>,
 }
 
 #[derive(Debug, Default)]
@@ -49,6 +49,14 @@ impl Progress {
 
 impl SequenceState {
     pub(crate) fn new(sequence: SequenceName, location: Arc<str>) -> Self {
+        Self::with_watermarks(WatermarkState::new(sequence.clone(), None), sequence, location)
+    }
+
+    fn with_watermarks(
+        watermarks: Arc<WatermarkState>,
+        sequence: SequenceName,
+        location: Arc<str>,
+    ) -> Self {
         Self {
             sequence,
             location,
@@ -59,20 +67,22 @@ impl SequenceState {
             is_per_key: AtomicBool::new(false),
             generation: CachePadded(AtomicU64::new(1)),
             recording: SharedRecording::default(),
-            watermarks: WatermarkState::default(),
+            watermarks,
         }
     }
 
     /// Creates the state of the key whose row is `name`.
     pub(crate) fn for_key(parent: &Arc<Self>, name: SequenceName) -> Self {
-        let state =
-            Self { parent: Some(parent.clone()), ..Self::new(name, parent.location.clone()) };
+        let watermarks = WatermarkState::new(name.clone(), Some(parent.watermarks.clone()));
+        let state = Self::with_watermarks(watermarks, name, parent.location.clone());
+        let state = Self { parent: Some(parent.clone()), ..state };
         state.set_per_key(true);
         state
     }
 
-    pub(crate) fn parent_name(&self) -> Option<&SequenceName> {
-        self.parent.as_ref().map(|parent| &parent.sequence)
+    /// Returns the known parent row of a key.
+    pub(crate) fn parent_row(&self) -> Option<Row> {
+        self.parent.as_ref()?.row()
     }
 
     fn lock(&self) -> MutexGuard<'_, Progress> {
@@ -128,10 +138,8 @@ impl SequenceState {
 
     /// Returns the state that replaces this stopped one, starting from `row` (S20).
     pub(super) fn supersede(&self, row: Row) -> Self {
-        let successor = Self {
-            watermarks: self.watermarks.successor(),
-            ..Self::new(self.sequence.clone(), self.location.clone())
-        };
+        let (sequence, location) = (self.sequence.clone(), self.location.clone());
+        let successor = Self::with_watermarks(self.watermarks.successor(), sequence, location);
         successor.raise(row);
         successor.set_per_key(row.is_per_key());
         self.is_superseded.store(true, Ordering::Release);

@@ -15,7 +15,7 @@ use uuid::Uuid;
 
 use self::restarts::Restarts;
 pub use self::restarts::{NodeStatus, Nodes};
-use super::{SequenceState, StoreError, StoreErrorKind};
+use super::{StoreError, StoreErrorKind};
 use crate::runtime::{Clock, lock};
 use crate::values::SequenceName;
 
@@ -119,15 +119,19 @@ impl Guard {
 
     /// Lets an attempt to reserve begin, or fails until it may (S25). Returns `None` if the attempt
     /// needs no [confirmation](Self::confirm).
-    pub(crate) fn admit(&self, sequence: &SequenceState) -> Result<Option<Ticket>, StoreError> {
+    pub(crate) fn admit(
+        &self,
+        name: &SequenceName,
+        is_key: bool,
+    ) -> Result<Option<Ticket>, StoreError> {
         let Some((method, true)) = self.setup.get().copied() else { return Ok(None) };
-        if method == Method::Skip && sequence.parent.is_some() {
+        if method == Method::Skip && is_key {
             return Ok(None);
         }
         let state = self.lock();
         self.check_view(&state)?;
         let is_settled = state.settled == Some(state.losses);
-        if method == Method::Skip && !is_settled && !state.released.contains(&sequence.sequence) {
+        if method == Method::Skip && !is_settled && !state.released.contains(name) {
             return Err(waiting("the cluster may have lost writes, and is being recovered"));
         }
         Ok(Some(Ticket(state.losses)))

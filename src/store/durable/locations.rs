@@ -11,10 +11,10 @@ use super::entry::DurableWatermark;
 use super::location::Location;
 use super::options::WatermarkOptions;
 use super::report::{WatermarkKind, WatermarkOrigin, WatermarkReport};
-use super::state::{Instances, KeyWatermark, WriteTime};
+use super::state::{Instances, KeyWatermark, WatermarkState, WriteTime};
 use super::{StoreIdentity, Upkeep};
 use crate::runtime::{self, TIMEOUT, lock};
-use crate::store::{Row, SequenceState, Store, StoreError};
+use crate::store::{Row, Store, StoreError};
 use crate::values::SequenceName;
 
 /// Whether a call may be coalesced with others.
@@ -37,7 +37,7 @@ pub(crate) struct Locations {
     pub(super) is_registration_checked: AtomicBool,
     last_raised: Mutex<Option<SequenceName>>,
     /// The sequences and keys with a scheduled background write.
-    scheduled: Mutex<Vec<Arc<SequenceState>>>,
+    scheduled: Mutex<Vec<Arc<WatermarkState>>>,
 }
 
 impl Locations {
@@ -64,7 +64,7 @@ impl Locations {
     }
 
     /// Returns the keys with a scheduled background write, which the store handle does not track.
-    pub(crate) fn scheduled_keys(&self) -> Vec<Arc<SequenceState>> {
+    pub(crate) fn scheduled_keys(&self) -> Vec<Arc<WatermarkState>> {
         lock(&self.scheduled).iter().filter(|state| state.parent.is_some()).cloned().collect()
     }
 
@@ -90,7 +90,7 @@ impl Locations {
     /// Returns the identity of the store in which a sequence was opened.
     pub(crate) async fn identity_of(
         &self,
-        state: &SequenceState,
+        state: &WatermarkState,
         deadline: Instant,
     ) -> Result<StoreIdentity, StoreError> {
         Ok(self.instances_of(state, deadline).await?.0)
@@ -99,11 +99,11 @@ impl Locations {
     /// Like [`identity_of`](Self::identity_of), but also returns the sequence's instances.
     async fn instances_of(
         &self,
-        state: &SequenceState,
+        state: &WatermarkState,
         deadline: Instant,
     ) -> Result<(StoreIdentity, Instances), StoreError> {
         let StoreIdentity { scope, instance } = self.identity(deadline).await?;
-        let known = state.parent.as_deref().unwrap_or(state).watermarks.instances();
+        let known = state.parent.as_deref().unwrap_or(state).instances();
         let instances = known.unwrap_or_else(|| Instances {
             current: instance,
             related: vec![instance],
@@ -115,7 +115,7 @@ impl Locations {
     /// Reads the watermarks of a sequence or key for a client that is about to use its row (S17).
     pub(crate) async fn read(
         &self,
-        state: &SequenceState,
+        state: &WatermarkState,
         urgency: Urgency,
         deadline: Instant,
     ) -> Result<WatermarkReport, StoreError> {
@@ -127,7 +127,7 @@ impl Locations {
             let mut watermarks = Vec::new();
             for instance in scopes {
                 let scope = location.scope(&identity.with_instance(*instance), parent);
-                watermarks.extend(location.read(&scope, &state.sequence, deadline).await?);
+                watermarks.extend(location.read(&scope, &state.name, deadline).await?);
             }
             Ok::<_, StoreError>(watermarks)
         };
@@ -136,13 +136,13 @@ impl Locations {
                 return read(location).await;
             }
             if urgency == Urgency::Reservation
-                && let Some(watermarks) = state.watermarks.recent_read()
+                && let Some(watermarks) = state.recent_read()
             {
                 return Ok(watermarks);
             }
             let sent = Instant::now();
             let watermarks = read(location).await?;
-            state.watermarks.note_read(sent, watermarks.clone());
+            state.note_read(sent, watermarks.clone());
             Ok(watermarks)
         });
         let (instance, ancestors) = (identity.instance, instances.ancestors.clone());
@@ -177,7 +177,7 @@ impl Locations {
     /// Remembers which store instances a sequence with this row and these watermarks belongs to.
     pub(crate) fn attribute(
         &self,
-        state: &SequenceState,
+        state: &WatermarkState,
         report: &mut WatermarkReport,
         row: Option<&Row>,
     ) {
@@ -186,24 +186,23 @@ impl Locations {
         let (related, ancestors) = (report.related_instances(row), report.ancestors.clone());
         let instances = Instances { current: report.instance, related, ancestors };
         let is_raised = row.is_some_and(|row| self.have_reached(report, row));
-        state.watermarks.attribute(instances, is_raised);
+        state.attribute(instances, is_raised);
     }
 
     /// Returns the keys of `parent` that this handle and its host raised most recently, and for
     /// each whether its watermark may come from a clone.
     pub(crate) async fn recent_keys(
         &self,
-        parent: &SequenceState,
+        parent: &WatermarkState,
         deadline: Instant,
     ) -> Result<Vec<(KeyWatermark, bool)>, StoreError> {
         let (identity, instances) = self.instances_of(parent, deadline).await?;
-        let mut keys = Vec::from_iter(parent.watermarks.last_key().map(|key| (key, false)));
+        let mut keys = Vec::from_iter(parent.last_key().map(|key| (key, false)));
         for location in self.all.iter().filter(|at| at.origin.kind == WatermarkKind::Host) {
             for instance in &instances.related {
                 let may_be_clone =
                     *instance != instances.current && !instances.ancestors.contains(instance);
-                let scope =
-                    location.scope(&identity.with_instance(*instance), Some(&parent.sequence));
+                let scope = location.scope(&identity.with_instance(*instance), Some(&parent.name));
                 for name in location.recent(&scope, deadline).await? {
                     for watermark in location.read(&scope, &name, deadline).await? {
                         keys.push((KeyWatermark { name: name.clone(), watermark }, may_be_clone));
@@ -214,16 +213,18 @@ impl Locations {
         Ok(keys)
     }
 
-    /// Raises the watermarks of a sequence or key to `row` (S18).
+    /// Raises the watermarks of a sequence or key to `row` (S18). A key also needs the known
+    /// `parent_row`.
     pub(crate) async fn raise(
         self: &Arc<Self>,
-        state: &Arc<SequenceState>,
+        state: &Arc<WatermarkState>,
         row: &Row,
+        parent_row: Option<Row>,
         urgency: Urgency,
         deadline: Instant,
     ) -> Result<(), StoreError> {
         let identity = &self.identity_of(state, deadline).await?;
-        let (name, watermark) = (&state.sequence, DurableWatermark::new(*row, identity.instance));
+        let (name, watermark) = (&state.name, DurableWatermark::new(*row, identity.instance));
         *lock(&self.last_raised) = Some(state.parent_name().unwrap_or(name).clone());
         // One failure does not cancel the other writes.
         let writes = join_all(self.all.iter().map(|location| async move {
@@ -237,8 +238,9 @@ impl Locations {
             }
         }));
         let Some(parent) = &state.parent else { return writes.await.into_iter().collect() };
-        parent.watermarks.set_last_key(KeyWatermark { name: name.clone(), watermark });
-        let (own, parent) = join(writes, self.raise_parent(identity, parent, deadline)).await;
+        parent.set_last_key(KeyWatermark { name: name.clone(), watermark });
+        let (own, parent) =
+            join(writes, self.raise_parent(identity, parent, parent_row, deadline)).await;
         own.into_iter().chain([parent]).collect()
     }
 
@@ -247,14 +249,15 @@ impl Locations {
     async fn raise_parent(
         &self,
         identity: &StoreIdentity,
-        parent: &SequenceState,
+        parent: &WatermarkState,
+        row: Option<Row>,
         deadline: Instant,
     ) -> Result<(), StoreError> {
-        let is_raised = parent.watermarks.is_raised();
-        let Some(row) = parent.row().filter(|_| !is_raised) else { return Ok(()) };
+        let is_raised = parent.is_raised();
+        let Some(row) = row.filter(|_| !is_raised) else { return Ok(()) };
         let watermark = DurableWatermark::new(row, identity.instance);
-        self.raise_everywhere(identity, None, &parent.sequence, watermark, deadline).await?;
-        parent.watermarks.note_raised();
+        self.raise_everywhere(identity, None, &parent.name, watermark, deadline).await?;
+        parent.note_raised();
         Ok(())
     }
 
@@ -275,8 +278,8 @@ impl Locations {
 
     /// Schedules a background write if the previous write was recent. Returns `false` if the caller
     /// must write the watermark itself.
-    fn defer(self: &Arc<Self>, state: &Arc<SequenceState>, watermark: DurableWatermark) -> bool {
-        let due = match state.watermarks.plan_write(watermark) {
+    fn defer(self: &Arc<Self>, state: &Arc<WatermarkState>, watermark: DurableWatermark) -> bool {
+        let due = match state.plan_write(watermark) {
             WriteTime::Now => return false,
             WriteTime::Scheduled => return true,
             WriteTime::At(due) => due,
@@ -298,15 +301,15 @@ impl Locations {
     /// Writes the watermarks that are waiting for a background write.
     pub(crate) async fn write_deferred(
         &self,
-        state: &SequenceState,
+        state: &WatermarkState,
         deadline: Instant,
     ) -> Result<(), StoreError> {
         let Some(own) = self.all.iter().find(|location| location.is_own()) else { return Ok(()) };
-        for watermark in state.watermarks.deferred() {
+        for watermark in state.deferred() {
             let identity = self.identity(deadline).await?.with_instance(watermark.instance);
             let scope = own.scope(&identity, state.parent_name());
-            own.raise(&scope, &state.sequence, watermark, deadline).await?;
-            state.watermarks.note_written(watermark);
+            own.raise(&scope, &state.name, watermark, deadline).await?;
+            state.note_written(watermark);
         }
         Ok(())
     }

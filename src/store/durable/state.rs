@@ -1,6 +1,6 @@
 //! What a store handle remembers about the durable watermarks of one sequence or key.
 
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -16,8 +16,13 @@ use crate::values::SequenceName;
 const COALESCING_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The watermarks of one sequence or key that were read, or have yet to be written.
-#[derive(Debug, Default)]
-pub(crate) struct WatermarkState(Mutex<Inner>);
+#[derive(Debug)]
+pub(crate) struct WatermarkState {
+    pub(super) name: SequenceName,
+    /// For a key, the state of its per-key sequence.
+    pub(super) parent: Option<Arc<Self>>,
+    inner: Mutex<Inner>,
+}
 
 #[derive(Debug, Default)]
 struct Inner {
@@ -67,22 +72,32 @@ pub(super) enum WriteTime {
     Scheduled,
 }
 
+impl WatermarkState {
+    pub(crate) fn new(name: SequenceName, parent: Option<Arc<Self>>) -> Arc<Self> {
+        Arc::new(Self { name, parent, inner: Mutex::default() })
+    }
+
+    pub(super) fn parent_name(&self) -> Option<&SequenceName> {
+        self.parent.as_ref().map(|parent| &parent.name)
+    }
+}
+
 /// Requests to the coalesced location.
 impl WatermarkState {
     /// Returns the result of the latest read, if it is recent enough to share.
     pub(super) fn recent_read(&self) -> Option<Vec<DurableWatermark>> {
-        let inner = lock(&self.0);
+        let inner = lock(&self.inner);
         let (sent, watermarks) = inner.last_read.as_ref()?;
         (sent.elapsed() < COALESCING_INTERVAL).then(|| watermarks.clone())
     }
 
     pub(super) fn note_read(&self, sent: Instant, watermarks: Vec<DurableWatermark>) {
-        lock(&self.0).last_read = Some((sent, watermarks));
+        lock(&self.inner).last_read = Some((sent, watermarks));
     }
 
     /// Decides when to write `watermark`, and defers it if the previous write was recent.
     pub(super) fn plan_write(&self, watermark: DurableWatermark) -> WriteTime {
-        let (now, mut inner) = (Instant::now(), lock(&self.0));
+        let (now, mut inner) = (Instant::now(), lock(&self.inner));
         let Some(last) = inner.last_write.filter(|last| now < *last + COALESCING_INTERVAL) else {
             inner.last_write = Some(now);
             return WriteTime::Now;
@@ -96,11 +111,11 @@ impl WatermarkState {
 
     /// Returns the deferred watermarks that the location has not acknowledged yet.
     pub(super) fn deferred(&self) -> Vec<DurableWatermark> {
-        lock(&self.0).deferred.clone()
+        lock(&self.inner).deferred.clone()
     }
 
     pub(super) fn note_written(&self, watermark: DurableWatermark) {
-        lock(&self.0).deferred.retain(|waiting| *waiting != watermark);
+        lock(&self.inner).deferred.retain(|waiting| *waiting != watermark);
     }
 }
 
@@ -108,47 +123,48 @@ impl WatermarkState {
 impl WatermarkState {
     /// Returns the confirmed row whose watermark could not be written.
     pub(crate) fn unraised(&self) -> Option<Row> {
-        lock(&self.0).unraised.as_deref().copied()
+        lock(&self.inner).unraised.as_deref().copied()
     }
 
     pub(crate) fn set_unraised(&self, row: Option<Row>) {
-        lock(&self.0).unraised = row.map(Box::new);
+        lock(&self.inner).unraised = row.map(Box::new);
     }
 
     /// Returns the store instances of a sequence. Its keys use them too.
     pub(super) fn instances(&self) -> Option<Instances> {
-        lock(&self.0).instances.as_deref().cloned()
+        lock(&self.inner).instances.as_deref().cloned()
     }
 
     /// Records the instances of a sequence, and whether every location has its watermark.
     pub(super) fn attribute(&self, instances: Instances, is_raised: bool) {
-        let mut inner = lock(&self.0);
+        let mut inner = lock(&self.inner);
         (inner.instances, inner.is_raised) = (Some(Box::new(instances)), is_raised);
     }
 
     /// Returns whether every location is known to have the watermark of this parent row.
     pub(super) fn is_raised(&self) -> bool {
-        lock(&self.0).is_raised
+        lock(&self.inner).is_raised
     }
 
     pub(super) fn note_raised(&self) {
-        lock(&self.0).is_raised = true;
+        lock(&self.inner).is_raised = true;
     }
 
     /// Returns the key of this parent row that was raised most recently.
     pub(crate) fn last_key(&self) -> Option<KeyWatermark> {
-        lock(&self.0).last_key.as_deref().cloned()
+        lock(&self.inner).last_key.as_deref().cloned()
     }
 
     pub(super) fn set_last_key(&self, key: KeyWatermark) {
-        lock(&self.0).last_key = Some(Box::new(key));
+        lock(&self.inner).last_key = Some(Box::new(key));
     }
 
     /// Returns the state with which a recovered sequence resumes.
-    pub(in crate::store) fn successor(&self) -> Self {
-        let Inner { instances, last_key, .. } = &*lock(&self.0);
+    pub(crate) fn successor(&self) -> Arc<Self> {
+        let Inner { instances, last_key, .. } = &*lock(&self.inner);
         let (instances, last_key) = (instances.clone(), last_key.clone());
-        Self(Mutex::new(Inner { instances, last_key, ..Inner::default() }))
+        let inner = Mutex::new(Inner { instances, last_key, ..Inner::default() });
+        Arc::new(Self { name: self.name.clone(), parent: None, inner })
     }
 }
 
@@ -156,7 +172,7 @@ impl WatermarkState {
 impl WatermarkState {
     /// Keeps the watermarks of `report` that may be published.
     pub(crate) fn remember(&self, report: &WatermarkReport, row: Option<&Row>) {
-        let mut inner = lock(&self.0);
+        let mut inner = lock(&self.inner);
         for found in report.applicable(row).filter(|found| !report.may_be_from_clone(found)) {
             found.watermark.merge_into(&mut inner.evidence);
         }
@@ -164,27 +180,27 @@ impl WatermarkState {
 
     /// Returns the furthest watermarks that were [remembered](Self::remember).
     pub(crate) fn evidence(&self) -> Vec<DurableWatermark> {
-        lock(&self.0).evidence.clone()
+        lock(&self.inner).evidence.clone()
     }
 
     /// Keeps a key of this parent row that was found rolled back.
     pub(crate) fn remember_lost_key(&self, key: KeyWatermark) {
-        let lost = &mut lock(&self.0).lost_keys;
+        let lost = &mut lock(&self.inner).lost_keys;
         if !lost.contains(&key) {
             lost.push(key);
         }
     }
 
     pub(crate) fn lost_keys(&self) -> Vec<KeyWatermark> {
-        lock(&self.0).lost_keys.clone()
+        lock(&self.inner).lost_keys.clone()
     }
 
     /// Returns whether the latest rollback notice was posted for `news`.
     pub(crate) fn has_announced(&self, news: &Announcement) -> bool {
-        lock(&self.0).announced.as_ref() == Some(news)
+        lock(&self.inner).announced.as_ref() == Some(news)
     }
 
     pub(crate) fn note_announced(&self, news: Announcement) {
-        lock(&self.0).announced = Some(news);
+        lock(&self.inner).announced = Some(news);
     }
 }
