@@ -69,11 +69,14 @@
 
 mod catalog;
 mod error;
+mod evidence;
+mod handle;
 #[cfg(feature = "history")]
 pub mod history;
 mod lease;
 mod protocol;
 mod recording;
+pub mod recovery;
 mod runtime;
 mod sequence;
 #[doc(hidden)]
@@ -85,7 +88,6 @@ pub mod testing;
 pub mod text;
 mod values;
 
-pub use self::catalog::recovery;
 pub use self::catalog::{
     Advance, Advanced, Catalog, CorruptSequence, Explained, IdStatus, KeyCatalog, KeyScan,
     RecordAuthor, SequenceInfo,
@@ -100,6 +102,7 @@ pub use self::lease::{
 };
 pub use self::protocol::{Follower, Verify};
 // Paths from earlier releases. Workspace crates use `__private` instead.
+pub use self::handle::{Connect, StoreHandle};
 #[doc(hidden)]
 pub use self::runtime::clock::{monotonic, since_boot};
 #[doc(hidden)]
@@ -109,7 +112,6 @@ pub use self::sequence::{
     Adaptive, BlockPolicy, LocalSequence, PerKeySequence, PerKeySequenceBuilder, Sequence,
     SequenceBuilder, State, Statistics, TryNextError, Usage,
 };
-pub use self::store::{Connect, StoreHandle};
 pub use self::values::{
     Definition, DefinitionBuilder, IdRange, Ids, InvalidDefinition, InvalidKey, InvalidName, Key,
     LamportTimestamp, ParseTimestampError, SequenceName,
@@ -121,6 +123,8 @@ pub mod __private {
     pub use crate::error::Suggestion;
     pub use crate::error::exhausted::widening_hint;
     pub use crate::error::missing::KnownNames;
+    pub use crate::evidence::AutoRecovered;
+    pub use crate::handle::{Space, Volume};
     pub use crate::runtime::clock::{monotonic, since_boot};
     pub use crate::runtime::{BoxFuture, lock};
     pub use crate::sequence::{Call, CallQueue};
@@ -128,8 +132,6 @@ pub mod __private {
     pub use crate::store::address;
     #[cfg(feature = "cassandra")]
     pub use crate::store::cql::{Login, missing_keyspace_hint};
-    pub use crate::store::crash::AutoRecovered;
-    pub use crate::store::durable::{Space, Volume};
     pub use crate::text;
     #[cfg(feature = "__spelling")]
     pub use crate::values::spelling;

@@ -4,11 +4,14 @@ use std::path::Path;
 use std::{fs, io};
 
 /// Layers from top to bottom. Modules in the same layer must not import each other.
-const LAYERS: [&str; 11] = [
+const LAYERS: [&str; 14] = [
     "testing",
-    "sequence catalog",
+    "sequence recovery",
+    "catalog",
     "lease",
     "protocol",
+    "handle",
+    "evidence",
     "store",
     "recording",
     "history",
@@ -16,6 +19,17 @@ const LAYERS: [&str; 11] = [
     "error",
     "values server",
     "text",
+];
+
+/// The items that `store` re-exports from higher layers.
+const REEXPORTED: [(&str, &str); 7] = [
+    ("StoreHandle", "handle"),
+    ("FoundWatermark", "evidence"),
+    ("WatermarkFailure", "evidence"),
+    ("WatermarkKind", "evidence"),
+    ("WatermarkOptions", "evidence"),
+    ("WatermarkOrigin", "evidence"),
+    ("WatermarkReport", "evidence"),
 ];
 
 fn layer(module: &str) -> usize {
@@ -29,8 +43,15 @@ fn check(path: &Path, module: &str, upward: &mut Vec<String>) -> io::Result<()> 
     }
     let text = fs::read_to_string(path)?;
     let is_code = |line: &&str| !line.trim_start().starts_with("//") && !line.contains("doc = ");
-    let code = text.lines().filter(is_code);
-    for import in code.flat_map(|line| line.split("crate::").skip(1)) {
+    let code = text.lines().filter(is_code).collect::<Vec<_>>().join("\n");
+    // A re-export keeps a public path, and is no dependency unless the item is used.
+    let code: Vec<_> = code.split(';').filter(|it| !it.trim().starts_with("pub use ")).collect();
+    for (item, home) in REEXPORTED {
+        if layer(home) < layer(module) && code.iter().any(|statement| statement.contains(item)) {
+            upward.push(format!("{} uses `{item}` from `{home}`", path.display()));
+        }
+    }
+    for import in code.iter().flat_map(|statement| statement.split("crate::").skip(1)) {
         let end = import.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(import.len());
         let from = &import[..end];
         // Exported macros live at the crate root, regardless of where they are defined.

@@ -21,8 +21,10 @@ fn anchor(heading: &str) -> String {
 #[test]
 fn relative_links_resolve() {
     let mut broken = Vec::new();
-    for page in
-        [".", "cql", "src/store/durable", "verification"].into_iter().chain(MANUAL).flat_map(pages)
+    for page in [".", "cql", "src/store/watermark", "verification"]
+        .into_iter()
+        .chain(MANUAL)
+        .flat_map(pages)
     {
         let text = fs::read_to_string(&page).unwrap();
         let links = text.split("](").skip(1).filter_map(|rest| rest.split(')').next());

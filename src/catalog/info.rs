@@ -34,7 +34,7 @@ pub struct SequenceInfo {
 }
 
 impl SequenceInfo {
-    pub(super) fn new(name: SequenceName, row: &Row) -> Self {
+    pub(crate) fn new(name: SequenceName, row: &Row) -> Self {
         let per_key = row.is_per_key();
         Self {
             name,
@@ -53,12 +53,12 @@ impl SequenceInfo {
     }
 
     /// Returns the state of a sequence or key whose row has been compared with the evidence.
-    pub(super) fn compared(name: SequenceName, row: &Row, rollback: Option<&Stop>) -> Self {
+    pub(crate) fn compared(name: SequenceName, row: &Row, rollback: Option<&Stop>) -> Self {
         Self { rollback: rollback.map(|stop| stop.cause.clone()), ..Self::new(name, row) }
     }
 
     /// Compares the listed row of `protocol`'s sequence or key with the evidence.
-    pub(super) async fn listed(
+    pub(crate) async fn listed(
         protocol: &Protocol,
         row: Result<Row, String>,
         deadline: Instant,
@@ -105,14 +105,14 @@ pub struct CorruptSequence {
 #[derive(Clone, Copy, Debug)]
 #[must_use]
 pub struct Advance {
-    pub(super) above: i64,
-    pub(super) max_jump: Option<u64>,
-    pub(super) dry_run: bool,
-    pub(super) recreate: Option<Definition>,
+    pub(crate) above: i64,
+    pub(crate) max_jump: Option<u64>,
+    pub(crate) dry_run: bool,
+    pub(crate) recreate: Option<Definition>,
     /// Whether a recovery plan has already compared the target with the evidence.
-    pub(super) is_recovery: bool,
+    pub(crate) is_recovery: bool,
     /// The only state from which the row may move (S25).
-    pub(super) expected: Option<LamportTimestamp>,
+    pub(crate) expected: Option<LamportTimestamp>,
 }
 
 impl Advance {
@@ -164,7 +164,7 @@ pub struct Advanced {
 }
 
 impl Advanced {
-    pub(super) fn new(before: Option<i64>, after: i64, definition: &Definition) -> Self {
+    pub(crate) fn new(before: Option<i64>, after: i64, definition: &Definition) -> Self {
         let next = definition.ids_after(after, 1).map(|range| range.first());
         Self { before, after, next, recreated: false, definition: *definition }
     }

@@ -176,7 +176,7 @@ impl KeyCatalog {
 
     /// Reads a key and, unless the catalog is unchecked, compares it with its watermarks. A
     /// rollback is published unless the caller `is_read_only`.
-    pub(super) async fn read(&self, key: &Key, is_read_only: bool) -> Result<KeyRead, Error> {
+    pub(crate) async fn read(&self, key: &Key, is_read_only: bool) -> Result<KeyRead, Error> {
         let protocol = Protocol::for_key(&self.parent, key)?;
         let deadline = deadline(self.catalog.timeout)?;
         let (row, lacks_watermark) = if !self.parent.is_checked {
@@ -217,15 +217,15 @@ impl KeyCatalog {
 }
 
 /// A key whose row has just been read.
-pub(super) struct KeyRead {
-    pub(super) operation: Operation,
-    pub(super) row: Row,
+pub(crate) struct KeyRead {
+    pub(crate) operation: Operation,
+    pub(crate) row: Row,
     /// Whether a location is behind the row, as for a key that only an older release has used.
     lacks_watermark: bool,
 }
 
 impl KeyRead {
-    pub(super) async fn advance(self, advance: Advance) -> Result<Advanced, Error> {
+    pub(crate) async fn advance(self, advance: Advance) -> Result<Advanced, Error> {
         let Self { mut operation, row, lacks_watermark } = self;
         // Skipping the write path halves the cost of repeating an import.
         let planned = operation.plan_advance(&row, advance)?;
@@ -261,7 +261,7 @@ impl KeyScan {
     }
 
     /// Like [`next_page`](Self::next_page), for callers that compare the rows themselves.
-    pub(super) async fn next_rows(&mut self) -> Result<Option<Vec<KeyRow>>, Error> {
+    pub(crate) async fn next_rows(&mut self) -> Result<Option<Vec<KeyRow>>, Error> {
         let catalog = &self.keys.catalog;
         let (rng, deadline) = catalog.begin().await?;
         let read = || catalog.store.store().list(self.after.as_ref(), PAGE_SIZE, deadline);

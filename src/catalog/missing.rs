@@ -8,7 +8,7 @@ use crate::protocol::creation_grace;
 use crate::store::Listed;
 use crate::values::SequenceName;
 
-pub(super) const PAGE_SIZE: u32 = 1000;
+pub(crate) const PAGE_SIZE: u32 = 1000;
 
 impl Catalog {
     /// Returns the sequences that have a creation record but no row, sorted by name.
@@ -52,7 +52,7 @@ impl Catalog {
         Ok(missing)
     }
 
-    pub(super) async fn created_names(&self) -> Result<BTreeSet<SequenceName>, Error> {
+    pub(crate) async fn created_names(&self) -> Result<BTreeSet<SequenceName>, Error> {
         let mut names = BTreeSet::new();
         let mut after = None;
         loop {

@@ -2,13 +2,14 @@
 
 mod explain;
 mod info;
+#[cfg_attr(not(feature = "sqlite"), expect(dead_code, reason = "no recovery writes it"))]
+pub(crate) mod journal;
 mod keys;
 mod known_names;
 mod leases;
 mod missing;
 mod operation;
 mod per_key;
-pub mod recovery;
 mod unrecorded;
 
 use std::fmt;
@@ -21,12 +22,15 @@ use tokio::time::Instant;
 pub use self::explain::{Explained, IdStatus, RecordAuthor};
 pub use self::info::{Advance, Advanced, CorruptSequence, SequenceInfo};
 pub use self::keys::{KeyCatalog, KeyScan};
+pub(crate) use self::missing::PAGE_SIZE;
 use self::operation::Operation;
+pub(crate) use self::operation::changed;
 use crate::error::{Error, StopCause};
+use crate::handle::StoreHandle;
 use crate::protocol::{Protocol, Verify};
 use crate::recording::MaybeRecorder;
 use crate::runtime::{self, ClientRng, Entropy, OsEntropy, TIMEOUT, Tag, deadline};
-use crate::store::{Listed, Notice, NoticeKind, Row, StoreHandle};
+use crate::store::{Listed, Notice, NoticeKind, Row};
 use crate::values::{Definition, InvalidName, SequenceName};
 
 /// How many listed rows are compared with their watermarks at a time.
@@ -57,13 +61,13 @@ const CONCURRENT_READS: usize = 32;
 /// ```
 #[derive(Clone)]
 pub struct Catalog {
-    store: StoreHandle,
-    timeout: Duration,
-    recorder: MaybeRecorder,
-    entropy: Arc<dyn Entropy>,
-    notice_error: Arc<OnceLock<Error>>,
+    pub(crate) store: StoreHandle,
+    pub(crate) timeout: Duration,
+    pub(crate) recorder: MaybeRecorder,
+    pub(crate) entropy: Arc<dyn Entropy>,
+    pub(crate) notice_error: Arc<OnceLock<Error>>,
     /// The tag of an automatic recovery, which notifies followers only when it is done.
-    automatic: Option<Tag>,
+    pub(crate) automatic: Option<Tag>,
 }
 
 impl Catalog {
@@ -199,7 +203,7 @@ impl Catalog {
     }
 
     /// Lists rows without comparing them, for callers that need only names and identities.
-    async fn list_rows(
+    pub(crate) async fn list_rows(
         &self,
         after: Option<&SequenceName>,
         limit: u32,
@@ -324,7 +328,11 @@ impl Catalog {
     }
 
     /// Runs an operation on one sequence to completion, even if the caller is canceled.
-    async fn run<N, T, F>(&self, name: N, work: impl FnOnce(Operation) -> F) -> Result<T, Error>
+    pub(crate) async fn run<N, T, F>(
+        &self,
+        name: N,
+        work: impl FnOnce(Operation) -> F,
+    ) -> Result<T, Error>
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
         T: Send + 'static,
@@ -337,7 +345,7 @@ impl Catalog {
         runtime::detached(self.store.location_arc(), deadline, work(operation)).await
     }
 
-    async fn begin(&self) -> Result<(ClientRng, Instant), Error> {
+    pub(crate) async fn begin(&self) -> Result<(ClientRng, Instant), Error> {
         let deadline = deadline(self.timeout)?;
         let rng = ClientRng::draw(self.entropy.clone())?.retag(self.automatic);
         self.store.check(&rng, deadline).await?;

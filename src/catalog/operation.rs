@@ -7,32 +7,33 @@ use uuid::Uuid;
 
 use super::info::{Advance, Advanced, SequenceInfo};
 use crate::error::{Error, Stop, StopCause, invalid};
+use crate::handle::RecordFields;
 use crate::protocol::{Plan, Position, Protocol, Retry, creation_grace};
 use crate::recording::MaybeRecorder;
-use crate::store::{Change, RecordFields, RecordKind, Row};
-use crate::values::{Definition, LamportTimestamp};
+use crate::store::{Change, RecordKind, Row};
+use crate::values::{Definition, LamportTimestamp, SequenceName};
 
 /// The context of one catalog operation.
-pub(super) struct Operation {
-    pub(super) protocol: Protocol,
-    pub(super) deadline: Instant,
-    pub(super) recorder: MaybeRecorder,
+pub(crate) struct Operation {
+    pub(crate) protocol: Protocol,
+    pub(crate) deadline: Instant,
+    pub(crate) recorder: MaybeRecorder,
 }
 
 impl Operation {
     /// Starts recording this operation in the history, as an incarnation that issues no IDs.
-    pub(super) fn record(&mut self, found: &Row) {
+    pub(crate) fn record(&mut self, found: &Row) {
         self.protocol.record(&self.recorder, found, self.recorder.now());
     }
 
-    pub(super) fn exists(&self) -> Error {
+    pub(crate) fn exists(&self) -> Error {
         let state = &self.protocol.state;
         let (sequence, location) = (state.sequence.clone(), state.location.clone());
         Error::AlreadyExists { sequence, location }
     }
 
     /// Fails if `created` is the identity of a per-key sequence.
-    pub(super) fn check_ordinary(&self, created: Option<Uuid>) -> Result<(), Error> {
+    pub(crate) fn check_ordinary(&self, created: Option<Uuid>) -> Result<(), Error> {
         if created.is_some_and(Row::is_per_key_identity) {
             return Err(Error::KeyRequired { sequence: self.protocol.name().clone() });
         }
@@ -40,7 +41,7 @@ impl Operation {
     }
 
     /// Returns the sequence's row, and whether this call created it from `new`.
-    pub(super) async fn create(&self, new: Row) -> Result<(Row, bool), Error> {
+    pub(crate) async fn create(&self, new: Row) -> Result<(Row, bool), Error> {
         // S6: a majority can prove that a sequence exists, but proving absence needs every replica.
         if self.protocol.read_creation(self.deadline).await?.is_none()
             && let Some(row) = self.protocol.create(new, self.deadline).await?
@@ -50,19 +51,19 @@ impl Operation {
         Ok((self.existing().await?, false))
     }
 
-    pub(super) async fn existing(&self) -> Result<Row, Error> {
+    pub(crate) async fn existing(&self) -> Result<Row, Error> {
         self.protocol.find(self.deadline).await?.ok_or_else(|| self.protocol.not_found())
     }
 
     /// Reads the row and creation record without validating them, so that operators can inspect a
     /// stopped sequence.
-    pub(super) async fn read_unchecked(&self) -> Result<(Option<Row>, Option<Uuid>), Error> {
+    pub(crate) async fn read_unchecked(&self) -> Result<(Option<Row>, Option<Uuid>), Error> {
         let row = self.protocol.read_unchecked(&mut Retry::until(self.deadline)).await?;
         Ok((row, self.protocol.read_creation(self.deadline).await?))
     }
 
     /// Returns the sequence's state, and the stop that its evidence calls for.
-    pub(super) async fn info(&self) -> Result<(SequenceInfo, Option<Arc<Stop>>), Error> {
+    pub(crate) async fn info(&self) -> Result<(SequenceInfo, Option<Arc<Stop>>), Error> {
         let Position { row, rollback, .. } = self.protocol.position(self.deadline).await?;
         match (row, self.protocol.read_creation(self.deadline).await?) {
             (Some(row), Some(_)) => {
@@ -77,7 +78,7 @@ impl Operation {
     }
 
     /// Fails if the sequence was rolled back, and clients would still refuse it after `advance`.
-    pub(super) async fn check_passes_evidence(&self, advance: Advance) -> Result<(), Error> {
+    pub(crate) async fn check_passes_evidence(&self, advance: Advance) -> Result<(), Error> {
         let Position { row, evidence, rollback } = self.protocol.position(self.deadline).await?;
         let definition = row.map(|row| row.definition()).or(advance.recreate);
         let (Some(stop), Some(definition)) = (rollback, definition) else { return Ok(()) };
@@ -99,11 +100,11 @@ impl Operation {
         Ok(())
     }
 
-    pub(super) fn stopped(&self, cause: StopCause) -> Error {
+    pub(crate) fn stopped(&self, cause: StopCause) -> Error {
         self.protocol.state.describe(cause).into()
     }
 
-    pub(super) async fn advance(&self, advance: Advance) -> Result<Advanced, Error> {
+    pub(crate) async fn advance(&self, advance: Advance) -> Result<Advanced, Error> {
         let plan = |row: &Row| {
             let (definition, before) = (row.definition(), row.timestamp.value);
             let advanced = self.plan_advance(row, advance)?;
@@ -113,7 +114,7 @@ impl Operation {
                 return Ok(Plan::Keep(output));
             }
             if advance.expected.is_some_and(|expected| expected != row.timestamp) {
-                return Err(super::recovery::changed(self.protocol.name()));
+                return Err(changed(self.protocol.name()));
             }
             // `after` lies beyond `before`, so there is an ID between them.
             let first = definition.ids_after(before, 1).map_or(after, |ids| ids.first());
@@ -130,7 +131,7 @@ impl Operation {
     }
 
     /// Returns the effect that `advance` would have on `row`.
-    pub(super) fn plan_advance(&self, row: &Row, advance: Advance) -> Result<Advanced, Error> {
+    pub(crate) fn plan_advance(&self, row: &Row, advance: Advance) -> Result<Advanced, Error> {
         let (definition, before) = (row.definition(), row.timestamp.value);
         let after = self.target(&definition, before, advance)?;
         Ok(Advanced::new((!row.is_absent_key()).then_some(before), after, &definition))
@@ -153,7 +154,7 @@ impl Operation {
 
     /// Recreates a sequence that was dropped, lost its row (S6) or is unknown to the store. Returns
     /// `None` if it does not need recreating.
-    pub(super) async fn recreate(
+    pub(crate) async fn recreate(
         &self,
         advance: Advance,
         fallback: Definition,
@@ -203,7 +204,7 @@ impl Operation {
         Ok(self.protocol.create_unchecked(new, self.deadline).await?.map(|_| advanced))
     }
 
-    pub(super) fn new_row_at(&self, value: i64, definition: Definition) -> Result<Row, Error> {
+    pub(crate) fn new_row_at(&self, value: i64, definition: Definition) -> Result<Row, Error> {
         let unused = self.protocol.new_row(definition)?;
         Ok(Row { timestamp: LamportTimestamp::new(value, self.protocol.rng.attempt()?), ..unused })
     }
@@ -230,7 +231,7 @@ impl Operation {
 
     /// Gives the sequence the timestamp and identity of `new` if `row` and `record` are unchanged.
     /// Returns `false` on a conflict.
-    pub(super) async fn replace(
+    pub(crate) async fn replace(
         &self,
         row: Option<Row>,
         record: Option<Uuid>,
@@ -279,7 +280,7 @@ impl Operation {
         }
     }
 
-    pub(super) async fn alter(
+    pub(crate) async fn alter(
         &self,
         min: Option<i64>,
         max: Option<i64>,
@@ -304,7 +305,7 @@ impl Operation {
         }
     }
 
-    pub(super) async fn retire(&self) -> Result<SequenceInfo, Error> {
+    pub(crate) async fn retire(&self) -> Result<SequenceInfo, Error> {
         let mut retry = Retry::until(self.deadline);
         loop {
             let Position { rollback, .. } = self.protocol.position(self.deadline).await?;
@@ -319,14 +320,14 @@ impl Operation {
     }
 
     /// Counts a conflict and backs off before the next attempt (S13).
-    pub(super) async fn back_off(&self, retry: &mut Retry) -> Result<(), Error> {
+    pub(crate) async fn back_off(&self, retry: &mut Retry) -> Result<(), Error> {
         retry.conflicts = retry.conflicts.saturating_add(1);
         retry.wait(&self.protocol.rng, &self.protocol.state).await
     }
 
     /// Applies `change` if the row still equals `row`, and returns whether it was applied. These
     /// changes are idempotent, so reading the row resolves an unknown outcome.
-    pub(super) async fn try_change(&self, row: &Row, change: Change) -> Result<bool, Error> {
+    pub(crate) async fn try_change(&self, row: &Row, change: Change) -> Result<bool, Error> {
         let (protocol, mut retry) = (&self.protocol, Retry::until(self.deadline));
         let write =
             protocol.write(&mut retry, |p, until| p.store.swap(p.name(), row, change, until));
@@ -348,4 +349,10 @@ fn shows(found: &Row, row: &Row, change: Change) -> bool {
         Change::Widen { definition } => found.definition == Some(definition),
         Change::Move { to } => found.timestamp == to && found.created == row.created,
     }
+}
+
+/// Returns the error for a row that no longer matches its recovery plan.
+pub(crate) fn changed(name: &SequenceName) -> Error {
+    let reason = "the sequence changed during the recovery".to_owned();
+    Error::RecoveryBlocked { sequence: name.clone(), reason }
 }

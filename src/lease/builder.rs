@@ -10,8 +10,8 @@ use super::acquire::WaitPolicy;
 use super::contender::Contender;
 use super::{Lease, timing};
 use crate::error::{Error, invalid};
+use crate::handle::StoreHandle;
 use crate::runtime::{ClientRng, Entropy, OsEntropy, end_of, process};
-use crate::store::StoreHandle;
 use crate::values::{InvalidName, SequenceName};
 
 /// The options shared by the lease and worker ID builders.

@@ -9,8 +9,9 @@ use super::renewal::Grant;
 use super::send::send;
 use super::{Lease, timing, token};
 use crate::error::{Error, StoreError, StoreErrorKind};
+use crate::handle::{LeaseObservation, StoreHandle};
 use crate::runtime::{self, Backoff, ClientRng, GRACE, TIMEOUT};
-use crate::store::{LeaseChange, LeaseObservation, LeaseRow, StoreHandle, Swapped};
+use crate::store::{LeaseChange, LeaseRow, Swapped};
 use crate::values::SequenceName;
 
 /// A client that is trying to acquire a lease.

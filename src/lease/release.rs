@@ -7,8 +7,9 @@ use tokio::time::Instant;
 use super::send::send;
 use super::token;
 use crate::error::Error;
+use crate::handle::StoreHandle;
 use crate::runtime::{Backoff, ClientRng};
-use crate::store::{LeaseChange, LeaseRow, StoreHandle, Swapped};
+use crate::store::{LeaseChange, LeaseRow, Swapped};
 use crate::values::SequenceName;
 
 /// Frees the lease if its row still shows the grant `held`. Returns `false` if it does not.

@@ -11,8 +11,9 @@ use super::send::send;
 use super::term::{End, Term};
 use super::timing;
 use crate::error::{Error, LeaseLoss, StoreError, StoreErrorKind};
+use crate::handle::StoreHandle;
 use crate::runtime::{self, Backoff, ClientRng};
-use crate::store::{LeaseChange, LeaseRow, StoreHandle, Swapped};
+use crate::store::{LeaseChange, LeaseRow, Swapped};
 use crate::values::SequenceName;
 
 /// A lease granted to this client.

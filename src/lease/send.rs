@@ -3,7 +3,8 @@
 use tokio::time::{Instant, timeout_at};
 
 use crate::error::{StoreError, StoreErrorKind};
-use crate::store::{LeaseChange, StoreHandle, Swapped};
+use crate::handle::StoreHandle;
+use crate::store::{LeaseChange, Swapped};
 use crate::values::SequenceName;
 
 /// Sends a write with the store deadline `deadline`. S3: if there is no response by `until`, the

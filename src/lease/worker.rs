@@ -11,9 +11,9 @@ use std::time::Duration;
 use super::Lease;
 use super::builder::{Options, Wait, options};
 use crate::error::{Error, invalid};
+use crate::handle::StoreHandle;
 #[cfg(feature = "testing")]
 use crate::runtime::Entropy;
-use crate::store::StoreHandle;
 use crate::values::{InvalidName, SequenceName};
 
 const POOL_SIZES: RangeInclusive<u32> = 1..=65_536;

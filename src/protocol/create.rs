@@ -8,8 +8,9 @@ use uuid::Uuid;
 use super::Protocol;
 use super::retry::Retry;
 use crate::error::{Error, StopCause};
+use crate::evidence::Urgency;
 use crate::runtime::Backoff;
-use crate::store::{Row, Swapped, Urgency};
+use crate::store::{Row, Swapped};
 use crate::values::Definition;
 
 impl Protocol {

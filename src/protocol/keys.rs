@@ -12,7 +12,8 @@ use tokio::time::{Instant, timeout};
 
 use super::{Protocol, Retry};
 use crate::error::{Error, Stop, StopCause};
-use crate::store::{Row, Urgency, WatermarkReport, WatermarkState};
+use crate::evidence::{Urgency, WatermarkReport, WatermarkState};
+use crate::store::Row;
 use crate::values::{Definition, Key, SequenceName};
 
 /// How long to wait for a quorum read, which one stalled replica can delay, before reading

@@ -50,18 +50,12 @@
 mod await_turn;
 mod confirm;
 mod create;
-mod flush;
-mod follow;
-mod key_rollback;
 mod keys;
-pub(crate) mod moved;
 mod outage;
 mod pending;
-mod position;
-mod publish;
+mod protection;
 mod request;
 mod retry;
-mod rollback;
 mod state;
 mod turns;
 
@@ -71,16 +65,15 @@ use futures_util::future::join;
 use tokio::time::Instant;
 
 pub(crate) use self::create::creation_grace;
-pub use self::follow::Follower;
-#[cfg(feature = "sqlite")]
-pub(crate) use self::follow::resume_recovered;
-pub(crate) use self::key_rollback::escalated;
 pub(crate) use self::keys::Parent;
 use self::pending::Pending;
-pub(crate) use self::position::Position;
+pub use self::protection::Follower;
+#[cfg(feature = "sqlite")]
+pub(crate) use self::protection::resume_recovered;
+pub(crate) use self::protection::{Position, escalated, moved};
+use self::protection::{Protection, Purpose};
 pub(crate) use self::request::{Plan, Request};
 pub(crate) use self::retry::Retry;
-use self::rollback::{Protection, Purpose};
 pub(crate) use self::state::Protocol;
 pub use self::state::Verify;
 use crate::error::Error;

@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use crate::handle::SequenceState;
 use crate::runtime::lock;
-use crate::store::{SequenceState, StoreError};
+use crate::store::StoreError;
 
 /// Tracks whether one client's requests to the store are failing.
 #[derive(Debug, Default)]

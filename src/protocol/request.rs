@@ -1,7 +1,8 @@
 //! Turns a request for IDs into a planned write.
 
 use crate::error::Error;
-use crate::store::{RecordFields, RecordKind, Row, SequenceState};
+use crate::handle::{RecordFields, SequenceState};
+use crate::store::{RecordKind, Row};
 use crate::values::IdRange;
 
 /// The write to perform, and the output to return once it succeeds.

@@ -5,8 +5,9 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::error::Error;
+use crate::handle::SequenceState;
 use crate::runtime::{Backoff, ClientRng};
-use crate::store::{SequenceState, StoreError, StoreErrorKind};
+use crate::store::{StoreError, StoreErrorKind};
 
 /// The deadline, backoff and failures of one call.
 #[derive(Debug)]

@@ -7,10 +7,11 @@ use super::keys::Parent;
 use super::outage::OutageTracker;
 use super::turns::Turns;
 use crate::error::Error;
+use crate::evidence::{Guard, Locations};
+use crate::handle::{RecordWriter, SequenceState, StoreHandle};
 use crate::recording::{MaybeRecorder, Recording};
 use crate::runtime::ClientRng;
-use crate::store::crash::Guard;
-use crate::store::{Locations, RecordWriter, Row, SequenceState, Store, StoreHandle};
+use crate::store::{Row, Store};
 use crate::values::{Key, SequenceName};
 
 /// Runs the reservation protocol for one sequence, one attempt at a time.

@@ -12,10 +12,11 @@ use super::Sequence;
 use super::block_size::{Adaptive, BlockPolicy, Fixed, LookaheadPolicy, MIN_LOOKAHEAD};
 use super::generator::{Generator, Policy};
 use crate::error::{Error, invalid};
+use crate::handle::StoreHandle;
 use crate::protocol::{Protocol, Verify};
 use crate::recording::MaybeRecorder;
 use crate::runtime::{self, ClientRng, Entropy, OsEntropy, TIMEOUT, deadline};
-use crate::store::{Row, StoreHandle};
+use crate::store::Row;
 use crate::values::{Definition, InvalidName, SequenceName};
 
 const BLOCK_SIZES: RangeInclusive<u64> = 1..=1 << 30;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::generator::Generator;
 use super::state::TryNextError;
 use crate::error::Error;
-use crate::store::SequenceState;
+use crate::handle::SequenceState;
 use crate::values::{IdRange, Reservation};
 
 /// A contention-free handle for one task or thread. Created by

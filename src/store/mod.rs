@@ -4,23 +4,16 @@
 //! to handle each outcome.
 
 mod address;
-mod connect;
 #[cfg(feature = "cassandra")]
 pub mod cql;
-pub(crate) mod crash;
-pub(crate) mod durable;
-mod handle;
 mod key_row;
 mod lease;
-mod lease_watch;
-mod name_map;
+mod nodes;
 mod notice;
 mod record;
-mod record_queue;
-mod record_writer;
-mod sequence_state;
 #[cfg(feature = "sqlite")]
 pub mod sqlite;
+pub(crate) mod watermark;
 
 use std::any::Any;
 use std::fmt;
@@ -33,28 +26,25 @@ use uuid::Uuid;
 
 #[doc(hidden)]
 pub use self::address::address;
-pub use self::connect::Connect;
-#[doc(hidden)]
-pub use self::crash::{NodeStatus, Nodes};
-#[cfg(feature = "sqlite")]
-pub(crate) use self::durable::KeySource;
-#[cfg(fuzzing)]
-pub use self::durable::check_compaction;
-pub use self::durable::{
-    DurableWatermark, FoundWatermark, StoreIdentity, Upkeep, WatermarkDirectory, WatermarkFailure,
-    WatermarkKind, WatermarkOptions, WatermarkOrigin, WatermarkReport, WatermarkStore,
-};
-pub(crate) use self::durable::{KeyWatermark, Locations, Urgency, WatermarkState};
-pub use self::handle::StoreHandle;
 pub use self::lease::{LeaseChange, LeaseRow, ListedLease};
-pub(crate) use self::lease_watch::LeaseObservation;
+#[doc(hidden)]
+pub use self::nodes::{NodeStatus, Nodes};
 pub(crate) use self::notice::notices_of;
 pub use self::notice::{Notice, NoticeKind, Notices};
 pub(crate) use self::record::{RECORD_RETENTION, day};
 pub use self::record::{Record, RecordKind, RecordPage, Records};
-pub(crate) use self::record_writer::{RecordFields, RecordWriter};
-pub(crate) use self::sequence_state::SequenceState;
+#[cfg(fuzzing)]
+pub use self::watermark::check_compaction;
+pub use self::watermark::{
+    DurableWatermark, StoreIdentity, Upkeep, WatermarkDirectory, WatermarkStore,
+};
 pub use crate::error::{StoreError, StoreErrorKind};
+// The public paths of these two groups are in this module, but no store uses them.
+pub use crate::evidence::{
+    FoundWatermark, WatermarkFailure, WatermarkKind, WatermarkOptions, WatermarkOrigin,
+    WatermarkReport,
+};
+pub use crate::handle::{Connect, StoreHandle};
 use crate::runtime::BoxFuture;
 use crate::values::{Definition, LamportTimestamp, SequenceName};
 

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use crate::runtime::lock;
-use crate::store::durable::key_scope::{SCAN_PAGE, note_recent};
+use crate::store::watermark::key_scope::{SCAN_PAGE, note_recent};
 use crate::store::{
     Change, DurableWatermark, LeaseChange, LeaseRow, Listed, ListedLease, Notice, Notices, Record,
     RecordPage, Records, Row, Store, StoreFuture, Swapped, WatermarkStore, day,

@@ -1,4 +1,4 @@
-//! The statements for each database. `src/store/durable/README.md` describes the table.
+//! The statements for each database. `src/store/watermark/README.md` describes the table.
 //!
 //! Values are written as literals, because a pooler such as `PgBouncer` cannot be relied on to keep
 //! prepared statements. Scopes and names are encoded as hexadecimal, so they need no quoting.

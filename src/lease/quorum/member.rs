@@ -2,8 +2,9 @@
 
 use tokio::time::Instant;
 
+use crate::handle::{LeaseObservation, StoreHandle};
 use crate::lease::timing;
-use crate::store::{LeaseChange, LeaseObservation, LeaseRow, StoreError, StoreHandle, Swapped};
+use crate::store::{LeaseChange, LeaseRow, StoreError, Swapped};
 use crate::values::SequenceName;
 
 /// One store of a quorum.

@@ -8,8 +8,8 @@ use std::sync::{Mutex, MutexGuard};
 
 pub(crate) use self::blocks::Blocks;
 use self::dispenser::{Dispenser, Retracted};
+use crate::handle::RecordWriter;
 use crate::runtime::lock;
-use crate::store::RecordWriter;
 use crate::values::{Definition, LamportTimestamp};
 
 /// Mutex-protected blocks, whose first IDs are published to a lock-free dispenser.

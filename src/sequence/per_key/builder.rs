@@ -8,10 +8,10 @@ use std::time::Duration;
 use super::cache::Cache;
 use super::{Inner, PerKeySequence};
 use crate::error::{Error, invalid};
+use crate::handle::StoreHandle;
 use crate::protocol::Parent;
 use crate::runtime::{self, deadline};
 use crate::sequence::{Sequence, SequenceBuilder};
-use crate::store::StoreHandle;
 use crate::values::{InvalidName, SequenceName};
 
 /// A builder that opens a [`PerKeySequence`] when awaited. Created by [`PerKeySequence::open`].

@@ -14,10 +14,10 @@ use self::cache::Cache;
 use super::generator::{Generator, Policy};
 use super::{Sequence, State, Statistics};
 use crate::error::Error;
+use crate::handle::StoreHandle;
 use crate::protocol::{Parent, Protocol, Verify, escalated};
 use crate::recording::MaybeRecorder;
 use crate::runtime::{GRACE, lock};
-use crate::store::StoreHandle;
 use crate::values::{Definition, Key, SequenceName};
 
 /// A sequence with a separate counter for each key, such as a tenant, a conversation or a day.

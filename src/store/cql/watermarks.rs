@@ -18,7 +18,7 @@ use super::statements::Action;
 use super::tables::Tables;
 use super::{CqlStore, schema};
 use crate::runtime::lock;
-use crate::store::durable::key_scope::{bucket, list_keys, parent_scope, stored_name};
+use crate::store::watermark::key_scope::{bucket, list_keys, parent_scope, stored_name};
 use crate::store::{
     DurableWatermark, Store, StoreError, StoreErrorKind, StoreFuture, StoreIdentity, Upkeep,
     WatermarkStore,

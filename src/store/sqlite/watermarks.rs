@@ -8,8 +8,8 @@ use uuid::Uuid;
 use super::SqliteStore;
 use super::failure::Failure;
 use super::tables::{self, has_table};
-use crate::store::durable::OWN_SCOPE;
-use crate::store::durable::key_scope::{SCAN_PAGE, key_scope, stored_name};
+use crate::store::watermark::OWN_SCOPE;
+use crate::store::watermark::key_scope::{SCAN_PAGE, key_scope, stored_name};
 use crate::store::{
     Change, DurableWatermark, Row, Store, StoreFuture, Swapped, Upkeep, WatermarkStore,
 };

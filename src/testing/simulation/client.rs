@@ -13,9 +13,10 @@ use super::buffer::SharedBuffer;
 use super::connection::SimulatedConnection;
 use super::context::Simulation;
 use crate::error::Error;
+use crate::handle::StoreHandle;
 use crate::history::Recorder;
 use crate::sequence::Sequence;
-use crate::store::{StoreHandle, Upkeep};
+use crate::store::Upkeep;
 
 /// How soon after faults end every running generator must issue an ID. Covers the longest generator
 /// timeout, the longest write delay and twice the largest backoff window.

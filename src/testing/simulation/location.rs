@@ -9,8 +9,10 @@ use std::sync::{Arc, Mutex};
 
 use super::SimulatedConnection;
 use super::watermarks::{RecentKeys, SimulatedWatermarks};
+use crate::evidence::WatermarkOptions;
+use crate::handle::StoreHandle;
 use crate::runtime::lock;
-use crate::store::{StoreHandle, Upkeep, WatermarkOptions};
+use crate::store::Upkeep;
 use crate::testing::MemoryStore;
 
 /// A watermark location and the protection that it owes its clients. Clones share both.

@@ -8,8 +8,9 @@ use super::context::Simulation;
 use super::store::Faults;
 use crate::catalog::{Advance, Catalog};
 use crate::error::Error;
+use crate::handle::StoreHandle;
 use crate::history::{Fault, Operation, Recorder};
-use crate::store::{Row, StoreHandle};
+use crate::store::Row;
 use crate::values::{LamportTimestamp, SequenceName};
 
 /// An event that disrupts a row. Uniqueness is not guaranteed across a restore or plain write.

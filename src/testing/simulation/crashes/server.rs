@@ -9,9 +9,11 @@ use tokio::time::{Instant, sleep};
 
 use super::{BUFFERED, DROPPED, PER_KEY, STRICT, Scenario};
 use crate::error::Error;
+use crate::evidence::WatermarkOptions;
+use crate::handle::StoreHandle;
 use crate::protocol::Follower;
 use crate::sequence::{PerKeySequence, Sequence};
-use crate::store::{StoreHandle, Upkeep, WatermarkOptions};
+use crate::store::Upkeep;
 use crate::testing::simulation::watermarks::{RecentKeys, SimulatedWatermarks};
 use crate::testing::simulation::{SimulatedConnection, finish};
 use crate::testing::{MemoryStore, SimulatedClock};

@@ -36,8 +36,9 @@ use super::context::Simulation;
 pub use super::leases::Run;
 use super::location::{Location, attach};
 use super::{Chance, SimulatedConnection, SimulatedStore, finish, in_virtual_time};
+use crate::handle::StoreHandle;
 use crate::history::{Options, Source, check};
-use crate::store::{Row, StoreHandle, Upkeep};
+use crate::store::{Row, Upkeep};
 use crate::values::{Definition, SequenceName};
 
 const SEQUENCE: &str = "tickets";

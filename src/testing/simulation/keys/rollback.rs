@@ -90,7 +90,7 @@ enum Command {
 /// Runs `command` on `host`, with no margin, since one could hide a duplicate or a gap.
 #[cfg(feature = "sqlite")]
 async fn run(scenario: &Scenario, command: Command, host: Option<&Location>) -> Result<(), Error> {
-    use crate::catalog::recovery::{KeyValues, RecoveryOptions};
+    use crate::recovery::{KeyValues, RecoveryOptions};
 
     let catalog = super::operator::catalog(scenario, host);
     let options = RecoveryOptions::default().margin(0).without_keys(true);

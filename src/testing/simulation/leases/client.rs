@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout};
 
-use super::super::SimulatedConnection;
 use super::Simulation;
 use crate::error::{Error, LeaseLoss};
+use crate::handle::StoreHandle;
 use crate::lease::Lease;
-use crate::store::StoreHandle;
 use crate::testing::Clock;
+use crate::testing::simulation::SimulatedConnection;
 
 /// How soon after faults end every client must acquire the lease. Allows for waiting out the
 /// longest TTL of several crashed holders.

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::super::Faults;
 use super::Simulation;
 use crate::catalog::Catalog;
-use crate::store::StoreHandle;
+use crate::handle::StoreHandle;
+use crate::testing::simulation::Faults;
 
 /// How long holders may overlap after a disaster: the longest TTL on the slowest clock.
 const MAX_OVERLAP: Duration = Duration::from_secs(22);

@@ -7,8 +7,9 @@ use tokio::time::{sleep, timeout};
 
 use super::Scenario;
 use crate::error::Error;
+use crate::handle::StoreHandle;
 use crate::sequence::Sequence;
-use crate::store::{StoreHandle, Upkeep};
+use crate::store::Upkeep;
 use crate::testing::simulation::SimulatedConnection;
 use crate::testing::simulation::location::{Location, Snapshot, attach};
 

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use super::Scenario;
 use super::client::Process;
 use crate::catalog::Catalog;
-use crate::catalog::recovery::RecoveryOptions;
 use crate::error::Error;
+use crate::recovery::RecoveryOptions;
 use crate::testing::simulation::location::Location;
 
 fn catalog(scenario: &Scenario, host: Option<&Location>) -> Catalog {

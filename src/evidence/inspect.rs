@@ -1,0 +1,144 @@
+//! Reads the watermark locations for an operator. Unlike a client's reads, these report every
+//! failure, including a configured location that does not exist.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use futures_util::future::join_all;
+use tokio::time::Instant;
+
+use super::locations::Locations;
+use super::report::{WatermarkFailure, WatermarkKind, WatermarkOrigin, WatermarkReport};
+use crate::store::StoreError;
+use crate::values::SequenceName;
+
+/// The place in which one location keeps the keys of one sequence and store instance.
+#[cfg(feature = "sqlite")]
+pub(crate) struct KeySource {
+    pub(crate) origin: WatermarkOrigin,
+    pub(crate) store: std::sync::Arc<dyn crate::store::WatermarkStore>,
+    pub(crate) scope: String,
+}
+
+impl Locations {
+    /// Reads a sequence's watermarks.
+    pub(crate) async fn inspect(
+        &self,
+        name: &SequenceName,
+        deadline: Instant,
+    ) -> Result<WatermarkReport, StoreError> {
+        let identity = &self.identity(deadline).await?;
+        let reads = self.all.iter().map(|location| async move {
+            location.check_exists(deadline).await?;
+            location.store.read_watermarks(&location.scope(identity, None), name, deadline).await
+        });
+        let mut report = WatermarkReport { instance: identity.instance, ..Default::default() };
+        for (location, read) in self.all.iter().zip(join_all(reads).await) {
+            match read {
+                Ok(watermarks) => report.found.extend(location.found(watermarks)),
+                Err(error) => report.failures.push(location.failure(error)),
+            }
+        }
+        self.check_complete(&report.failures, deadline).await?;
+        Ok(report)
+    }
+
+    /// Lists the sequences that have a watermark.
+    pub(crate) async fn list(
+        &self,
+        deadline: Instant,
+    ) -> Result<(BTreeSet<SequenceName>, Vec<WatermarkFailure>), StoreError> {
+        let identity = &self.identity(deadline).await?;
+        let lists = self.all.iter().map(|location| async move {
+            location.check_exists(deadline).await?;
+            location.store.list_watermarks(&location.scope(identity, None), deadline).await
+        });
+        let (mut names, mut failures) = (BTreeSet::new(), Vec::new());
+        for (location, list) in self.all.iter().zip(join_all(lists).await) {
+            match list {
+                Ok(listed) => names.extend(listed),
+                Err(error) => failures.push(location.failure(error)),
+            }
+        }
+        self.check_complete(&failures, deadline).await?;
+        Ok((names, failures))
+    }
+
+    /// Fails if the registered independent store was not read, unless `failures` already show that
+    /// evidence is missing.
+    async fn check_complete(
+        &self,
+        failures: &[WatermarkFailure],
+        deadline: Instant,
+    ) -> Result<(), StoreError> {
+        if failures.iter().any(|failure| failure.origin.kind != WatermarkKind::Host) {
+            return Ok(());
+        }
+        self.check_registration(deadline).await
+    }
+
+    /// Fails if a configured location does not exist.
+    pub(crate) async fn check_exist(&self, deadline: Instant) -> Result<(), StoreError> {
+        for location in &self.all {
+            location.check_exists(deadline).await.map_err(|error| {
+                let kind = error.kind();
+                error.context(kind, &format!("cannot read {}", location.origin))
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Returns the first of `failures` that may hide a watermark. Only an optional location that
+    /// does not exist is known to have none.
+    pub(crate) async fn check_failures(
+        &self,
+        failures: Vec<WatermarkFailure>,
+        deadline: Instant,
+    ) -> Result<(), StoreError> {
+        for WatermarkFailure { origin, error } in failures {
+            let location = self.all.iter().find(|location| location.origin == origin);
+            if let Some(optional) =
+                location.filter(|_| !origin.is_required && !error.is_transient())
+                && matches!(optional.store.exists(deadline).await, Ok(false))
+            {
+                continue;
+            }
+            let kind = error.kind();
+            return Err(error.context(kind, &format!("cannot read {origin}")));
+        }
+        Ok(())
+    }
+
+    /// Returns each watermark directory, and its subdirectory for the store's scope.
+    pub(crate) async fn directories(
+        &self,
+        deadline: Instant,
+    ) -> Result<Vec<(WatermarkOrigin, PathBuf)>, StoreError> {
+        let mut directories = Vec::new();
+        for location in &self.all {
+            let Some(directory) = location.store.as_directory() else { continue };
+            let scope = self.identity(deadline).await?.scope;
+            directories.push((location.origin.clone(), directory.directory(&scope)));
+        }
+        Ok(directories)
+    }
+
+    /// Returns where the keys of `parent` are kept for each of `instances`.
+    #[cfg(feature = "sqlite")]
+    pub(crate) async fn key_sources(
+        &self,
+        parent: &SequenceName,
+        instances: &BTreeSet<uuid::Uuid>,
+        deadline: Instant,
+    ) -> Result<Vec<KeySource>, StoreError> {
+        let identity = &self.identity(deadline).await?;
+        let sources = self.all.iter().flat_map(|location| {
+            instances.iter().map(move |instance| KeySource {
+                origin: location.origin.clone(),
+                store: location.store.clone(),
+                scope: location.scope(&identity.with_instance(*instance), Some(parent)),
+            })
+        });
+        Ok(sources.collect())
+    }
+}

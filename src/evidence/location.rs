@@ -1,0 +1,174 @@
+//! One watermark location, and how its failures affect reservations.
+
+use std::fmt;
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::report::{FoundWatermark, WatermarkFailure, WatermarkKind, WatermarkOrigin};
+use crate::runtime::lock;
+use crate::store::watermark::OWN_SCOPE;
+use crate::store::watermark::key_scope::key_scope;
+use crate::store::{
+    DurableWatermark, StoreError, StoreErrorKind, StoreIdentity, Upkeep, WatermarkStore,
+};
+use crate::text::shell_word;
+use crate::values::SequenceName;
+
+/// How long an optional location is skipped after a permanent error, such as a missing table.
+const PAUSE_AFTER_REJECTION: Duration = Duration::from_secs(10);
+
+pub(super) struct Location {
+    pub(super) origin: WatermarkOrigin,
+    pub(super) store: Arc<dyn WatermarkStore>,
+    // Reads and writes pause separately, because a read-only location still holds evidence.
+    reads_resume: Mutex<Option<Instant>>,
+    writes_resume: Mutex<Option<Instant>>,
+    has_warned: AtomicBool,
+}
+
+impl Location {
+    pub(super) fn required(kind: WatermarkKind, store: Arc<dyn WatermarkStore>) -> Self {
+        let location = store.watermark_location().into();
+        Self {
+            origin: WatermarkOrigin { kind, location, is_required: true },
+            store,
+            reads_resume: Mutex::default(),
+            writes_resume: Mutex::default(),
+            has_warned: AtomicBool::new(false),
+        }
+    }
+
+    pub(super) fn optional(kind: WatermarkKind, store: Arc<dyn WatermarkStore>) -> Self {
+        let mut location = Self::required(kind, store);
+        location.origin.is_required = false;
+        location
+    }
+
+    pub(super) fn is_own(&self) -> bool {
+        self.origin.kind == WatermarkKind::Store
+    }
+
+    /// Returns the scope of a sequence or, given its parent, of a key.
+    pub(super) fn scope(&self, identity: &StoreIdentity, parent: Option<&SequenceName>) -> String {
+        let scope = if self.is_own() { OWN_SCOPE } else { &identity.scope };
+        parent.map_or_else(|| scope.to_owned(), |name| key_scope(scope, identity.instance, name))
+    }
+
+    pub(super) fn upkeep(&self) -> Upkeep {
+        if self.is_own() { self.store.upkeep() } else { Upkeep::Immediate }
+    }
+
+    pub(super) fn found(
+        &self,
+        watermarks: Vec<DurableWatermark>,
+    ) -> impl Iterator<Item = FoundWatermark> {
+        watermarks
+            .into_iter()
+            .map(|watermark| FoundWatermark { origin: self.origin.clone(), watermark })
+    }
+
+    pub(super) fn failure(&self, error: StoreError) -> WatermarkFailure {
+        WatermarkFailure { origin: self.origin.clone(), error }
+    }
+
+    pub(super) async fn read(
+        &self,
+        scope: &str,
+        name: &SequenceName,
+        deadline: Instant,
+    ) -> Result<Vec<DurableWatermark>, StoreError> {
+        let read = self.store.read_watermarks(scope, name, deadline);
+        self.request("read", &self.reads_resume, read).await
+    }
+
+    /// Returns the keys in `scope` that were raised most recently.
+    pub(super) async fn recent(
+        &self,
+        scope: &str,
+        deadline: Instant,
+    ) -> Result<Vec<SequenceName>, StoreError> {
+        let read = self.store.recent_watermarks(scope, deadline);
+        self.request("read", &self.reads_resume, read).await
+    }
+
+    pub(super) async fn raise(
+        &self,
+        scope: &str,
+        name: &SequenceName,
+        watermark: DurableWatermark,
+        deadline: Instant,
+    ) -> Result<(), StoreError> {
+        let raise = self.store.raise_watermark(scope, name, watermark, deadline);
+        self.request("write", &self.writes_resume, raise).await
+    }
+
+    /// Fails if this location is required but has not been created. An empty response would
+    /// otherwise make a mistyped path or an unmounted volume look healthy.
+    pub(super) async fn check_exists(&self, deadline: Instant) -> Result<(), StoreError> {
+        if !self.origin.is_required || self.store.exists(deadline).await? {
+            return Ok(());
+        }
+        let location = &*self.origin.location;
+        let hint = if Path::new(location).is_absolute() {
+            format!(
+                "check the path and its volume; if this host has never reserved an ID, run \
+                 `mkdir -p {}`",
+                shell_word(location)
+            )
+        } else {
+            "check the store's URL; if it is new, run the `init` command on that store".to_owned()
+        };
+        Err(StoreError::new(StoreErrorKind::Gone, "it does not exist").with_hint(hint))
+    }
+
+    /// Runs `request`. A permanent failure of an optional location counts as an empty response.
+    async fn request<T: Default>(
+        &self,
+        verb: &str,
+        resume_at: &Mutex<Option<Instant>>,
+        request: impl Future<Output = Result<T, StoreError>>,
+    ) -> Result<T, StoreError> {
+        if *lock(resume_at) > Some(Instant::now()) {
+            return Ok(T::default());
+        }
+        let error = match request.await {
+            Ok(response) => return Ok(response),
+            // S16: the sequence's row is gone too.
+            Err(error) if self.is_own() && error.kind() == StoreErrorKind::Gone => {
+                return Err(error);
+            }
+            Err(error) if self.origin.kind == WatermarkKind::Independent => {
+                error.in_independent_store()
+            }
+            Err(error) => error,
+        };
+        let context = format!("cannot {verb} {}", self.origin);
+        if error.is_transient() {
+            return Err(error.context(StoreErrorKind::NotApplied, &context));
+        }
+        if self.origin.is_required {
+            // Other kinds would be mistaken for damage to the sequence's row.
+            return Err(error.context(StoreErrorKind::Refused, &context));
+        }
+        *lock(resume_at) = Some(Instant::now() + PAUSE_AFTER_REJECTION);
+        if !self.has_warned.swap(true, Ordering::Relaxed) {
+            let hint = error.hint().unwrap_or_default();
+            // `lseq` shows this target even without `-v`.
+            tracing::warn!(
+                target: "lamport_seq::watermarks", hint,
+                "{context}, so lost writes may go undetected: {error}"
+            );
+        }
+        Ok(T::default())
+    }
+}
+
+impl fmt::Debug for Location {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Debug::fmt(&self.origin, f)
+    }
+}

@@ -1,0 +1,314 @@
+//! Reads and raises all watermark locations of a store handle concurrently.
+
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex};
+
+use futures_util::future::{join, join_all};
+use tokio::time::{Instant, sleep_until};
+use uuid::Uuid;
+
+use super::location::Location;
+use super::options::WatermarkOptions;
+use super::report::{WatermarkKind, WatermarkOrigin, WatermarkReport};
+use super::state::{Instances, KeyWatermark, WatermarkState, WriteTime};
+use crate::runtime::{self, TIMEOUT, lock};
+use crate::store::{DurableWatermark, Row, Store, StoreError, StoreIdentity, Upkeep};
+use crate::values::SequenceName;
+
+/// Whether a call may be coalesced with others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Urgency {
+    /// Follows the [`Upkeep`] of each location.
+    Reservation,
+    /// Contacts every location.
+    Immediate,
+}
+
+/// The watermark locations of a store handle.
+#[derive(Debug)]
+pub(crate) struct Locations {
+    pub(super) store: Arc<dyn Store>,
+    pub(super) all: Vec<Arc<Location>>,
+    scope: Option<String>,
+    /// The store's identity when it was last read.
+    identity: Mutex<Option<StoreIdentity>>,
+    pub(super) is_registration_checked: AtomicBool,
+    last_raised: Mutex<Option<SequenceName>>,
+    /// The sequences and keys with a scheduled background write.
+    scheduled: Mutex<Vec<Arc<WatermarkState>>>,
+}
+
+impl Locations {
+    pub(crate) fn new(store: Arc<dyn Store>, options: WatermarkOptions) -> Self {
+        let own = store.watermarks().map(|own| Location::optional(WatermarkKind::Store, own));
+        let all = own.map(Arc::new).into_iter().chain(options.locations).collect();
+        let (identity, is_registration_checked, last_raised, scheduled) = Default::default();
+        let scope = options.scope;
+        Self { store, all, scope, identity, is_registration_checked, last_raised, scheduled }
+    }
+
+    pub(crate) fn options(&self) -> WatermarkOptions {
+        let locations = self.all.iter().filter(|location| !location.is_own()).cloned().collect();
+        WatermarkOptions { locations, scope: self.scope.clone() }
+    }
+
+    pub(crate) fn origins(&self) -> Vec<WatermarkOrigin> {
+        self.all.iter().map(|location| location.origin.clone()).collect()
+    }
+
+    /// Returns the sequence whose watermarks, or whose key's, this handle raised most recently.
+    pub(crate) fn last_raised(&self) -> Option<SequenceName> {
+        lock(&self.last_raised).clone()
+    }
+
+    /// Returns the keys with a scheduled background write, which the store handle does not track.
+    pub(crate) fn scheduled_keys(&self) -> Vec<Arc<WatermarkState>> {
+        lock(&self.scheduled).iter().filter(|state| state.parent.is_some()).cloned().collect()
+    }
+
+    /// Returns whether every location in `report` has reached `row`.
+    pub(crate) fn have_reached(&self, report: &WatermarkReport, row: &Row) -> bool {
+        self.all.iter().all(|location| report.covers(&location.origin, row))
+    }
+
+    pub(super) async fn identity(&self, deadline: Instant) -> Result<StoreIdentity, StoreError> {
+        let known = lock(&self.identity).clone();
+        match known {
+            Some(identity) => Ok(identity),
+            None => self.read_identity(deadline).await,
+        }
+    }
+
+    async fn read_identity(&self, deadline: Instant) -> Result<StoreIdentity, StoreError> {
+        let StoreIdentity { scope, instance } = self.store.identity(deadline).await?;
+        let identity = StoreIdentity { scope: self.scope.clone().unwrap_or(scope), instance };
+        Ok(lock(&self.identity).insert(identity).clone())
+    }
+
+    /// Returns the identity of the store in which a sequence was opened.
+    pub(crate) async fn identity_of(
+        &self,
+        state: &WatermarkState,
+        deadline: Instant,
+    ) -> Result<StoreIdentity, StoreError> {
+        Ok(self.instances_of(state, deadline).await?.0)
+    }
+
+    /// Like [`identity_of`](Self::identity_of), but also returns the sequence's instances.
+    async fn instances_of(
+        &self,
+        state: &WatermarkState,
+        deadline: Instant,
+    ) -> Result<(StoreIdentity, Instances), StoreError> {
+        let StoreIdentity { scope, instance } = self.identity(deadline).await?;
+        let known = state.parent.as_deref().unwrap_or(state).instances();
+        let instances = known.unwrap_or_else(|| Instances {
+            current: instance,
+            related: vec![instance],
+            ancestors: Vec::new(),
+        });
+        Ok((StoreIdentity { scope, instance: instances.current }, instances))
+    }
+
+    /// Reads the watermarks of a sequence or key for a client that is about to use its row (S17).
+    pub(crate) async fn read(
+        &self,
+        state: &WatermarkState,
+        urgency: Urgency,
+        deadline: Instant,
+    ) -> Result<WatermarkReport, StoreError> {
+        let (identity, instances) = &self.instances_of(state, deadline).await?;
+        let parent = state.parent_name();
+        // A sequence has one scope for all instances, and a key has one for each.
+        let scopes = if parent.is_some() { &instances.related[..] } else { &[identity.instance] };
+        let read = async |location: &Location| {
+            let mut watermarks = Vec::new();
+            for instance in scopes {
+                let scope = location.scope(&identity.with_instance(*instance), parent);
+                watermarks.extend(location.read(&scope, &state.name, deadline).await?);
+            }
+            Ok::<_, StoreError>(watermarks)
+        };
+        let reads = self.all.iter().map(|location| async {
+            if location.upkeep() != Upkeep::Coalesced {
+                return read(location).await;
+            }
+            if urgency == Urgency::Reservation
+                && let Some(watermarks) = state.recent_read()
+            {
+                return Ok(watermarks);
+            }
+            let sent = Instant::now();
+            let watermarks = read(location).await?;
+            state.note_read(sent, watermarks.clone());
+            Ok(watermarks)
+        });
+        let (instance, ancestors) = (identity.instance, instances.ancestors.clone());
+        let mut report = WatermarkReport { instance, ancestors, ..Default::default() };
+        let (checked, reads) = join(self.check_registration(deadline), join_all(reads)).await;
+        checked?;
+        for (location, read) in self.all.iter().zip(reads) {
+            report.found.extend(location.found(read?));
+        }
+        Ok(report)
+    }
+
+    /// Returns the store instance for a sequence that is being opened or created with `row`.
+    ///
+    /// The store may have been recreated since its identity was read. That is ruled out, without a
+    /// request, if the row has a watermark from the same instance.
+    pub(crate) async fn instance_for(
+        &self,
+        report: &WatermarkReport,
+        row: Option<&Row>,
+        deadline: Instant,
+    ) -> Result<Uuid, StoreError> {
+        let known = self.identity(deadline).await?.instance;
+        let mut watermarks = report.found.iter().map(|found| found.watermark);
+        let is_current = match row {
+            Some(row) => watermarks.any(|w| (w.instance, w.row.created) == (known, row.created)),
+            None => report.found.is_empty(),
+        };
+        Ok(if is_current { known } else { self.read_identity(deadline).await?.instance })
+    }
+
+    /// Remembers which store instances a sequence with this row and these watermarks belongs to.
+    pub(crate) fn attribute(
+        &self,
+        state: &WatermarkState,
+        report: &mut WatermarkReport,
+        row: Option<&Row>,
+    ) {
+        let own = report.found.iter().filter(|found| found.origin.kind == WatermarkKind::Store);
+        report.ancestors = own.map(|found| found.watermark.instance).collect();
+        let (related, ancestors) = (report.related_instances(row), report.ancestors.clone());
+        let instances = Instances { current: report.instance, related, ancestors };
+        let is_raised = row.is_some_and(|row| self.have_reached(report, row));
+        state.attribute(instances, is_raised);
+    }
+
+    /// Returns the keys of `parent` that this handle and its host raised most recently, and for
+    /// each whether its watermark may come from a clone.
+    pub(crate) async fn recent_keys(
+        &self,
+        parent: &WatermarkState,
+        deadline: Instant,
+    ) -> Result<Vec<(KeyWatermark, bool)>, StoreError> {
+        let (identity, instances) = self.instances_of(parent, deadline).await?;
+        let mut keys = Vec::from_iter(parent.last_key().map(|key| (key, false)));
+        for location in self.all.iter().filter(|at| at.origin.kind == WatermarkKind::Host) {
+            for instance in &instances.related {
+                let may_be_clone =
+                    *instance != instances.current && !instances.ancestors.contains(instance);
+                let scope = location.scope(&identity.with_instance(*instance), Some(&parent.name));
+                for name in location.recent(&scope, deadline).await? {
+                    for watermark in location.read(&scope, &name, deadline).await? {
+                        keys.push((KeyWatermark { name: name.clone(), watermark }, may_be_clone));
+                    }
+                }
+            }
+        }
+        Ok(keys)
+    }
+
+    /// Raises the watermarks of a sequence or key to `row` (S18). A key also needs the known
+    /// `parent_row`.
+    pub(crate) async fn raise(
+        self: &Arc<Self>,
+        state: &Arc<WatermarkState>,
+        row: &Row,
+        parent_row: Option<Row>,
+        urgency: Urgency,
+        deadline: Instant,
+    ) -> Result<(), StoreError> {
+        let identity = &self.identity_of(state, deadline).await?;
+        let (name, watermark) = (&state.name, DurableWatermark::new(*row, identity.instance));
+        *lock(&self.last_raised) = Some(state.parent_name().unwrap_or(name).clone());
+        // One failure does not cancel the other writes.
+        let writes = join_all(self.all.iter().map(|location| async move {
+            match (urgency, location.upkeep()) {
+                (Urgency::Reservation, Upkeep::Transactional) => Ok(()),
+                (Urgency::Reservation, Upkeep::Coalesced) if self.defer(state, watermark) => Ok(()),
+                _ => {
+                    let scope = location.scope(identity, state.parent_name());
+                    location.raise(&scope, name, watermark, deadline).await
+                }
+            }
+        }));
+        let Some(parent) = &state.parent else { return writes.await.into_iter().collect() };
+        parent.set_last_key(KeyWatermark { name: name.clone(), watermark });
+        let (own, parent) =
+            join(writes, self.raise_parent(identity, parent, parent_row, deadline)).await;
+        own.into_iter().chain([parent]).collect()
+    }
+
+    /// Gives every location the watermark of a parent row. After a restore, it tells which
+    /// sequences have keys there, and which store instances those belong to.
+    async fn raise_parent(
+        &self,
+        identity: &StoreIdentity,
+        parent: &WatermarkState,
+        row: Option<Row>,
+        deadline: Instant,
+    ) -> Result<(), StoreError> {
+        let is_raised = parent.is_raised();
+        let Some(row) = row.filter(|_| !is_raised) else { return Ok(()) };
+        let watermark = DurableWatermark::new(row, identity.instance);
+        self.raise_everywhere(identity, None, &parent.name, watermark, deadline).await?;
+        parent.note_raised();
+        Ok(())
+    }
+
+    /// Writes `watermark` to every location at once.
+    pub(crate) async fn raise_everywhere(
+        &self,
+        identity: &StoreIdentity,
+        parent: Option<&SequenceName>,
+        name: &SequenceName,
+        watermark: DurableWatermark,
+        deadline: Instant,
+    ) -> Result<(), StoreError> {
+        let writes = self.all.iter().map(|location| async move {
+            location.raise(&location.scope(identity, parent), name, watermark, deadline).await
+        });
+        join_all(writes).await.into_iter().collect()
+    }
+
+    /// Schedules a background write if the previous write was recent. Returns `false` if the caller
+    /// must write the watermark itself.
+    fn defer(self: &Arc<Self>, state: &Arc<WatermarkState>, watermark: DurableWatermark) -> bool {
+        let due = match state.plan_write(watermark) {
+            WriteTime::Now => return false,
+            WriteTime::Scheduled => return true,
+            WriteTime::At(due) => due,
+        };
+        let (locations, state) = (self.clone(), state.clone());
+        lock(&self.scheduled).push(state.clone());
+        runtime::spawn(async move {
+            sleep_until(due).await;
+            // After a failure, the next reservation or flush covers the watermark.
+            drop(locations.write_deferred(&state, Instant::now() + TIMEOUT).await);
+            let mut scheduled = lock(&locations.scheduled);
+            if let Some(index) = scheduled.iter().position(|other| Arc::ptr_eq(other, &state)) {
+                scheduled.swap_remove(index);
+            }
+        });
+        true
+    }
+
+    /// Writes the watermarks that are waiting for a background write.
+    pub(crate) async fn write_deferred(
+        &self,
+        state: &WatermarkState,
+        deadline: Instant,
+    ) -> Result<(), StoreError> {
+        let Some(own) = self.all.iter().find(|location| location.is_own()) else { return Ok(()) };
+        for watermark in state.deferred() {
+            let identity = self.identity(deadline).await?.with_instance(watermark.instance);
+            let scope = own.scope(&identity, state.parent_name());
+            own.raise(&scope, &state.name, watermark, deadline).await?;
+            state.note_written(watermark);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,77 @@
+//! Selects the watermark locations outside a sequence's own store.
+
+use std::sync::Arc;
+
+use super::location::Location;
+use super::report::WatermarkKind;
+use crate::store::WatermarkStore;
+
+/// Additional watermark locations, for
+/// [`StoreHandle::with_watermarks`](crate::StoreHandle::with_watermarks).
+///
+/// A store's own watermarks are lost together with its rows in a crash or a full restore.
+/// Watermarks elsewhere survive, so clients refuse to reissue the lost IDs.
+///
+/// # Examples
+///
+/// ```no_run
+/// use std::sync::Arc;
+/// use lamport_seq::StoreHandle;
+/// use lamport_seq::store::{WatermarkDirectory, WatermarkOptions};
+///
+/// # async fn example() -> Result<(), lamport_seq::Error> {
+/// let directory = Arc::new(WatermarkDirectory::new("/var/lib/shop/watermarks"));
+/// let store = StoreHandle::connect("cassandra://127.0.0.1/shop")
+///     .await?
+///     .with_watermarks(WatermarkOptions::default().host(directory));
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Clone, Debug, Default)]
+#[must_use]
+pub struct WatermarkOptions {
+    pub(super) locations: Vec<Arc<Location>>,
+    pub(super) scope: Option<String>,
+}
+
+impl WatermarkOptions {
+    /// Adds a location on this host. Reservations fail while it cannot be read or written.
+    pub fn host(self, location: Arc<dyn WatermarkStore>) -> Self {
+        self.with(Location::required(WatermarkKind::Host, location))
+    }
+
+    /// Like [`host`](Self::host), but a permanent failure, such as a read-only file system, is
+    /// logged once and reservations continue unprotected.
+    pub fn optional_host(self, location: Arc<dyn WatermarkStore>) -> Self {
+        self.with(Location::optional(WatermarkKind::Host, location))
+    }
+
+    /// Adds an independent store. Reservations fail while it cannot be read or written.
+    pub fn independent(self, location: Arc<dyn WatermarkStore>) -> Self {
+        self.with(Location::required(WatermarkKind::Independent, location))
+    }
+
+    /// Overrides the store's [scope](crate::store::StoreIdentity::scope) in these locations. An
+    /// empty name selects the default.
+    ///
+    /// Use it to separate a clone that kept the cluster name, or to find the watermarks of a store
+    /// that was restored under another name.
+    pub fn scope(mut self, scope: impl Into<String>) -> Self {
+        self.scope = Some(scope.into()).filter(|scope| !scope.is_empty());
+        self
+    }
+
+    /// Makes the locations on this host optional.
+    pub(crate) fn with_optional_hosts(mut self) -> Self {
+        for location in self.locations.iter_mut().filter(|at| at.origin.kind == WatermarkKind::Host)
+        {
+            *location = Arc::new(Location::optional(WatermarkKind::Host, location.store.clone()));
+        }
+        self
+    }
+
+    fn with(mut self, location: Location) -> Self {
+        self.locations.push(Arc::new(location));
+        self
+    }
+}

@@ -1,0 +1,145 @@
+//! The watermarks found for one sequence, and which of them apply to its row.
+
+use std::fmt;
+use std::sync::Arc;
+
+use uuid::Uuid;
+
+use crate::store::{DurableWatermark, Row, StoreError};
+
+/// The role of a watermark location.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum WatermarkKind {
+    /// A table in the sequence's own store.
+    Store,
+    /// A directory on the client's host.
+    Host,
+    /// A store that fails and is restored independently of the sequence's own.
+    Independent,
+}
+
+impl WatermarkKind {
+    /// Returns `store`, `host` or `independent`.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Store => "store",
+            Self::Host => "host",
+            Self::Independent => "independent",
+        }
+    }
+}
+
+/// Describes a watermark location of a store handle.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct WatermarkOrigin {
+    /// The location's role.
+    pub kind: WatermarkKind,
+    /// A path, or a URL without credentials.
+    pub location: Arc<str>,
+    /// Whether a permanent failure of this location prevents reservations.
+    pub is_required: bool,
+}
+
+impl fmt::Display for WatermarkOrigin {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the {} watermark in {}", self.kind.as_str(), self.location)
+    }
+}
+
+/// A watermark and the location that it was read from.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct FoundWatermark {
+    /// The location.
+    pub origin: WatermarkOrigin,
+    /// The watermark.
+    pub watermark: DurableWatermark,
+}
+
+/// A watermark location that could not be read.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct WatermarkFailure {
+    /// The location.
+    pub origin: WatermarkOrigin,
+    /// The location's error.
+    pub error: StoreError,
+}
+
+/// The watermarks of one sequence in all locations of a store handle.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct WatermarkReport {
+    /// Every watermark in the store's scope, including those that are not
+    /// [applicable](Self::applicable).
+    pub found: Vec<FoundWatermark>,
+    /// The locations that could not be read.
+    pub failures: Vec<WatermarkFailure>,
+    /// The current [instance](crate::store::StoreIdentity::instance) of the store.
+    pub instance: Uuid,
+    /// Earlier instances that the store's own watermarks show, and which it therefore descends from.
+    pub(super) ancestors: Vec<Uuid>,
+}
+
+impl WatermarkReport {
+    /// Returns the watermarks that belong to the sequence whose row is `row`.
+    ///
+    /// These come from the current store instance, or from one that is linked to it by the identity
+    /// of a sequence and was therefore restored into it. The others belong to an unrelated store
+    /// with the same name, such as an earlier development cluster.
+    pub fn applicable<'a>(
+        &'a self,
+        row: Option<&Row>,
+    ) -> impl Iterator<Item = &'a FoundWatermark> + use<'a> {
+        let instances = self.related_instances(row);
+        self.found.iter().filter(move |found| instances.contains(&found.watermark.instance))
+    }
+
+    /// Returns the furthest applicable watermark that [contradicts](DurableWatermark::contradicts)
+    /// `row`. Clients refuse the sequence while there is one (S17).
+    pub fn contradiction(&self, row: Option<&Row>) -> Option<&FoundWatermark> {
+        self.applicable(row)
+            .filter(|found| found.watermark.contradicts(row))
+            .max_by_key(|found| found.watermark.position())
+    }
+
+    /// Returns whether `found` may come from a clone of this store rather than from its past. Such
+    /// evidence is never published, because it must not stop the other clients (S19).
+    pub(crate) fn may_be_from_clone(&self, found: &FoundWatermark) -> bool {
+        let instance = found.watermark.instance;
+        instance != self.instance && !self.ancestors.contains(&instance)
+    }
+
+    /// Returns whether the location `origin` has a watermark of the current instance for `row`.
+    pub(super) fn covers(&self, origin: &WatermarkOrigin, row: &Row) -> bool {
+        let wanted = DurableWatermark::new(*row, self.instance);
+        self.found.iter().any(|FoundWatermark { origin: at, watermark }| {
+            at == origin
+                && (watermark.instance, watermark.row.created) == (self.instance, row.created)
+                && watermark.position() >= wanted.position()
+        })
+    }
+
+    /// Returns the current instance, and those that share an identity with `row` or with each
+    /// other. A recovery gives a sequence a new identity, so the link may be indirect.
+    pub(super) fn related_instances(&self, row: Option<&Row>) -> Vec<Uuid> {
+        let mut instances = vec![self.instance];
+        let mut identities = Vec::from_iter(row.and_then(|row| row.created));
+        loop {
+            let known = (instances.len(), identities.len());
+            for DurableWatermark { row, instance } in self.found.iter().map(|f| &f.watermark) {
+                let Some(identity) = row.created else { continue };
+                match (instances.contains(instance), identities.contains(&identity)) {
+                    (true, false) => identities.push(identity),
+                    (false, true) => instances.push(*instance),
+                    _ => {}
+                }
+            }
+            if known == (instances.len(), identities.len()) {
+                return instances;
+            }
+        }
+    }
+}

@@ -1,0 +1,205 @@
+//! What a store handle remembers about the durable watermarks of one sequence or key.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use tokio::time::Instant;
+use uuid::Uuid;
+
+use super::report::WatermarkReport;
+use crate::runtime::lock;
+use crate::store::{DurableWatermark, Row};
+use crate::values::SequenceName;
+
+/// The shortest interval between requests for one sequence to a coalesced location.
+const COALESCING_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The watermarks of one sequence or key that were read, or have yet to be written.
+#[derive(Debug)]
+pub(crate) struct WatermarkState {
+    pub(super) name: SequenceName,
+    /// For a key, the state of its per-key sequence.
+    pub(super) parent: Option<Arc<Self>>,
+    inner: Mutex<Inner>,
+}
+
+#[derive(Debug, Default)]
+struct Inner {
+    /// When the latest read of the coalesced location was sent, and its result.
+    last_read: Option<(Instant, Vec<DurableWatermark>)>,
+    /// When the latest write to the coalesced location was sent or is scheduled.
+    last_write: Option<Instant>,
+    deferred: Vec<DurableWatermark>,
+    unraised: Option<Box<Row>>,
+    evidence: Vec<DurableWatermark>,
+    announced: Option<Announcement>,
+    instances: Option<Box<Instances>>,
+    is_raised: bool,
+    last_key: Option<Box<KeyWatermark>>,
+    lost_keys: Vec<KeyWatermark>,
+}
+
+/// The watermarks behind a rollback notice, and whether all locations had them.
+type Announcement = (Vec<DurableWatermark>, bool);
+
+/// The store instances whose watermarks apply to a sequence.
+#[derive(Clone, Debug)]
+pub(super) struct Instances {
+    /// The instance in which the sequence was opened.
+    pub(super) current: Uuid,
+    /// `current`, and every instance that is linked to it.
+    pub(super) related: Vec<Uuid>,
+    /// Those that the store descends from.
+    pub(super) ancestors: Vec<Uuid>,
+}
+
+/// The watermark of one key.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct KeyWatermark {
+    /// The name of the key's row.
+    pub(crate) name: SequenceName,
+    pub(crate) watermark: DurableWatermark,
+}
+
+/// When a watermark is written to the coalesced location.
+pub(super) enum WriteTime {
+    /// The caller writes it.
+    Now,
+    /// The caller schedules a background write.
+    At(Instant),
+    /// A background write that is already scheduled includes it.
+    Scheduled,
+}
+
+impl WatermarkState {
+    pub(crate) fn new(name: SequenceName, parent: Option<Arc<Self>>) -> Arc<Self> {
+        Arc::new(Self { name, parent, inner: Mutex::default() })
+    }
+
+    pub(super) fn parent_name(&self) -> Option<&SequenceName> {
+        self.parent.as_ref().map(|parent| &parent.name)
+    }
+}
+
+/// Requests to the coalesced location.
+impl WatermarkState {
+    /// Returns the result of the latest read, if it is recent enough to share.
+    pub(super) fn recent_read(&self) -> Option<Vec<DurableWatermark>> {
+        let inner = lock(&self.inner);
+        let (sent, watermarks) = inner.last_read.as_ref()?;
+        (sent.elapsed() < COALESCING_INTERVAL).then(|| watermarks.clone())
+    }
+
+    pub(super) fn note_read(&self, sent: Instant, watermarks: Vec<DurableWatermark>) {
+        lock(&self.inner).last_read = Some((sent, watermarks));
+    }
+
+    /// Decides when to write `watermark`, and defers it if the previous write was recent.
+    pub(super) fn plan_write(&self, watermark: DurableWatermark) -> WriteTime {
+        let (now, mut inner) = (Instant::now(), lock(&self.inner));
+        let Some(last) = inner.last_write.filter(|last| now < *last + COALESCING_INTERVAL) else {
+            inner.last_write = Some(now);
+            return WriteTime::Now;
+        };
+        watermark.merge_into(&mut inner.deferred);
+        if last > now {
+            return WriteTime::Scheduled;
+        }
+        WriteTime::At(*inner.last_write.insert(last + COALESCING_INTERVAL))
+    }
+
+    /// Returns the deferred watermarks that the location has not acknowledged yet.
+    pub(super) fn deferred(&self) -> Vec<DurableWatermark> {
+        lock(&self.inner).deferred.clone()
+    }
+
+    pub(super) fn note_written(&self, watermark: DurableWatermark) {
+        lock(&self.inner).deferred.retain(|waiting| *waiting != watermark);
+    }
+}
+
+/// Raising watermarks (S18).
+impl WatermarkState {
+    /// Returns the confirmed row whose watermark could not be written.
+    pub(crate) fn unraised(&self) -> Option<Row> {
+        lock(&self.inner).unraised.as_deref().copied()
+    }
+
+    pub(crate) fn set_unraised(&self, row: Option<Row>) {
+        lock(&self.inner).unraised = row.map(Box::new);
+    }
+
+    /// Returns the store instances of a sequence. Its keys use them too.
+    pub(super) fn instances(&self) -> Option<Instances> {
+        lock(&self.inner).instances.as_deref().cloned()
+    }
+
+    /// Records the instances of a sequence, and whether every location has its watermark.
+    pub(super) fn attribute(&self, instances: Instances, is_raised: bool) {
+        let mut inner = lock(&self.inner);
+        (inner.instances, inner.is_raised) = (Some(Box::new(instances)), is_raised);
+    }
+
+    /// Returns whether every location is known to have the watermark of this parent row.
+    pub(super) fn is_raised(&self) -> bool {
+        lock(&self.inner).is_raised
+    }
+
+    pub(super) fn note_raised(&self) {
+        lock(&self.inner).is_raised = true;
+    }
+
+    /// Returns the key of this parent row that was raised most recently.
+    pub(crate) fn last_key(&self) -> Option<KeyWatermark> {
+        lock(&self.inner).last_key.as_deref().cloned()
+    }
+
+    pub(super) fn set_last_key(&self, key: KeyWatermark) {
+        lock(&self.inner).last_key = Some(Box::new(key));
+    }
+
+    /// Returns the state with which a recovered sequence resumes.
+    pub(crate) fn successor(&self) -> Arc<Self> {
+        let Inner { instances, last_key, .. } = &*lock(&self.inner);
+        let (instances, last_key) = (instances.clone(), last_key.clone());
+        let inner = Mutex::new(Inner { instances, last_key, ..Inner::default() });
+        Arc::new(Self { name: self.name.clone(), parent: None, inner })
+    }
+}
+
+/// Publishing a rollback (S19).
+impl WatermarkState {
+    /// Keeps the watermarks of `report` that may be published.
+    pub(crate) fn remember(&self, report: &WatermarkReport, row: Option<&Row>) {
+        let mut inner = lock(&self.inner);
+        for found in report.applicable(row).filter(|found| !report.may_be_from_clone(found)) {
+            found.watermark.merge_into(&mut inner.evidence);
+        }
+    }
+
+    /// Returns the furthest watermarks that were [remembered](Self::remember).
+    pub(crate) fn evidence(&self) -> Vec<DurableWatermark> {
+        lock(&self.inner).evidence.clone()
+    }
+
+    /// Keeps a key of this parent row that was found rolled back.
+    pub(crate) fn remember_lost_key(&self, key: KeyWatermark) {
+        let lost = &mut lock(&self.inner).lost_keys;
+        if !lost.contains(&key) {
+            lost.push(key);
+        }
+    }
+
+    pub(crate) fn lost_keys(&self) -> Vec<KeyWatermark> {
+        lock(&self.inner).lost_keys.clone()
+    }
+
+    /// Returns whether the latest rollback notice was posted for `news`.
+    pub(crate) fn has_announced(&self, news: &Announcement) -> bool {
+        lock(&self.inner).announced.as_ref() == Some(news)
+    }
+
+    pub(crate) fn note_announced(&self, news: Announcement) {
+        lock(&self.inner).announced = Some(news);
+    }
+}

@@ -1,0 +1,236 @@
+//! Opens a store from its URL. Register the scheme of a new store here.
+
+use std::fmt;
+use std::future::{Future, IntoFuture};
+use std::path::PathBuf;
+use std::pin::Pin;
+use std::time::Duration;
+
+use super::StoreHandle;
+use crate::error::{Error, invalid};
+use crate::runtime::{self, TIMEOUT, deadline};
+
+/// A connection builder, returned by [`StoreHandle::connect`]. Await it or call
+/// [`connect_blocking`](Self::connect_blocking).
+#[derive(Clone)]
+#[must_use = "nothing is connected until it is awaited"]
+pub struct Connect {
+    url: String,
+    password: Option<String>,
+    password_file: Option<PathBuf>,
+    timeout: Duration,
+    create: bool,
+}
+
+impl StoreHandle {
+    /// Returns a builder that connects to the store at `url` when awaited.
+    ///
+    /// | URL | store | feature |
+    /// |---|---|---|
+    /// | `cassandra://[user@]host[:port][,host...]/keyspace[?...]` | Apache Cassandra | `cassandra` |
+    /// | `scylla://...` (same syntax) | ScyllaDB | `cassandra` |
+    /// | `sqlite:FILE` | an embedded file | `sqlite` |
+    ///
+    /// See `CqlOptions::from_url` and `SqliteStore` for the rest of the URL. Passwords are not
+    /// allowed in URLs, which end up in logs, process lists and shell history; use
+    /// [`password`](Connect::password).
+    ///
+    /// Surrounding whitespace and quotes, which environment files often leave, are removed. The
+    /// name of a new SQLite file must not contain invisible characters.
+    ///
+    /// # Example: an embedded file
+    ///
+    #[cfg_attr(feature = "sqlite", doc = "```")]
+    #[cfg_attr(not(feature = "sqlite"), doc = "```ignore")]
+    /// use lamport_seq::{Catalog, Definition, Sequence, StoreHandle};
+    ///
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), lamport_seq::Error> {
+    /// # let directory = tempfile::tempdir().unwrap();
+    /// # let url = format!("sqlite:{}/ids.db", directory.path().display());
+    /// let store = StoreHandle::connect(url).await?;
+    /// Catalog::new(&store).create("orders", Definition::default()).await?;
+    /// let orders = Sequence::open(&store, "orders").await?;
+    /// assert_eq!(orders.next_id().await?, 1);
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Example: password authentication
+    ///
+    /// ```no_run
+    /// # async fn example() -> Result<(), Box<dyn std::error::Error>> {
+    /// use lamport_seq::StoreHandle;
+    ///
+    /// let store = StoreHandle::connect("cassandra://shop@db1,db2/ids?dc=dc1")
+    ///     .password(std::env::var("SHOP_PASSWORD")?)
+    ///     .await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn connect(url: impl Into<String>) -> Connect {
+        Connect {
+            url: url.into(),
+            password: None,
+            password_file: None,
+            timeout: TIMEOUT,
+            create: true,
+        }
+    }
+}
+
+impl Connect {
+    /// Sets the password for the user in the URL. Stores without authentication ignore it.
+    pub fn password(mut self, password: impl Into<String>) -> Self {
+        self.password = Some(password.into());
+        self
+    }
+
+    /// Reads the password from `file` for every new connection, so it can be rotated without a
+    /// restart. See `CqlOptions::password_file` for details. SQLite ignores it.
+    pub fn password_file(mut self, file: impl Into<PathBuf>) -> Self {
+        self.password_file = Some(file.into());
+        self
+    }
+
+    /// Sets the connection timeout, from 1 ms to 1 h. The default is 10 seconds.
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        self.timeout = timeout;
+        self
+    }
+
+    /// Sets whether a missing SQLite file is created. Its directory must exist. The default is
+    /// `true`. Connecting never creates tables in a cluster.
+    pub fn create(mut self, create: bool) -> Self {
+        self.create = create;
+        self
+    }
+
+    /// Connects and blocks the current thread, for code without an async runtime. The
+    /// library maintains the connection on a background thread.
+    ///
+    /// # Errors
+    ///
+    /// Returns the same errors as awaiting the builder.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the background thread cannot be spawned.
+    pub fn connect_blocking(self) -> Result<StoreHandle, Error> {
+        runtime::block_on(self.into_future())
+    }
+
+    async fn connect(mut self) -> Result<StoreHandle, Error> {
+        // Validates the timeout.
+        deadline(self.timeout)?;
+        self.url = self.address().await?;
+        match self.url.split_once(':') {
+            Some(("sqlite", _)) => self.sqlite().await,
+            Some(("cassandra" | "scylla", _)) => self.cassandra().await,
+            // Quote only a plausible scheme, since other text could be a secret.
+            Some((scheme, _)) if is_scheme(scheme) => Err(invalid(format!(
+                "unknown store URL scheme `{scheme}:`; {}",
+                supported_schemes()
+            ))),
+            _ => Err(invalid(format!("the store URL has no scheme; {}", supported_schemes()))),
+        }
+    }
+
+    /// Normalizes the URL on a blocking thread, since the file system may hang (S13).
+    async fn address(&self) -> Result<String, Error> {
+        let url = self.url.clone();
+        let normalize = tokio::task::spawn_blocking(move || crate::store::address(&url));
+        match tokio::time::timeout(self.timeout, normalize).await {
+            Ok(Ok(address)) => address,
+            _ => {
+                let location = "the directory of the store file".into();
+                Err(Error::Unavailable { location, waited: self.timeout, source: None })
+            }
+        }
+    }
+
+    #[cfg(feature = "sqlite")]
+    async fn sqlite(self) -> Result<StoreHandle, Error> {
+        use crate::store::sqlite::SqliteStore;
+
+        let path = self.url.strip_prefix("sqlite:").unwrap_or_default();
+        let started = tokio::time::Instant::now();
+        let opening = SqliteStore::builder(path).timeout(self.timeout).create(self.create);
+        // Opening only creates tables, which is idempotent, so a failure counts as a failed read.
+        let failed = |source| Error::from_read_error(self.url.into(), started.elapsed(), source);
+        Ok(StoreHandle::new(opening.open().await.map_err(failed)?))
+    }
+
+    #[cfg(not(feature = "sqlite"))]
+    async fn sqlite(self) -> Result<StoreHandle, Error> {
+        std::future::ready(Err(missing_feature("sqlite"))).await
+    }
+
+    #[cfg(feature = "cassandra")]
+    async fn cassandra(self) -> Result<StoreHandle, Error> {
+        use crate::store::cql::{CqlOptions, CqlStore};
+
+        let timeout = self.timeout.clamp(Duration::from_millis(100), Duration::from_secs(300));
+        let mut options = CqlOptions::from_url(&self.url)?.connect_timeout(timeout);
+        options.password = self.password;
+        options.password_file = self.password_file;
+        Ok(StoreHandle::new(CqlStore::connect(options).await?))
+    }
+
+    #[cfg(not(feature = "cassandra"))]
+    async fn cassandra(self) -> Result<StoreHandle, Error> {
+        std::future::ready(Err(missing_feature("cassandra"))).await
+    }
+}
+
+impl IntoFuture for Connect {
+    type Output = Result<StoreHandle, Error>;
+    type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send>>;
+
+    /// Connects without reading or writing any sequence.
+    ///
+    /// Fails with [`Error::InvalidOption`] for an invalid URL, [`Error::Refused`] or
+    /// [`Error::Unavailable`]. The only possible side effect is a new SQLite file.
+    ///
+    /// Dropping the future closes any open connections.
+    fn into_future(self) -> Self::IntoFuture {
+        Box::pin(self.connect())
+    }
+}
+
+impl fmt::Debug for Connect {
+    /// Omits the password and the URL, which may contain a misplaced secret.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Connect").field("timeout", &self.timeout).finish_non_exhaustive()
+    }
+}
+
+fn is_scheme(text: &str) -> bool {
+    let mut bytes = text.bytes();
+    text.len() <= 20
+        && bytes.next().is_some_and(|first| first.is_ascii_lowercase())
+        && bytes.all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit())
+}
+
+fn supported_schemes() -> String {
+    let mut forms = Vec::new();
+    if cfg!(feature = "sqlite") {
+        forms.push("sqlite:FILE");
+    }
+    if cfg!(feature = "cassandra") {
+        forms.extend(["cassandra://HOST/KEYSPACE", "scylla://HOST/KEYSPACE"]);
+    }
+    match forms.split_last() {
+        None => "this build supports no store".to_owned(),
+        Some((last, [])) => format!("this build supports {last}"),
+        Some((last, forms)) => format!("this build supports {} and {last}", forms.join(", ")),
+    }
+}
+
+#[cfg(not(all(feature = "sqlite", feature = "cassandra")))]
+fn missing_feature(feature: &str) -> Error {
+    invalid(format!(
+        "this build lacks the feature `{feature}` of lamport-seq; {}",
+        supported_schemes()
+    ))
+}

@@ -1,0 +1,389 @@
+//! The application's handle to a store, with the state of each sequence.
+
+mod connect;
+mod lease_watch;
+mod name_map;
+mod record_queue;
+mod record_writer;
+mod sequence_state;
+mod volume;
+
+use std::any::Any;
+use std::collections::BTreeSet;
+use std::fmt;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{self, Arc};
+use std::time::Duration;
+
+use tokio::sync::Mutex;
+use tokio::time::{Instant, timeout};
+
+pub use self::connect::Connect;
+pub(crate) use self::lease_watch::LeaseObservation;
+use self::lease_watch::Watch;
+use self::name_map::NameMap;
+use self::record_queue::RecordQueue;
+pub(crate) use self::record_writer::{RecordFields, RecordWriter};
+pub(crate) use self::sequence_state::SequenceState;
+pub use self::volume::{Space, Volume};
+use crate::error::Error;
+use crate::evidence::{
+    AutoRecovered, Guard, Locations, Urgency, WatermarkFailure, WatermarkKind, WatermarkOptions,
+    WatermarkOrigin, WatermarkReport,
+};
+use crate::runtime::{Backoff, ClientRng, Clock, OsClock, OsEntropy, deadline, lock};
+use crate::store::{Row, Store, StoreError, StoreFuture};
+use crate::values::SequenceName;
+
+/// A connection to a store, shared by every sequence that is opened through it. Cheap to clone.
+///
+/// For each sequence, the handle remembers the most advanced timestamp it has seen (S4) and whether
+/// the sequence has stopped (S5). It also accumulates observations of leases held by other clients.
+/// Use one handle per store in a process: separate handles are safe, but share no state and so
+/// detect fewer problems.
+#[derive(Clone)]
+pub struct StoreHandle(Arc<Inner>);
+
+struct Inner {
+    store: Arc<dyn Store>,
+    location: Arc<str>,
+    is_checked: AtomicBool,
+    /// Held by the caller that checks the store.
+    checking: Mutex<()>,
+    states: sync::Mutex<NameMap<SequenceState>>,
+    watches: sync::Mutex<NameMap<Watch>>,
+    records: Arc<RecordQueue>,
+    locations: Arc<Locations>,
+    guard: Arc<Guard>,
+    clock: Arc<dyn Clock>,
+}
+
+impl StoreHandle {
+    /// Wraps a store. Sends no request.
+    pub fn new(store: impl Store) -> Self {
+        Self::from_arc(Arc::new(store))
+    }
+
+    /// Wraps a shared store. Sends no request.
+    pub fn from_arc(store: Arc<dyn Store>) -> Self {
+        Self::on_clock(store, Arc::new(OsClock))
+    }
+
+    /// Wraps a store and times its leases with `clock` instead of the system clock.
+    #[cfg(feature = "testing")]
+    pub fn with_clock(store: impl Store, clock: Arc<dyn Clock>) -> Self {
+        Self::on_clock(Arc::new(store), clock)
+    }
+
+    /// Wraps `store`, using the same clock as `other`.
+    pub(crate) fn with_clock_of(other: Option<&Self>, store: impl Store) -> Self {
+        let clock =
+            other.map_or_else(|| Arc::new(OsClock) as Arc<dyn Clock>, |h| h.clock().clone());
+        Self::on_clock(Arc::new(store), clock)
+    }
+
+    fn on_clock(store: Arc<dyn Store>, clock: Arc<dyn Clock>) -> Self {
+        Self::build(store, clock, WatermarkOptions::default())
+    }
+
+    /// Returns a new handle to the same store that also keeps durable watermarks in the given
+    /// locations. Generators already opened through `self` are unaffected.
+    #[must_use]
+    pub fn with_watermarks(&self, options: WatermarkOptions) -> Self {
+        Self::build(self.store().clone(), self.clock().clone(), options)
+    }
+
+    /// Returns a new handle with the same store and watermark locations, but without the rows and
+    /// stops that this one remembers.
+    #[must_use]
+    pub fn fresh(&self) -> Self {
+        self.with_watermarks(self.0.locations.options())
+    }
+
+    /// Like [`fresh`](Self::fresh), but a directory that cannot be written only causes a warning.
+    /// An operator may be able to read a service's evidence without being able to add to it.
+    pub(crate) fn for_recovery(&self) -> Self {
+        self.with_watermarks(self.0.locations.options().with_optional_hosts())
+    }
+
+    fn build(store: Arc<dyn Store>, clock: Arc<dyn Clock>, options: WatermarkOptions) -> Self {
+        let locations = Arc::new(Locations::new(store.clone(), options));
+        let location = store.location().into();
+        let records = Arc::new(RecordQueue::new(store.clone(), clock.clone()));
+        Self(Arc::new(Inner {
+            store,
+            location,
+            is_checked: AtomicBool::new(false),
+            checking: Mutex::default(),
+            states: sync::Mutex::default(),
+            watches: sync::Mutex::default(),
+            records,
+            locations,
+            guard: Arc::new(Guard::new(clock.clone())),
+            clock,
+        }))
+    }
+
+    /// Returns the store's URL without credentials.
+    pub fn location(&self) -> &str {
+        &self.0.location
+    }
+
+    pub(crate) fn location_arc(&self) -> &Arc<str> {
+        &self.0.location
+    }
+
+    /// Returns the underlying store. Calls on it bypass the handle's watermarks (S4) and stops.
+    pub fn store(&self) -> &Arc<dyn Store> {
+        &self.0.store
+    }
+
+    /// Returns the underlying store if its type is `S`.
+    pub fn downcast<S: Store>(&self) -> Option<&S> {
+        let store: &dyn Any = &*self.0.store;
+        store.downcast_ref()
+    }
+
+    /// Writes the queued reservation records, and returns whether that succeeded within `timeout`.
+    pub(crate) async fn flush_record_queue(&self, timeout: Duration) -> bool {
+        self.0.records.flush(timeout).await
+    }
+
+    /// Returns the state of every sequence that has been used through this handle.
+    pub(crate) fn states(&self) -> Vec<Arc<SequenceState>> {
+        lock(&self.0.states).values().cloned().collect()
+    }
+
+    /// Describes the locations in which this handle keeps durable watermarks.
+    pub fn watermark_origins(&self) -> Vec<WatermarkOrigin> {
+        self.0.locations.origins()
+    }
+
+    /// Fails if a configured watermark location does not exist. Reservations create it instead.
+    #[doc(hidden)]
+    pub async fn check_watermark_locations(&self, timeout: Duration) -> Result<(), Error> {
+        let checked = self.0.locations.check_exist(deadline(timeout)?).await;
+        checked.map_err(|error| Error::from_read_error(self.0.location.clone(), timeout, error))
+    }
+
+    /// Fails if the store requires an independent store that this handle does not use.
+    #[doc(hidden)]
+    pub async fn check_independent_store(&self, deadline: Instant) -> Result<(), StoreError> {
+        self.0.locations.check_registration(deadline).await
+    }
+
+    /// Makes clients that start from now on use this handle's independent store, and fails if the
+    /// store requires another. If the handle has none, lifts the requirement.
+    #[doc(hidden)]
+    pub async fn register_independent_store(&self, timeout: Duration) -> Result<(), Error> {
+        let (rng, deadline) = self.begin(timeout).await?;
+        let locations = &self.0.locations;
+        if !self.has_independent_store() {
+            return self
+                .retry_read(&rng, deadline, || Box::pin(locations.unregister(deadline)))
+                .await;
+        }
+        let tag = rng.attempt()?;
+        self.retry_read(&rng, deadline, || Box::pin(locations.register(tag, deadline))).await
+    }
+
+    pub(crate) fn has_independent_store(&self) -> bool {
+        self.watermark_origins().iter().any(|origin| origin.kind == WatermarkKind::Independent)
+    }
+
+    /// Fails unless each of `failures` comes from an optional location that does not exist.
+    pub(crate) async fn check_watermark_failures(
+        &self,
+        failures: Vec<WatermarkFailure>,
+        timeout: Duration,
+    ) -> Result<(), Error> {
+        let checked = self.0.locations.check_failures(failures, deadline(timeout)?).await;
+        checked.map_err(|error| Error::from_read_error(self.0.location.clone(), timeout, error))
+    }
+
+    /// Reads a sequence's durable watermarks. Locations that fail are listed in the report, as are
+    /// configured ones that do not exist.
+    ///
+    /// Call this *before* reading the row, or a concurrent reservation looks like a rollback (S17).
+    pub async fn read_watermarks(
+        &self,
+        name: &SequenceName,
+        timeout: Duration,
+    ) -> Result<WatermarkReport, Error> {
+        let (_, deadline) = self.begin(timeout).await?;
+        let report = self.0.locations.inspect(name, deadline).await;
+        report.map_err(|error| Error::from_read_error(self.0.location.clone(), timeout, error))
+    }
+
+    /// Returns the names that have a durable watermark, [applicable](WatermarkReport::applicable)
+    /// or not, and the locations that could not be listed.
+    pub async fn list_watermarks(
+        &self,
+        timeout: Duration,
+    ) -> Result<(BTreeSet<SequenceName>, Vec<WatermarkFailure>), Error> {
+        let (_, deadline) = self.begin(timeout).await?;
+        let listed = self.0.locations.list(deadline).await;
+        listed.map_err(|error| Error::from_read_error(self.0.location.clone(), timeout, error))
+    }
+
+    /// Raises a sequence's durable watermarks to `row`, which the store must have confirmed. After
+    /// an error, some locations may have been raised; calling again is safe.
+    #[doc(hidden)]
+    pub async fn raise_watermarks(
+        &self,
+        name: &SequenceName,
+        row: &Row,
+        timeout: Duration,
+    ) -> Result<(), Error> {
+        let (rng, deadline) = self.begin(timeout).await?;
+        let (state, _) = self.track(name);
+        let raise = || {
+            Box::pin(self.0.locations.raise(
+                &state.watermarks,
+                row,
+                None,
+                Urgency::Immediate,
+                deadline,
+            )) as _
+        };
+        self.retry_read(&rng, deadline, raise).await
+    }
+
+    pub(crate) fn locations(&self) -> &Arc<Locations> {
+        &self.0.locations
+    }
+
+    pub(crate) fn guard(&self) -> &Arc<Guard> {
+        &self.0.guard
+    }
+
+    /// Returns the latest automatic recovery of each sequence, sorted by name.
+    #[doc(hidden)]
+    pub fn auto_recoveries(&self) -> Vec<AutoRecovered> {
+        self.0.guard.recovered()
+    }
+
+    /// Returns whether a stopped sequence is about to be recovered automatically.
+    #[doc(hidden)]
+    pub fn is_recovering(&self, name: &SequenceName) -> bool {
+        self.0.guard.is_recovering(name)
+    }
+
+    async fn begin(&self, timeout: Duration) -> Result<(ClientRng, Instant), Error> {
+        let (rng, deadline) = (ClientRng::draw(Arc::new(OsEntropy))?, deadline(timeout)?);
+        self.check(&rng, deadline).await?;
+        Ok((rng, deadline))
+    }
+
+    /// Validates the store until the first success on this handle (S9, S16).
+    pub(crate) async fn check(&self, rng: &ClientRng, deadline: Instant) -> Result<(), Error> {
+        self.retry_read(rng, deadline, || Box::pin(self.check_once(deadline))).await
+    }
+
+    async fn check_once(&self, deadline: Instant) -> Result<(), StoreError> {
+        let Inner { is_checked, checking, store, .. } = &*self.0;
+        if is_checked.load(Ordering::Acquire) {
+            return Ok(());
+        }
+        // S11: another caller's check may never finish if its runtime has stalled, so keep half of
+        // the time for checking without the lock.
+        let lock_timeout = deadline.saturating_duration_since(Instant::now()) / 2;
+        let _guard = timeout(lock_timeout, checking.lock()).await;
+        if !is_checked.load(Ordering::Acquire) {
+            store.check(deadline).await?;
+            is_checked.store(true, Ordering::Release);
+        }
+        Ok(())
+    }
+
+    /// Runs a read-only operation, retrying transient failures until `deadline`.
+    pub(crate) async fn retry_read<'a, T>(
+        &'a self,
+        rng: &ClientRng,
+        deadline: Instant,
+        read: impl Fn() -> StoreFuture<'a, T>,
+    ) -> Result<T, Error> {
+        let started = Instant::now();
+        let mut backoff = Backoff::default();
+        let mut last_error = None;
+        loop {
+            match tokio::time::timeout_at(deadline, read()).await {
+                Ok(Ok(response)) => return Ok(response),
+                Ok(Err(source)) if source.is_transient() => last_error = Some(source),
+                Ok(Err(source)) => return Err(self.refused(source)),
+                // The deadline has passed.
+                Err(_) => {}
+            }
+            if !backoff.wait(rng, deadline).await {
+                return Err(Error::Unavailable {
+                    location: self.location_arc().clone(),
+                    waited: started.elapsed(),
+                    source: last_error,
+                });
+            }
+        }
+    }
+
+    /// Converts a permanent store failure to an [`Error`].
+    pub(crate) fn refused(&self, source: StoreError) -> Error {
+        Error::Refused { location: self.location_arc().clone(), source }
+    }
+
+    /// Returns this handle's shared state for `name` (S5) and a record writer for it.
+    pub(crate) fn track(&self, name: &SequenceName) -> (Arc<SequenceState>, RecordWriter) {
+        let mut states = lock(&self.0.states);
+        let new = || SequenceState::new(name.clone(), self.location_arc().clone());
+        let state = states.get_or_insert(name, new, SequenceState::has_state);
+        let record_writer = RecordWriter::new(self.0.records.clone(), state.clone());
+        (state, record_writer)
+    }
+
+    /// Returns the shared state for `name` if this handle has seen its row or stopped it.
+    pub(crate) fn tracked(&self, name: &SequenceName) -> Option<Arc<SequenceState>> {
+        lock(&self.0.states).get_mut(name).filter(|state| state.has_state()).cloned()
+    }
+
+    /// Returns the names of all [tracked](Self::tracked) sequences, sorted so that a simulation
+    /// can be replayed.
+    pub(crate) fn tracked_names(&self) -> Vec<SequenceName> {
+        let states = lock(&self.0.states);
+        let tracked = states.values().filter(|state| state.has_state());
+        let mut names: Vec<_> = tracked.map(|state| state.sequence.clone()).collect();
+        names.sort_unstable();
+        names
+    }
+
+    /// Lets new generators continue from a recovered `row` (S20). Existing generators keep the
+    /// `stopped` state, so they never issue another ID (S5).
+    pub(crate) fn resume(&self, stopped: &Arc<SequenceState>, row: Row) {
+        if let Some(current) = lock(&self.0.states).get_mut(&stopped.sequence)
+            && Arc::ptr_eq(current, stopped)
+        {
+            *current = Arc::new(stopped.supersede(row));
+        }
+    }
+
+    /// Returns this handle's observations of the lease `name`.
+    pub(crate) fn watch(&self, name: &SequenceName) -> Arc<Watch> {
+        let mut watches = lock(&self.0.watches);
+        let now = self.0.clock.elapsed();
+        watches.get_or_insert(name, Watch::default, |watch| watch.is_tracking_holder(now))
+    }
+
+    /// Returns the clock that times leases.
+    pub(crate) fn clock(&self) -> &Arc<dyn Clock> {
+        &self.0.clock
+    }
+}
+
+impl fmt::Debug for StoreHandle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("StoreHandle").field(&self.location()).finish()
+    }
+}
+
+impl<S: Store> From<S> for StoreHandle {
+    fn from(store: S) -> Self {
+        Self::new(store)
+    }
+}

@@ -1,0 +1,249 @@
+//! Writes a store handle's reservation records in the background, one at a time. Records that
+//! cannot be written are dropped and counted.
+
+use std::collections::VecDeque;
+use std::fmt;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use tokio::runtime::Handle;
+use tokio::sync::Notify;
+use tokio::time::{Instant, timeout, timeout_at};
+
+use crate::runtime::{Clock, Tag, lock};
+use crate::store::{Record, RecordKind, Store, StoreError, StoreErrorKind};
+use crate::values::SequenceName;
+
+const MAX_QUEUED: usize = 256;
+/// A generator's reservations within this interval are merged into one record where possible.
+const MERGE_WINDOW: Duration = Duration::from_secs(1);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long to stop writing after a permanent error, such as a missing table or privilege.
+const PAUSE_AFTER_REJECTION: Duration = Duration::from_secs(60);
+
+pub(crate) struct RecordQueue {
+    store: Arc<dyn Store>,
+    clock: Arc<dyn Clock>,
+    state: Mutex<State>,
+    flush_requested: Notify,
+    writer_exited: Notify,
+}
+
+#[derive(Default)]
+struct State {
+    waiting: VecDeque<QueuedRecord>,
+    /// The generators whose records were written within the last second, and when.
+    written: VecDeque<(Tag, Instant)>,
+    is_writing: bool,
+    refused_until: Option<Instant>,
+    /// The number of dropped records.
+    lost: u64,
+    lost_reported: u64,
+    has_logged: bool,
+}
+
+struct QueuedRecord {
+    name: SequenceName,
+    record: Record,
+    /// When to write the record. Until then, later records can be merged into it.
+    due: Instant,
+}
+
+enum Step {
+    Write(SequenceName, Record),
+    WaitUntil(Instant),
+    End,
+}
+
+impl State {
+    /// Queues a record, or merges it into the generator's previous one.
+    fn add(&mut self, name: &SequenceName, record: Record, increment: i64) {
+        let (now, tag) = (Instant::now(), Tag::of(record.attempt));
+        let last = self.waiting.iter_mut().rfind(|last| Tag::of(last.record.attempt) == tag);
+        if let Some(last) = last {
+            if can_merge(&last.record, &record, increment) {
+                let Record { last: end, attempt, given, .. } = record;
+                last.record = Record { last: end, attempt, given, ..last.record.clone() };
+                return;
+            }
+            last.due = now;
+        }
+        if self.waiting.len() >= MAX_QUEUED || self.refused_until > Some(now) {
+            self.lost += 1;
+            return;
+        }
+        while self.written.front().is_some_and(|(_, at)| at.elapsed() >= MERGE_WINDOW) {
+            self.written.pop_front();
+        }
+        let before = self.written.iter().rfind(|(written, _)| *written == tag);
+        let due = match before {
+            Some((_, at)) if is_mergeable(record.kind) => *at + MERGE_WINDOW,
+            _ => now,
+        };
+        self.waiting.push_back(QueuedRecord { name: name.clone(), record, due });
+    }
+
+    fn step(&mut self) -> Step {
+        let now = Instant::now();
+        if let Some(index) = self.waiting.iter().position(|waiting| waiting.due <= now)
+            && let Some(QueuedRecord { name, record, .. }) = self.waiting.remove(index)
+        {
+            self.written.push_back((Tag::of(record.attempt), now));
+            return Step::Write(name, record);
+        }
+        let next = self.waiting.iter().map(|waiting| waiting.due).min();
+        self.is_writing = next.is_some();
+        next.map_or(Step::End, Step::WaitUntil)
+    }
+}
+
+fn is_mergeable(kind: RecordKind) -> bool {
+    matches!(kind, RecordKind::Reserved | RecordKind::Among)
+}
+
+fn can_merge(last: &Record, next: &Record, increment: i64) -> bool {
+    let is_adjacent = (next.before.value, next.before.node) == (last.last, last.attempt)
+        && next.first.checked_sub(last.last) == Some(increment);
+    last.kind == next.kind
+        && (last.kind == RecordKind::Among || last.kind == RecordKind::Reserved && is_adjacent)
+}
+
+impl RecordQueue {
+    pub(crate) fn new(store: Arc<dyn Store>, clock: Arc<dyn Clock>) -> Self {
+        let (state, flush_requested, writer_exited) =
+            (Mutex::default(), Notify::new(), Notify::new());
+        Self { store, clock, state, flush_requested, writer_exited }
+    }
+
+    pub(crate) fn is_enabled(&self) -> bool {
+        self.store.records().is_some()
+    }
+
+    /// Returns the current Unix time.
+    pub(crate) fn now(&self) -> Duration {
+        self.clock.time_of_day()
+    }
+
+    /// Adds a record. Never waits, and logs nothing: callers may hold a lock.
+    pub(crate) fn push(self: &Arc<Self>, name: &SequenceName, record: Record, increment: i64) {
+        lock(&self.state).add(name, record, increment);
+        self.start();
+    }
+
+    /// Starts the writer task on the current runtime. Without a runtime, records stay queued until
+    /// the next call.
+    fn start(self: &Arc<Self>) {
+        let Ok(runtime) = Handle::try_current() else { return };
+        if !std::mem::replace(&mut lock(&self.state).is_writing, true) {
+            let task = WriterTask { queue: self.clone(), has_ended: false };
+            runtime.spawn(task.run());
+        }
+    }
+
+    /// Writes all queued records now. Returns whether that finished in time and no record was ever
+    /// dropped.
+    pub(crate) async fn flush(self: &Arc<Self>, max_wait: Duration) -> bool {
+        let now = Instant::now();
+        lock(&self.state).waiting.iter_mut().for_each(|waiting| waiting.due = now);
+        self.flush_requested.notify_one();
+        self.start();
+        let all = async {
+            loop {
+                let writer_exited = self.writer_exited.notified();
+                if !lock(&self.state).is_writing {
+                    return;
+                }
+                writer_exited.await;
+            }
+        };
+        timeout(max_wait, all).await.is_ok() && lock(&self.state).lost == 0
+    }
+
+    async fn write(&self, name: &SequenceName, record: &Record) {
+        let Some(records) = self.store.records() else { return };
+        let deadline = Instant::now() + WRITE_TIMEOUT;
+        let written = timeout_at(deadline, records.write_record(name, record, deadline)).await;
+        let late = || StoreError::new(StoreErrorKind::Unknown, "the request timed out");
+        let Err(error) = written.unwrap_or_else(|_| Err(late())) else { return };
+        // Transient failures are not logged here, since reservations already report outages.
+        let is_refused = !error.is_transient();
+        let is_first = {
+            let mut state = lock(&self.state);
+            state.lost += 1;
+            if is_refused {
+                state.refused_until = Some(Instant::now() + PAUSE_AFTER_REJECTION);
+                state.lost += state.waiting.len() as u64;
+                state.waiting.clear();
+            }
+            is_refused && !std::mem::replace(&mut state.has_logged, true)
+        };
+        if is_first {
+            let location = self.store.location();
+            let hint = error.hint().unwrap_or_default();
+            tracing::warn!(
+                %location, hint,
+                "cannot write reservation records; IDs are still issued, but `lseq explain` cannot \
+                 trace them: {error}"
+            );
+        }
+    }
+
+    fn report_losses(&self) {
+        let lost = {
+            let mut state = lock(&self.state);
+            let lost = state.lost - state.lost_reported;
+            state.lost_reported = state.lost;
+            lost
+        };
+        if lost > 0 {
+            count(lost);
+        }
+    }
+}
+
+#[cfg(feature = "metrics")]
+fn count(lost: u64) {
+    metrics::counter!("lamport_seq_unrecorded_total").increment(lost);
+}
+
+#[cfg(not(feature = "metrics"))]
+fn count(_lost: u64) {}
+
+struct WriterTask {
+    queue: Arc<RecordQueue>,
+    has_ended: bool,
+}
+
+impl WriterTask {
+    async fn run(mut self) {
+        let queue = self.queue.clone();
+        loop {
+            let step = lock(&queue.state).step();
+            queue.report_losses();
+            match step {
+                Step::Write(name, record) => queue.write(&name, &record).await,
+                Step::WaitUntil(due) => {
+                    drop(timeout_at(due, queue.flush_requested.notified()).await);
+                }
+                Step::End => break,
+            }
+        }
+        self.has_ended = true;
+    }
+}
+
+impl Drop for WriterTask {
+    fn drop(&mut self) {
+        // The runtime shut down first. Allow another writer task to start.
+        if !self.has_ended {
+            lock(&self.queue.state).is_writing = false;
+        }
+        self.queue.writer_exited.notify_waiters();
+    }
+}
+
+impl fmt::Debug for RecordQueue {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("RecordQueue").finish_non_exhaustive()
+    }
+}

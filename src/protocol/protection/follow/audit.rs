@@ -1,0 +1,77 @@
+//! Samples rows for rollbacks that no client has reported.
+//!
+//! Restoring a backup that is newer than the last notice leaves the token unchanged. If the restore
+//! lost any of this handle's reservations, it lost the latest one, so that sequence is sampled in
+//! every round. The others take turns.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use futures_util::{StreamExt as _, stream};
+use tokio::time::Instant;
+
+use super::{CONCURRENCY, POLL_TIMEOUT};
+use crate::handle::StoreHandle;
+use crate::store::{DurableWatermark, Row, StoreErrorKind};
+use crate::values::SequenceName;
+
+/// How many sequences a sweep samples per round, so that it does not delay notices.
+const SWEEP_BATCH: usize = 256;
+
+#[derive(Debug, Default)]
+pub(super) struct Audit {
+    /// The sequences that have not had their turn yet.
+    queue: VecDeque<SequenceName>,
+    is_sweeping: bool,
+    /// Whether the next pass through the sequences is a sweep.
+    is_sweep_requested: bool,
+}
+
+impl Audit {
+    /// Samples all sequences soon, because a crash or a restore rarely affects only one.
+    pub(super) fn sweep(&mut self) {
+        // Restarting a sweep for every rollback that it finds would starve the end of the queue.
+        if !self.is_sweeping {
+            self.queue.clear();
+        }
+        self.is_sweep_requested = true;
+    }
+
+    /// Samples this round's sequences, and returns those that appear to be rolled back.
+    pub(super) async fn suspects(&mut self, store: &StoreHandle) -> Vec<SequenceName> {
+        if self.queue.is_empty() {
+            self.queue = store.tracked_names().into();
+            self.is_sweeping = std::mem::take(&mut self.is_sweep_requested);
+        }
+        let count = self.queue.len().min(if self.is_sweeping { SWEEP_BATCH } else { 1 });
+        let sample: BTreeSet<_> =
+            self.queue.drain(..count).chain(store.locations().last_raised()).collect();
+        stream::iter(sample)
+            .map(|name| async move { is_suspect(store, &name).await.then_some(name) })
+            .buffer_unordered(CONCURRENCY)
+            .filter_map(std::future::ready)
+            .collect()
+            .await
+    }
+}
+
+/// Returns whether a running sequence needs a serial read. S4: a peek may be stale, so it never
+/// causes a stop by itself.
+async fn is_suspect(handle: &StoreHandle, name: &SequenceName) -> bool {
+    let running = handle.tracked(name).filter(|state| state.check().is_ok());
+    let Some((state, row)) = running.and_then(|state| state.row().map(|row| (state, row))) else {
+        return false;
+    };
+    // A parent row never moves, so its latest key stands in for it.
+    let last_key = state.watermarks.last_key();
+    let (name, known) = last_key.as_ref().map_or((name, row), |key| (&key.name, key.watermark.row));
+    let (store, deadline) = (handle.store(), Instant::now() + POLL_TIMEOUT);
+    let found = match store.peek(name, deadline) {
+        Some(peek) => peek.await.map(|found| found.map(|timestamp| Row { timestamp, ..known })),
+        None => store.read(name, deadline).await,
+    };
+    match found {
+        Ok(Some(row)) if row.is_awaiting_recovery() => true,
+        Ok(row) => DurableWatermark::new(known, uuid::Uuid::nil()).contradicts(row.as_ref()),
+        Err(error) => matches!(error.kind(), StoreErrorKind::Corrupt | StoreErrorKind::Gone),
+    }
+}

@@ -1,0 +1,156 @@
+//! Checks one sequence against the store, and then discards its buffered IDs, stops or resumes it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::error::{Error, StopCause};
+use crate::evidence::{Urgency, WatermarkReport};
+use crate::handle::StoreHandle;
+use crate::protocol::{Protocol, Retry, Verify};
+use crate::runtime::{ClientRng, Entropy};
+use crate::store::{DurableWatermark, Row};
+use crate::values::SequenceName;
+
+const CHECK_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// Why a sequence is checked. Each variant also has the effects of the earlier ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Reason {
+    /// A possibly stale read showed a rollback. Stops the sequence if that is confirmed.
+    Suspicion,
+    /// A rollback was reported. Discards buffered IDs, which another client may have reserved
+    /// again.
+    Rollback,
+    /// An operator changed the sequence. Resumes it if it is recovered. Nothing else resumes it,
+    /// because a row that other clients have moved forward again is no proof of recovery.
+    Change,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Outcome {
+    Done,
+    /// The sequence is stopped because of a rollback.
+    RolledBack,
+    /// The check could not be completed.
+    Retry,
+}
+
+pub(super) async fn check(
+    store: &StoreHandle,
+    name: &SequenceName,
+    reason: Reason,
+    entropy: Arc<dyn Entropy>,
+) -> Outcome {
+    // Without state there is no generator, and a later one reserves after the change.
+    if store.tracked(name).is_none() {
+        return Outcome::Done;
+    }
+    let Ok(rng) = ClientRng::draw(entropy) else { return Outcome::Retry };
+    let mut protocol = Protocol::new(store, name, rng, Verify::Always);
+    let deadline = Instant::now() + CHECK_TIMEOUT;
+    let mut result = protocol.refresh(reason, deadline).await;
+    if reason == Reason::Change && matches!(result, Err(Error::Stopped(_))) {
+        result = protocol.resume(store, deadline).await;
+        // S20: the recovery may have lacked the evidence of this client's host.
+        if result.is_ok() && protocol.state.row().is_some_and(|row| row.is_per_key()) {
+            protocol = Protocol::new(store, name, protocol.rng.clone(), Verify::Always);
+            result = protocol.check_recent_keys(deadline).await;
+        }
+    }
+    // S19: publish even an old stop, because a restore may have erased its evidence.
+    match protocol.publish_if_rolled_back(result, deadline).await {
+        Err(Error::Stopped(stop)) if stop.cause.is_rollback() => Outcome::RolledBack,
+        Ok(()) | Err(Error::Stopped(_) | Error::NotAdopted { .. } | Error::IsKey { .. }) => {
+            Outcome::Done
+        }
+        Err(_) => Outcome::Retry,
+    }
+}
+
+impl Protocol {
+    /// Checks the row of a running sequence. After a notice, also discards its buffered IDs.
+    async fn refresh(&self, reason: Reason, deadline: Instant) -> Result<(), Error> {
+        self.state.check()?;
+        let checked = self.find_unpublished(deadline).await;
+        // If the read failed, the remembered row still covers every buffered ID.
+        if let Some(row) = self.state.row().filter(|_| reason != Reason::Suspicion) {
+            self.discard_through(&row);
+        }
+        // A concurrent reservation may have stopped the sequence.
+        self.state.check()?;
+        checked.map(drop)
+    }
+
+    /// Burns every ID reserved up to `row`, including those of a reservation in flight (S14).
+    fn discard_through(&self, row: &Row) {
+        // S15: a strict sequence has no buffer, so a floor could only cause a needless gap.
+        if !row.definition().is_strict() {
+            self.state.raise_floor(row.timestamp.value, row);
+            tracing::info!(sequence = %self.name(), "discarded buffered IDs after a notice");
+        }
+    }
+
+    /// Lets a stopped sequence be reopened on `store` if it is recovered. Otherwise returns the
+    /// stop.
+    async fn resume(&self, store: &StoreHandle, deadline: Instant) -> Result<(), Error> {
+        let Err(stop) = self.state.check() else { return Ok(()) };
+        let mut retry = Retry::until(deadline);
+        // S17: read the watermarks before the row.
+        let evidence = self.read_evidence(Urgency::Immediate, &mut retry).await?;
+        let found = self.read_unchecked(&mut retry).await?;
+        let is_usable =
+            |row: &Row| !row.retired && !row.is_awaiting_recovery() && row.validate().is_ok();
+        let Some(row) = found.filter(is_usable) else {
+            return Err(stop.into());
+        };
+        let (sequence, value) = (self.name(), row.timestamp.value);
+        // S20: a notice about other keys does not show that the rolled-back one is recovered.
+        if let StopCause::KeyRolledBack { name, seen, .. } = &stop.cause {
+            let key = self.retry_read(&mut retry, |p, until| p.store.read(name, until)).await?;
+            if key.is_none_or(|key| row.definition().is_beyond(*seen, key.timestamp.value)) {
+                tracing::warn!(%sequence, "the sequence stays stopped until `{name}` is at {seen}");
+                return Err(stop.into());
+            }
+        }
+        if !self.is_recovered(&row, &stop.cause, &evidence) {
+            tracing::warn!(
+                %sequence,
+                value,
+                hint = stop.hint(),
+                "the sequence stays stopped, because continuing from its row could reissue IDs"
+            );
+            return Err(stop.into());
+        }
+        store.resume(&self.state, row);
+        tracing::info!(%sequence, value, "the sequence has resumed");
+        Ok(())
+    }
+
+    /// Returns whether `row` has passed everything that this client knows (S20). That includes its
+    /// memory, because publishing may have failed.
+    fn is_recovered(&self, row: &Row, cause: &StopCause, evidence: &WatermarkReport) -> bool {
+        let remembered = self.state.row();
+        let is_resolved = match cause {
+            // A restore must not undo a drop: another database may now issue these IDs.
+            // S20: only a recovery ends the stop of a key, and it gives the parent a new identity.
+            StopCause::Retired | StopCause::KeyRolledBack { .. } => {
+                remembered.is_none_or(|old| old.created != row.created)
+            }
+            StopCause::RolledBack { seen, .. } => {
+                !row.definition().is_beyond(seen.value, row.timestamp.value)
+            }
+            // S16: this process still has the old file open.
+            StopCause::Gone(_) => false,
+            _ => true,
+        };
+        let mut known = self.state.watermarks.evidence();
+        known.extend(remembered.map(|old| DurableWatermark::new(old, evidence.instance)));
+        let direction = |row: &Row| row.definition().increment_by().signum();
+        let is_passed = |old: &DurableWatermark| {
+            direction(&old.row) == direction(row) && !old.contradicts(Some(row))
+        };
+        is_resolved && known.iter().all(is_passed) && evidence.contradiction(Some(row)).is_none()
+    }
+}

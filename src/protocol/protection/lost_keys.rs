@@ -1,0 +1,116 @@
+//! Turns the rollback of one key into a stop of its whole sequence (S19).
+//!
+//! A crash or a restore rarely affects only one key, and the evidence for the others may be on
+//! other hosts. The stop is therefore published, and lasts until a recovery.
+
+use std::sync::Arc;
+
+use futures_util::future::join_all;
+use tokio::time::Instant;
+
+use super::position::CLONE_ADVICE;
+use crate::error::{Error, Stop, StopCause};
+use crate::evidence::KeyWatermark;
+use crate::handle::SequenceState;
+use crate::protocol::{Protocol, Retry};
+use crate::store::{DurableWatermark, Row, StoreError, StoreErrorKind};
+
+/// Returns the cause with which a key's stop also stops its sequence. Returns `None` if any client
+/// that reads the key's row finds the same problem again, and no other key is in doubt.
+pub(crate) fn escalated(stop: &Stop) -> Option<StopCause> {
+    let name = stop.sequence.clone();
+    let (seen, found) = match &stop.cause {
+        StopCause::Regressed { seen, found } | StopCause::Shadowed { written: seen, found } => {
+            (seen, Some(found).filter(|found| !found.node.is_nil()))
+        }
+        StopCause::RolledBack { seen, found, .. } => (seen, found.as_ref()),
+        StopCause::PlainWrite(times) => {
+            return Some(StopCause::PlainWrite(format!("`{name}`: {times}")));
+        }
+        _ => return None,
+    };
+    Some(StopCause::KeyRolledBack { name, seen: seen.value, found: found.map(|found| found.value) })
+}
+
+impl Protocol {
+    /// Stops this per-key sequence because of the `stop` of one of its keys, and publishes both.
+    /// Returns the error to report.
+    pub(in crate::protocol) async fn stop_for_key(
+        &self,
+        key: &SequenceState,
+        stop: Arc<Stop>,
+        deadline: Instant,
+    ) -> Error {
+        let Some(cause) = escalated(&stop) else { return stop.into() };
+        let may_be_clone = stop.advice.as_deref() == Some(CLONE_ADVICE);
+        let mut known = key.watermarks.evidence();
+        known.extend(key.row().map(|row| DurableWatermark::new(row, uuid::Uuid::nil())));
+        let furthest = known.into_iter().max_by_key(DurableWatermark::position);
+        if let Some(watermark) = furthest.filter(|_| cause.is_rollback() && !may_be_clone) {
+            self.state
+                .watermarks
+                .remember_lost_key(KeyWatermark { name: key.sequence.clone(), watermark });
+        }
+        let error = Error::from(self.state.stop_with(cause, stop.advice.clone()));
+        drop(self.publish_if_rolled_back::<()>(Err(error.clone()), deadline).await);
+        error
+    }
+
+    /// Stops this per-key sequence if one of its most recent keys was rolled back. The caller must
+    /// publish the stop.
+    pub(super) async fn check_recent_keys(&self, deadline: Instant) -> Result<(), Error> {
+        let Some((key, stop)) = self.lost_recent_key(deadline).await? else { return Ok(()) };
+        if stop.advice.is_none() {
+            self.state.watermarks.remember_lost_key(key);
+        }
+        Err(self.state.stop_with(stop.cause.clone(), stop.advice.clone()).into())
+    }
+
+    /// Returns a rolled-back key among those that this client and its host raised last, and the
+    /// stop that it calls for. A restore that lost any of their reservations lost the latest one.
+    pub(super) async fn lost_recent_key(
+        &self,
+        deadline: Instant,
+    ) -> Result<Option<(KeyWatermark, Arc<Stop>)>, Error> {
+        let read = || Box::pin(self.locations.recent_keys(&self.state.watermarks, deadline)) as _;
+        let keys: Vec<(KeyWatermark, bool)> =
+            self.retry_locations(&mut Retry::until(deadline), read).await?;
+        let checks = keys.iter().map(|(key, _)| async move {
+            let mut retry = Retry::until(deadline);
+            self.retry_read(&mut retry, |p, until| Box::pin(p.rollback_of_key(key, until))).await
+        });
+        for (cause, (key, may_be_clone)) in join_all(checks).await.into_iter().zip(&keys) {
+            if let Some(cause) = cause? {
+                let advice = may_be_clone.then(|| CLONE_ADVICE.to_owned());
+                return Ok(Some((key.clone(), self.state.describe_with_hint(cause, advice))));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Compares a key's row with its watermark. A row that is corrupt, or that belongs to an
+    /// ordinary sequence, affects only its own key.
+    async fn rollback_of_key(
+        &self,
+        KeyWatermark { name, watermark }: &KeyWatermark,
+        deadline: Instant,
+    ) -> Result<Option<StopCause>, StoreError> {
+        let is_behind = |row: &Option<Row>| {
+            row.is_none_or(|row| row.is_key()) && watermark.contradicts(row.as_ref())
+        };
+        // S4: only a serial read can cause a stop, but it would contend with the key's writes.
+        let found = match self.store.read_quorum(name, deadline).await {
+            Ok(row) if !is_behind(&row) => return Ok(None),
+            _ => self.store.read(name, deadline).await,
+        };
+        match found {
+            Ok(row) if is_behind(&row) => Ok(Some(StopCause::KeyRolledBack {
+                name: name.clone(),
+                seen: watermark.row.timestamp.value,
+                found: row.map(|row| row.timestamp.value),
+            })),
+            Err(error) if error.kind() != StoreErrorKind::Corrupt => Err(error),
+            _ => Ok(None),
+        }
+    }
+}

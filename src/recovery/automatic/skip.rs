@@ -1,0 +1,116 @@
+//! Moves an ordinary sequence past the writes that a crash may have lost (S25).
+
+use super::{Automatic, Outcome};
+use crate::catalog::Catalog;
+use crate::error::Error;
+use crate::evidence::Losses;
+use crate::recovery::plan::{MARGIN_IDS, margin_for};
+use crate::recovery::{Action, Plan, RecoveryOptions};
+use crate::runtime::Tag;
+use crate::store::{RecordPage, Row, day};
+use crate::values::{LamportTimestamp, SequenceName};
+
+/// How many of the latest records are searched for the largest block, on each of two days.
+const RECORDS_PER_DAY: u32 = 100;
+
+impl Automatic {
+    /// Skips the margin, unless another client has done so since the latest loss.
+    pub(super) async fn skip(
+        &self,
+        name: &SequenceName,
+        losses: &Losses,
+        is_last_attempt: bool,
+    ) -> Result<Outcome, Error> {
+        let catalog = self.catalog(losses.time_of_skip()).on_fresh_handle();
+        // With less evidence, a skip is still safer than none.
+        let options = RecoveryOptions::default().ignore_unreadable(true).own_watermarks(true);
+        let mut plan = catalog.plan_recovery(name, &options.clone().complete(true)).await?;
+        // S25: read this after the row, which a client that has finished may have moved again.
+        let is_synced = self.was_recovered_elsewhere(name, losses).await?;
+        if is_synced && plan.action != Action::Keep {
+            // The row may have been read before that client's skip.
+            plan = catalog.plan_recovery(name, &options.clone().complete(true)).await?;
+        }
+        // Keys and missing rows stop if a watermark shows a loss.
+        let Some(row) = plan.evidence.row.filter(|row| !row.is_per_key() && !row.retired) else {
+            return Ok(Outcome::Ignored);
+        };
+        let last_skip = Tag::of(row.timestamp.node).recovery_time();
+        let is_skipped = is_synced || last_skip.is_some_and(|time| losses.is_covered_by(time));
+        let margin = if is_skipped { 0 } else { margin(&catalog, &plan).await? };
+        if !is_skipped {
+            let options = RecoveryOptions { is_in_doubt: true, ..options }.complete(false);
+            plan = Plan::new(plan.evidence, None, &options.margin(margin).max_jump(margin));
+        }
+        // A client that has not opted in may keep moving the row, and must not prevent the skip.
+        plan.is_conditional = !is_last_attempt;
+        let refusal = if lost_writes(&plan, &row).iter().any(|it| !it.is_skip && it.ids > margin) {
+            Some("it has lost more IDs than the margin".to_owned())
+        } else if margin > row.definition().remaining(row.timestamp.value) / 100 {
+            Some("the margin exceeds 1% of its remaining IDs".to_owned())
+        } else if plan.action == Action::Restore {
+            Some("its row does not match its creation record".to_owned())
+        } else {
+            catalog.objection(&plan)?
+        };
+        match refusal {
+            // S19: the other clients must not rely on their skip either.
+            Some(reason) => catalog.publish(&plan).await.map(|()| Outcome::Refused(reason)),
+            None if plan.action == Action::Keep => Ok(Outcome::Kept { is_synced }),
+            None => apply(&catalog, &plan).await,
+        }
+    }
+
+    /// Moves a stopped sequence past a skip that a crash has lost, and that another client has since
+    /// repeated with a slightly different result.
+    pub(super) async fn pass_lost_skip(&self, name: &SequenceName) -> Result<Outcome, Error> {
+        let catalog = self.catalog(0).on_fresh_handle();
+        let plan = catalog.plan_recovery(name, &RecoveryOptions::default().complete(true)).await?;
+        let lost = plan.evidence.row.map(|row| lost_writes(&plan, &row)).unwrap_or_default();
+        // A row that is a whole margin behind a skip was restored, and may have lost much more.
+        let is_harmless = lost.iter().all(|write| write.is_skip && write.ids < MARGIN_IDS);
+        if lost.is_empty() || !is_harmless || catalog.objection(&plan)?.is_some() {
+            return Ok(Outcome::Ignored);
+        }
+        apply(&catalog, &plan).await
+    }
+}
+
+async fn apply(catalog: &Catalog, plan: &Plan) -> Result<Outcome, Error> {
+    catalog.recover(plan).await?;
+    Ok(Outcome::Moved(plan.target.map_or(0, |target| target.margin)))
+}
+
+/// A write that a watermark shows the row to have lost.
+struct LostWrite {
+    /// How far it is ahead of the row, at least 1.
+    ids: u64,
+    /// Whether it was a skip. No ID is issued until a skip is on disk.
+    is_skip: bool,
+}
+
+fn lost_writes(plan: &Plan, row: &Row) -> Vec<LostWrite> {
+    let remaining = |value| row.definition().remaining(value);
+    let watermarks = plan.evidence.applicable.iter().map(|found| found.watermark);
+    let lost = watermarks.filter(|it| it.contradicts(Some(row))).map(|it| it.row.timestamp);
+    let writes = lost.map(|LamportTimestamp { value, node }| LostWrite {
+        ids: remaining(row.timestamp.value).saturating_sub(remaining(value)).max(1),
+        is_skip: Tag::of(node).recovery_time().is_some(),
+    });
+    writes.collect()
+}
+
+/// Returns the default margin for the busiest client, whose block need not be the latest.
+async fn margin(catalog: &Catalog, plan: &Plan) -> Result<u64, Error> {
+    let (evidence, store) = (&plan.evidence, &catalog.store);
+    let (definition, mut recent) = (evidence.definition.unwrap_or_default(), Vec::new());
+    if let (Some(records), Some(last)) = (store.store().records(), &evidence.record) {
+        for day in [day(last.at), day(last.at).saturating_sub(1)] {
+            let page = RecordPage::furthest(day, definition, RECORDS_PER_DAY);
+            let (rng, deadline) = catalog.begin().await?;
+            let read = || records.read_records(&evidence.name, page, deadline);
+            recent.extend(store.retry_read(&rng, deadline, read).await?);
+        }
+    }
+    Ok(margin_for(&recent, definition))
+}

@@ -1,0 +1,155 @@
+//! The blockers of a recovery plan, and the facts that it reports.
+
+use super::source::Unreadable;
+use crate::catalog::journal::{MOVED, MOVING};
+use crate::values::Definition;
+
+/// A condition that blocks a recovery or is reported with it. Messages quote the flags of `lseq recover`.
+#[derive(Clone, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Concern {
+    /// A source could not be read.
+    #[error("{0}; recovering without it (--ignore-unreadable) can reissue IDs")]
+    Unreadable(Box<Unreadable>),
+    /// The row is missing, and no source has the definition.
+    #[error(
+        "no row or definition was found; check the name and the store, then pass --from with a \
+             saved list, or the original `lseq create` flags (--increment 1 for the defaults)"
+    )]
+    NoDefinition,
+    /// The row is missing, and no source has an ID.
+    #[error("no source shows which IDs were issued; pass --above, --column or --from")]
+    NoEvidence,
+    /// A source has this definition, which differs from the one in use.
+    #[error("a source has a different definition ({0}), which is not used")]
+    OtherDefinition(Definition),
+    /// A source has this ID, which lies past the sequence's end.
+    #[error("ID {0} lies past the end of the sequence; check its source, or widen the bounds")]
+    OutOfBounds(i64),
+    /// The operator's input would skip this many IDs, which needs confirmation (S12).
+    #[error("the given evidence and margin would irreversibly skip {0} IDs; pass --yes to confirm")]
+    LargeJump(u64),
+    /// No IDs remain after the recovery.
+    #[error("no IDs remain; widen the bounds, then recover again")]
+    Exhausted,
+    /// The margin does not fit within the bounds, which may have been wider.
+    #[error(
+        "the margin reaches past the end of the sequence; widen the bounds, or pass --yes if they \
+         have never been wider"
+    )]
+    MarginPastEnd,
+    /// The margin does not fit within the bounds for this many keys.
+    #[error(
+        "the margin leaves {0} of the keys without IDs; widen the bounds, or pass --yes if they have \
+         never been wider"
+    )]
+    KeysExhausted(u64),
+    /// The sequence was dropped.
+    #[error("the sequence was dropped; if no other system issues its IDs, --revive brings it back")]
+    Dropped,
+    /// The sequence was moved to another store.
+    #[error("{MOVED}")]
+    Moved,
+    /// A move of the sequence to or from another store is unfinished.
+    #[error("{MOVING}")]
+    Moving,
+    /// A saved list shows a drop that the store lacks.
+    #[error(
+        "the sequence is dropped in a backup or saved list, but not in this store; drop it, or name it and \
+         pass --revive if no other system issues its IDs"
+    )]
+    DroppedInList,
+    /// The row is missing, so a drop may have been lost with it.
+    #[error("no source shows a drop, so the sequence returns to service")]
+    MayBeDropped,
+    /// A watermark with this value belongs to another store instance.
+    #[error(
+        "the sequence has watermarks from other tables with the same names; pass --all-watermarks \
+         if this store replaces those tables, or --own-watermarks if it is unrelated to them"
+    )]
+    ForeignWatermark(i64),
+    /// The sequence is per-key, but a source has an ID without a key.
+    #[error(
+        "the sequence is per-key, but a source has an ID without a key; pass --keys, or a column \
+         with its key columns, such as shop.tickets.number:tenant"
+    )]
+    KeyRequired,
+    /// The sequence is an ordinary one, but a source describes a per-key sequence.
+    #[error(
+        "the sequence is not per-key, but a source says that it is; check the name and the store"
+    )]
+    NotPerKey,
+    /// A per-key sequence would be in service although its evidence may lack lost keys.
+    #[error(
+        "a key that was first used in the lost writes may be in no source, and would reissue its \
+         IDs; pass the application's keys with --keys, --column or --scan, or --without-keys if \
+         there is no such key"
+    )]
+    NoKeyEvidence,
+    /// There is no evidence about any key.
+    #[error("no source has any of the keys")]
+    KeysNotChecked,
+    /// This many known keys do not appear in the evidence.
+    #[error("the evidence lacks {0} of the known keys")]
+    KeysWithoutEvidence(u64),
+    /// The operator's keys lack this many known ones, so they may also lack unknown ones.
+    #[error(
+        "the given keys lack {0} that other sources know, so they may be outdated or misspelled; \
+         pass the application's current keys, and add --without-keys only if those lack them too"
+    )]
+    KeyListPartial(u64),
+    /// This many keys cannot be compared or advanced.
+    #[error("{0} of the keys cannot be advanced; fix them, or skip them with --ignore-unreadable")]
+    KeysFailed(u64),
+    /// A margin was given, but nothing is behind its evidence. Contains the way to skip the IDs.
+    #[error(
+        "--margin was not applied, because no evidence shows lost writes; to skip IDs anyway, {0}"
+    )]
+    MarginNotApplied(String),
+    /// Few IDs remain, so the default margin is only this many.
+    #[error(
+        "few IDs remain, so the default margin is only {0}; name the sequence, and pass --margin \
+         with the most IDs that clients may have reserved unseen"
+    )]
+    SmallMargin(u64),
+    /// There is no margin, although clients could still reserve after the list was saved.
+    #[error("the sequence was still in service when the list was saved")]
+    ListNotFinal,
+    /// The recovery depends on whether the evidence is complete, which nothing shows.
+    #[error("the evidence may be incomplete; pass --complete or --incomplete")]
+    Unanswered,
+}
+
+impl Concern {
+    pub(super) fn margin_not_applied() -> Self {
+        Self::MarginNotApplied("pass --incomplete".to_owned())
+    }
+
+    /// Returns a stable identifier, such as `out-of-bounds`.
+    pub fn id(&self) -> &'static str {
+        match self {
+            Self::Unreadable(_) => "unreadable",
+            Self::NoDefinition => "no-definition",
+            Self::NoEvidence => "no-evidence",
+            Self::OtherDefinition(_) => "other-definition",
+            Self::OutOfBounds(_) => "out-of-bounds",
+            Self::LargeJump(_) => "large-jump",
+            Self::Exhausted | Self::MarginPastEnd | Self::KeysExhausted(_) => "exhausted",
+            Self::Dropped => "dropped",
+            Self::Moved | Self::Moving => "moved",
+            Self::DroppedInList => "dropped-in-list",
+            Self::MayBeDropped => "may-be-dropped",
+            Self::ForeignWatermark(_) => "foreign-watermark",
+            Self::KeyRequired => "key-required",
+            Self::NotPerKey => "not-per-key",
+            Self::NoKeyEvidence => "no-key-evidence",
+            Self::KeysNotChecked => "keys-not-checked",
+            Self::KeysWithoutEvidence(_) | Self::KeyListPartial(_) => "keys-without-evidence",
+            Self::KeysFailed(_) => "keys-failed",
+            Self::MarginNotApplied(_) => "margin-not-applied",
+            Self::SmallMargin(_) => "small-margin",
+            Self::ListNotFinal => "list-not-final",
+            Self::Unanswered => "unanswered",
+        }
+    }
+}

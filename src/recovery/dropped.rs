@@ -1,0 +1,53 @@
+//! Moves a dropped sequence past its evidence without putting it back into service.
+
+use super::Plan;
+use crate::catalog::{Catalog, changed};
+use crate::error::Error;
+use crate::store::{Change, Row};
+use crate::values::{Definition, LamportTimestamp, SequenceName};
+
+impl Catalog {
+    /// Gives the dropped `row` a later value and wider bounds.
+    pub(super) async fn advance_dropped(
+        &self,
+        name: &SequenceName,
+        mut row: Row,
+        value: i64,
+        definition: Definition,
+    ) -> Result<(), Error> {
+        self.run(name, |operation| async move {
+            let to = LamportTimestamp::new(value, operation.protocol.rng.attempt()?);
+            let widen = (definition != row.definition()).then_some(Change::Widen { definition });
+            let advance = (value != row.timestamp.value).then_some(Change::Move { to });
+            for change in widen.into_iter().chain(advance) {
+                if !operation.try_change(&row, change).await? {
+                    return Err(changed(operation.protocol.name()));
+                }
+                row = row.changed(change);
+            }
+            operation.protocol.raise_watermarks(&row, operation.deadline).await
+        })
+        .await
+    }
+
+    /// Recreates a lost row as dropped, in one write, so that no client can reserve from it.
+    pub(super) async fn restore_dropped(
+        &self,
+        plan: &Plan,
+        value: i64,
+        definition: Definition,
+    ) -> Result<(), Error> {
+        let (is_per_key, creation) = (plan.evidence.is_per_key, plan.evidence.creation);
+        self.run(&plan.evidence.name, |operation| async move {
+            let row = if is_per_key {
+                Row::parent(definition, operation.protocol.rng.creation()?)
+            } else {
+                operation.new_row_at(value, definition)?
+            };
+            let is_restored =
+                operation.replace(None, creation, row.changed(Change::Retire)).await?;
+            if is_restored { Ok(()) } else { Err(changed(operation.protocol.name())) }
+        })
+        .await
+    }
+}

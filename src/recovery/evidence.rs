@@ -1,0 +1,267 @@
+//! Gathers the evidence for one sequence.
+
+use uuid::Uuid;
+
+use super::options::RecoveryOptions;
+use super::records::RecordSearch;
+use super::source::{Observation, Source, Unreadable};
+use crate::catalog::Catalog;
+use crate::catalog::journal::Entry;
+use crate::error::{Error, StopCause};
+use crate::evidence::{FoundWatermark, WatermarkKind, WatermarkOrigin, WatermarkReport};
+use crate::runtime::deadline;
+use crate::store::{DurableWatermark, Record, Row};
+use crate::values::{Definition, InvalidName, SequenceName};
+
+/// A sequence's row, and everything else that shows how far the sequence has advanced.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "independent findings")]
+pub struct Evidence {
+    /// The sequence's name.
+    pub name: SequenceName,
+    /// The row, read after all other sources.
+    pub row: Option<Row>,
+    /// The definition from the row, a watermark or a saved list, including any lost widening of its
+    /// bounds.
+    pub definition: Option<Definition>,
+    /// Whether this is a per-key sequence. Its row and observations then only show that it exists:
+    /// their values are not IDs, and say nothing about its keys.
+    pub is_per_key: bool,
+    /// Every watermark under this name, including those of unrelated stores.
+    pub watermarks: WatermarkReport,
+    /// The furthest record of a confirmed write.
+    pub record: Option<Record>,
+    /// The IDs from applicable watermarks, from the records and from the caller.
+    pub observations: Vec<Observation>,
+    /// The sources that could not be read.
+    pub unreadable: Vec<Unreadable>,
+    /// The identity in the creation record.
+    pub creation: Option<Uuid>,
+    /// The number of key watermarks that were read from each location.
+    #[doc(hidden)]
+    pub key_watermarks: Vec<(WatermarkOrigin, u64)>,
+    /// Whether the sequence is dropped because of a move to or from another store.
+    #[doc(hidden)]
+    pub was_moved: bool,
+    /// Whether that move is unfinished.
+    #[doc(hidden)]
+    pub is_moving: bool,
+    /// Whether the caller has supplied the last IDs of keys.
+    pub(super) has_key_values: bool,
+    /// Whether a backup has supplied the keys, as they were at that time.
+    pub(super) has_saved_keys: bool,
+    /// Whether the independent store has the furthest evidence of every key.
+    pub(super) are_keys_independent: bool,
+    /// The watermarks that belong to this sequence.
+    pub(super) applicable: Vec<FoundWatermark>,
+}
+
+impl Evidence {
+    /// Returns the observations that show the row to be lost or rolled back.
+    pub fn contradictions(&self) -> impl Iterator<Item = &Observation> {
+        self.observations.iter().filter(|observation| self.is_contradiction(observation))
+    }
+
+    /// Returns whether `observation` shows the row to be lost or rolled back.
+    pub fn is_contradiction(&self, observation: &Observation) -> bool {
+        let Some(row) = &self.row else { return true };
+        if self.is_per_key {
+            return false;
+        }
+        if let Source::Watermark(origin) = &observation.source {
+            return self.applicable.iter().any(|found| {
+                found.origin == *origin
+                    && found.watermark.row.timestamp.value == observation.value
+                    && found.watermark.contradicts(Some(row))
+            });
+        }
+        // An ID between the row's value and the next increment can never be issued.
+        let definition = row.definition();
+        let id = definition.align(observation.value);
+        id.is_some_and(|id| definition.is_beyond(id, row.timestamp.value))
+    }
+
+    /// Returns whether other hosts may have reserved IDs that no source shows.
+    ///
+    /// Only an independent store rules that out, and only if no other source shows a lost
+    /// reservation that it lacks. For a per-key sequence, the keys must have been checked.
+    pub fn may_be_incomplete(&self) -> bool {
+        let independent =
+            self.applicable.iter().filter(|found| found.origin.kind == WatermarkKind::Independent);
+        let furthest =
+            independent.map(|found| found.watermark).max_by_key(DurableWatermark::position);
+        let Some(Row { timestamp, .. }) = furthest.map(|it| it.row) else { return true };
+        let has_all = if self.is_per_key {
+            self.are_keys_independent
+        } else {
+            let definition = self.definition.unwrap_or_default();
+            self.contradictions().all(|seen| !definition.is_beyond(seen.value, timestamp.value))
+        };
+        !has_all || !self.unreadable.is_empty()
+    }
+
+    /// Returns whether a rolled-back key has stopped this per-key sequence for all clients (S19).
+    #[doc(hidden)]
+    pub fn is_awaiting_recovery(&self) -> bool {
+        self.row.is_some_and(|row| row.is_awaiting_recovery())
+    }
+
+    /// Returns whether the row exists and is dropped.
+    pub(super) fn is_dropped(&self) -> bool {
+        self.row.is_some_and(|row| row.retired)
+    }
+}
+
+impl Catalog {
+    /// Reads a sequence's watermarks, reservation records and row. Changes nothing, and works even
+    /// if the sequence is stopped, dropped or missing.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the row is corrupt or cannot be read. Failures of other sources are listed in
+    /// [`Evidence::unreadable`].
+    #[doc(hidden)]
+    pub async fn evidence<N>(&self, name: N) -> Result<Evidence, Error>
+    where
+        N: TryInto<SequenceName, Error: Into<InvalidName>>,
+    {
+        let name = name.try_into().map_err(Into::into)?;
+        self.gather(name, &RecoveryOptions::default()).await
+    }
+
+    pub(super) async fn gather(
+        &self,
+        name: SequenceName,
+        options: &RecoveryOptions,
+    ) -> Result<Evidence, Error> {
+        let watermarks = self.store.read_watermarks(&name, self.timeout).await?;
+        let mut unreadable = options.unreadable.clone();
+        unreadable.extend(watermarks.failures.iter().cloned().map(Unreadable::from));
+
+        // This read only determines the direction in which to search the records.
+        let (row, _) = self.read_row(&name).await?;
+        let (_, definition) = identify(row.as_ref(), &watermarks, options);
+        let mut record = None;
+        if let (Some(records), Some(definition)) = (self.store.store().records(), definition) {
+            let (has_row, deadline) = (row.is_some(), deadline(self.timeout)?);
+            let search = RecordSearch { records, name: &name, definition, has_row, deadline };
+            match search.furthest().await {
+                Ok(furthest) => record = furthest,
+                Err(error) => unreadable.push(Unreadable { source: Source::Records, error }),
+            }
+        }
+
+        // S17: read the row last, or a concurrent reservation would look like a rollback.
+        let (row, creation) = self.read_row(&name).await?;
+        let (applicable, definition) = identify(row.as_ref(), &watermarks, options);
+        // If the watermarks are unreadable, the plan has that as a blocker.
+        let is_readable =
+            watermarks.failures.iter().all(|it| it.origin.kind != WatermarkKind::Store);
+        let is_dropped = row.is_some_and(|row| row.retired);
+        let entry = if is_dropped && is_readable { self.read_move(&name).await? } else { None };
+        let observations = applicable
+            .iter()
+            .map(|found| {
+                (Source::Watermark(found.origin.clone()), found.watermark.row.timestamp.value)
+            })
+            .chain(record.iter().map(|record| (Source::Records, record.last)))
+            .map(|(source, value)| Observation { source, value })
+            .chain(options.observations.iter().cloned())
+            .collect();
+        let mut evidence = Evidence {
+            name,
+            row,
+            definition,
+            is_per_key: false,
+            watermarks,
+            record,
+            observations,
+            unreadable,
+            creation,
+            key_watermarks: Vec::new(),
+            was_moved: entry.is_some(),
+            is_moving: entry.is_some_and(Entry::is_open),
+            has_key_values: false,
+            has_saved_keys: false,
+            are_keys_independent: false,
+            applicable,
+        };
+        evidence.is_per_key = evidence.shows_per_key(options);
+        if evidence.is_per_key && row.is_none() {
+            evidence.definition = evidence.lost_parent_definition(options);
+        }
+        Ok(evidence)
+    }
+
+    /// Reads the row and the identity in the creation record. Either may be missing.
+    pub(super) async fn read_row(
+        &self,
+        name: &SequenceName,
+    ) -> Result<(Option<Row>, Option<Uuid>), Error> {
+        self.run(name.clone(), |operation| async move {
+            let (row, creation) = operation.read_unchecked().await?;
+            let corrupt = |problem| operation.stopped(StopCause::Corrupt(problem));
+            Ok((row.map(Row::checked).transpose().map_err(corrupt)?, creation))
+        })
+        .await
+    }
+}
+
+/// Returns the watermarks that belong to the sequence, and its definition.
+fn identify(
+    row: Option<&Row>,
+    report: &WatermarkReport,
+    options: &RecoveryOptions,
+) -> (Vec<FoundWatermark>, Option<Definition>) {
+    let mut watermarks = report.found.clone();
+    watermarks.retain(|found| {
+        options.all_watermarks
+            || options.instances.contains(&found.watermark.instance)
+            || report.applicable(row).any(|applicable| applicable == found)
+    });
+    let Some(row) = row else {
+        let definition = lost_definition(&watermarks, options);
+        return (watermarks, definition);
+    };
+    let stored = row.definition();
+    watermarks.retain(|found| same_direction(&found.watermark.row.definition(), &stored));
+    // Only the same sequence can prove a widening. Adjacent IDs may belong to another one.
+    let rows = watermarks.iter().map(|found| found.watermark.row);
+    let own = rows.filter(|seen| seen.created == row.created).filter_map(|seen| seen.definition);
+    let saved = options.saved.iter().filter(|it| it.created.is_some() && it.created == row.created);
+    let own = own.chain(saved.map(|saved| saved.definition));
+    // A dropped sequence cannot be altered, so only the operator's definition can widen it.
+    let given = options.definition.filter(|_| row.retired);
+    let given = given.map(|given| if row.is_per_key() { given.to_strict() } else { given });
+    let definition = own.chain(given).fold(stored, widen);
+    (watermarks, Some(definition))
+}
+
+/// Returns the definition that accompanies the furthest known state of a missing sequence.
+fn lost_definition(watermarks: &[FoundWatermark], options: &RecoveryOptions) -> Option<Definition> {
+    let furthest = watermarks
+        .iter()
+        .map(|found| found.watermark.row)
+        .map(|row| (row.timestamp.value, row.definition.unwrap_or_default()))
+        .chain(options.saved.iter().map(|saved| (saved.value, saved.definition)))
+        .reduce(|(value, definition), (other_value, other)| {
+            if definition.is_beyond(other_value, value) {
+                (other_value, other)
+            } else if other_value == value {
+                (value, widen(definition, other))
+            } else {
+                (value, definition)
+            }
+        });
+    // The operator may know of a widening that only the lost row had.
+    furthest.map(|(_, definition)| definition).into_iter().chain(options.definition).reduce(widen)
+}
+
+pub(super) fn widen(definition: Definition, other: Definition) -> Definition {
+    if definition.widens_to(&other) { other } else { definition }
+}
+
+pub(super) fn same_direction(a: &Definition, b: &Definition) -> bool {
+    a.increment_by().signum() == b.increment_by().signum()
+}

@@ -1,0 +1,244 @@
+//! Recognizes a per-key sequence and recovers its parent row.
+
+use super::{Action, Concern, Evidence, KeyReport, Plan, RecoveryOptions, Source, Target};
+use crate::catalog::{Catalog, changed};
+use crate::error::Error;
+use crate::evidence::WatermarkKind;
+use crate::store::Row;
+use crate::values::{Definition, InvalidName, SequenceName};
+
+/// Keys buffer nothing, so the margin only covers IDs that did not reach the evidence.
+pub(super) const KEY_MARGIN_IDS: u64 = 100;
+
+impl Catalog {
+    /// Returns whether `name` is a per-key sequence, even one that was dropped or has lost its row.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Unavailable`] or [`Error::Refused`] if the store cannot be read.
+    pub async fn is_per_key<N>(&self, name: N) -> Result<bool, Error>
+    where
+        N: TryInto<SequenceName, Error: Into<InvalidName>>,
+    {
+        let name = name.try_into().map_err(Into::into)?;
+        let read = self.run(name.clone(), |operation| async move {
+            operation.protocol.read_creation(operation.deadline).await
+        });
+        if let Some(identity) = read.await? {
+            return Ok(Row::is_per_key_identity(identity));
+        }
+        let watermarks = self.store.read_watermarks(&name, self.timeout).await?;
+        Ok(watermarks.applicable(None).any(|found| found.watermark.row.is_per_key()))
+    }
+
+    /// Stops a per-key sequence for all clients until a recovery completes (S19).
+    #[doc(hidden)]
+    pub async fn stop_keys(&self, plan: &Plan) -> Result<(), Error> {
+        let Some(row) = plan.evidence.row.filter(|row| row.is_per_key() && !row.retired) else {
+            return Ok(());
+        };
+        let catalog = Self { store: self.store.for_recovery(), ..self.clone() };
+        let mark = catalog.run(&plan.evidence.name, |operation| async move {
+            // Releases that predate the mark notice it by comparing the row with this watermark.
+            operation.protocol.raise_watermarks(&row, operation.deadline).await?;
+            operation.try_change(&row, row.mark()).await
+        });
+        mark.await?;
+        self.notify_of_rollback(&plan.evidence.name).await
+    }
+
+    /// Links this store instance to the key watermarks of earlier ones, by giving it the watermarks
+    /// of their parent rows.
+    pub(super) async fn link_instances(&self, plan: &Plan) -> Result<(), Error> {
+        let Evidence { name, applicable, watermarks, .. } = &plan.evidence;
+        let earlier = applicable.iter().filter(|it| it.watermark.instance != watermarks.instance);
+        self.raise_to(name, earlier.map(|found| found.watermark.row)).await
+    }
+
+    /// Puts a per-key sequence back into service. Its keys must have been advanced first (S22).
+    pub(super) async fn recover_parent(
+        &self,
+        plan: &Plan,
+        definition: Definition,
+    ) -> Result<(), Error> {
+        let name = &plan.evidence.name;
+        let (row, _) = self.read_row(name).await?;
+        let is_renewed = match plan.action {
+            Action::Restore | Action::Revive => true,
+            _ if plan.evidence.is_dropped() => false,
+            _ => plan.is_behind() || plan.evidence.is_awaiting_recovery(),
+        };
+        let state = |row: Option<Row>| row.map(|row| (row.created, row.retired));
+        // Restoring the row now could undo a new drop or hide a new truncation.
+        if state(row) != state(plan.evidence.row)
+            || (!is_renewed && row.is_some_and(|row| row.is_awaiting_recovery()))
+        {
+            return Err(changed(name));
+        }
+        if row.is_none() && plan.stays_dropped {
+            self.link_instances(plan).await?;
+            return self.restore_dropped(plan, definition.initial_value(), definition).await;
+        }
+        let keys = self.keys_unchecked(name, definition).await?;
+        self.link_instances(plan).await?;
+        if is_renewed {
+            keys.restore().await?;
+            if plan.evidence.was_moved {
+                self.forget_move(name).await?;
+            }
+        }
+        if let Some(row) = row.filter(|row| !definition.widens_to(&row.definition())) {
+            if row.retired && !is_renewed {
+                self.advance_dropped(name, row, row.timestamp.value, definition).await?;
+            } else {
+                self.alter(name, Some(definition.min_value()), Some(definition.max_value()))
+                    .await?;
+            }
+        }
+        keys.notify().await;
+        Ok(())
+    }
+}
+
+impl Evidence {
+    /// Returns whether the sequence is per-key according to its row or, without one, to any source.
+    pub(super) fn shows_per_key(&self, options: &RecoveryOptions) -> bool {
+        if let Some(row) = self.row {
+            return row.is_per_key();
+        }
+        let kinds = self.applicable.iter().map(|found| found.watermark.row.is_per_key());
+        kinds
+            .chain(self.creation.map(Row::is_per_key_identity))
+            .chain(options.saved.iter().map(|saved| saved.is_per_key))
+            .max()
+            .unwrap_or(options.per_key)
+    }
+
+    /// Returns the widest definition of a lost per-key sequence, since it has no furthest state.
+    pub(super) fn lost_parent_definition(&self, options: &RecoveryOptions) -> Option<Definition> {
+        let rows = self.applicable.iter().map(|found| found.watermark.row);
+        rows.filter(Row::is_per_key)
+            .map(|row| row.definition())
+            .chain(options.saved.iter().map(|saved| saved.definition))
+            .chain(options.definition.map(Definition::to_strict))
+            .reduce(super::evidence::widen)
+    }
+
+    /// Returns the number of IDs that a key skips beyond its evidence.
+    pub(super) fn key_margin(&self, definition: Definition, options: &RecoveryOptions) -> u64 {
+        let is_complete =
+            !options.is_in_doubt && options.answer().unwrap_or(!self.may_be_incomplete());
+        let usual = KEY_MARGIN_IDS.min(definition.capacity() / 100);
+        options.key_margin.or(options.margin).unwrap_or(if is_complete { 0 } else { usual })
+    }
+
+    /// Returns whether any source was in a position to know the sequence's keys.
+    fn has_key_source(&self) -> bool {
+        self.has_saved_keys || !self.applicable.is_empty()
+    }
+
+    /// Fails if a source describes the other kind of sequence, whose values cannot be compared.
+    pub(super) fn check_kind(&self, options: &RecoveryOptions) -> Result<(), Concern> {
+        let is_saved_as = |kind| options.saved.iter().any(|saved| saved.is_per_key == kind);
+        if self.is_per_key {
+            let mut sources = options.observations.iter().map(|observation| &observation.source);
+            if is_saved_as(false) || sources.any(|source| !matches!(source, Source::Saved(_))) {
+                return Err(Concern::KeyRequired);
+            }
+        } else if options.per_key
+            || is_saved_as(true)
+            || self.creation.is_some_and(Row::is_per_key_identity)
+            || self.applicable.iter().any(|found| found.watermark.row.is_per_key())
+        {
+            return Err(Concern::NotPerKey);
+        }
+        Ok(())
+    }
+}
+
+impl Plan {
+    /// Decides how to recover a per-key sequence.
+    pub(super) fn decide_per_key(
+        &mut self,
+        definition: Definition,
+        options: &RecoveryOptions,
+    ) -> Action {
+        let margin = self.evidence.key_margin(definition, options);
+        self.target = Some(Target { value: definition.initial_value(), margin, definition });
+        let is_behind = self.is_in_doubt || self.keys.as_ref().is_some_and(|it| it.outdated() > 0);
+        let is_stopped = self.evidence.is_awaiting_recovery();
+        let action = match self.evidence.row {
+            None => Action::Restore,
+            Some(_) if self.stays_dropped => Action::Advance,
+            Some(row) if row.retired => Action::Revive,
+            Some(row) if row.created != self.evidence.creation => Action::Restore,
+            Some(row) if is_behind || is_stopped || row.definition() != definition => {
+                Action::Advance
+            }
+            Some(_) => Action::Keep,
+        };
+        if !is_behind && options.key_margin.or(options.margin) > Some(0) {
+            self.warnings.push(Concern::margin_not_applied());
+        }
+        let is_given = options.key_margin.or(options.margin).is_some();
+        if self.is_in_doubt && !self.stays_dropped && !is_given && margin < KEY_MARGIN_IDS {
+            self.blockers.push(Concern::SmallMargin(margin));
+        }
+        self.check_key_coverage(action, options);
+        self.check_key_changes(options);
+        action
+    }
+
+    /// Blocks the recovery if a key may have been lost without leaving any evidence.
+    fn check_key_coverage(&mut self, action: Action, options: &RecoveryOptions) {
+        let KeyReport { total, unchecked, unlisted, .. } = self.keys.clone().unwrap_or_default();
+        let evidence = &self.evidence;
+        let may_lack_keys = match action {
+            _ if self.stays_dropped || options.without_keys => false,
+            _ if self.is_in_doubt => true,
+            _ if options.answer() == Some(true) && evidence.has_key_source() => false,
+            // Any key may be gone, including those that have never had a watermark.
+            Action::Restore | Action::Revive => evidence.may_be_incomplete(),
+            _ => {
+                (evidence.is_awaiting_recovery() || options.has_lost_writes)
+                    && self.rests_on_store()
+            }
+        };
+        if may_lack_keys && !evidence.has_key_values {
+            self.blockers.push(Concern::NoKeyEvidence);
+        } else if may_lack_keys && self.is_in_doubt && unlisted > 0 {
+            self.blockers.push(Concern::KeyListPartial(unlisted));
+        } else if total == 0 && (self.keys.is_none() || unchecked > 0) {
+            self.warnings.push(Concern::KeysNotChecked);
+        } else if unchecked > 0 {
+            self.warnings.push(Concern::KeysWithoutEvidence(unchecked));
+        }
+    }
+
+    /// Reports the keys that cannot move as proposed.
+    fn check_key_changes(&mut self, options: &RecoveryOptions) {
+        let Some(KeyReport { failed, large_jump, exhausted, out_of_bounds, .. }) = self.keys else {
+            return;
+        };
+        self.blockers.extend(out_of_bounds.map(Concern::OutOfBounds));
+        if exhausted > 0 {
+            self.report_cut_margin(Concern::KeysExhausted(exhausted), options);
+        }
+        if let Some(ids) = large_jump {
+            self.blockers.push(Concern::LargeJump(ids));
+        } else if failed > 0 && options.ignore_unreadable {
+            self.warnings.push(Concern::KeysFailed(failed));
+        } else if failed > 0 {
+            self.blockers.push(Concern::KeysFailed(failed));
+        }
+    }
+
+    /// Returns whether only the store itself shows the keys to be intact. That proves nothing after
+    /// a restore, which sets the store's watermarks back together with its rows.
+    #[doc(hidden)]
+    pub fn rests_on_store(&self) -> bool {
+        let Evidence { is_per_key, key_watermarks, has_key_values, .. } = &self.evidence;
+        let mut outside = key_watermarks.iter().filter(|(at, _)| at.kind != WatermarkKind::Store);
+        *is_per_key && !has_key_values && !self.is_behind() && outside.all(|(_, count)| *count == 0)
+    }
+}

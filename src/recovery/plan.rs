@@ -1,0 +1,379 @@
+//! Decides how to recover a sequence, without any I/O.
+
+use super::concern::Concern;
+use super::evidence::{Evidence, same_direction};
+use super::key_report::KeyReport;
+use super::options::{RecoveryOptions, SavedSequence};
+use super::source::{Observation, Source};
+use crate::error::Error;
+use crate::evidence::WatermarkKind;
+use crate::store::{Record, RecordKind, Row};
+use crate::values::Definition;
+
+pub(super) const MARGIN_IDS: u64 = 1_000_000;
+const MARGIN_BLOCKS: u64 = 10;
+
+/// The change that a recovery makes to a sequence.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Action {
+    /// Keeps the row, which covers all evidence or cannot move any further.
+    Keep,
+    /// Moves the row or the keys past the evidence, and restores bounds that were widened. A
+    /// dropped sequence stays dropped.
+    Advance,
+    /// Recreates a row that is missing or does not match its creation record. If a saved list shows
+    /// a drop, the new row is dropped.
+    Restore,
+    /// Brings a dropped sequence back into service.
+    Revive,
+    /// Ignores a sequence that was dropped or belongs to another store.
+    Skip,
+    /// Changes nothing until the [blockers](Plan::blockers) are resolved.
+    Blocked,
+}
+
+impl Action {
+    /// Returns the variant's name in lowercase.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Keep => "keep",
+            Self::Advance => "advance",
+            Self::Restore => "restore",
+            Self::Revive => "revive",
+            Self::Skip => "skip",
+            Self::Blocked => "blocked",
+        }
+    }
+
+    /// Returns whether the action writes the row of the sequence or of a key.
+    pub fn is_change(self) -> bool {
+        matches!(self, Self::Advance | Self::Restore | Self::Revive)
+    }
+}
+
+/// The state of a sequence after its recovery.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Target {
+    /// The row's value. For a per-key sequence, the value of an unused key.
+    pub value: i64,
+    /// The number of IDs skipped beyond the evidence.
+    pub margin: u64,
+    /// The start, increment and bounds.
+    pub definition: Definition,
+}
+
+impl Target {
+    /// Returns the next ID, or `None` if the sequence is exhausted.
+    pub fn next_id(&self) -> Option<i64> {
+        self.definition.ids_after(self.value, 1).map(|ids| ids.first())
+    }
+}
+
+/// The proposed recovery of one sequence.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Plan {
+    /// The evidence behind the proposal.
+    pub evidence: Evidence,
+    /// The proposed change.
+    pub action: Action,
+    /// The resulting state, or `None` if the sequence is skipped or no value can be proposed.
+    pub target: Option<Target>,
+    /// The state of the keys of a per-key sequence, if they were checked.
+    pub keys: Option<KeyReport>,
+    /// Conditions that prevent the recovery.
+    pub blockers: Vec<Concern>,
+    /// Facts that do not prevent the recovery.
+    pub warnings: Vec<Concern>,
+    /// Whether the sequence is dropped after the recovery.
+    pub(super) stays_dropped: bool,
+    /// Whether the sequence moves by the margin even if no source shows it to be behind.
+    pub(super) is_in_doubt: bool,
+    /// Whether the row moves only if it has not changed since the plan was made.
+    pub(super) is_conditional: bool,
+}
+
+impl Plan {
+    pub(super) fn new(
+        evidence: Evidence,
+        keys: Option<KeyReport>,
+        options: &RecoveryOptions,
+    ) -> Self {
+        let unreadable =
+            evidence.unreadable.iter().cloned().map(Box::new).map(Concern::Unreadable).collect();
+        let (blockers, warnings) = if options.ignore_unreadable {
+            (Vec::new(), unreadable)
+        } else {
+            (unreadable, Vec::new())
+        };
+        let mut plan = Self {
+            evidence,
+            action: Action::Blocked,
+            target: None,
+            keys,
+            blockers,
+            warnings,
+            stays_dropped: false,
+            is_in_doubt: options.is_in_doubt,
+            is_conditional: false,
+        };
+        match plan.decide(options) {
+            Ok(action) if plan.blockers.is_empty() => plan.action = action,
+            Ok(_) => {}
+            Err(blocker) => plan.blockers.push(blocker),
+        }
+        plan
+    }
+
+    /// Returns whether the store has lost writes to this sequence, and so perhaps to others.
+    #[doc(hidden)]
+    pub fn shows_lost_writes(&self) -> bool {
+        let Evidence { row, has_key_values, .. } = &self.evidence;
+        // A list or a column may describe another store, from which the sequence is being moved.
+        let is_own = |seen: &Observation| match seen.source {
+            Source::Watermark(_) | Source::Records => true,
+            _ => row.is_some(),
+        };
+        let has_lost_keys = self.keys.as_ref().is_some_and(|keys| keys.lost > 0);
+        self.evidence.contradictions().any(is_own)
+            || (has_lost_keys && (row.is_some() || !has_key_values))
+    }
+
+    /// Returns whether the row or a key has to move.
+    pub(super) fn is_behind(&self) -> bool {
+        self.is_in_doubt
+            || self.evidence.contradictions().next().is_some()
+            || self.keys.as_ref().is_some_and(|keys| keys.outdated() > 0)
+    }
+
+    /// Returns the target, or an error if the plan has a blocker.
+    pub(super) fn approved_target(&self) -> Result<Option<Target>, Error> {
+        self.blockers.first().map_or(Ok(self.target), |blocker| Err(self.blocked(blocker)))
+    }
+
+    /// Turns the warnings that match into blockers.
+    #[cfg(feature = "sqlite")]
+    pub(super) fn block_on(&mut self, is_blocker: impl Fn(&Concern) -> bool) {
+        self.blockers.extend(self.warnings.extract_if(.., |concern| is_blocker(concern)));
+        if !self.blockers.is_empty() {
+            self.action = Action::Blocked;
+        }
+    }
+
+    pub(super) fn blocked(&self, reason: impl std::fmt::Display) -> Error {
+        Error::RecoveryBlocked { sequence: self.evidence.name.clone(), reason: reason.to_string() }
+    }
+
+    fn decide(&mut self, options: &RecoveryOptions) -> Result<Action, Concern> {
+        let Evidence { row, creation, definition, is_per_key, .. } = self.evidence;
+        self.evidence.check_kind(options)?;
+        let is_unknown = row.is_none() && self.evidence.observations.is_empty() && !is_per_key;
+        if let Some(value) = self.foreign_watermark() {
+            if !options.own_watermarks {
+                return Err(Concern::ForeignWatermark(value));
+            }
+            if is_unknown && creation.is_none() {
+                return Ok(Action::Skip);
+            }
+        }
+        let definition = definition.ok_or(Concern::NoDefinition)?;
+        if is_unknown {
+            return Err(Concern::NoEvidence);
+        }
+        self.compare_definitions(definition, options)?;
+        // Only the other store's final state shows which IDs it has issued.
+        let is_final = |saved: &SavedSequence| {
+            saved.is_dropped && saved.created.is_some() && saved.created != creation
+        };
+        let is_undone = options.saved.iter().any(is_final) || options.ignore_unreadable;
+        if options.revive && self.evidence.was_moved && !is_undone {
+            return Err(self.move_state());
+        }
+        let stays_dropped = !options.revive && self.stays_dropped(definition, options)?;
+        // A dropped row still moves past its evidence, because a list or a revival relies on it.
+        // A lost one returns as dropped. Otherwise its watermarks would report the loss forever, and
+        // a client without them could create it from its start.
+        let has_existed = creation.is_some()
+            || !self.evidence.applicable.is_empty()
+            || options.saved.iter().any(|saved| saved.created.is_some());
+        let is_lost = row.is_none() && has_existed;
+        if stays_dropped && !is_lost && !(self.evidence.is_dropped() && self.is_behind()) {
+            return Ok(Action::Skip);
+        }
+        self.stays_dropped = stays_dropped;
+        if row.is_none() && options.margin == Some(0) && options.saved.iter().any(|s| !s.is_dropped)
+        {
+            self.warnings.push(Concern::ListNotFinal);
+        }
+        if is_per_key {
+            return Ok(self.decide_per_key(definition, options));
+        }
+        let target = self.propose(definition, options)?;
+        self.target = Some(target);
+        if target.next_id().is_none() && self.blockers.is_empty() {
+            self.warnings.push(Concern::Exhausted);
+        }
+        Ok(match row {
+            None => Action::Restore,
+            Some(_) if stays_dropped => Action::Advance,
+            Some(row) if row.retired => Action::Revive,
+            Some(row) if row.created.is_some() && row.created != creation => Action::Restore,
+            Some(row) if (row.timestamp.value, row.definition()) == (target.value, definition) => {
+                Action::Keep
+            }
+            Some(_) => Action::Advance,
+        })
+    }
+
+    /// Returns the value of the furthest unused watermark that would contradict the row, or that
+    /// stands for the watermarks of keys.
+    fn foreign_watermark(&self) -> Option<i64> {
+        let Evidence { row, watermarks, applicable, .. } = &self.evidence;
+        let unused = watermarks.found.iter().filter(|found| !applicable.contains(found));
+        unused
+            .filter(|found| {
+                found.watermark.row.is_per_key() || found.watermark.contradicts(row.as_ref())
+            })
+            .max_by_key(|found| found.watermark.position())
+            .map(|found| found.watermark.row.timestamp.value)
+    }
+
+    /// Reports sources with another definition. Fails if one runs in the opposite direction,
+    /// because its value cannot be compared.
+    fn compare_definitions(
+        &mut self,
+        definition: Definition,
+        options: &RecoveryOptions,
+    ) -> Result<(), Concern> {
+        let watermarks = self.evidence.applicable.iter().map(|found| found.watermark.row);
+        let is_per_key = self.evidence.is_per_key;
+        let given =
+            options.definition.map(|given| if is_per_key { given.to_strict() } else { given });
+        let different: Vec<_> = watermarks
+            .filter_map(|row| row.definition)
+            .chain(options.saved.iter().map(|saved| saved.definition))
+            .chain(given)
+            .filter(|other| !other.widens_to(&definition))
+            .collect();
+        if let Some(opposite) = different.iter().find(|other| !same_direction(other, &definition)) {
+            return Err(Concern::OtherDefinition(*opposite));
+        }
+        self.warnings.extend(different.first().copied().map(Concern::OtherDefinition));
+        Ok(())
+    }
+
+    /// Returns whether to skip the sequence as dropped. Fails if the store has lost the drop and
+    /// could still issue IDs.
+    fn stays_dropped(
+        &mut self,
+        definition: Definition,
+        options: &RecoveryOptions,
+    ) -> Result<bool, Concern> {
+        let drops = options.saved.iter().filter(|saved| saved.is_dropped);
+        let mut standing = drops.filter(|saved| !self.was_revived(saved, definition));
+        let (fact, is_dropped) = match (self.evidence.row, standing.next()) {
+            (Some(_), _) if self.evidence.was_moved => (self.move_state(), true),
+            (Some(row), _) if row.retired => (Concern::Dropped, true),
+            (Some(_), None) => return Ok(false),
+            (Some(_), Some(_)) => return Err(Concern::DroppedInList),
+            (None, Some(_)) => (Concern::Dropped, true),
+            (None, None) => (Concern::MayBeDropped, false),
+        };
+        self.warnings.push(fact);
+        Ok(is_dropped)
+    }
+
+    fn move_state(&self) -> Concern {
+        if self.evidence.is_moving { Concern::Moving } else { Concern::Moved }
+    }
+
+    /// Returns whether the row has replaced the one that was saved as dropped. The store's own
+    /// watermarks then have the final state of that one, under another identity.
+    fn was_revived(&self, saved: &SavedSequence, definition: Definition) -> bool {
+        let Some(row) = self.evidence.row else { return false };
+        let is_final = |old: Row| match saved.created {
+            Some(_) => old.created == saved.created,
+            // A parent row never moves, so its value cannot tell.
+            None => !row.is_per_key() && !definition.is_beyond(saved.value, old.timestamp.value),
+        };
+        self.evidence.applicable.iter().any(|found| {
+            let old = found.watermark.row;
+            found.origin.kind == WatermarkKind::Store && old.created != row.created && is_final(old)
+        })
+    }
+
+    fn propose(
+        &mut self,
+        definition: Definition,
+        options: &RecoveryOptions,
+    ) -> Result<Target, Concern> {
+        let evidence = &self.evidence;
+        let current = evidence.row.map_or(definition.initial_value(), |row| row.timestamp.value);
+        // Adding the margin only to a row that may be behind makes recovery idempotent.
+        if !self.is_behind() {
+            if options.margin > Some(0) && !evidence.is_dropped() {
+                self.warnings.push(Concern::margin_not_applied());
+            }
+            return Ok(Target { value: current, margin: 0, definition });
+        }
+        let (mut furthest, mut trusted) = (current, current);
+        for observation in &evidence.observations {
+            furthest = definition.furthest(furthest, observation.value);
+            match observation.source {
+                // The operator may have picked the wrong column, number or list.
+                Source::Data(_) | Source::Operator => {}
+                Source::Saved(_) if evidence.row.is_some() => {}
+                _ => trusted = definition.furthest(trusted, observation.value),
+            }
+        }
+        if definition.is_beyond(furthest, definition.end()) {
+            return Err(Concern::OutOfBounds(furthest));
+        }
+        let remaining = definition.remaining(furthest);
+        // S17: clients refuse a row that has a watermark's value but another node.
+        let minimum = u64::from(evidence.row.is_some() || !evidence.applicable.is_empty());
+        let (usual, limit) = (margin_for(evidence.record.as_slice(), definition), remaining / 100);
+        let is_complete = options.answer() == Some(true);
+        let may_lack_ids = !is_complete && (self.is_in_doubt || evidence.may_be_incomplete());
+        // A row that stays dropped issues no IDs, so even a small margin is no reason to block it.
+        let issues_ids = remaining > 0 && !self.stays_dropped;
+        if options.margin.is_none() && limit < usual && may_lack_ids && issues_ids {
+            self.blockers.push(Concern::SmallMargin(limit.max(minimum)));
+        }
+        let margin = options.margin.unwrap_or(if is_complete { 0 } else { usual.min(limit) });
+        let is_cut = margin > remaining || (remaining == 0 && may_lack_ids);
+        let margin = margin.max(minimum).min(remaining);
+        // S12: only the part of the jump that rests on the operator's input needs confirmation.
+        let jump = definition.remaining(trusted) - remaining + options.margin.map_or(0, |_| margin);
+        if jump > definition.max_unconfirmed_jump(trusted).max(options.max_jump) {
+            self.blockers.push(Concern::LargeJump(jump));
+        }
+        let last = definition.ids_after(furthest, margin).map_or(furthest, |ids| ids.last());
+        let value = definition.furthest(current, definition.align(last).unwrap_or(current));
+        if is_cut {
+            self.report_cut_margin(Concern::MarginPastEnd, options);
+        }
+        Ok(Target { value, margin, definition })
+    }
+
+    /// Reports a margin that does not fit within the bounds. The lost writes may include a widening,
+    /// and repeating that would then reissue IDs.
+    pub(super) fn report_cut_margin(&mut self, concern: Concern, options: &RecoveryOptions) {
+        let is_confirmed = options.max_jump == u64::MAX;
+        if self.is_in_doubt && !self.stays_dropped && !is_confirmed {
+            self.blockers.push(concern);
+        } else if self.evidence.is_per_key {
+            self.warnings.push(concern);
+        }
+    }
+}
+
+/// Returns the default margin, which covers ten times the largest block in `records`.
+pub(super) fn margin_for(records: &[Record], definition: Definition) -> u64 {
+    let step = definition.increment_by().unsigned_abs();
+    let blocks = records.iter().filter(|record| record.kind != RecordKind::Advanced);
+    let blocks = blocks.map(|record| (record.last.abs_diff(record.first) / step).saturating_add(1));
+    blocks.max().unwrap_or(0).saturating_mul(MARGIN_BLOCKS).max(MARGIN_IDS)
+}

@@ -1,0 +1,169 @@
+//! Carries out or publishes the plans of a recovery.
+
+use super::candidate::Candidate;
+use super::{Input, Proposal, Recovery, Timeouts};
+use crate::catalog::Catalog;
+use crate::error::Error;
+use crate::recovery::{Action, Concern, Plan, transfer};
+use crate::store::StoreErrorKind;
+
+impl<I: Input> Recovery<I> {
+    pub(super) async fn apply(&mut self) -> Result<(), Error> {
+        if self.is_unanswered {
+            for proposal in self.candidates.iter_mut().flat_map(|it| it.proposal.as_mut()) {
+                proposal.plan_mut().block_on(|concern| matches!(concern, Concern::Unanswered));
+            }
+        } else {
+            self.open_margins().await?;
+        }
+        let mut candidates = std::mem::take(&mut self.candidates);
+        let applied = self.apply_each(&mut candidates).await;
+        self.candidates = candidates;
+        applied?;
+        if self.plans().any(|(_, plan)| plan.is_ok_and(|plan| plan.action.is_change())) {
+            // S20: until they see the notices, servers may issue IDs from a lost range.
+            self.wait_for_servers().await;
+        }
+        self.check_plans()?;
+        let is_outdated = |plan: &&Plan| plan.evidence.was_moved && plan.action == Action::Advance;
+        if let Some(plan) = self.plans().flat_map(|(_, plan)| plan).find(is_outdated) {
+            return Err(transfer::behind_source(&plan.evidence.name));
+        }
+        if let Some(error) = self.catalog.notice_error()
+            && self.catalog.store.store().notices().is_some()
+            && !self.options.ignore_unreadable
+        {
+            return Err(not_notified(error.clone()));
+        }
+        if self.has_loss() && self.omitted().next().is_none() {
+            self.forget_hosts().await?;
+        }
+        Ok(())
+    }
+
+    /// Notes which sequences need the margin. Recovering a sequence erases its proof of lost
+    /// writes, so a later run could not tell.
+    async fn open_margins(&mut self) -> Result<(), Error> {
+        let in_doubt = self.candidates.iter().filter(|candidate| candidate.options.is_in_doubt);
+        let mut in_doubt: Vec<_> = in_doubt.collect();
+        // An open entry makes a loss count as known, so the sequences that show one come last.
+        in_doubt.sort_by_key(|candidate| candidate.shows_loss());
+        let tag = match self.unfinished_recovery().filter(|_| !self.has_new_loss) {
+            Some(tag) => tag,
+            None => self.catalog.begin().await?.0.creation()?,
+        };
+        for candidate in in_doubt {
+            match self.margins.open(&candidate.name, tag).await {
+                Err(Error::Refused { .. }) if self.options.ignore_unreadable => {}
+                result => result?,
+            }
+        }
+        Ok(())
+    }
+
+    async fn apply_each(&mut self, candidates: &mut Vec<Candidate>) -> Result<(), Error> {
+        // Keys can take long, so everything that must stop does so first.
+        let mut timeouts = Timeouts::default();
+        for index in 0..candidates.len() {
+            let candidate = &mut candidates[index];
+            let stopped = stop(&self.catalog, candidate).await;
+            let outage = timeouts.check(stopped.as_ref().err());
+            candidate.record(stopped);
+            outage.inspect_err(|_| candidates.clear())?;
+        }
+        candidates.sort_by_key(|it| it.plan().is_ok_and(|plan| plan.evidence.is_per_key));
+        for index in 0..candidates.len() {
+            let candidate = &mut candidates[index];
+            let recovered = self.recover(candidate).await;
+            let outage = timeouts.check(recovered.as_ref().err());
+            candidate.record(recovered);
+            outage.inspect_err(|_| candidates.truncate(index))?;
+        }
+        candidates.sort_by(|a, b| a.name.cmp(&b.name));
+        Ok(())
+    }
+
+    async fn recover(&mut self, candidate: &mut Candidate) -> Result<(), Error> {
+        if !candidate.is_included() || candidate.plan().is_ok_and(|it| it.action == Action::Blocked)
+        {
+            return Ok(());
+        }
+        match &mut candidate.proposal {
+            Ok(Proposal::Row(plan)) => self.catalog.recover(plan).await?,
+            Ok(Proposal::Keys(keys)) => keys.apply(self.input.progress()).await?,
+            Err(_) => return Ok(()),
+        }
+        // A closed entry also lets the same command recognize its repetition.
+        let has_used_margin = candidate.options.margin > Some(0)
+            && candidate.plan().is_ok_and(|plan| plan.action.is_change());
+        if self.margins.is_open(&candidate.name) || has_used_margin {
+            match self.margins.close(&candidate.name).await {
+                Err(Error::Refused { .. }) if self.options.ignore_unreadable => {}
+                result => result?,
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) async fn publish_all(&mut self) -> Result<(), Error> {
+        let mut timeouts = Timeouts::default();
+        for candidate in &mut self.candidates {
+            let published = match &mut candidate.proposal {
+                Ok(Proposal::Row(plan)) => self.catalog.publish(plan).await,
+                Ok(Proposal::Keys(keys)) => keys.publish_keys(self.input.progress()).await,
+                Err(_) => Ok(()),
+            };
+            let outage = timeouts.check(published.as_ref().err());
+            candidate.record(published);
+            outage?;
+            if let Ok(proposal) = &mut candidate.proposal {
+                proposal.plan_mut().blockers.retain(hides_evidence);
+            }
+        }
+        self.check_plans()?;
+        self.record_host().await
+    }
+
+    fn check_plans(&self) -> Result<(), Error> {
+        self.plans()
+            .try_for_each(|(_, plan)| plan.map_err(Error::clone)?.approved_target().map(drop))
+    }
+}
+
+/// Makes all clients refuse a sequence that has lost writes and is not recovered at once, and the
+/// keys of one that is in doubt (S19).
+async fn stop(catalog: &Catalog, candidate: &Candidate) -> Result<(), Error> {
+    let Ok(plan) = candidate.plan() else { return Ok(()) };
+    let is_left = !candidate.is_included() || plan.action == Action::Blocked;
+    if is_left {
+        catalog.publish(plan).await?;
+    }
+    if plan.is_in_doubt || (is_left && has_unsafe_keys(plan)) {
+        catalog.stop_keys(plan).await?;
+    }
+    Ok(())
+}
+
+fn not_notified(error: Error) -> Error {
+    let Error::Refused { location, source } = error else { return error };
+    let context = "the rows are recovered, but running servers were not notified";
+    Error::Refused { location, source: source.context(StoreErrorKind::Refused, context) }
+}
+
+fn has_unsafe_keys(plan: &Plan) -> bool {
+    // The operator's keys alone are no reason to stop: the list may be the wrong one.
+    (plan.shows_lost_writes() && !plan.evidence.has_key_values)
+        || plan.blockers.iter().any(|blocker| matches!(blocker, Concern::NoKeyEvidence))
+}
+
+/// Returns whether a blocker means that some of this host's watermarks were not published.
+fn hides_evidence(blocker: &Concern) -> bool {
+    !matches!(
+        blocker,
+        Concern::NoDefinition
+            | Concern::NoEvidence
+            | Concern::NoKeyEvidence
+            | Concern::OutOfBounds(_)
+            | Concern::LargeJump(_)
+    )
+}

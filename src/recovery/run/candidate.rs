@@ -1,0 +1,137 @@
+//! One sequence's part in a recovery.
+
+use super::input::Input;
+use crate::catalog::Catalog;
+use crate::error::Error;
+use crate::recovery::{Concern, KeyRecovery, KeyValues, Plan, RecoveryOptions, Source};
+use crate::values::{Key, SequenceName};
+
+#[derive(Debug)]
+pub(super) struct Candidate {
+    pub(super) name: SequenceName,
+    pub(super) options: RecoveryOptions,
+    /// Whether the operator has selected the sequence, by its name or by giving no names.
+    pub(super) is_selected: bool,
+    pub(super) proposal: Result<Proposal, Error>,
+}
+
+#[derive(Debug)]
+pub(in crate::recovery) enum Proposal {
+    Row(Box<Plan>),
+    Keys(Box<KeyRecovery>),
+}
+
+impl Proposal {
+    /// Gathers the evidence for a sequence. The outer error comes from `input`.
+    pub(in crate::recovery) async fn gather(
+        catalog: &Catalog,
+        name: &SequenceName,
+        options: &RecoveryOptions,
+        input: &mut impl Input,
+    ) -> Result<Result<Self, Error>, Error> {
+        let mut plan = match Self::plan_row(catalog, name, options, input).await {
+            Ok(plan) => plan,
+            Err(error) => return Ok(Err(error)),
+        };
+        let evidence = &mut plan.evidence;
+        let Some(definition) = evidence.definition.filter(|_| evidence.is_per_key) else {
+            return Ok(Ok(Self::Row(Box::new(plan))));
+        };
+        let mut values = KeyValues::new(definition)?;
+        evidence.add(input.keys(name, &mut values)?);
+        let keys = KeyRecovery::new(catalog.clone(), plan, options, values, input.progress()).await;
+        Ok(keys.map(|keys| Self::Keys(Box::new(keys))))
+    }
+
+    async fn plan_row(
+        catalog: &Catalog,
+        name: &SequenceName,
+        options: &RecoveryOptions,
+        input: &mut impl Input,
+    ) -> Result<Plan, Error> {
+        let plan = catalog.plan_recovery(name, options).await?;
+        // A key that has no row must not be restored as an ordinary sequence.
+        if let Some((parent, _)) = Key::split(name.as_str())
+            && let (None, None, Ok(parent)) =
+                (plan.evidence.row, plan.evidence.creation, SequenceName::new(parent))
+            && catalog.is_per_key(parent).await?
+        {
+            return Err(Error::IsKey { name: name.clone() });
+        }
+        let definition = plan.evidence.definition.filter(|_| !plan.evidence.is_per_key);
+        let found = definition.map(|definition| input.data(name, definition)).unwrap_or_default();
+        if found.is_empty() {
+            return Ok(plan);
+        }
+        let mut evidence = plan.evidence;
+        evidence.add(found);
+        // S17: read the row last, or a concurrent reservation would look like a rollback.
+        (evidence.row, evidence.creation) = catalog.read_row(name).await?;
+        Ok(Plan::new(evidence, None, options))
+    }
+
+    pub(in crate::recovery) fn plan(&self) -> &Plan {
+        match self {
+            Self::Row(plan) => plan,
+            Self::Keys(keys) => keys.plan(),
+        }
+    }
+
+    pub(super) fn plan_mut(&mut self) -> &mut Plan {
+        match self {
+            Self::Row(plan) => plan,
+            Self::Keys(keys) => keys.plan_mut(),
+        }
+    }
+}
+
+impl Candidate {
+    pub(super) fn plan(&self) -> Result<&Plan, &Error> {
+        self.proposal.as_ref().map(Proposal::plan)
+    }
+
+    /// Returns whether the run recovers this sequence. Others were only examined.
+    pub(super) fn is_included(&self) -> bool {
+        self.is_selected || self.options.is_in_doubt
+    }
+
+    /// Returns whether the store has lost writes to this sequence.
+    pub(super) fn shows_loss(&self) -> bool {
+        self.plan().is_ok_and(|plan| {
+            let evidence = &plan.evidence;
+            let is_stored =
+                |source: &Source| matches!(source, Source::Watermark(_) | Source::Records);
+            // An unconfirmed jump or an impossible ID from the operator is probably a mistake.
+            let is_suspect =
+                |it: &Concern| matches!(it, Concern::LargeJump(_) | Concern::OutOfBounds(_));
+            let is_mistake = !evidence.is_per_key && plan.blockers.iter().any(is_suspect);
+            evidence.is_awaiting_recovery()
+                || evidence.contradictions().any(|seen| is_stored(&seen.source))
+                || (plan.shows_lost_writes() && !is_mistake)
+        })
+    }
+
+    pub(super) fn may_be_incomplete(&self) -> bool {
+        self.plan().map_or(true, |plan| plan.evidence.may_be_incomplete())
+    }
+
+    /// Plans again from the same evidence, after the options have changed.
+    pub(super) async fn revise(&mut self, input: &impl Input) {
+        let revised = match &mut self.proposal {
+            Ok(Proposal::Row(plan)) => {
+                **plan = Plan::new(plan.evidence.clone(), None, &self.options);
+                Ok(())
+            }
+            Ok(Proposal::Keys(keys)) => keys.revise(&self.options, input.progress()).await,
+            Err(_) => Ok(()),
+        };
+        self.record(revised);
+    }
+
+    /// Replaces the proposal with the error in `result`, if there is one.
+    pub(super) fn record(&mut self, result: Result<(), Error>) {
+        if let Err(error) = result {
+            self.proposal = Err(error);
+        }
+    }
+}

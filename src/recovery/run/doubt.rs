@@ -1,0 +1,127 @@
+//! Decides which sequences may have lost writes that no source shows.
+//!
+//! A crash or a restore rarely affects only one sequence. Unless the evidence is complete, a loss
+//! in any sequence therefore puts all of them *in doubt*, and each moves by the margin.
+
+use std::time::Duration;
+
+use uuid::Uuid;
+
+use super::candidate::Candidate;
+use super::{Input, Recovery};
+use crate::recovery::{Action, Concern, Plan};
+use crate::values::SequenceName;
+
+/// How long after a run the same command counts as its repetition, and not as a new recovery.
+const REPETITION: Duration = Duration::from_secs(3600);
+
+impl<I: Input> Recovery<I> {
+    /// Revises the plans in the light of all sequences.
+    pub(super) async fn decide(&mut self) {
+        let answer = self.options.answer();
+        // A loss that the independent store does not cover shows that a client bypasses it.
+        let is_bypassed =
+            self.candidates.iter().any(|it| it.shows_loss() && it.may_be_incomplete());
+        let is_in_doubt = |candidate: &Candidate| {
+            let is_exposed = answer.is_some() || is_bypassed || candidate.may_be_incomplete();
+            let is_affected = self.has_new_loss || candidate.plan().is_ok_and(has_lost_parent);
+            candidate.options.is_in_doubt || (answer != Some(true) && is_affected && is_exposed)
+        };
+        let in_doubt: Vec<_> = self.candidates.iter().map(is_in_doubt).collect();
+        let needs_consent = |(candidate, is_in_doubt): (&Candidate, &bool)| {
+            *is_in_doubt && !candidate.options.is_in_doubt && candidate.would_gain_gaps()
+        };
+        self.is_unanswered =
+            answer.is_none() && self.candidates.iter().zip(&in_doubt).any(needs_consent);
+
+        let mut candidates = std::mem::take(&mut self.candidates);
+        for (candidate, is_in_doubt) in candidates.iter_mut().zip(in_doubt) {
+            if self.is_unanswered && !candidate.options.is_in_doubt {
+                candidate.options.is_complete = Some(true);
+                candidate.is_selected |= is_in_doubt;
+            } else {
+                candidate.options.is_in_doubt = is_in_doubt;
+            }
+            if candidate.options.is_in_doubt {
+                // An unfinished recovery keeps its answer.
+                candidate.options.is_complete = Some(false);
+                candidate.options.margin.take_if(|margin| *margin == 0);
+            } else if candidate.plan().is_ok_and(is_strict) && !candidate.may_be_incomplete() {
+                candidate.options.is_complete = Some(true);
+            }
+            candidate.revise(&self.input).await;
+        }
+        self.candidates = candidates;
+        self.qualify_plans();
+    }
+
+    /// Adds the concerns that depend on the whole run.
+    fn qualify_plans(&mut self) {
+        let has_loss = self.has_loss();
+        let is_settled = self.options.is_complete.is_some()
+            || self.margins.entries.values().any(|entry| entry.age() < REPETITION);
+        for proposal in self.candidates.iter_mut().flat_map(|it| it.proposal.as_mut()) {
+            let plan = proposal.plan_mut();
+            let is_unused_margin =
+                |concern: &Concern| matches!(concern, Concern::MarginNotApplied(_));
+            if has_loss {
+                plan.warnings.retain(|concern| !is_unused_margin(concern));
+            } else if !is_settled && plan.evidence.may_be_incomplete() {
+                // The operator expects lost writes, but no source shows any.
+                plan.block_on(is_unused_margin);
+            }
+            if self.is_unanswered && plan.action != Action::Skip {
+                plan.warnings.push(Concern::Unanswered);
+            }
+        }
+    }
+
+    /// Returns whether the operator or an earlier run has put a sequence in doubt.
+    pub(super) fn is_declared_in_doubt(&self, name: &SequenceName, is_selected: bool) -> bool {
+        if self.margins.is_open(name) {
+            return true;
+        }
+        // A run that continues another must not move the finished sequences again.
+        let tag = self.margins.entries.get(name).map(|entry| entry.tag());
+        let is_finished = tag.is_some() && tag == self.unfinished_recovery();
+        is_selected && self.options.is_complete == Some(false) && !is_finished
+    }
+
+    /// Returns the tag of the journal entries that a recent run has left open.
+    pub(super) fn unfinished_recovery(&self) -> Option<Uuid> {
+        let open = self.margins.entries.values().filter(|entry| entry.is_open());
+        let latest = open.min_by_key(|entry| entry.age())?;
+        (latest.age() < REPETITION).then(|| latest.tag())
+    }
+
+    /// Returns whether a sequence shows lost writes that no earlier run has dealt with.
+    pub(super) fn proves_new_loss(&self, candidate: &Candidate) -> bool {
+        // If the operator names the sequence, its list may describe another store.
+        let is_listed = candidate.options.saved.iter().any(|saved| !saved.is_dropped);
+        let is_missing = candidate.plan().is_ok_and(|plan| plan.evidence.row.is_none());
+        (candidate.shows_loss() || (self.names.is_empty() && is_listed && is_missing))
+            && !self.margins.is_open(&candidate.name)
+    }
+}
+
+impl Candidate {
+    /// Returns whether doubt would put a gap that the operator has not chosen into numbers that are
+    /// meant to be consecutive.
+    fn would_gain_gaps(&self) -> bool {
+        let Ok(plan) = self.plan() else { return false };
+        let is_chosen = self.options.margin.is_some() && plan.is_behind();
+        let is_in_service = plan.action != Action::Skip && !plan.stays_dropped;
+        is_in_service && (plan.evidence.is_per_key || (is_strict(plan) && !is_chosen))
+    }
+}
+
+fn is_strict(plan: &Plan) -> bool {
+    !plan.evidence.is_per_key && plan.evidence.definition.is_some_and(|it| it.is_strict())
+}
+
+/// Returns whether a per-key sequence returns to service without its parent row, so that any of its
+/// keys may be gone.
+fn has_lost_parent(plan: &Plan) -> bool {
+    let evidence = &plan.evidence;
+    evidence.is_per_key && evidence.row.is_none() && plan.target.is_some() && !plan.stays_dropped
+}

@@ -1,0 +1,140 @@
+//! Selects the sequences of a recovery, and gathers their evidence.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use super::candidate::Candidate;
+use super::{Input, Proposal, Recovery, Timeouts};
+use crate::error::Error;
+use crate::recovery::parent::KEY_MARGIN_IDS;
+use crate::recovery::plan::MARGIN_IDS;
+use crate::recovery::{Inventory, RecoveryOptions};
+use crate::store::sqlite::SqliteStore;
+use crate::store::{StoreError, StoreErrorKind};
+use crate::values::SequenceName;
+
+/// The time within which a running server reacts to a notice (S20).
+const FOLLOWER_DELAY: Duration = Duration::from_secs(5);
+
+impl<I: Input> Recovery<I> {
+    /// Gathers the evidence for the selected sequences and for those that an earlier run has left
+    /// unfinished. If that shows lost writes, also examines all other sequences.
+    pub(super) async fn gather(&mut self, asks_servers: bool) -> Result<(), Error> {
+        let mut inventory = self.catalog.inventory().await?;
+        let asked = if self.names.is_empty() { &inventory.names } else { &self.names };
+        if asks_servers && self.ask_servers(asked).await? {
+            // A server may have published a sequence that no other source knows.
+            inventory = self.catalog.inventory().await?;
+        }
+        let mut selected = self.names.clone();
+        if self.names.is_empty() {
+            selected.extend(inventory.names.iter().cloned().chain(self.input.names()));
+        }
+        self.read_margins(&inventory).await?;
+        // A mistyped name would otherwise stay unfinished forever.
+        let is_known =
+            |name: &SequenceName| inventory.names.contains(name) || selected.contains(name);
+        self.margins.entries.retain(|name, entry| is_known(name) || !entry.is_open());
+        let unfinished = inventory.names.iter().filter(|name| self.margins.is_open(name));
+        let first: BTreeSet<_> = unfinished.chain(&selected).cloned().collect();
+        self.examine(&first, &selected, &inventory).await?;
+
+        let others: BTreeSet<_> = inventory.names.difference(&first).cloned().collect();
+        if self.has_new_loss && !others.is_empty() {
+            if asks_servers {
+                self.ask_servers(&others).await?;
+            }
+            self.examine(&others, &selected, &inventory).await?;
+            self.candidates.sort_by(|a, b| a.name.cmp(&b.name));
+        }
+        Ok(())
+    }
+
+    /// Reads which sequences an earlier run has left unfinished. Fails if a location that may know
+    /// further sequences could not be listed.
+    async fn read_margins(&mut self, inventory: &Inventory) -> Result<(), Error> {
+        self.unlisted.clone_from(&inventory.unreadable);
+        // With names, each plan has the location as a blocker.
+        if let Some(unreadable) = self.unlisted.first()
+            && self.names.is_empty()
+            && !self.options.ignore_unreadable
+        {
+            let error = StoreError::new(StoreErrorKind::Refused, unreadable.to_string());
+            return Err(self.catalog.store.refused(error));
+        }
+        match self.margins.read().await {
+            Err(Error::Refused { .. }) if !self.unlisted.is_empty() => Ok(()),
+            result => result,
+        }
+    }
+
+    async fn examine(
+        &mut self,
+        names: &BTreeSet<SequenceName>,
+        selected: &BTreeSet<SequenceName>,
+        inventory: &Inventory,
+    ) -> Result<(), Error> {
+        let mut timeouts = Timeouts::default();
+        for name in names {
+            let is_selected = selected.contains(name);
+            let options = if is_selected { self.options.clone() } else { self.shared_options() };
+            let mut options =
+                self.input.saved(name, options.instances(inventory.instances.clone()));
+            // This is the likely result of `decide`, and saves checking the keys twice.
+            options.is_in_doubt = self.is_declared_in_doubt(name, is_selected);
+            let proposal = Proposal::gather(&self.catalog, name, &options, &mut self.input).await?;
+            timeouts.check(proposal.as_ref().err())?;
+            let candidate = Candidate { name: name.clone(), options, is_selected, proposal };
+            self.has_new_loss |= self.proves_new_loss(&candidate);
+            self.candidates.push(candidate);
+        }
+        Ok(())
+    }
+
+    /// Returns the options for a sequence that the operator has not named. A margin that was chosen
+    /// for another sequence can only enlarge its own.
+    fn shared_options(&self) -> RecoveryOptions {
+        let given = &self.options;
+        RecoveryOptions {
+            margin: given.margin.filter(|ids| *ids > MARGIN_IDS),
+            key_margin: given.key_margin.or(given.margin).filter(|ids| *ids > KEY_MARGIN_IDS),
+            max_jump: given.max_jump,
+            all_watermarks: given.all_watermarks,
+            own_watermarks: given.own_watermarks,
+            ignore_unreadable: given.ignore_unreadable,
+            ..RecoveryOptions::default()
+        }
+    }
+
+    /// Lets running servers publish the reservations that only they remember (S19). Returns whether
+    /// it waited for them.
+    async fn ask_servers(&self, names: &BTreeSet<SequenceName>) -> Result<bool, Error> {
+        if self.server_delay().is_zero() {
+            return Ok(false);
+        }
+        for name in names {
+            match self.catalog.request_evidence(name).await {
+                // Without notices, no server follows the store.
+                Err(Error::Refused { .. }) => return Ok(false),
+                result => result?,
+            }
+        }
+        self.wait_for_servers().await;
+        Ok(true)
+    }
+
+    pub(super) async fn wait_for_servers(&self) {
+        let delay = self.server_delay();
+        if !delay.is_zero() {
+            self.input.waiting(delay);
+            tokio::time::sleep(delay).await;
+        }
+    }
+
+    fn server_delay(&self) -> Duration {
+        let store = &self.catalog.store;
+        // In both cases, all clients share their evidence before they issue an ID.
+        let is_shared = store.downcast::<SqliteStore>().is_some() || store.has_independent_store();
+        self.options.wait.unwrap_or(if is_shared { Duration::ZERO } else { FOLLOWER_DELAY })
+    }
+}

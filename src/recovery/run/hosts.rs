@@ -1,0 +1,123 @@
+//! The hosts whose evidence a recovery has or lacks.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use uuid::Uuid;
+
+use super::{Input, Recovery};
+use crate::catalog::journal::{self, Journal};
+use crate::error::Error;
+use crate::evidence::{FoundWatermark, WatermarkKind};
+use crate::runtime::process;
+use crate::store::{RecordPage, StoreError, StoreErrorKind, day};
+use crate::values::SequenceName;
+
+/// How many of a sequence's latest records are searched for hosts, on each of two days.
+const RECORDS_PER_DAY: u32 = 1000;
+
+/// A host that has run a client.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Host {
+    /// The host's name and, if it has published, its watermark directory.
+    pub name: String,
+    /// The time since it published, or `None` if only the reservation records name it.
+    pub published: Option<Duration>,
+}
+
+impl<I: Input> Recovery<I> {
+    /// Returns the hosts that have published since the last recovery, and then the others that the
+    /// latest reservation records name. This host counts as having published just now.
+    #[doc(hidden)]
+    pub async fn hosts(&self) -> Result<Vec<Host>, Error> {
+        let this = self.this_host();
+        let entries = self.read_hosts().await?.entries.into_iter();
+        let others = entries.filter(|(name, entry)| entry.is_open() && Some(name) != this.as_ref());
+        let mut hosts: Vec<_> = (others.map(|(name, entry)| (name, entry.age())))
+            .chain(this.clone().map(|name| (name, Duration::ZERO)))
+            .map(|(name, age)| Host { name: name.to_string(), published: Some(age) })
+            .collect();
+        for name in self.recorded_hosts().await? {
+            if hosts.iter().all(|host| host_of(&host.name) != name) {
+                hosts.push(Host { name, published: None });
+            }
+        }
+        Ok(hosts)
+    }
+
+    /// Returns the name under which this host publishes, or `None` if it has no watermarks. A host
+    /// that has lost its directory must not count as covered.
+    #[doc(hidden)]
+    pub fn this_host(&self) -> Option<SequenceName> {
+        let plans = self.candidates.iter().flat_map(|candidate| candidate.plan());
+        let mut watermarks = plans.flat_map(|plan| &plan.evidence.applicable);
+        let FoundWatermark { origin, .. } =
+            watermarks.find(|found| found.origin.kind == WatermarkKind::Host)?;
+        let host = process::host();
+        let names = [format!("{host} ({})", origin.location), host, "a host".to_owned()];
+        names.into_iter().find_map(|name| SequenceName::new(name).ok())
+    }
+
+    pub(super) async fn record_host(&self) -> Result<(), Error> {
+        let Some(name) = self.this_host() else {
+            // Only a directory that the operator has chosen is known to be the clients'.
+            let origins = self.catalog.store.watermark_origins();
+            if origins.iter().any(|at| at.kind != WatermarkKind::Store && at.is_required) {
+                return Ok(());
+            }
+            let error = StoreError::new(
+                StoreErrorKind::Refused,
+                "this host has no watermarks to publish",
+            )
+            .with_hint(
+                "pass the clients' --watermark-dir and --watermark-scope; if their directory is \
+                     lost, skip this host and recover with --incomplete",
+            );
+            return Err(self.catalog.store.refused(error));
+        };
+        // Unlike the watermarks, this write fails if the store's table cannot be written.
+        self.read_hosts().await?.open(&name, Uuid::nil()).await
+    }
+
+    /// Closes the entries of all hosts, so that they do not count in the next recovery.
+    pub(super) async fn forget_hosts(&self) -> Result<(), Error> {
+        let mut hosts = self.read_hosts().await?;
+        for (name, _) in hosts.entries.clone().iter().filter(|(_, entry)| entry.is_open()) {
+            hosts.close(name).await?;
+        }
+        Ok(())
+    }
+
+    async fn read_hosts(&self) -> Result<Journal, Error> {
+        let mut hosts = Journal::new(&self.catalog, journal::HOSTS);
+        match hosts.read().await {
+            Err(Error::Refused { .. }) if !self.unlisted.is_empty() => Ok(hosts),
+            result => result.map(|()| hosts),
+        }
+    }
+
+    async fn recorded_hosts(&self) -> Result<BTreeSet<String>, Error> {
+        let (mut hosts, store) = (BTreeSet::new(), &self.catalog.store);
+        let Some(records) = store.store().records() else { return Ok(hosts) };
+        for plan in self.candidates.iter().flat_map(|candidate| candidate.plan()) {
+            let evidence = &plan.evidence;
+            let (Some(last), Some(definition)) = (&evidence.record, evidence.definition) else {
+                continue;
+            };
+            for day in [day(last.at), day(last.at).saturating_sub(1)] {
+                let page = RecordPage::furthest(day, definition, RECORDS_PER_DAY);
+                let (rng, deadline) = self.catalog.begin().await?;
+                let read = || records.read_records(&evidence.name, page, deadline);
+                let found = store.retry_read(&rng, deadline, read).await?;
+                hosts.extend(found.iter().map(|record| host_of(&record.client).to_owned()));
+            }
+        }
+        Ok(hosts)
+    }
+}
+
+/// Returns `web-1` for `web-1 (process 4711, shop)`.
+fn host_of(client: &str) -> &str {
+    client.split_once(" (").map_or(client, |(host, _)| host)
+}

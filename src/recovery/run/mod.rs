@@ -1,0 +1,246 @@
+//! One whole recovery: it gathers the evidence for all sequences, plans, and applies.
+
+mod apply;
+mod candidate;
+mod doubt;
+mod gather;
+mod hosts;
+mod input;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use self::candidate::Candidate;
+pub(super) use self::candidate::Proposal;
+pub use self::hosts::Host;
+pub use self::input::Input;
+use super::{Plan, RecoveryOptions, Unreadable};
+use crate::catalog::Catalog;
+use crate::catalog::journal::{self, Journal};
+use crate::error::{Error, Suggestion, invalid};
+use crate::values::SequenceName;
+
+/// Recovers the sequences of a store, as `lseq recover` does.
+///
+/// If the store has lost writes and the evidence may be incomplete, every sequence moves by the
+/// [margin](RecoveryOptions::margin), even if nothing shows it to be behind. Keys and strict
+/// sequences get such a gap only after [`RecoveryOptions::complete`] has asked for it.
+///
+/// Rows only move forward. After an error or a cancellation, running the recovery again continues
+/// it. Requires the `sqlite` feature.
+///
+/// # Examples
+///
+/// ```no_run
+/// use lamport_seq::recovery::{Recovery, RecoveryOptions};
+///
+/// # async fn example(catalog: lamport_seq::Catalog) -> Result<(), lamport_seq::Error> {
+/// // Every client host has called `publish`.
+/// let mut recovery = Recovery::new(&catalog, RecoveryOptions::default().complete(true));
+/// recovery.execute().await?;
+/// for (name, plan) in recovery.plans() {
+///     println!("{name}: {:?}", plan.map(|plan| plan.action));
+/// }
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Debug)]
+pub struct Recovery<I = ()> {
+    catalog: Catalog,
+    options: RecoveryOptions,
+    names: BTreeSet<SequenceName>,
+    input: I,
+    /// The sequences of the latest run.
+    candidates: Vec<Candidate>,
+    /// The sequences that have yet to move by the margin.
+    margins: Journal,
+    /// The watermark locations that could not be listed.
+    unlisted: Vec<Unreadable>,
+    /// Whether the run has found lost writes that no earlier run has dealt with.
+    has_new_loss: bool,
+    /// Whether the operator must say if the evidence is complete.
+    is_unanswered: bool,
+}
+
+impl Recovery {
+    /// Prepares a recovery of every sequence that the store or its watermarks know.
+    pub fn new(catalog: &Catalog, options: RecoveryOptions) -> Self {
+        Self::with_input(catalog, options, ())
+    }
+}
+
+impl<I: Input> Recovery<I> {
+    /// Like [`new`](Recovery::new), with evidence from outside the store.
+    #[doc(hidden)]
+    pub fn with_input(catalog: &Catalog, options: RecoveryOptions, input: I) -> Self {
+        Self {
+            catalog: catalog.clone(),
+            options,
+            names: BTreeSet::new(),
+            input,
+            candidates: Vec::new(),
+            margins: Journal::new(catalog, journal::MARGINS),
+            unlisted: Vec::new(),
+            has_new_loss: false,
+            is_unanswered: false,
+        }
+    }
+
+    /// Applies the options only to these sequences. Others are included with the default options
+    /// if lost writes leave them in doubt.
+    #[must_use]
+    pub fn only(mut self, names: impl IntoIterator<Item = SequenceName>) -> Self {
+        self.names.extend(names);
+        self
+    }
+
+    /// Gathers the evidence and proposes a [plan](Self::plans) for each sequence. Changes nothing.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the store cannot be read. A problem with one sequence appears in its plan instead.
+    pub async fn plan(&mut self) -> Result<(), Error> {
+        self.plan_with(false).await
+    }
+
+    /// Asks running servers for their evidence, plans, and carries out the plans.
+    ///
+    /// Generators with a [`Follower`](crate::Follower) resume. Reopen all others on a
+    /// [fresh](crate::StoreHandle::fresh) handle.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::RecoveryBlocked`] if a plan has a blocker, or the first error of any sequence. The
+    /// other sequences are still recovered, unless the store is unavailable.
+    pub async fn execute(&mut self) -> Result<(), Error> {
+        self.plan_with(true).await?;
+        self.apply().await
+    }
+
+    pub(super) async fn plan_with(&mut self, asks_servers: bool) -> Result<(), Error> {
+        self.reset()?;
+        self.gather(asks_servers).await.inspect_err(|_| self.candidates.clear())?;
+        self.decide().await;
+        Ok(())
+    }
+
+    /// Copies this host's evidence of lost writes to the store, where all clients and a recovery
+    /// on any host find it (S19). Covers every sequence, and moves no row.
+    ///
+    /// # Errors
+    ///
+    /// Like [`execute`](Self::execute), if any evidence could not be copied.
+    pub async fn publish(&mut self) -> Result<(), Error> {
+        // No margin is applied, so nothing depends on the evidence of other hosts.
+        let (options, names) = (self.options.clone(), std::mem::take(&mut self.names));
+        self.options.is_complete = Some(true);
+        self.reset()?;
+        let gathered = self.gather(false).await;
+        (self.options, self.names) = (options, names);
+        gathered.inspect_err(|_| self.candidates.clear())?;
+        self.publish_all().await
+    }
+
+    /// Returns the plan of each sequence in the latest run, or the reason why it failed.
+    pub fn plans(&self) -> impl Iterator<Item = (&SequenceName, Result<&Plan, &Error>)> {
+        let reported = self.candidates.iter().filter(|candidate| candidate.is_included());
+        reported.map(|candidate| (&candidate.name, candidate.plan()))
+    }
+
+    /// Returns the sequences that have lost writes, but were not named and stay stopped.
+    #[doc(hidden)]
+    pub fn omitted(&self) -> impl Iterator<Item = &SequenceName> {
+        let omitted = self.candidates.iter().filter(|candidate| !candidate.is_included());
+        omitted.filter(|candidate| candidate.shows_loss()).map(|candidate| &candidate.name)
+    }
+
+    /// Returns the watermark locations that could not be listed, and were ignored.
+    #[doc(hidden)]
+    pub fn unlisted(&self) -> &[Unreadable] {
+        &self.unlisted
+    }
+
+    /// Returns whether the operator must say if the evidence is complete. The plans assume it.
+    #[doc(hidden)]
+    pub fn is_unanswered(&self) -> bool {
+        self.is_unanswered
+    }
+
+    /// Returns whether any sequence moves by the margin because the evidence may be incomplete.
+    #[doc(hidden)]
+    pub fn is_in_doubt(&self) -> bool {
+        self.candidates.iter().any(|candidate| candidate.options.is_in_doubt)
+    }
+
+    /// Returns whether the store has lost writes, or the operator has said so.
+    #[doc(hidden)]
+    pub fn has_loss(&self) -> bool {
+        self.has_new_loss || self.is_unanswered || self.is_in_doubt()
+    }
+
+    /// Returns the caller's input.
+    #[doc(hidden)]
+    pub fn input(&self) -> &I {
+        &self.input
+    }
+
+    /// Returns the caller's input.
+    #[doc(hidden)]
+    pub fn input_mut(&mut self) -> &mut I {
+        &mut self.input
+    }
+
+    /// Fails unless the latest plans show every sequence that is not exempt to be healthy.
+    #[doc(hidden)]
+    pub fn check_healthy(&self, is_exempt: impl Fn(&SequenceName) -> bool) -> Result<(), Error> {
+        for candidate in self.candidates.iter().filter(|it| !is_exempt(&it.name)) {
+            let plan = candidate.plan().map_err(Error::clone)?;
+            if candidate.shows_loss() || self.margins.is_open(&candidate.name) {
+                return Err(
+                    plan.blocked(format_args!("it has lost writes; run {}", Suggestion::Recover))
+                );
+            }
+            if let Some(unreadable) = plan.evidence.unreadable.first() {
+                return Err(plan.blocked(unreadable));
+            }
+            // The doubt that another sequence causes is not a problem of this one.
+            if !plan.is_in_doubt {
+                plan.approved_target()?;
+            }
+        }
+        Ok(())
+    }
+
+    fn reset(&mut self) -> Result<(), Error> {
+        let RecoveryOptions { is_complete, margin, .. } = self.options;
+        if (is_complete, margin) == (Some(false), Some(0)) {
+            return Err(invalid("incomplete evidence needs a margin of at least 1"));
+        }
+        // S5: sequences may have stopped on the caller's handle.
+        self.catalog.store = self.catalog.store.fresh();
+        self.catalog.notice_error = Arc::default();
+        self.margins = Journal::new(&self.catalog, journal::MARGINS);
+        self.candidates.clear();
+        (self.has_new_loss, self.is_unanswered) = (false, false);
+        Ok(())
+    }
+}
+
+/// Tells an outage of the store from a problem with one sequence.
+#[derive(Default)]
+struct Timeouts(usize);
+
+impl Timeouts {
+    /// After this many sequences in a row time out, each of the others would only wait as long.
+    const MAX: usize = 2;
+
+    /// Fails if `error`, the result of the next sequence, shows the store to be unavailable.
+    fn check(&mut self, error: Option<&Error>) -> Result<(), Error> {
+        match error.filter(|error| error.is_retryable() || error.is_unknown()) {
+            Some(error) if self.0 + 1 >= Self::MAX => return Err(error.clone()),
+            Some(_) => self.0 += 1,
+            None => self.0 = 0,
+        }
+        Ok(())
+    }
+}

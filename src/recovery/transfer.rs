@@ -1,0 +1,304 @@
+//! Moves all sequences and keys of a store to another store.
+//!
+//! A sequence is never in service in both stores. Each step can be repeated:
+//!
+//! 1. Note in the source which sequences are in service.
+//! 2. Create each sequence in the target as dropped, so that no client creates it from its start,
+//!    and note there that it must not be revived yet.
+//! 3. Drop the sequences in the source, which makes their values final, and forbid new ones.
+//! 4. Copy each final value and all keys.
+//! 5. Revive the noted sequences in the target, and close their notes.
+
+use uuid::Uuid;
+
+use super::{Input, KeyAdvance, KeyValues, Recovery, RecoveryOptions};
+use crate::catalog::journal::{self, Journal};
+use crate::catalog::{Advance, Catalog, changed};
+use crate::error::{Error, StopCause};
+use crate::evidence::WatermarkKind;
+use crate::store::{Change, Row};
+use crate::values::SequenceName;
+
+/// A move of all sequences to another store, as `lseq move` runs it.
+#[derive(Debug)]
+pub struct Transfer<I> {
+    source: Catalog,
+    recovery: Recovery<I>,
+    journal: Journal,
+    sequences: Vec<Transferred>,
+}
+
+/// One sequence of a [`Transfer`].
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Transferred {
+    /// The sequence's name.
+    pub name: SequenceName,
+    /// Its row in the source.
+    pub row: Row,
+    /// The number of its keys.
+    pub keys: u64,
+    /// Whether it is in service after the move. Otherwise it stays dropped.
+    pub is_live: bool,
+    /// Whether the target already has it, so that it is left alone.
+    pub is_done: bool,
+    creation: Uuid,
+}
+
+impl<I: Input> Transfer<I> {
+    /// Prepares a move. Of `options`, only the time to wait for running servers applies.
+    pub fn new(source: &Catalog, options: &RecoveryOptions, input: I) -> Self {
+        let options = RecoveryOptions { wait: options.wait, ..RecoveryOptions::default() };
+        let recovery = Recovery::with_input(source, options.own_watermarks(true), input);
+        let journal = Journal::new(source, journal::MOVES);
+        Self { source: source.clone(), recovery, journal, sequences: Vec::new() }
+    }
+
+    /// Returns the sequences that the latest call has found.
+    pub fn sequences(&self) -> &[Transferred] {
+        &self.sequences
+    }
+
+    /// Checks that the move is possible, and changes nothing. `None` stands for an empty target.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::RecoveryBlocked`] if a sequence must be recovered first or cannot be moved, and
+    /// [`Error::AlreadyExists`] if the target has another sequence with the same name.
+    pub async fn plan(&mut self, target: Option<&Catalog>) -> Result<(), Error> {
+        self.recovery.plan().await?;
+        self.check(target).await
+    }
+
+    /// Asks running servers for their evidence, checks the move, and carries it out.
+    ///
+    /// # Errors
+    ///
+    /// See [`plan`](Self::plan). After any other error, calling again continues the move.
+    pub async fn execute(&mut self, target: &Catalog) -> Result<(), Error> {
+        self.recovery.plan_with(true).await?;
+        self.check(Some(target)).await?;
+        let tag = tag(target).await?;
+        let mut sequences = self.sequences.clone();
+        for sequence in sequences.iter().filter(|it| !it.row.retired) {
+            self.journal.open(&sequence.name, tag).await?;
+        }
+        let mut arrivals = Journal::new(target, journal::MOVES);
+        arrivals.read().await?;
+        for sequence in sequences.iter().filter(|it| !it.is_done) {
+            arrivals.open(&sequence.name, tag).await?;
+            reserve_name(target, sequence).await?;
+        }
+        for sequence in sequences.iter().filter(|it| it.is_live) {
+            match self.source.drop(&sequence.name).await {
+                Err(Error::Stopped(stop)) if stop.cause == StopCause::Retired => {}
+                result => drop(result?),
+            }
+        }
+        if sequences.iter().any(|it| !it.is_done) {
+            self.source.set_moved(true).await?;
+        }
+        // Ordinary sequences come first, so that they do not wait for the keys.
+        sequences.sort_by_key(|sequence| sequence.row.is_per_key());
+        for sequence in &mut sequences {
+            if !sequence.is_done {
+                self.copy(target, sequence).await?;
+            }
+            if sequence.is_live && self.journal.is_open(&sequence.name) {
+                self.journal.close(&sequence.name).await?;
+            }
+        }
+        sequences.sort_by(|a, b| a.name.cmp(&b.name));
+        self.sequences = sequences;
+        let is_new = |name: &&SequenceName| self.sequences.iter().all(|it| it.name != **name);
+        match self.source.created_names().await?.iter().find(is_new) {
+            Some(name) if !matches!(self.source.read_row(name).await, Err(Error::IsKey { .. })) => {
+                Err(blocked(name, "it was created during the move; run the move again"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    async fn check(&mut self, target: Option<&Catalog>) -> Result<(), Error> {
+        self.journal.read().await?;
+        let tag = match target {
+            Some(target) => Some(tag(target).await?),
+            None => None,
+        };
+        let plans = self.recovery.plans().flat_map(|(_, plan)| plan);
+        let rows =
+            plans.map(|it| (it.evidence.name.clone(), it.evidence.row, it.evidence.creation));
+        self.sequences.clear();
+        for (name, row, creation) in rows.collect::<Vec<_>>() {
+            let (Some(row), Some(creation)) = (row, creation) else { continue };
+            let entry = self
+                .journal
+                .entries
+                .get(&name)
+                .copied()
+                .filter(|it| row.retired && !it.tag().is_nil());
+            let is_moving = entry.is_some_and(|entry| Some(entry.tag()) == tag);
+            if !is_moving && entry.is_some() {
+                return Err(blocked(&name, "it was moved, or is being moved, to another store"));
+            }
+            let is_live = !row.retired || is_moving;
+            let mut sequence =
+                Transferred { name, row, keys: 0, is_live, is_done: false, creation };
+            if let Some(target) = target {
+                sequence.is_done = self.is_done(target, &sequence).await?;
+            }
+            self.sequences.push(sequence);
+        }
+        // With a shared scope, the source appears to be behind the target's watermarks.
+        let is_done =
+            |name: &SequenceName| self.sequences.iter().any(|it| it.is_done && it.name == *name);
+        self.recovery.check_healthy(is_done)?;
+        for (index, sequence) in self.sequences.clone().iter().enumerate() {
+            let mut values = None;
+            if sequence.row.is_per_key() {
+                self.sequences[index].keys = values.insert(self.read_keys(sequence).await?).total();
+            }
+            if let Some(target) = target.filter(|_| sequence.is_done) {
+                check_caught_up(target, sequence, values).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether the target needs nothing more for a sequence. Fails if it cannot take it.
+    async fn is_done(&self, target: &Catalog, sequence: &Transferred) -> Result<bool, Error> {
+        let Transferred { name, row, is_live, creation, .. } = sequence;
+        let evidence = target.evidence(name).await?;
+        let is_begun = self.journal.is_open(name);
+        let is_finished = *is_live && row.retired && !is_begun;
+        let Some(found) = evidence.row else {
+            // The target may have issued IDs before it lost the row.
+            let mut watermarks = evidence.applicable.iter().map(|found| found.watermark.row);
+            let is_used = watermarks.any(|seen| {
+                !row.is_per_key()
+                    && row.definition().is_beyond(seen.timestamp.value, row.timestamp.value)
+            });
+            if is_finished || is_used {
+                return Err(blocked(name, "the target has lost it; recover the target instead"));
+            }
+            return Ok(false);
+        };
+        // Only step 5 replaces the identity that step 2 has copied.
+        let was_revived = found.created != Some(*creation)
+            && evidence.applicable.iter().any(|found| {
+                found.origin.kind == WatermarkKind::Store
+                    && found.watermark.row.created == Some(*creation)
+            });
+        if row.retired && (is_finished || was_revived || !found.retired) {
+            return Ok(true);
+        }
+        let is_copy = found.created == Some(*creation) || is_begun;
+        if found.retired && is_copy && found.is_per_key() == row.is_per_key() {
+            return Ok(false);
+        }
+        if found.retired && !is_live {
+            return Ok(true);
+        }
+        Err(Error::AlreadyExists {
+            sequence: name.clone(),
+            location: target.store.location().into(),
+        })
+    }
+
+    async fn read_keys(&mut self, sequence: &Transferred) -> Result<KeyValues, Error> {
+        let definition = sequence.row.definition();
+        let keys = self.source.keys_unchecked(&sequence.name, definition).await?;
+        let mut values = KeyValues::new(definition)?;
+        match values.add_stored(&keys, self.recovery.input().progress()).await? {
+            Some(problem) => Err(blocked(&sequence.name, &problem)),
+            None => Ok(values),
+        }
+    }
+
+    /// Copies the final state of a dropped sequence, and revives it if it was in service.
+    async fn copy(&mut self, target: &Catalog, sequence: &mut Transferred) -> Result<(), Error> {
+        let name = &sequence.name.clone();
+        let rows = (self.source.read_row(name).await?.0, target.read_row(name).await?.0);
+        let (Some(row @ Row { retired: true, .. }), Some(copy @ Row { retired: true, .. })) = rows
+        else {
+            return Err(changed(name));
+        };
+        sequence.row = row;
+        let definition = super::evidence::widen(copy.definition(), row.definition());
+        let value = definition.furthest(copy.timestamp.value, row.timestamp.value);
+        target.advance_dropped(name, copy, value, definition).await?;
+        if row.is_per_key() {
+            let mut values = self.read_keys(sequence).await?;
+            let keys = target.keys_unchecked(name, definition).await?;
+            let advance = KeyAdvance::default().max_jump(u64::MAX);
+            let report = values.advance(&keys, advance, self.recovery.input().progress()).await?;
+            if let Some(problem) = report.errors.first() {
+                return Err(blocked(name, problem));
+            }
+            sequence.keys = report.total;
+        }
+        target.forget_move(name).await?;
+        if sequence.is_live && row.is_per_key() {
+            target.keys_unchecked(name, definition).await?.restore().await?;
+        } else if sequence.is_live {
+            let revive =
+                Advance { is_recovery: true, ..Advance::above(value).recreate(definition) };
+            target.advance(name, revive).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Fails if the target is behind the source, which a recovery may have advanced since the move.
+async fn check_caught_up(
+    target: &Catalog,
+    Transferred { name, row, .. }: &Transferred,
+    values: Option<KeyValues>,
+) -> Result<(), Error> {
+    let is_behind = match values {
+        Some(mut values) => {
+            let keys = target.keys_unchecked(name, row.definition()).await?;
+            let options = KeyAdvance::default().max_jump(u64::MAX);
+            values.check(&keys, options, |_, _| ()).await?.outdated() > 0
+        }
+        None => target.read_row(name).await?.0.is_none_or(|found| {
+            row.definition().is_beyond(row.timestamp.value, found.timestamp.value)
+        }),
+    };
+    if is_behind { Err(behind_source(name)) } else { Ok(()) }
+}
+
+/// Returns the error for a sequence whose old store knows of IDs that the new one may lack.
+pub(super) fn behind_source(name: &SequenceName) -> Error {
+    let reason = "it was moved before this store knew all its IDs; back up this store, and recover \
+        the new one with --from and that backup";
+    blocked(name, reason)
+}
+
+/// Creates a sequence in the target as a dropped copy of its row, unless it is there.
+async fn reserve_name(target: &Catalog, sequence: &Transferred) -> Result<(), Error> {
+    let Transferred { name, row, creation, .. } = sequence;
+    let (found, record) = target.read_row(name).await?;
+    if found.is_some() {
+        return Ok(());
+    }
+    let definition = Some(row.definition());
+    let copy = Row { created: Some(*creation), definition, ..row.changed(Change::Retire) };
+    let copy = Row { written: None, ..copy };
+    let insert =
+        target.run(name, |operation| async move { operation.replace(None, record, copy).await });
+    if insert.await? { Ok(()) } else { Err(changed(name)) }
+}
+
+/// Returns a UUID that identifies a store, however its URL is spelled.
+async fn tag(catalog: &Catalog) -> Result<Uuid, Error> {
+    let (rng, deadline) = catalog.begin().await?;
+    let read = || catalog.store.store().identity(deadline);
+    let identity = catalog.store.retry_read(&rng, deadline, read).await?;
+    let scope = crc::Crc::<u64>::new(&crc::CRC_64_XZ).checksum(identity.scope.as_bytes());
+    Ok(Uuid::from_u128(identity.instance.as_u128() ^ u128::from(scope)))
+}
+
+fn blocked(name: &SequenceName, reason: &str) -> Error {
+    Error::RecoveryBlocked { sequence: name.clone(), reason: reason.to_owned() }
+}

@@ -1,0 +1,216 @@
+//! Watermarks on the host: a directory per scope, with a log file per sequence and one database
+//! for all keys.
+//!
+//! A key has a log only if the database could not be used, so readers combine both.
+
+mod call;
+mod create;
+#[cfg(feature = "sqlite")]
+mod database;
+mod key_logs;
+mod log_file;
+mod page;
+
+use std::fs;
+use std::path::PathBuf;
+
+use tokio::time::Instant;
+
+use self::call::{blocking, if_exists};
+use super::key_scope::{list_keys, parent_scope};
+use super::log;
+use crate::store::{DurableWatermark, StoreFuture, WatermarkStore};
+use crate::values::SequenceName;
+
+/// The file that holds the watermarks of keys, in the directory of their parent's scope.
+const KEY_DATABASE: &str = "keys.db";
+
+/// A [`WatermarkStore`] in a directory on a local disk, shared safely by the processes of a host.
+///
+/// Every write is synced to disk before it is acknowledged. Reading creates nothing. What root
+/// creates in another user's directory belongs to that user.
+///
+/// The watermarks of keys share one SQLite database if the `sqlite` feature is enabled. Without it,
+/// each key needs two files, and a database that `lseq` has written is not read, which is logged once.
+#[derive(Clone, Debug)]
+pub struct WatermarkDirectory {
+    root: PathBuf,
+    #[cfg(feature = "sqlite")]
+    databases: database::Databases,
+}
+
+impl WatermarkDirectory {
+    /// Uses the directory at `path`, which the first write creates if necessary.
+    pub fn new(path: impl Into<PathBuf>) -> Self {
+        let path = path.into();
+        Self {
+            root: std::path::absolute(&path).unwrap_or(path),
+            #[cfg(feature = "sqlite")]
+            databases: database::Databases::default(),
+        }
+    }
+
+    pub(crate) fn directory(&self, scope: &str) -> PathBuf {
+        self.root.join(log_file::file_name(scope))
+    }
+
+    fn log_path(&self, scope: &str, name: &SequenceName) -> PathBuf {
+        log_file::path(&self.directory(scope), name)
+    }
+
+    /// Returns the database for `scope` if that scope holds keys.
+    #[cfg(feature = "sqlite")]
+    fn database(&self, scope: &str) -> Option<std::sync::Arc<database::KeyDatabase>> {
+        parent_scope(scope).map(|parent| self.databases.get(self.directory(parent)))
+    }
+}
+
+/// Warns once if other clients keep watermarks in a database that this build cannot read.
+#[cfg(not(feature = "sqlite"))]
+fn warn_if_unread(database: Option<&std::path::Path>) {
+    static WARNED: std::sync::Once = std::sync::Once::new();
+    if let Some(path) = database.filter(|path| !WARNED.is_completed() && path.exists()) {
+        WARNED.call_once(|| {
+            tracing::warn!(
+                target: "lamport_seq::watermarks", hint = "enable the `sqlite` feature",
+                "cannot read {}, so lost writes of keys may go undetected", path.display()
+            );
+        });
+    }
+}
+
+impl WatermarkStore for WatermarkDirectory {
+    fn watermark_location(&self) -> String {
+        self.root.display().to_string()
+    }
+
+    fn read_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        name: &'a SequenceName,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<DurableWatermark>> {
+        Box::pin(async move {
+            let (path, logged) = (self.log_path(scope, name), name.clone());
+            let mut found = Vec::new();
+            #[cfg(feature = "sqlite")]
+            if let Some(database) = self.database(scope) {
+                let (stored, has_log) = database.read(scope, name, path.clone(), deadline).await?;
+                found.extend(stored);
+                if !has_log {
+                    return Ok(found);
+                }
+            }
+            #[cfg(not(feature = "sqlite"))]
+            let database =
+                parent_scope(scope).map(|parent| self.directory(parent).join(KEY_DATABASE));
+            let read = blocking(path, deadline, move |path, _| {
+                #[cfg(not(feature = "sqlite"))]
+                warn_if_unread(database.as_deref());
+                Ok(log_file::read(path)?.remove(&logged).unwrap_or_default())
+            });
+            for watermark in read.await? {
+                watermark.merge_into(&mut found);
+            }
+            Ok(found)
+        })
+    }
+
+    fn raise_watermark<'a>(
+        &'a self,
+        scope: &'a str,
+        name: &'a SequenceName,
+        watermark: DurableWatermark,
+        deadline: Instant,
+    ) -> StoreFuture<'a, ()> {
+        Box::pin(async move {
+            #[cfg(feature = "sqlite")]
+            if let Some(database) = self.database(scope)
+                && database.raise(scope, name, watermark, deadline).await?.is_some()
+            {
+                return Ok(());
+            }
+            let (is_key, raised) = (parent_scope(scope).is_some(), name.clone());
+            let append = blocking(self.log_path(scope, name), deadline, move |path, until| {
+                if is_key {
+                    key_logs::append(path, &raised, watermark, until)
+                } else {
+                    log_file::append(path, &log::record(&raised, &watermark), until)
+                }
+            });
+            append.await
+        })
+    }
+
+    fn list_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<SequenceName>> {
+        if parent_scope(scope).is_some() {
+            return list_keys(self, scope, deadline);
+        }
+        blocking(self.directory(scope), deadline, |directory, _| {
+            let mut names = Vec::new();
+            for path in log_file::list(directory)? {
+                names.extend(log_file::read(&path?)?.into_keys());
+            }
+            Ok(names)
+        })
+    }
+
+    fn scan_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        after: Option<&'a SequenceName>,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<(SequenceName, DurableWatermark)>> {
+        Box::pin(async move {
+            let stored = page::Page::new();
+            #[cfg(feature = "sqlite")]
+            let stored = match self.database(scope) {
+                Some(database) => database.scan(scope, after, deadline).await?,
+                None => stored,
+            };
+            let (after, end) = (after.cloned(), page::end(&stored));
+            let logged = blocking(self.directory(scope), deadline, move |directory, _| {
+                key_logs::scan(directory, after.as_ref(), end)
+            });
+            Ok(page::first(logged.await?.into_iter().chain(stored)))
+        })
+    }
+
+    fn recent_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<SequenceName>> {
+        Box::pin(async move {
+            let mut names = Vec::new();
+            #[cfg(feature = "sqlite")]
+            if let Some(database) = self.database(scope) {
+                names = database.recent(scope, deadline).await?;
+            }
+            let logged = blocking(self.directory(scope), deadline, |directory, _| {
+                key_logs::recent(directory)
+            });
+            for name in logged.await? {
+                if !names.contains(&name) {
+                    names.push(name);
+                }
+            }
+            Ok(names)
+        })
+    }
+
+    fn exists(&self, deadline: Instant) -> StoreFuture<'_, bool> {
+        // With the final dot, anything but a directory is an error.
+        blocking(self.root.clone(), deadline, |root, _| {
+            Ok(if_exists(fs::metadata(root.join(".")))?.is_some())
+        })
+    }
+
+    fn as_directory(&self) -> Option<&WatermarkDirectory> {
+        Some(self)
+    }
+}

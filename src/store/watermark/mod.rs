@@ -1,0 +1,138 @@
+//! The storage of durable watermarks: their trait, their stored form, and the host directory.
+
+mod directory;
+pub(crate) mod key_scope;
+mod log;
+mod value;
+
+use tokio::time::Instant;
+use uuid::Uuid;
+
+pub use self::directory::WatermarkDirectory;
+#[cfg(fuzzing)]
+pub use self::log::check_compaction;
+pub use self::value::DurableWatermark;
+use super::StoreFuture;
+use crate::values::SequenceName;
+
+/// The scope under which a store keeps the watermarks of its own sequences.
+pub(crate) const OWN_SCOPE: &str = "";
+
+/// A location that keeps durable watermarks.
+///
+/// A location can serve several stores, each under its own *scope*. Every call must complete by its
+/// deadline or shortly after (S13).
+pub trait WatermarkStore: Send + Sync {
+    /// Returns a path, or a URL without credentials, for use in messages.
+    fn watermark_location(&self) -> String;
+
+    /// Reads a sequence's watermarks. The result must reflect every completed raise.
+    fn read_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        name: &'a SequenceName,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<DurableWatermark>>;
+
+    /// Stores `watermark` durably, as defined by [`DurableWatermark::merge_into`]. Concurrent,
+    /// repeated and delayed calls must never move a watermark backward.
+    fn raise_watermark<'a>(
+        &'a self,
+        scope: &'a str,
+        name: &'a SequenceName,
+        watermark: DurableWatermark,
+        deadline: Instant,
+    ) -> StoreFuture<'a, ()>;
+
+    /// Lists the sequences that have a watermark in `scope`, in any order.
+    fn list_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<SequenceName>>;
+
+    /// Returns the next watermarks of a scope that holds keys, or nothing at its end. `after` is
+    /// the last name of the previous page, and the order is the location's own.
+    ///
+    /// The default reads the whole scope at once. Override it if a scope can have many keys.
+    fn scan_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        after: Option<&'a SequenceName>,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<(SequenceName, DurableWatermark)>> {
+        Box::pin(async move {
+            let mut page = Vec::new();
+            if after.is_none() {
+                for name in self.list_watermarks(scope, deadline).await? {
+                    let watermarks = self.read_watermarks(scope, &name, deadline).await?;
+                    page.extend(watermarks.into_iter().map(|found| (name.clone(), found)));
+                }
+            }
+            Ok(page)
+        })
+    }
+
+    /// Returns the few keys of `scope` that were raised most recently. A restore that lost any of
+    /// the reservations recorded here lost these. The default is none.
+    fn recent_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<SequenceName>> {
+        let _ = (scope, deadline);
+        Box::pin(std::future::ready(Ok(Vec::new())))
+    }
+
+    /// Returns `false` if this location has not been created, so that its lack of watermarks proves
+    /// nothing. The default is `true`.
+    fn exists(&self, deadline: Instant) -> StoreFuture<'_, bool> {
+        let _ = deadline;
+        Box::pin(std::future::ready(Ok(true)))
+    }
+
+    /// Returns how reservations maintain this location when it is the sequence's own store. Host
+    /// and independent locations are always [`Upkeep::Immediate`].
+    fn upkeep(&self) -> Upkeep {
+        Upkeep::Immediate
+    }
+
+    /// Returns this location if it is a directory, whose volume can be monitored.
+    #[doc(hidden)]
+    fn as_directory(&self) -> Option<&WatermarkDirectory> {
+        None
+    }
+}
+
+/// How reservations maintain the watermarks in a sequence's own store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Upkeep {
+    /// Every reservation reads and raises the watermark.
+    Immediate,
+    /// Reservations within 100 ms of each other share one read and one background write.
+    Coalesced,
+    /// The store raises the watermark itself, in the transaction that moves the row.
+    Transactional,
+}
+
+/// Identifies the store that a watermark belongs to, regardless of how clients connect to it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct StoreIdentity {
+    /// A name that survives a restore, such as the cluster name and keyspace.
+    pub scope: String,
+    /// An ID that changes when the store is recreated, or nil if the store has none.
+    pub instance: Uuid,
+}
+
+impl StoreIdentity {
+    /// Creates an identity.
+    pub fn new(scope: impl Into<String>, instance: Uuid) -> Self {
+        Self { scope: scope.into(), instance }
+    }
+
+    pub(crate) fn with_instance(&self, instance: Uuid) -> Self {
+        Self::new(&*self.scope, instance)
+    }
+}
