@@ -123,8 +123,7 @@ pub mod __private {
     pub use crate::error::Suggestion;
     pub use crate::error::exhausted::widening_hint;
     pub use crate::error::missing::KnownNames;
-    pub use crate::evidence::AutoRecovered;
-    pub use crate::handle::{Space, Volume};
+    pub use crate::handle::{AutoRecovered, Space, Volume};
     pub use crate::runtime::clock::{monotonic, since_boot};
     pub use crate::runtime::{BoxFuture, lock};
     pub use crate::sequence::{Call, CallQueue};

@@ -1,7 +1,7 @@
 //! Reports a rollback that a command has found in the state of a sequence or key.
 
 use lamport_seq::__private::Suggestion;
-use lamport_seq::{Error, SequenceInfo};
+use lamport_seq::{Error, SequenceInfo, StopCause};
 use serde_json::{Value, json};
 
 use crate::client::Client;
@@ -17,7 +17,13 @@ pub(crate) fn object(info: &SequenceInfo) -> Value {
 /// Fails if the evidence contradicts `info`.
 pub(crate) fn check(info: &SequenceInfo) -> Result<(), Failure> {
     let Some(cause) = &info.rollback else { return Ok(()) };
-    let message = format!("sequence `{}` was rolled back: {cause}", info.name);
+    let message = match cause {
+        StopCause::Retired => {
+            format!("sequence `{}` was dropped, but its row does not show that", info.name)
+        }
+        StopCause::AwaitingRecovery => format!("sequence `{}` has stopped: {cause}", info.name),
+        _ => format!("sequence `{}` was rolled back: {cause}", info.name),
+    };
     Err(Failure::refused(message).hint(hint()))
 }
 

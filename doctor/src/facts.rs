@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use lamport_seq::__private::Space;
 use lamport_seq::__private::server::{Distribution, Product, Server, Version};
-use lamport_seq::SequenceName;
 use lamport_seq::recovery::{KeyReport, Source};
 use lamport_seq::store::cql::scan::{Column, ScanSummary};
 use lamport_seq::store::{Listed, Row, WatermarkOrigin};
+use lamport_seq::{SequenceName, StopCause};
 use uuid::Uuid;
 
 use crate::checks::spellings::Spellings;
@@ -97,6 +97,8 @@ impl Facts {
 pub(crate) struct Rollbacks {
     pub(crate) found: Vec<Rollback>,
     pub(crate) keys: Vec<KeyRollback>,
+    /// The sequences that clients refuse because of an entry in the journal.
+    pub(crate) stopped: Vec<(SequenceName, StopCause)>,
     /// The failed reads, each with the sequences that it affects.
     pub(crate) unreadable: BTreeMap<Unreadable, Vec<SequenceName>>,
     pub(crate) unavailable: Vec<UnavailableLocation>,

@@ -29,7 +29,7 @@ pub struct SequenceInfo {
     pub per_key: bool,
     /// The evidence that the sequence was rolled back, if there is any. IDs beyond `timestamp` may
     /// then have been issued, and clients refuse the sequence until `lseq recover` has moved it
-    /// past the evidence.
+    /// past the evidence. [`StopCause::Retired`] means that the row has lost a drop.
     pub rollback: Option<StopCause>,
 }
 
@@ -53,7 +53,7 @@ impl SequenceInfo {
     }
 
     /// Returns the state of a sequence or key whose row has been compared with the evidence.
-    pub(crate) fn compared(name: SequenceName, row: &Row, rollback: Option<&Stop>) -> Self {
+    pub(super) fn compared(name: SequenceName, row: &Row, rollback: Option<&Stop>) -> Self {
         Self { rollback: rollback.map(|stop| stop.cause.clone()), ..Self::new(name, row) }
     }
 
@@ -66,7 +66,7 @@ impl SequenceInfo {
         let name = protocol.name().clone();
         Ok(match row {
             Ok(row) => {
-                let rollback = protocol.rollback_of_listed(&row, deadline).await?;
+                let rollback = protocol.stop_of_listed(&row, deadline).await?;
                 Ok(Self::compared(name, &row, rollback.as_deref()))
             }
             Err(problem) => Err(CorruptSequence { name, problem }),

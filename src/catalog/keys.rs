@@ -80,7 +80,7 @@ impl Catalog {
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
         // S5: the sequence may have stopped on the caller's handle.
-        let catalog = Self { store: self.store.for_recovery(), ..self.clone() };
+        let catalog = self.for_recovery();
         let open = |operation: Operation| async move {
             check_name(operation.protocol.name())?;
             operation.check_restorable(operation.read_unchecked().await?.0, definition)?;
@@ -100,7 +100,7 @@ impl Catalog {
             let unchecked = Arc::new(Parent::unchecked(operation.protocol, parent.definition));
             let position =
                 Protocol::for_key(&unchecked, &key)?.position(operation.deadline).await?;
-            let rollback = position.rollback.as_deref().and_then(escalated).or(parent.rollback);
+            let rollback = position.stop.as_deref().and_then(escalated).or(parent.rollback);
             let timestamp = position.row.map_or(parent.timestamp, |row| row.timestamp);
             Ok(SequenceInfo { timestamp, rollback, per_key: false, ..parent })
         })
@@ -183,8 +183,8 @@ impl KeyCatalog {
             (protocol.read_key_unchecked(deadline).await?, false)
         } else if is_read_only {
             protocol.check_stop()?;
-            let Position { row, rollback, .. } = protocol.position(deadline).await?;
-            rollback.map_or(Ok(()), Err)?;
+            let Position { row, stop, .. } = protocol.position(deadline).await?;
+            stop.map_or(Ok(()), Err)?;
             (protocol.state.check_read(None, row)?, false)
         } else {
             let (row, evidence) = protocol.read_key(deadline).await?;
@@ -263,9 +263,8 @@ impl KeyScan {
     /// Like [`next_page`](Self::next_page), for callers that compare the rows themselves.
     pub(crate) async fn next_rows(&mut self) -> Result<Option<Vec<KeyRow>>, Error> {
         let catalog = &self.keys.catalog;
-        let (rng, deadline) = catalog.begin().await?;
-        let read = || catalog.store.store().list(self.after.as_ref(), PAGE_SIZE, deadline);
-        let page = catalog.store.retry_read(&rng, deadline, read).await?;
+        let read = |until| catalog.store.store().list(self.after.as_ref(), PAGE_SIZE, until);
+        let page = catalog.retry(read).await?;
         let Some(last) = page.last() else { return Ok(None) };
         self.after = Some(last.name.clone());
         Ok(Some(page.into_iter().filter_map(|listed| self.keys.listed_key(listed)).collect()))

@@ -37,9 +37,8 @@ impl Catalog {
         after: Option<&SequenceName>,
         limit: u32,
     ) -> Result<Vec<Result<LeaseInfo, CorruptLease>>, Error> {
-        let (rng, deadline) = self.begin().await?;
-        let list = || self.store.store().list_leases(after, limit, deadline);
-        let listed = self.store.retry_read(&rng, deadline, list).await?;
+        let listed =
+            self.retry(|until| self.store.store().list_leases(after, limit, until)).await?;
         Ok(listed.into_iter().map(lease::listed).collect())
     }
 

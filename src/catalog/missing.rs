@@ -43,9 +43,8 @@ impl Catalog {
         // A listing is not linearizable, so confirm each candidate.
         let mut missing = Vec::new();
         for name in candidates {
-            let (rng, deadline) = self.begin().await?;
-            let read = || self.store.store().read(&name, deadline);
-            if self.store.retry_read(&rng, deadline, read).await?.is_none() {
+            let read = |until| self.store.store().read(&name, until);
+            if self.retry(read).await?.is_none() {
                 missing.push(name);
             }
         }
@@ -56,9 +55,8 @@ impl Catalog {
         let mut names = BTreeSet::new();
         let mut after = None;
         loop {
-            let (rng, deadline) = self.begin().await?;
-            let list = || self.store.store().list_creations(after.as_ref(), PAGE_SIZE, deadline);
-            let page = self.store.retry_read(&rng, deadline, list).await?;
+            let list = |until| self.store.store().list_creations(after.as_ref(), PAGE_SIZE, until);
+            let page = self.retry(list).await?;
             let Some(end) = page.last() else { return Ok(names) };
             after = Some(end.clone());
             names.extend(page);

@@ -1,9 +1,9 @@
 //! Sequence administration: create, inspect, list, advance, widen and drop.
 
+mod dropping;
 mod explain;
 mod info;
-#[cfg_attr(not(feature = "sqlite"), expect(dead_code, reason = "no recovery writes it"))]
-pub(crate) mod journal;
+mod journal;
 mod keys;
 mod known_names;
 mod leases;
@@ -18,19 +18,21 @@ use std::time::Duration;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tokio::time::Instant;
+use uuid::Uuid;
 
+pub(crate) use self::dropping::{MOVED, MOVING};
 pub use self::explain::{Explained, IdStatus, RecordAuthor};
 pub use self::info::{Advance, Advanced, CorruptSequence, SequenceInfo};
 pub use self::keys::{KeyCatalog, KeyScan};
 pub(crate) use self::missing::PAGE_SIZE;
-use self::operation::Operation;
-pub(crate) use self::operation::changed;
-use crate::error::{Error, StopCause};
+pub(crate) use self::operation::{Operation, changed};
+use crate::error::Error;
+use crate::evidence::Verdict;
 use crate::handle::StoreHandle;
 use crate::protocol::{Protocol, Verify};
 use crate::recording::MaybeRecorder;
 use crate::runtime::{self, ClientRng, Entropy, OsEntropy, TIMEOUT, Tag, deadline};
-use crate::store::{Listed, Notice, NoticeKind, Row};
+use crate::store::{Listed, Notice, NoticeKind, Row, StoreFuture};
 use crate::values::{Definition, InvalidName, SequenceName};
 
 /// How many listed rows are compared with their watermarks at a time.
@@ -208,9 +210,7 @@ impl Catalog {
         after: Option<&SequenceName>,
         limit: u32,
     ) -> Result<Vec<Listed>, Error> {
-        let (rng, deadline) = self.begin().await?;
-        let list = || Box::pin(self.store.store().list_sequences(after, limit, deadline)) as _;
-        self.store.retry_read(&rng, deadline, list).await
+        self.retry(|until| Box::pin(self.store.store().list_sequences(after, limit, until))).await
     }
 
     /// Advances a sequence so that later reservations lie beyond a given ID. Never moves it back.
@@ -232,12 +232,7 @@ impl Catalog {
         let catalog = self.clone();
         self.run(name, |mut operation| async move {
             if !advance.is_recovery {
-                operation.check_passes_evidence(advance).await?;
-                if advance.recreate.is_some()
-                    && operation.read_unchecked().await?.0.is_some_and(|row| row.retired)
-                {
-                    catalog.check_not_moved(operation.protocol.name()).await?;
-                }
+                catalog.prepare_advance(&operation, advance).await?;
             }
             let advanced = if let Some(definition) = advance.recreate
                 && let Some(recreated) = operation.recreate(advance, definition).await?
@@ -255,6 +250,27 @@ impl Catalog {
             Ok(advanced)
         })
         .await
+    }
+
+    /// Fails unless clients would accept the sequence after `advance`. Repeats a drop that the row
+    /// has lost, so that a recreation gives the sequence a new identity.
+    async fn prepare_advance(&self, operation: &Operation, advance: Advance) -> Result<(), Error> {
+        let (name, position) =
+            (operation.protocol.name(), operation.protocol.position(operation.deadline).await?);
+        operation.check_passes_evidence(&position, advance)?;
+        let verdict = position.evidence.verdict(position.row.as_ref());
+        if advance.recreate.is_none() || !matches!(verdict, Verdict::Dropped(_) | Verdict::DropLost)
+        {
+            return Ok(());
+        }
+        if let Some(entry) = self.read_move(name, &position.evidence.decisions).await? {
+            let reason = if entry.is_open { MOVING } else { MOVED }.to_owned();
+            return Err(Error::RecoveryBlocked { sequence: name.clone(), reason });
+        }
+        if verdict == Verdict::DropLost && !advance.dry_run {
+            self.repeat_drop(name, true).await?;
+        }
+        Ok(())
     }
 
     /// Widens a sequence's bounds and returns the new definition. `None` keeps the current bound.
@@ -279,7 +295,8 @@ impl Catalog {
     }
 
     /// Drops a sequence, so that further reservations fail. Its row is kept to prevent its IDs from
-    /// being reissued (S6).
+    /// being reissued. The drop is also kept in every watermark location, where it survives a crash
+    /// or a restore of the store.
     ///
     /// Generators with a [`Follower`](crate::Follower) are [notified](Self::notice_error) and stop.
     /// All others still issue the IDs they have buffered. A rolled-back sequence is dropped too, so
@@ -294,17 +311,8 @@ impl Catalog {
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
         let catalog = self.clone();
-        self.run(name, |operation| async move {
-            let result = operation.retire().await;
-            // An earlier drop may have been interrupted before its notice.
-            let is_repeat =
-                matches!(&result, Err(Error::Stopped(stop)) if stop.cause == StopCause::Retired);
-            if result.is_ok() || is_repeat {
-                catalog.notify(&operation.protocol, operation.deadline).await;
-            }
-            result
-        })
-        .await
+        self.run(name, |operation| async move { catalog.retire(&operation, Uuid::nil()).await })
+            .await
     }
 
     /// Returns the first failure of this catalog or its clones to notify
@@ -343,6 +351,26 @@ impl Catalog {
         let protocol = Protocol::new(&self.store, &name, rng, Verify::Always);
         let operation = Operation { protocol, deadline, recorder: self.recorder.clone() };
         runtime::detached(self.store.location_arc(), deadline, work(operation)).await
+    }
+
+    /// Sends a request that is safe to repeat, until it succeeds or the timeout has passed.
+    pub(crate) async fn retry<'a, T>(
+        &'a self,
+        request: impl Fn(Instant) -> StoreFuture<'a, T>,
+    ) -> Result<T, Error> {
+        let (rng, deadline) = self.begin().await?;
+        self.store.retry_read(&rng, deadline, || request(deadline)).await
+    }
+
+    /// Posts a notice, which makes followers check a sequence (S20).
+    pub(crate) async fn post(&self, kind: NoticeKind, name: &SequenceName) -> Result<(), Error> {
+        self.retry(|until| Box::pin(Notice::post(&**self.store.store(), kind, name, until))).await
+    }
+
+    /// Returns this catalog on a handle where the sequence has not stopped (S5), and where a
+    /// directory that the operator cannot write only causes a warning.
+    pub(crate) fn for_recovery(&self) -> Self {
+        Self { store: self.store.for_recovery(), ..self.clone() }
     }
 
     pub(crate) async fn begin(&self) -> Result<(ClientRng, Instant), Error> {

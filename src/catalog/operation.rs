@@ -7,6 +7,7 @@ use uuid::Uuid;
 
 use super::info::{Advance, Advanced, SequenceInfo};
 use crate::error::{Error, Stop, StopCause, invalid};
+use crate::evidence::Verdict;
 use crate::handle::RecordFields;
 use crate::protocol::{Plan, Position, Protocol, Retry, creation_grace};
 use crate::recording::MaybeRecorder;
@@ -48,7 +49,12 @@ impl Operation {
         {
             return Ok((row, true));
         }
-        Ok((self.existing().await?, false))
+        let row = self.existing().await?;
+        let Position { evidence, .. } = self.protocol.position(self.deadline).await?;
+        if evidence.verdict(Some(&row)) == Verdict::DropLost {
+            return Err(self.stopped(StopCause::Retired));
+        }
+        Ok((row, false))
     }
 
     pub(crate) async fn existing(&self) -> Result<Row, Error> {
@@ -64,7 +70,7 @@ impl Operation {
 
     /// Returns the sequence's state, and the stop that its evidence calls for.
     pub(crate) async fn info(&self) -> Result<(SequenceInfo, Option<Arc<Stop>>), Error> {
-        let Position { row, rollback, .. } = self.protocol.position(self.deadline).await?;
+        let Position { row, stop: rollback, .. } = self.protocol.position(self.deadline).await?;
         match (row, self.protocol.read_creation(self.deadline).await?) {
             (Some(row), Some(_)) => {
                 let row = row.checked().map_err(|why| self.stopped(StopCause::Corrupt(why)))?;
@@ -77,11 +83,14 @@ impl Operation {
         }
     }
 
-    /// Fails if the sequence was rolled back, and clients would still refuse it after `advance`.
-    pub(crate) async fn check_passes_evidence(&self, advance: Advance) -> Result<(), Error> {
-        let Position { row, evidence, rollback } = self.protocol.position(self.deadline).await?;
+    /// Fails if the sequence needs a recovery, and clients would still refuse it after `advance`.
+    pub(super) fn check_passes_evidence(
+        &self,
+        Position { row, evidence, stop }: &Position,
+        advance: Advance,
+    ) -> Result<(), Error> {
         let definition = row.map(|row| row.definition()).or(advance.recreate);
-        let (Some(stop), Some(definition)) = (rollback, definition) else { return Ok(()) };
+        let (Some(stop), Some(definition)) = (stop.clone(), definition) else { return Ok(()) };
         if stop.is_per_key {
             return Err(Error::KeyRequired { sequence: self.protocol.name().clone() });
         }
@@ -90,11 +99,15 @@ impl Operation {
         // No attempt has this UUID, so it stands for the new node and the new identity.
         let mut result = Row::unused(definition, Uuid::max());
         result.timestamp = LamportTimestamp::new(after, Uuid::max());
-        if let Some(row) = row.filter(|row| !row.retired) {
+        let verdict = evidence.verdict(row.as_ref());
+        if let Some(row) = row.filter(|row| !row.retired && verdict != Verdict::DropLost) {
             result.created = row.created;
         }
         let mut watermarks = evidence.applicable(row.as_ref()).map(|found| found.watermark);
-        if watermarks.any(|watermark| watermark.contradicts(Some(&result))) {
+        if verdict == Verdict::InDoubt
+            || (verdict == Verdict::DropLost && advance.recreate.is_none())
+            || watermarks.any(|watermark| watermark.contradicts(Some(&result)))
+        {
             return Err(stop.into());
         }
         Ok(())
@@ -201,6 +214,7 @@ impl Operation {
             return Ok(Some(advanced));
         }
         let new = self.new_row_at(after, definition)?;
+        self.end_drop().await?;
         Ok(self.protocol.create_unchecked(new, self.deadline).await?.map(|_| advanced))
     }
 
@@ -238,9 +252,8 @@ impl Operation {
         new: Row,
     ) -> Result<bool, Error> {
         let (to, created) = (new.timestamp, new.created.unwrap_or_default());
-        // S26: a row in service with an open note would count as a lost drop.
-        if row.is_some_and(|row| row.retired) {
-            self.protocol.note_drop(false, self.deadline).await?;
+        if row.is_none_or(|row| row.retired) && !new.retired {
+            self.end_drop().await?;
         }
         // S6: write the creation record first, so no client mistakes the new row for the old one.
         let recorded = self.protocol.record_creation(created, record, self.deadline).await?;
@@ -300,20 +313,6 @@ impl Operation {
             self.recorder.alter(self.protocol.name(), &wanted);
             if self.try_change(&row, Change::Widen { definition: wanted }).await? {
                 return Ok(wanted);
-            }
-            self.back_off(&mut retry).await?;
-        }
-    }
-
-    pub(crate) async fn retire(&self) -> Result<SequenceInfo, Error> {
-        let mut retry = Retry::until(self.deadline);
-        loop {
-            let Position { rollback, .. } = self.protocol.position(self.deadline).await?;
-            let row = self.existing().await?;
-            self.protocol.note_drop(true, self.deadline).await?;
-            if self.try_change(&row, Change::Retire).await? {
-                let (name, retired) = (self.protocol.name().clone(), row.changed(Change::Retire));
-                return Ok(SequenceInfo::compared(name, &retired, rollback.as_deref()));
             }
             self.back_off(&mut retry).await?;
         }

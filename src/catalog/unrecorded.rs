@@ -84,8 +84,7 @@ impl Catalog {
     }
 
     async fn list_with_keys(&self, after: Option<&SequenceName>) -> Result<Vec<Listed>, Error> {
-        let (rng, deadline) = self.begin().await?;
-        let list = || self.store.store().list(after, PAGE_SIZE, deadline);
-        self.store.retry_read(&rng, deadline, list).await
+        let list = |until| self.store.store().list(after, PAGE_SIZE, until);
+        self.retry(list).await
     }
 }

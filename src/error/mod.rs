@@ -288,6 +288,21 @@ pub(crate) fn rounded(time: Duration) -> Duration {
 }
 
 impl Error {
+    /// Replaces an error that promises that nothing was changed, for a call that has made a change.
+    pub(crate) fn after_change(self) -> Self {
+        match self {
+            Self::Refused { location, source }
+            | Self::Unavailable { location, source: Some(source), .. } => {
+                Self::Unknown { location, source }
+            }
+            error => error,
+        }
+    }
+
+    pub(crate) fn is_dropped(&self) -> bool {
+        self.stop().is_some_and(|stop| stop.cause == StopCause::Retired)
+    }
+
     /// Converts the error of a read that failed after `waited`.
     pub(crate) fn from_read_error(
         location: Arc<str>,

@@ -122,8 +122,9 @@ pub enum StopCause {
         /// The value in the row, or `None` if the row is missing.
         found: Option<i64>,
     },
-    /// A client has found a rolled-back key, or a recovery of the keys has not finished (S19).
-    #[error("a key was rolled back, and the keys have not been recovered yet")]
+    /// The sequence may have lost writes, and needs a recovery: a client has found a rolled-back
+    /// key, automatic recovery could not skip safely, or an operator's recovery has not finished.
+    #[error("it may have lost writes, and has not been recovered yet")]
     AwaitingRecovery,
 }
 
@@ -169,7 +170,9 @@ impl Stop {
     pub fn hint(&self) -> String {
         let remedy = match (&self.advice, &self.cause) {
             (None, _) | (_, StopCause::Gone(_)) => self.remedy(),
-            (Some(advice), cause) if cause.is_rollback() => format!("{}. {advice}", self.remedy()),
+            (Some(advice), cause) if cause.is_rollback() || *cause == StopCause::Retired => {
+                format!("{}. {advice}", self.remedy())
+            }
             (Some(advice), _) => format!("{advice}. Then restart the clients"),
         };
         // Data missing from a replica looks like deleted data, but a repair restores it.

@@ -1,6 +1,7 @@
-//! A store handle's state for automatic recovery (S24 to S26).
+//! Keeps reservations away from ranges that the cluster may have lost in a crash (S24, S25).
 //!
-//! `catalog/recovery/run/automatic/` updates it, and `protocol/rollback.rs` consults it.
+//! The guard watches the nodes itself. A reservation asks it for a ticket, and automatic recovery
+//! asks it for the losses and reports the sequences that it has dealt with.
 
 // Without this feature, nothing enables a guard.
 #![cfg_attr(not(feature = "sqlite"), allow(dead_code))]
@@ -9,30 +10,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
+use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
+use super::Locations;
 use super::restarts::Restarts;
-use crate::runtime::{Clock, lock};
+use crate::runtime::{Clock, TIMEOUT, lock};
 use crate::store::{NodeStatus, Nodes, StoreError, StoreErrorKind};
 use crate::values::SequenceName;
 
 /// S24: no node crashes and serves again within this time, so a view of the nodes lasts that long.
 const MIN_RESTART: Duration = Duration::from_secs(3);
-/// How long a sequence that was left stopped is not examined again.
-const PAUSE_AFTER_REFUSAL: Duration = Duration::from_secs(30);
-
-/// The latest automatic recovery of a sequence.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AutoRecovered {
-    /// The sequence.
-    pub sequence: SequenceName,
-    /// The time since the Unix epoch.
-    pub at: Duration,
-    /// The margin, or 0 if the sequence continued from complete evidence.
-    pub skipped: u64,
-    /// How often this handle has recovered the sequence.
-    pub count: u64,
-}
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// A request gets half of this, so a hung node does not make the view of the others too old.
+const POLL_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How a handle recovers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,7 +64,7 @@ impl Losses {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Ticket(u64);
 
-/// Keeps reservations away from ranges that the cluster may have lost.
+/// A store handle's view of the nodes.
 #[derive(Debug)]
 pub(crate) struct Guard {
     clock: Arc<dyn Clock>,
@@ -93,11 +84,6 @@ struct State {
     settled: Option<u64>,
     /// The sequences that were dealt with after the latest loss.
     released: BTreeSet<SequenceName>,
-    /// The sequences that have stopped because of a rollback, and have yet to be examined.
-    stopped: BTreeSet<SequenceName>,
-    /// When each sequence was left stopped.
-    refused: BTreeMap<SequenceName, Duration>,
-    recovered: BTreeMap<SequenceName, AutoRecovered>,
 }
 
 impl Guard {
@@ -155,13 +141,33 @@ impl Guard {
         }
     }
 
-    /// Starts from the nodes as an earlier process knew them.
-    pub(crate) fn remember(&self, nodes: BTreeMap<Uuid, NodeStatus>) {
-        self.lock().restarts.known = nodes;
+    /// Polls the nodes until the future is dropped, unless the store has none.
+    pub(crate) async fn watch(&self, locations: &Locations) {
+        let mut nodes = Nodes::default();
+        // S26: the independent store shows any loss before this process started.
+        let mut is_loaded = matches!(self.setup.get(), Some((Method::Evidence, _)));
+        loop {
+            let (requested, deadline) = (self.clock.elapsed(), Instant::now() + POLL_TIMEOUT);
+            let Some(poll) = locations.store.nodes(&nodes, deadline) else { return };
+            nodes = poll.await;
+            if !is_loaded {
+                let journal = locations.journal(Instant::now() + TIMEOUT);
+                match journal.read_nodes(nodes.all.keys()).await {
+                    Ok(known) => (self.lock().restarts.known, is_loaded) = (known, true),
+                    // Opening a sequence reports the same failure.
+                    Err(error) => tracing::debug!(%error, "cannot read the nodes' start times"),
+                }
+            }
+            if is_loaded && self.observe(&nodes, requested) {
+                let location = locations.store.location();
+                tracing::warn!(location, "nodes were down together, so writes may have been lost");
+            }
+            sleep(POLL_INTERVAL).await;
+        }
     }
 
     /// Adds a view of the nodes that was `requested` at that time. Returns whether it shows a loss.
-    pub(crate) fn observe(&self, nodes: &Nodes, requested: Duration) -> bool {
+    fn observe(&self, nodes: &Nodes, requested: Duration) -> bool {
         let mut state = self.lock();
         let finding = state.restarts.observe(nodes, requested);
         if let Some(time) = finding.loss {
@@ -206,55 +212,6 @@ impl Guard {
             state.settled = Some(losses.count);
         }
         true
-    }
-
-    /// Returns whether the handle has opted in, and has a way to recover.
-    pub(crate) fn is_active(&self) -> bool {
-        matches!(self.setup.get(), Some((Method::Evidence, _) | (_, true)))
-    }
-
-    /// Asks for the recovery of a sequence that has stopped because of a rollback.
-    pub(crate) fn report_stop(&self, name: &SequenceName) {
-        if self.is_active() {
-            self.lock().stopped.insert(name.clone());
-        }
-    }
-
-    /// Returns the stopped sequences that are due to be examined.
-    pub(crate) fn stopped(&self) -> BTreeSet<SequenceName> {
-        let (state, now) = (self.lock(), self.clock.elapsed());
-        let is_due = |name: &&SequenceName| {
-            state.refused.get(*name).is_none_or(|at| now.saturating_sub(*at) > PAUSE_AFTER_REFUSAL)
-        };
-        state.stopped.iter().filter(is_due).cloned().collect()
-    }
-
-    pub(crate) fn is_stopped(&self, name: &SequenceName) -> bool {
-        self.lock().stopped.contains(name)
-    }
-
-    pub(crate) fn is_recovering(&self, name: &SequenceName) -> bool {
-        let state = self.lock();
-        state.stopped.contains(name) && !state.refused.contains_key(name)
-    }
-
-    /// Notes that a sequence has been examined, and whether it is left to an operator.
-    pub(crate) fn finish(&self, name: &SequenceName, is_refused: bool) {
-        let mut state = self.lock();
-        state.stopped.remove(name);
-        state.refused.remove(name);
-        state.refused.extend(is_refused.then(|| (name.clone(), self.clock.elapsed())));
-    }
-
-    pub(crate) fn note_recovered(&self, name: &SequenceName, skipped: u64) {
-        let (recovered, at) = (&mut self.lock().recovered, self.clock.time_of_day());
-        let count = recovered.get(name).map_or(0, |earlier| earlier.count) + 1;
-        recovered
-            .insert(name.clone(), AutoRecovered { sequence: name.clone(), at, skipped, count });
-    }
-
-    pub(crate) fn recovered(&self) -> Vec<AutoRecovered> {
-        self.lock().recovered.values().cloned().collect()
     }
 }
 

@@ -7,11 +7,13 @@ use futures_util::future::{join, join_all};
 use tokio::time::{Instant, sleep_until};
 use uuid::Uuid;
 
+use super::Instances;
 use super::location::Location;
 use super::options::WatermarkOptions;
 use super::report::{WatermarkKind, WatermarkOrigin, WatermarkReport};
-use super::state::{Instances, KeyWatermark, WatermarkState, WriteTime};
+use super::state::{KeyWatermark, WatermarkState, WriteTime};
 use crate::runtime::{self, TIMEOUT, lock};
+use crate::store::watermark::crc;
 use crate::store::{DurableWatermark, Row, Store, StoreError, StoreIdentity, Upkeep};
 use crate::values::SequenceName;
 
@@ -30,9 +32,10 @@ pub(crate) struct Locations {
     pub(super) store: Arc<dyn Store>,
     pub(super) all: Vec<Arc<Location>>,
     scope: Option<String>,
-    /// The store's identity when it was last read.
+    /// The store's identity when it was last read, with its default scope.
     identity: Mutex<Option<StoreIdentity>>,
     pub(super) is_registration_checked: AtomicBool,
+    pub(super) has_joined: AtomicBool,
     last_raised: Mutex<Option<SequenceName>>,
     /// The sequences and keys with a scheduled background write.
     scheduled: Mutex<Vec<Arc<WatermarkState>>>,
@@ -42,14 +45,29 @@ impl Locations {
     pub(crate) fn new(store: Arc<dyn Store>, options: WatermarkOptions) -> Self {
         let own = store.watermarks().map(|own| Location::optional(WatermarkKind::Store, own));
         let all = own.map(Arc::new).into_iter().chain(options.locations).collect();
-        let (identity, is_registration_checked, last_raised, scheduled) = Default::default();
+        let (identity, is_registration_checked, has_joined, last_raised, scheduled) =
+            Default::default();
         let scope = options.scope;
-        Self { store, all, scope, identity, is_registration_checked, last_raised, scheduled }
+        Self {
+            store,
+            all,
+            scope,
+            identity,
+            is_registration_checked,
+            has_joined,
+            last_raised,
+            scheduled,
+        }
     }
 
     pub(crate) fn options(&self) -> WatermarkOptions {
         let locations = self.all.iter().filter(|location| !location.is_own()).cloned().collect();
         WatermarkOptions { locations, scope: self.scope.clone() }
+    }
+
+    /// Returns the store's own table.
+    pub(super) fn own(&self) -> Option<&Location> {
+        self.all.iter().map(AsRef::as_ref).find(|location| location.is_own())
     }
 
     pub(crate) fn origins(&self) -> Vec<WatermarkOrigin> {
@@ -71,7 +89,13 @@ impl Locations {
         self.all.iter().all(|location| report.covers(&location.origin, row))
     }
 
+    /// Returns the store's identity, with the scope that these locations use for it.
     pub(super) async fn identity(&self, deadline: Instant) -> Result<StoreIdentity, StoreError> {
+        let StoreIdentity { scope, instance } = self.default_identity(deadline).await?;
+        Ok(StoreIdentity { scope: self.scope.clone().unwrap_or(scope), instance })
+    }
+
+    async fn default_identity(&self, deadline: Instant) -> Result<StoreIdentity, StoreError> {
         let known = lock(&self.identity).clone();
         match known {
             Some(identity) => Ok(identity),
@@ -80,9 +104,24 @@ impl Locations {
     }
 
     async fn read_identity(&self, deadline: Instant) -> Result<StoreIdentity, StoreError> {
-        let StoreIdentity { scope, instance } = self.store.identity(deadline).await?;
-        let identity = StoreIdentity { scope: self.scope.clone().unwrap_or(scope), instance };
+        let identity = self.store.identity(deadline).await?;
         Ok(lock(&self.identity).insert(identity).clone())
+    }
+
+    /// Returns the UUID by which the journal names this store, however its URL is spelled.
+    #[cfg(feature = "sqlite")]
+    pub(crate) async fn tag(&self, deadline: Instant) -> Result<Uuid, StoreError> {
+        Ok(tag_of(&self.read_identity(deadline).await?))
+    }
+
+    /// Returns the tags that this store has had as each of `instances`.
+    pub(super) async fn tags(
+        &self,
+        instances: impl Iterator<Item = Uuid>,
+        deadline: Instant,
+    ) -> Result<Vec<Uuid>, StoreError> {
+        let identity = self.default_identity(deadline).await?;
+        Ok(instances.map(|instance| tag_of(&identity.with_instance(instance))).collect())
     }
 
     /// Returns the identity of the store in which a sequence was opened.
@@ -95,18 +134,14 @@ impl Locations {
     }
 
     /// Like [`identity_of`](Self::identity_of), but also returns the sequence's instances.
-    async fn instances_of(
+    pub(crate) async fn instances_of(
         &self,
         state: &WatermarkState,
         deadline: Instant,
     ) -> Result<(StoreIdentity, Instances), StoreError> {
         let StoreIdentity { scope, instance } = self.identity(deadline).await?;
         let known = state.parent.as_deref().unwrap_or(state).instances();
-        let instances = known.unwrap_or_else(|| Instances {
-            current: instance,
-            related: vec![instance],
-            ancestors: Vec::new(),
-        });
+        let instances = known.unwrap_or_else(|| Instances::only(instance));
         Ok((StoreIdentity { scope, instance: instances.current }, instances))
     }
 
@@ -145,7 +180,13 @@ impl Locations {
         });
         let (instance, ancestors) = (identity.instance, instances.ancestors.clone());
         let mut report = WatermarkReport { instance, ancestors, ..Default::default() };
-        let (checked, reads) = join(self.check_registration(deadline), join_all(reads)).await;
+        let registration = async {
+            match urgency {
+                Urgency::Reservation => self.join_registration(deadline).await,
+                Urgency::Immediate => self.check_registration(self.journal(deadline)).await,
+            }
+        };
+        let (checked, reads) = join(Box::pin(registration), join_all(reads)).await;
         checked?;
         for (location, read) in self.all.iter().zip(reads) {
             report.found.extend(location.found(read?));
@@ -179,10 +220,8 @@ impl Locations {
         report: &mut WatermarkReport,
         row: Option<&Row>,
     ) {
-        let own = report.found.iter().filter(|found| found.origin.kind == WatermarkKind::Store);
-        report.ancestors = own.map(|found| found.watermark.instance).collect();
-        let (related, ancestors) = (report.related_instances(row), report.ancestors.clone());
-        let instances = Instances { current: report.instance, related, ancestors };
+        let instances = report.instances(report.applicable(row));
+        report.ancestors.clone_from(&instances.ancestors);
         let is_raised = row.is_some_and(|row| self.have_reached(report, row));
         state.attribute(instances, is_raised);
     }
@@ -198,8 +237,7 @@ impl Locations {
         let mut keys = Vec::from_iter(parent.last_key().map(|key| (key, false)));
         for location in self.all.iter().filter(|at| at.origin.kind == WatermarkKind::Host) {
             for instance in &instances.related {
-                let may_be_clone =
-                    *instance != instances.current && !instances.ancestors.contains(instance);
+                let may_be_clone = instances.may_be_clone(*instance);
                 let scope = location.scope(&identity.with_instance(*instance), Some(&parent.name));
                 for name in location.recent(&scope, deadline).await? {
                     for watermark in location.read(&scope, &name, deadline).await? {
@@ -302,7 +340,7 @@ impl Locations {
         state: &WatermarkState,
         deadline: Instant,
     ) -> Result<(), StoreError> {
-        let Some(own) = self.all.iter().find(|location| location.is_own()) else { return Ok(()) };
+        let Some(own) = self.own() else { return Ok(()) };
         for watermark in state.deferred() {
             let identity = self.identity(deadline).await?.with_instance(watermark.instance);
             let scope = own.scope(&identity, state.parent_name());
@@ -311,4 +349,8 @@ impl Locations {
         }
         Ok(())
     }
+}
+
+fn tag_of(store: &StoreIdentity) -> Uuid {
+    Uuid::from_u128(store.instance.as_u128() ^ u128::from(crc(&store.scope)))
 }

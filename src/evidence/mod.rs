@@ -1,28 +1,35 @@
 //! Everything outside a row that shows what happened to a sequence.
 //!
-//! `locations.rs` reads and raises the watermarks (S17, S18), and `guard.rs` knows whether the
-//! cluster may have lost writes (S24). See `docs/reference/lost-writes.md`.
+//! `locations.rs` reads and raises the watermarks (S17, S18), and `journal/` keeps drops, moves and
+//! other decisions beside them (S27). `verdict.rs` compares a row with both. `guard.rs` knows
+//! whether the cluster may have lost writes that neither shows (S24).
 
+mod decisions;
 mod guard;
 mod inspect;
+mod instances;
+mod journal;
 mod location;
 mod locations;
-mod notes;
 mod options;
 mod registration;
 mod report;
 mod restarts;
 mod state;
+mod verdict;
 
-pub use self::guard::AutoRecovered;
+pub(crate) use self::decisions::Decisions;
 pub(crate) use self::guard::{Guard, Ticket};
 #[cfg(feature = "sqlite")]
 pub(crate) use self::guard::{Losses, Method};
 #[cfg(feature = "sqlite")]
 pub(crate) use self::inspect::KeySource;
+pub(crate) use self::instances::Instances;
+pub(crate) use self::journal::{Entry, Journal, Kind, name_of};
 pub(crate) use self::locations::{Locations, Urgency};
 pub use self::options::WatermarkOptions;
 pub use self::report::{
     FoundWatermark, WatermarkFailure, WatermarkKind, WatermarkOrigin, WatermarkReport,
 };
 pub(crate) use self::state::{KeyWatermark, WatermarkState};
+pub(crate) use self::verdict::Verdict;

@@ -1,10 +1,12 @@
 //! The watermarks found for one sequence, and which of them apply to its row.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
 use uuid::Uuid;
 
+use super::{Decisions, Instances, Verdict};
 use crate::store::{DurableWatermark, Row, StoreError};
 
 /// The role of a watermark location.
@@ -58,6 +60,17 @@ pub struct FoundWatermark {
     pub watermark: DurableWatermark,
 }
 
+impl FoundWatermark {
+    /// Returns the furthest of `watermarks` that contradicts `row`.
+    pub(super) fn furthest_ahead<'a>(
+        watermarks: impl Iterator<Item = &'a Self>,
+        row: Option<&Row>,
+    ) -> Option<&'a Self> {
+        let ahead = watermarks.filter(|found| found.watermark.contradicts(row));
+        ahead.max_by_key(|found| found.watermark.position())
+    }
+}
+
 /// A watermark location that could not be read.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -81,6 +94,8 @@ pub struct WatermarkReport {
     pub instance: Uuid,
     /// Earlier instances that the store's own watermarks show, and which it therefore descends from.
     pub(super) ancestors: Vec<Uuid>,
+    /// The journal's entries for the sequence, if they were read.
+    pub(crate) decisions: Decisions,
 }
 
 impl WatermarkReport {
@@ -100,9 +115,25 @@ impl WatermarkReport {
     /// Returns the furthest applicable watermark that [contradicts](DurableWatermark::contradicts)
     /// `row`. Clients refuse the sequence while there is one (S17).
     pub fn contradiction(&self, row: Option<&Row>) -> Option<&FoundWatermark> {
-        self.applicable(row)
-            .filter(|found| found.watermark.contradicts(row))
-            .max_by_key(|found| found.watermark.position())
+        FoundWatermark::furthest_ahead(self.applicable(row), row)
+    }
+
+    pub(crate) fn verdict(&self, row: Option<&Row>) -> Verdict<'_> {
+        Verdict::of(row, self.applicable(row), &self.decisions)
+    }
+
+    /// Returns the store instances of a sequence that has the `applicable` watermarks.
+    pub(crate) fn instances<'a>(
+        &self,
+        applicable: impl Iterator<Item = &'a FoundWatermark>,
+    ) -> Instances {
+        let own = self.found.iter().filter(|found| found.origin.kind == WatermarkKind::Store);
+        let related = applicable.map(|found| found.watermark.instance).chain([self.instance]);
+        Instances {
+            current: self.instance,
+            related: Vec::from_iter(BTreeSet::from_iter(related)),
+            ancestors: own.map(|found| found.watermark.instance).collect(),
+        }
     }
 
     /// Returns whether `found` may come from a clone of this store rather than from its past. Such
@@ -124,7 +155,7 @@ impl WatermarkReport {
 
     /// Returns the current instance, and those that share an identity with `row` or with each
     /// other. A recovery gives a sequence a new identity, so the link may be indirect.
-    pub(super) fn related_instances(&self, row: Option<&Row>) -> Vec<Uuid> {
+    fn related_instances(&self, row: Option<&Row>) -> Vec<Uuid> {
         let mut instances = vec![self.instance];
         let mut identities = Vec::from_iter(row.and_then(|row| row.created));
         loop {

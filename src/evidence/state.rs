@@ -4,9 +4,9 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tokio::time::Instant;
-use uuid::Uuid;
 
 use super::report::WatermarkReport;
+use super::{Decisions, Instances};
 use crate::runtime::lock;
 use crate::store::{DurableWatermark, Row};
 use crate::values::SequenceName;
@@ -27,6 +27,8 @@ pub(crate) struct WatermarkState {
 struct Inner {
     /// When the latest read of the coalesced location was sent, and its result.
     last_read: Option<(Instant, Vec<DurableWatermark>)>,
+    /// When the latest read of the journal was sent, and its result.
+    decisions: Option<Box<(Instant, Decisions)>>,
     /// When the latest write to the coalesced location was sent or is scheduled.
     last_write: Option<Instant>,
     deferred: Vec<DurableWatermark>,
@@ -41,17 +43,6 @@ struct Inner {
 
 /// The watermarks behind a rollback notice, and whether all locations had them.
 type Announcement = (Vec<DurableWatermark>, bool);
-
-/// The store instances whose watermarks apply to a sequence.
-#[derive(Clone, Debug)]
-pub(super) struct Instances {
-    /// The instance in which the sequence was opened.
-    pub(super) current: Uuid,
-    /// `current`, and every instance that is linked to it.
-    pub(super) related: Vec<Uuid>,
-    /// Those that the store descends from.
-    pub(super) ancestors: Vec<Uuid>,
-}
 
 /// The watermark of one key.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -81,7 +72,7 @@ impl WatermarkState {
     }
 }
 
-/// Requests to the coalesced location.
+/// Requests that rapid reservations share.
 impl WatermarkState {
     /// Returns the result of the latest read, if it is recent enough to share.
     pub(super) fn recent_read(&self) -> Option<Vec<DurableWatermark>> {
@@ -92,6 +83,16 @@ impl WatermarkState {
 
     pub(super) fn note_read(&self, sent: Instant, watermarks: Vec<DurableWatermark>) {
         lock(&self.inner).last_read = Some((sent, watermarks));
+    }
+
+    /// Returns the decisions that were read last, if they are recent enough to share.
+    pub(crate) fn recent_decisions(&self) -> Option<Decisions> {
+        let (sent, decisions) = **lock(&self.inner).decisions.as_ref()?;
+        (sent.elapsed() < COALESCING_INTERVAL).then_some(decisions)
+    }
+
+    pub(crate) fn set_decisions(&self, sent: Instant, decisions: Decisions) {
+        lock(&self.inner).decisions = Some(Box::new((sent, decisions)));
     }
 
     /// Decides when to write `watermark`, and defers it if the previous write was recent.

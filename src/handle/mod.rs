@@ -5,6 +5,7 @@ mod lease_watch;
 mod name_map;
 mod record_queue;
 mod record_writer;
+mod recoveries;
 mod sequence_state;
 mod volume;
 
@@ -24,12 +25,14 @@ use self::lease_watch::Watch;
 use self::name_map::NameMap;
 use self::record_queue::RecordQueue;
 pub(crate) use self::record_writer::{RecordFields, RecordWriter};
+pub use self::recoveries::AutoRecovered;
+pub(crate) use self::recoveries::Recoveries;
 pub(crate) use self::sequence_state::SequenceState;
 pub use self::volume::{Space, Volume};
 use crate::error::Error;
 use crate::evidence::{
-    AutoRecovered, Guard, Locations, Urgency, WatermarkFailure, WatermarkKind, WatermarkOptions,
-    WatermarkOrigin, WatermarkReport,
+    Guard, Locations, Urgency, WatermarkFailure, WatermarkKind, WatermarkOptions, WatermarkOrigin,
+    WatermarkReport,
 };
 use crate::runtime::{Backoff, ClientRng, Clock, OsClock, OsEntropy, deadline, lock};
 use crate::store::{Row, Store, StoreError, StoreFuture};
@@ -55,6 +58,7 @@ struct Inner {
     records: Arc<RecordQueue>,
     locations: Arc<Locations>,
     guard: Arc<Guard>,
+    recoveries: Arc<Recoveries>,
     clock: Arc<dyn Clock>,
 }
 
@@ -120,6 +124,7 @@ impl StoreHandle {
             records,
             locations,
             guard: Arc::new(Guard::new(clock.clone())),
+            recoveries: Arc::new(Recoveries::new(clock.clone())),
             clock,
         }))
     }
@@ -166,10 +171,10 @@ impl StoreHandle {
         checked.map_err(|error| Error::from_read_error(self.0.location.clone(), timeout, error))
     }
 
-    /// Fails if the store requires an independent store that this handle does not use.
+    /// Fails if the store requires an independent store or a scope that this handle does not use.
     #[doc(hidden)]
     pub async fn check_independent_store(&self, deadline: Instant) -> Result<(), StoreError> {
-        self.0.locations.check_registration(deadline).await
+        self.0.locations.check_registration(self.0.locations.journal(deadline)).await
     }
 
     /// Makes clients that start from now on use this handle's independent store, and fails if the
@@ -257,16 +262,20 @@ impl StoreHandle {
         &self.0.guard
     }
 
+    pub(crate) fn recoveries(&self) -> &Arc<Recoveries> {
+        &self.0.recoveries
+    }
+
     /// Returns the latest automatic recovery of each sequence, sorted by name.
     #[doc(hidden)]
     pub fn auto_recoveries(&self) -> Vec<AutoRecovered> {
-        self.0.guard.recovered()
+        self.0.recoveries.recovered()
     }
 
     /// Returns whether a stopped sequence is about to be recovered automatically.
     #[doc(hidden)]
     pub fn is_recovering(&self, name: &SequenceName) -> bool {
-        self.0.guard.is_recovering(name)
+        self.0.recoveries.is_recovering(name)
     }
 
     async fn begin(&self, timeout: Duration) -> Result<(ClientRng, Instant), Error> {

@@ -4,6 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use tokio::time::{Instant, timeout};
+
 use super::{Protocol, Retry};
 use crate::error::{Error, Stop, StopCause};
 use crate::runtime::{Clock as _, OsClock};
@@ -12,6 +14,9 @@ use crate::values::LamportTimestamp;
 
 /// The clock skew beyond which a write time in the future is logged.
 const MAX_CLOCK_SKEW: Duration = Duration::from_secs(60);
+/// How long to wait for a quorum read, which one stalled replica can delay, before reading
+/// serially instead.
+const QUORUM_READ_TIMEOUT: Duration = Duration::from_millis(500);
 
 impl Protocol {
     /// Checks that after an applied write, the row shows this attempt or a later value.
@@ -25,6 +30,19 @@ impl Protocol {
         let found = self.read_unchecked(retry).await?;
         let found = self.state.check_confirmation(target, sent.as_ref(), found)?;
         Ok(self.check_write_times(&found)?)
+    }
+
+    /// Returns whether a quorum read shows that the sequence of `row` has not been dropped. The
+    /// write's condition does not test that, so every client must read after it (S27).
+    pub(super) async fn is_in_service(&self, row: &Row, deadline: Instant) -> bool {
+        let found = self.read_quorum(deadline).await;
+        found.is_some_and(|found| !found.retired && found.created == row.created)
+    }
+
+    /// Reads the row without consensus. Returns `None` if a serial read is needed instead.
+    pub(super) async fn read_quorum(&self, deadline: Instant) -> Option<Row> {
+        let read = timeout(QUORUM_READ_TIMEOUT, self.store.read_quorum(self.name(), deadline));
+        read.await.ok()?.ok()?
     }
 
     /// Stops the sequence unless `value` and `node` have the same write time.

@@ -8,7 +8,7 @@ use uuid::Uuid;
 use super::Protocol;
 use super::retry::Retry;
 use crate::error::{Error, StopCause};
-use crate::evidence::Urgency;
+use crate::evidence::{Urgency, Verdict};
 use crate::runtime::Backoff;
 use crate::store::{Row, Swapped};
 use crate::values::Definition;
@@ -74,8 +74,11 @@ impl Protocol {
         self.check_store_not_moved(deadline).await?;
         // S17: a watermark means that the sequence was either lost or created concurrently.
         let evidence = self.read_evidence(Urgency::Immediate, &mut Retry::until(deadline)).await?;
-        let evidence = self.attribute(evidence, Some(&row), false, deadline).await?;
-        if evidence.contradiction(None).is_some() && self.find_checked(deadline).await?.is_some() {
+        let mut evidence = self.attribute(evidence, Some(&row), false, deadline).await?;
+        evidence.decisions = self.read_decisions(deadline).await?;
+        if evidence.verdict(None) != Verdict::Continue
+            && self.find_checked(deadline).await?.is_some()
+        {
             return Ok(None);
         }
         self.create_unchecked(row, deadline).await

@@ -5,7 +5,6 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
 
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
@@ -15,10 +14,6 @@ use crate::error::{Error, Stop, StopCause};
 use crate::evidence::{Urgency, WatermarkReport, WatermarkState};
 use crate::store::Row;
 use crate::values::{Definition, Key, SequenceName};
-
-/// How long to wait for a quorum read, which one stalled replica can delay, before reading
-/// serially instead.
-const QUORUM_READ_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// One client's view of a parent row, shared by the protocols of its keys.
 #[derive(Debug)]
@@ -109,10 +104,11 @@ impl Parent {
     /// Returns whether a quorum read shows the known row. Serial reads from every client would
     /// contend for this one row.
     async fn is_unchanged(&self, deadline: Instant) -> bool {
-        let Protocol { store, state, .. } = &self.protocol;
-        let read = timeout(QUORUM_READ_TIMEOUT, store.read_quorum(&state.sequence, deadline));
-        let Ok(Ok(Some(found))) = read.await else { return false };
-        state.row().is_some_and(|known| Row { written: found.written, ..known } == found)
+        let Some(found) = self.protocol.read_quorum(deadline).await else { return false };
+        self.protocol
+            .state
+            .row()
+            .is_some_and(|known| Row { written: found.written, ..known } == found)
     }
 }
 

@@ -23,29 +23,31 @@
 //! | S1 | IDs are used only after an *applied* response, or a serial read that shows this exact attempt | here |
 //! | S2 | Every attempt has its own UUID | `runtime/rng.rs` |
 //! | S3 | An unknown outcome is not a failure: the write may still be applied | here, and each store's error classification |
-//! | S4 | The row never moves backward; a client that sees it do so stops | `store/sequence_state.rs` |
-//! | S5 | A stop is permanent for all of the sequence's generators on the store handle | `store/sequence_state.rs` |
+//! | S4 | The row never moves backward; a client that sees it do so stops | `handle/sequence_state.rs` |
+//! | S5 | A stop is permanent for all of the sequence's generators on the store handle | `handle/sequence_state.rs` |
 //! | S6 | A sequence is created once, and its row is never deleted | `create.rs` |
 //! | S7 | A read confirms every applied write, unless the application opts out | `confirm.rs` |
 //! | S8 | The driver never retries or downgrades consistency | `store/cql/statements.rs` |
 //! | S9 | All writes are conditional, and partial rows are rejected | `store/cql/` |
-//! | S10 | A definition is immutable, except that its bounds can be widened | `values/definition.rs`, `store/sequence_state.rs` |
+//! | S10 | A definition is immutable, except that its bounds can be widened | `values/definition.rs`, `handle/sequence_state.rs` |
 //! | S11 | A generator has one reservation in flight, in a task that callers cannot cancel | `sequence/in_flight.rs` |
-//! | S12 | Arithmetic is checked, and a large jump needs confirmation | `values/`, `request.rs`, `store/sequence_state.rs` |
+//! | S12 | Arithmetic is checked, and a large jump needs confirmation | `values/`, `request.rs`, `handle/sequence_state.rs` |
 //! | S13 | Every wait and retry has a deadline | `retry.rs`, `runtime/deadline.rs` |
 //! | S14 | After `observe(t)`, every ID lies beyond `t` | `request.rs`, `sequence/buffer/` |
 //! | S15 | Strict IDs go only to callers that were waiting before the write was sent | `sequence/refill.rs` |
 //! | S16 | An embedded store uses one transaction per change, and its file must not be replaced | `store/sqlite/` |
-//! | S17 | Durable watermarks are read before the row, and a row behind one is a stop | `rollback.rs`, `position.rs`, `store/durable/` |
-//! | S18 | A confirmed reservation raises the durable watermarks before its IDs are issued | `rollback.rs`, `store/durable/` |
-//! | S19 | A client that detects a rollback raises every durable watermark, and marks the parent row of a key | `publish.rs`, `key_rollback.rs` |
-//! | S20 | After a notice, a follower discards buffered IDs, and resumes only past everything it knew | `follow/`, `store/notice.rs` |
+//! | S17 | Durable watermarks are read before the row, and a row behind one is a stop | `protection/`, `evidence/verdict.rs` |
+//! | S18 | A confirmed reservation raises the durable watermarks before its IDs are issued | `protection/`, `evidence/locations.rs` |
+//! | S19 | A client that detects lost writes raises every durable watermark, and marks the parent row of a key | `protection/publish.rs`, `protection/lost_keys.rs` |
+//! | S20 | After a notice, a follower discards buffered IDs, and resumes only past everything it knew | `protection/follow/`, `store/notice.rs` |
 //! | S21 | A key's first reservation inserts its row, in the table of ordinary sequences | here, `keys.rs`, `store/key_row.rs` |
 //! | S22 | The parent row is checked after a key's write and before its IDs are issued | here, `keys.rs` |
 //! | S23 | Evicting a key loses no IDs and no stop | `keys.rs`, `sequence/per_key/` |
-//! | S24 | With automatic recovery, a reservation that overlaps a possible loss is burned | `rollback.rs`, `store/crash/` |
-//! | S25 | After a possible loss, an ordinary sequence skips ahead before its next reservation | `catalog/recovery/run/automatic/` |
-//! | S26 | With an independent store, a rolled-back sequence continues unless it was dropped | `catalog/recovery/run/automatic/` |
+//! | S24 | With automatic recovery, a reservation that overlaps a possible loss is burned | `protection/`, `evidence/guard.rs` |
+//! | S25 | After a possible loss, an ordinary sequence skips ahead before its next reservation | `recovery/automatic/` |
+//! | S26 | With an independent store, a sequence continues from its watermarks | `recovery/automatic/`, `evidence/registration.rs` |
+//! | S27 | A drop, a move or an unfinished recovery in the journal stops a sequence, whatever its row shows | `evidence/journal/`, `protection/decisions.rs`, `catalog/dropping.rs` |
+//! | S28 | Of several simultaneous moves, one proceeds | `recovery/claim.rs` |
 
 mod await_turn;
 mod confirm;
@@ -70,7 +72,7 @@ use self::pending::Pending;
 pub use self::protection::Follower;
 #[cfg(feature = "sqlite")]
 pub(crate) use self::protection::resume_recovered;
-pub(crate) use self::protection::{Position, escalated, moved};
+pub(crate) use self::protection::{Position, escalated};
 use self::protection::{Protection, Purpose};
 pub(crate) use self::request::{Plan, Request};
 pub(crate) use self::retry::Retry;
@@ -196,7 +198,7 @@ impl Protocol {
                     self.counts.unknown.fetch_add(1, Ordering::Relaxed);
                     return Ok(Attempt::ReadAgain);
                 }
-                if self.verify == Verify::Always {
+                if self.verify == Verify::Always || !self.is_in_service(row, retry.deadline).await {
                     let parent = self.confirm_parent(retry.deadline);
                     let (own, parent) = join(self.cross_check(target, retry), parent).await;
                     let confirmed = own.and(parent);

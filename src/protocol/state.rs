@@ -8,7 +8,7 @@ use super::outage::OutageTracker;
 use super::turns::Turns;
 use crate::error::Error;
 use crate::evidence::{Guard, Locations};
-use crate::handle::{RecordWriter, SequenceState, StoreHandle};
+use crate::handle::{RecordWriter, Recoveries, SequenceState, StoreHandle};
 use crate::recording::{MaybeRecorder, Recording};
 use crate::runtime::ClientRng;
 use crate::store::{Row, Store};
@@ -21,6 +21,7 @@ pub(crate) struct Protocol {
     pub(crate) state: Arc<SequenceState>,
     pub(crate) locations: Arc<Locations>,
     pub(super) guard: Arc<Guard>,
+    pub(super) recoveries: Arc<Recoveries>,
     pub(crate) rng: ClientRng,
     pub(super) verify: Verify,
     /// Shared by the keys of a sequence, so that an outage is logged once.
@@ -44,11 +45,11 @@ pub enum Verify {
     /// before any of the new IDs is issued.
     #[default]
     Always,
-    /// Read the row only after an unknown outcome, saving one serial read per reservation.
+    /// Read the row serially only after an unknown outcome. Otherwise a cheaper read without
+    /// consensus checks only that the sequence has not been dropped or moved.
     ///
     /// **An unconditional write to the row, or a replica that loses data, then causes undetected
-    /// duplicates.** Use this only where neither can happen. These clients also do not notice that
-    /// the sequence was dropped, so stop them before dropping it.
+    /// duplicates.** Use this only where neither can happen.
     OnDoubt,
 }
 
@@ -65,6 +66,7 @@ impl Protocol {
             state,
             locations: store.locations().clone(),
             guard: store.guard().clone(),
+            recoveries: store.recoveries().clone(),
             rng,
             verify,
             outage: Arc::default(),
@@ -89,6 +91,7 @@ impl Protocol {
             state,
             locations: shared.locations.clone(),
             guard: shared.guard.clone(),
+            recoveries: shared.recoveries.clone(),
             rng: shared.rng.clone(),
             verify: Verify::Always,
             outage: shared.outage.clone(),

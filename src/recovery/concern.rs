@@ -1,7 +1,7 @@
 //! The blockers of a recovery plan, and the facts that it reports.
 
 use super::source::Unreadable;
-use crate::catalog::journal::{MOVED, MOVING};
+use crate::catalog::{MOVED, MOVING};
 use crate::values::Definition;
 
 /// A condition that blocks a recovery or is reported with it. Messages quote the flags of `lseq recover`.

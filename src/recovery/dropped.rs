@@ -1,12 +1,23 @@
 //! Moves a dropped sequence past its evidence without putting it back into service.
 
+use uuid::Uuid;
+
 use super::Plan;
-use crate::catalog::{Catalog, changed};
+use crate::catalog::{Catalog, Operation, changed};
 use crate::error::Error;
+use crate::evidence::{Kind, Verdict};
 use crate::store::{Change, Row};
 use crate::values::{Definition, LamportTimestamp, SequenceName};
 
 impl Catalog {
+    /// Repeats a drop that the plan's row has lost (S27).
+    pub(super) async fn repair(&self, plan: &Plan) -> Result<(), Error> {
+        if plan.evidence.verdict() == Verdict::DropLost {
+            self.repeat_drop(&plan.evidence.name, true).await?;
+        }
+        Ok(())
+    }
+
     /// Gives the dropped `row` a later value and wider bounds.
     pub(super) async fn advance_dropped(
         &self,
@@ -47,6 +58,18 @@ impl Catalog {
             let is_restored =
                 operation.replace(None, creation, row.changed(Change::Retire)).await?;
             if is_restored { Ok(()) } else { Err(changed(operation.protocol.name())) }
+        })
+        .await?;
+        self.record_drop(&plan.evidence.name).await
+    }
+
+    /// Gives a row that was written as dropped its entry in the journal.
+    pub(super) async fn record_drop(&self, name: &SequenceName) -> Result<(), Error> {
+        self.run(name, |Operation { protocol, deadline, .. }| async move {
+            match protocol.position(deadline).await?.evidence.decisions.drop() {
+                Some(_) => Ok(()),
+                None => protocol.decide(Kind::Drop, true, Uuid::nil(), deadline).await,
+            }
         })
         .await
     }

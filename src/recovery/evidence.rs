@@ -6,11 +6,13 @@ use super::options::RecoveryOptions;
 use super::records::RecordSearch;
 use super::source::{Observation, Source, Unreadable};
 use crate::catalog::Catalog;
-use crate::catalog::journal::Entry;
 use crate::error::{Error, StopCause};
-use crate::evidence::{FoundWatermark, WatermarkKind, WatermarkOrigin, WatermarkReport};
+use crate::evidence::{
+    Decisions, Entry, FoundWatermark, Instances, Verdict, WatermarkKind, WatermarkOrigin,
+    WatermarkReport,
+};
 use crate::runtime::deadline;
-use crate::store::{DurableWatermark, Record, Row};
+use crate::store::{Change, DurableWatermark, Record, Row};
 use crate::values::{Definition, InvalidName, SequenceName};
 
 /// A sequence's row, and everything else that shows how far the sequence has advanced.
@@ -47,6 +49,8 @@ pub struct Evidence {
     /// Whether that move is unfinished.
     #[doc(hidden)]
     pub is_moving: bool,
+    /// The entry of that move.
+    pub(super) moved: Option<Entry>,
     /// Whether the caller has supplied the last IDs of keys.
     pub(super) has_key_values: bool,
     /// Whether a backup has supplied the keys, as they were at that time.
@@ -107,9 +111,38 @@ impl Evidence {
         self.row.is_some_and(|row| row.is_awaiting_recovery())
     }
 
-    /// Returns whether the row exists and is dropped.
+    /// Returns why clients refuse the sequence until it is recovered, if they do.
+    #[doc(hidden)]
+    pub fn problem(&self) -> Option<StopCause> {
+        self.verdict().problem(self.row.as_ref())
+    }
+
+    pub(super) fn verdict(&self) -> Verdict<'_> {
+        Verdict::of(self.row.as_ref(), self.applicable.iter(), self.decisions())
+    }
+
+    pub(super) fn decisions(&self) -> &Decisions {
+        &self.watermarks.decisions
+    }
+
+    pub(super) fn instances(&self) -> Instances {
+        self.watermarks.instances(self.applicable.iter())
+    }
+
+    /// Returns the row as it is once a lost drop has been repeated.
+    pub(super) fn repaired_row(&self) -> Option<Row> {
+        let is_lost = self.verdict() == Verdict::DropLost;
+        self.row.map(|row| if is_lost { row.changed(Change::Retire) } else { row })
+    }
+
+    /// Returns whether the store has lost a drop, which an unfinished move does not explain.
+    pub(super) fn has_lost_drop(&self) -> bool {
+        self.verdict() == Verdict::DropLost && !self.is_moving
+    }
+
+    /// Returns whether the row exists, and the sequence is dropped.
     pub(super) fn is_dropped(&self) -> bool {
-        self.row.is_some_and(|row| row.retired)
+        self.repaired_row().is_some_and(|row| row.retired)
     }
 }
 
@@ -135,7 +168,7 @@ impl Catalog {
         name: SequenceName,
         options: &RecoveryOptions,
     ) -> Result<Evidence, Error> {
-        let watermarks = self.store.read_watermarks(&name, self.timeout).await?;
+        let mut watermarks = self.store.read_watermarks(&name, self.timeout).await?;
         let mut unreadable = options.unreadable.clone();
         unreadable.extend(watermarks.failures.iter().cloned().map(Unreadable::from));
 
@@ -155,11 +188,19 @@ impl Catalog {
         // S17: read the row last, or a concurrent reservation would look like a rollback.
         let (row, creation) = self.read_row(&name).await?;
         let (applicable, definition) = identify(row.as_ref(), &watermarks, options);
+        // S27: read the journal after the row, or a concurrent revival would look like a lost drop.
+        let (instances, failures) =
+            (&watermarks.instances(applicable.iter()), &watermarks.failures);
+        let decisions = self
+            .with_journal(|it| Decisions::read(it.of(instances).except(failures), &name))
+            .await?;
+        watermarks.decisions = decisions;
         // If the watermarks are unreadable, the plan has that as a blocker.
         let is_readable =
             watermarks.failures.iter().all(|it| it.origin.kind != WatermarkKind::Store);
-        let is_dropped = row.is_some_and(|row| row.retired);
-        let entry = if is_dropped && is_readable { self.read_move(&name).await? } else { None };
+        let is_dropped = row.is_some_and(|row| row.retired) || decisions.is_dropped();
+        let moved =
+            if is_dropped && is_readable { self.read_move(&name, &decisions).await? } else { None };
         let observations = applicable
             .iter()
             .map(|found| {
@@ -180,8 +221,9 @@ impl Catalog {
             unreadable,
             creation,
             key_watermarks: Vec::new(),
-            was_moved: entry.is_some(),
-            is_moving: entry.is_some_and(Entry::is_open),
+            was_moved: moved.is_some(),
+            is_moving: moved.is_some_and(|entry| entry.is_open),
+            moved,
             has_key_values: false,
             has_saved_keys: false,
             are_keys_independent: false,

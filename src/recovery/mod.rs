@@ -6,6 +6,8 @@
 
 #[cfg(feature = "sqlite")]
 mod automatic;
+#[cfg(feature = "sqlite")]
+mod claim;
 mod concern;
 mod dropped;
 mod evidence;
@@ -43,7 +45,7 @@ pub use self::source::{Observation, Source, Unreadable};
 pub use self::transfer::{Transfer, Transferred};
 use crate::catalog::{Advance, Catalog};
 use crate::error::Error;
-use crate::store::{Notice, NoticeKind, Row};
+use crate::store::{NoticeKind, Row};
 use crate::values::{InvalidName, SequenceName};
 
 impl Catalog {
@@ -59,11 +61,8 @@ impl Catalog {
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
         let name = name.try_into().map_err(Into::into)?;
-        let (rng, deadline) = self.begin().await?;
-        let store = &**self.store.store();
         // Unlike a change notice, this kind never lets a stopped follower resume.
-        let post = || Box::pin(Notice::post(store, NoticeKind::Rollback, &name, deadline)) as _;
-        self.store.retry_read(&rng, deadline, post).await
+        self.post(NoticeKind::Rollback, &name).await
     }
 
     /// Gathers the evidence for a sequence and proposes a recovery. Changes nothing, and does not
@@ -104,32 +103,38 @@ impl Catalog {
         let name = &plan.evidence.name;
         let Some(Target { value, definition, .. }) = plan.approved_target()? else { return Ok(()) };
         // S5: the sequence may have stopped on the caller's handle.
-        let catalog = Self { store: self.store.for_recovery(), ..self.clone() };
+        let catalog = self.for_recovery();
         if plan.keys.as_ref().is_some_and(|keys| keys.outdated() > 0) {
             return Err(plan.blocked("its keys must be advanced by `KeyRecovery::execute`"));
         }
         if plan.evidence.is_per_key {
             return catalog.recover_parent(plan, definition).await;
         }
-        if plan.stays_dropped {
-            return match plan.evidence.row {
-                Some(row) => catalog.advance_dropped(name, row, value, definition).await,
-                None => catalog.restore_dropped(plan, value, definition).await,
-            };
-        }
+        catalog.repair(plan).await?;
         let (row, _) = catalog.read_row(name).await?;
         let stored = row.map_or(definition, |row| row.definition());
+        // If the row has changed since planning, recreating it could undo a new drop.
+        let is_recreated = matches!(plan.action, Action::Restore | Action::Revive)
+            && row == plan.evidence.repaired_row();
+        // A sequence counts as moved until its row covers the IDs of the other store.
+        let returns = is_recreated && plan.evidence.was_moved;
+        if plan.stays_dropped || returns {
+            match plan.evidence.repaired_row() {
+                Some(row) => catalog.advance_dropped(name, row, value, definition).await?,
+                None => catalog.restore_dropped(plan, value, definition).await?,
+            }
+            if plan.stays_dropped {
+                return Ok(());
+            }
+            catalog.forget_move(name).await?;
+        }
         // S12: planning has already checked the jump.
         let above =
             |value| Advance { is_recovery: true, ..Advance::above(value).max_jump(u64::MAX) };
-        // If the row has changed since planning, recreating it could undo a new drop.
-        if matches!(plan.action, Action::Restore | Action::Revive) && row == plan.evidence.row {
+        if is_recreated {
             // A dropped sequence cannot be altered, so it returns with its stored bounds.
             let value = if stored.is_beyond(value, stored.end()) { stored.end() } else { value };
             catalog.advance(name, above(value).recreate(definition)).await?;
-            if plan.evidence.was_moved {
-                catalog.forget_move(name).await?;
-            }
         }
         if !definition.widens_to(&stored) {
             catalog.alter(name, Some(definition.min_value()), Some(definition.max_value())).await?;
@@ -142,8 +147,8 @@ impl Catalog {
         Ok(())
     }
 
-    /// Copies the watermarks that contradict a plan's row to every location, so that all clients
-    /// refuse the sequence and a recovery on any host finds them (S19). Moves no row.
+    /// Copies the journal's entries, and the watermarks that contradict a plan's row, to every
+    /// location, so that all clients refuse the sequence and any recovery finds them. Moves no row.
     #[doc(hidden)]
     pub async fn publish(&self, plan: &Plan) -> Result<(), Error> {
         let Evidence { name, row, applicable, .. } = &plan.evidence;
@@ -159,10 +164,12 @@ impl Catalog {
             let next = tied.definition().ids_after(tied.timestamp.value, 1);
             tied.timestamp.value = next.map_or(tied.timestamp.value, |ids| ids.first());
         }
-        if rows.is_empty() {
+        let (catalog, decisions) = (self.for_recovery(), plan.evidence.decisions());
+        let instances = &plan.evidence.instances();
+        catalog.with_journal(|journal| decisions.publish(journal.of(instances), name)).await?;
+        if rows.is_empty() && !decisions.show_loss() {
             return Ok(());
         }
-        let catalog = Self { store: self.store.for_recovery(), ..self.clone() };
         catalog.raise_to(name, rows).await?;
         self.notify_of_rollback(name).await
     }

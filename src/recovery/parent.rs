@@ -34,10 +34,11 @@ impl Catalog {
     /// Stops a per-key sequence for all clients until a recovery completes (S19).
     #[doc(hidden)]
     pub async fn stop_keys(&self, plan: &Plan) -> Result<(), Error> {
-        let Some(row) = plan.evidence.row.filter(|row| row.is_per_key() && !row.retired) else {
+        let Some(row) = plan.evidence.repaired_row().filter(|row| row.is_per_key() && !row.retired)
+        else {
             return Ok(());
         };
-        let catalog = Self { store: self.store.for_recovery(), ..self.clone() };
+        let catalog = self.for_recovery();
         let mark = catalog.run(&plan.evidence.name, |operation| async move {
             // Releases that predate the mark notice it by comparing the row with this watermark.
             operation.protocol.raise_watermarks(&row, operation.deadline).await?;
@@ -62,6 +63,7 @@ impl Catalog {
         definition: Definition,
     ) -> Result<(), Error> {
         let name = &plan.evidence.name;
+        self.repair(plan).await?;
         let (row, _) = self.read_row(name).await?;
         let is_renewed = match plan.action {
             Action::Restore | Action::Revive => true,
@@ -70,7 +72,7 @@ impl Catalog {
         };
         let state = |row: Option<Row>| row.map(|row| (row.created, row.retired));
         // Restoring the row now could undo a new drop or hide a new truncation.
-        if state(row) != state(plan.evidence.row)
+        if state(row) != state(plan.evidence.repaired_row())
             || (!is_renewed && row.is_some_and(|row| row.is_awaiting_recovery()))
         {
             return Err(changed(name));
@@ -82,10 +84,10 @@ impl Catalog {
         let keys = self.keys_unchecked(name, definition).await?;
         self.link_instances(plan).await?;
         if is_renewed {
-            keys.restore().await?;
             if plan.evidence.was_moved {
                 self.forget_move(name).await?;
             }
+            keys.restore().await?;
         }
         if let Some(row) = row.filter(|row| !definition.widens_to(&row.definition())) {
             if row.retired && !is_renewed {
@@ -169,8 +171,7 @@ impl Plan {
         let is_stopped = self.evidence.is_awaiting_recovery();
         let action = match self.evidence.row {
             None => Action::Restore,
-            Some(_) if self.stays_dropped => Action::Advance,
-            Some(row) if row.retired => Action::Revive,
+            Some(_) if self.evidence.is_dropped() => self.action_when_dropped(),
             Some(row) if row.created != self.evidence.creation => Action::Restore,
             Some(row) if is_behind || is_stopped || row.definition() != definition => {
                 Action::Advance

@@ -6,7 +6,7 @@ use super::key_report::KeyReport;
 use super::options::{RecoveryOptions, SavedSequence};
 use super::source::{Observation, Source};
 use crate::error::Error;
-use crate::evidence::WatermarkKind;
+use crate::evidence::{Verdict, WatermarkKind};
 use crate::store::{Record, RecordKind, Row};
 use crate::values::Definition;
 
@@ -22,11 +22,13 @@ pub enum Action {
     /// Moves the row or the keys past the evidence, and restores bounds that were widened. A
     /// dropped sequence stays dropped.
     Advance,
-    /// Recreates a row that is missing or does not match its creation record. If a saved list shows
-    /// a drop, the new row is dropped.
+    /// Recreates a row that is missing or does not match its creation record. If any source shows a
+    /// drop, the new row is dropped.
     Restore,
     /// Brings a dropped sequence back into service.
     Revive,
+    /// Repeats a drop or a move that the row has lost, and moves the row past the evidence.
+    Drop,
     /// Ignores a sequence that was dropped or belongs to another store.
     Skip,
     /// Changes nothing until the [blockers](Plan::blockers) are resolved.
@@ -41,6 +43,7 @@ impl Action {
             Self::Advance => "advance",
             Self::Restore => "restore",
             Self::Revive => "revive",
+            Self::Drop => "drop",
             Self::Skip => "skip",
             Self::Blocked => "blocked",
         }
@@ -48,7 +51,7 @@ impl Action {
 
     /// Returns whether the action writes the row of the sequence or of a key.
     pub fn is_change(self) -> bool {
-        matches!(self, Self::Advance | Self::Restore | Self::Revive)
+        matches!(self, Self::Advance | Self::Restore | Self::Revive | Self::Drop)
     }
 }
 
@@ -138,6 +141,7 @@ impl Plan {
         };
         let has_lost_keys = self.keys.as_ref().is_some_and(|keys| keys.lost > 0);
         self.evidence.contradictions().any(is_own)
+            || self.evidence.has_lost_drop()
             || (has_lost_keys && (row.is_some() || !has_key_values))
     }
 
@@ -199,7 +203,8 @@ impl Plan {
             || !self.evidence.applicable.is_empty()
             || options.saved.iter().any(|saved| saved.created.is_some());
         let is_lost = row.is_none() && has_existed;
-        if stays_dropped && !is_lost && !(self.evidence.is_dropped() && self.is_behind()) {
+        let is_outdated = self.is_behind() || self.evidence.verdict() == Verdict::DropLost;
+        if stays_dropped && !is_lost && !(self.evidence.is_dropped() && is_outdated) {
             return Ok(Action::Skip);
         }
         self.stays_dropped = stays_dropped;
@@ -217,14 +222,22 @@ impl Plan {
         }
         Ok(match row {
             None => Action::Restore,
-            Some(_) if stays_dropped => Action::Advance,
-            Some(row) if row.retired => Action::Revive,
+            Some(_) if self.evidence.is_dropped() => self.action_when_dropped(),
             Some(row) if row.created.is_some() && row.created != creation => Action::Restore,
             Some(row) if (row.timestamp.value, row.definition()) == (target.value, definition) => {
                 Action::Keep
             }
             Some(_) => Action::Advance,
         })
+    }
+
+    /// Returns the action for a dropped sequence that has a row, and is not skipped.
+    pub(super) fn action_when_dropped(&self) -> Action {
+        match self.evidence.verdict() {
+            _ if !self.stays_dropped => Action::Revive,
+            Verdict::DropLost => Action::Drop,
+            _ => Action::Advance,
+        }
     }
 
     /// Returns the value of the furthest unused watermark that would contradict the row, or that
@@ -273,9 +286,11 @@ impl Plan {
     ) -> Result<bool, Concern> {
         let drops = options.saved.iter().filter(|saved| saved.is_dropped);
         let mut standing = drops.filter(|saved| !self.was_revived(saved, definition));
+        let is_recorded =
+            matches!(self.evidence.verdict(), Verdict::Dropped(_) | Verdict::DropLost);
         let (fact, is_dropped) = match (self.evidence.row, standing.next()) {
-            (Some(_), _) if self.evidence.was_moved => (self.move_state(), true),
-            (Some(row), _) if row.retired => (Concern::Dropped, true),
+            _ if self.evidence.was_moved => (self.move_state(), true),
+            _ if is_recorded => (Concern::Dropped, true),
             (Some(_), None) => return Ok(false),
             (Some(_), Some(_)) => return Err(Concern::DroppedInList),
             (None, Some(_)) => (Concern::Dropped, true),
@@ -334,7 +349,8 @@ impl Plan {
         let remaining = definition.remaining(furthest);
         // S17: clients refuse a row that has a watermark's value but another node.
         let minimum = u64::from(evidence.row.is_some() || !evidence.applicable.is_empty());
-        let (usual, limit) = (margin_for(evidence.record.as_slice(), definition), remaining / 100);
+        let (usual, limit) =
+            (margin_for(evidence.record.as_slice(), definition), max_margin(remaining));
         let is_complete = options.answer() == Some(true);
         let may_lack_ids = !is_complete && (self.is_in_doubt || evidence.may_be_incomplete());
         // A row that stays dropped issues no IDs, so even a small margin is no reason to block it.
@@ -368,6 +384,11 @@ impl Plan {
             self.warnings.push(concern);
         }
     }
+}
+
+/// Returns the largest margin that needs no operator's consent, which is 1% of the remaining IDs.
+pub(super) fn max_margin(remaining: u64) -> u64 {
+    remaining / 100
 }
 
 /// Returns the default margin, which covers ten times the largest block in `records`.

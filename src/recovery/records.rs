@@ -64,3 +64,24 @@ impl RecordSearch<'_> {
         }
     }
 }
+
+#[cfg(feature = "sqlite")]
+impl super::Catalog {
+    /// Returns up to `limit` records from each of the last two days on which a sequence was used.
+    pub(super) async fn recent_records(
+        &self,
+        evidence: &super::Evidence,
+        limit: u32,
+    ) -> Result<Vec<Record>, crate::error::Error> {
+        let (mut recent, definition) = (Vec::new(), evidence.definition.unwrap_or_default());
+        if let (Some(records), Some(last)) = (self.store.store().records(), &evidence.record) {
+            for day in [day(last.at), day(last.at).saturating_sub(1)] {
+                let page = RecordPage::furthest(day, definition, limit);
+                recent.extend(
+                    self.retry(|until| records.read_records(&evidence.name, page, until)).await?,
+                );
+            }
+        }
+        Ok(recent)
+    }
+}

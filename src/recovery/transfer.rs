@@ -2,21 +2,21 @@
 //!
 //! A sequence is never in service in both stores. Each step can be repeated:
 //!
-//! 1. Note in the source which sequences are in service.
+//! 1. Register the source's independent store in the target.
 //! 2. Create each sequence in the target as dropped, so that no client creates it from its start,
-//!    and note there that it must not be revived yet.
-//! 3. Drop the sequences in the source, which makes their values final, and forbid new ones.
-//! 4. Copy each final value and all keys.
-//! 5. Revive the noted sequences in the target, and close their notes.
+//!    and record there that it must not be revived yet.
+//! 3. Claim the source for this target, so that no move to another one proceeds.
+//! 4. Record the departure of each sequence and drop it, which makes its value final, and forbid new
+//!    ones in the source.
+//! 5. Copy each final value and all keys, and revive the sequences that were in service.
 
 use uuid::Uuid;
 
-use super::{Input, KeyAdvance, KeyValues, Recovery, RecoveryOptions};
-use crate::catalog::journal::{self, Journal};
+use super::{Input, KeyAdvance, KeyValues, Plan, Recovery, RecoveryOptions};
 use crate::catalog::{Advance, Catalog, changed};
-use crate::error::{Error, StopCause};
-use crate::evidence::WatermarkKind;
-use crate::store::{Change, Row};
+use crate::error::Error;
+use crate::evidence::{Kind, WatermarkKind};
+use crate::store::{Change, Row, StoreError, StoreErrorKind};
 use crate::values::SequenceName;
 
 /// A move of all sequences to another store, as `lseq move` runs it.
@@ -24,7 +24,6 @@ use crate::values::SequenceName;
 pub struct Transfer<I> {
     source: Catalog,
     recovery: Recovery<I>,
-    journal: Journal,
     sequences: Vec<Transferred>,
 }
 
@@ -50,8 +49,7 @@ impl<I: Input> Transfer<I> {
     pub fn new(source: &Catalog, options: &RecoveryOptions, input: I) -> Self {
         let options = RecoveryOptions { wait: options.wait, ..RecoveryOptions::default() };
         let recovery = Recovery::with_input(source, options.own_watermarks(true), input);
-        let journal = Journal::new(source, journal::MOVES);
-        Self { source: source.clone(), recovery, journal, sequences: Vec::new() }
+        Self { source: source.clone(), recovery, sequences: Vec::new() }
     }
 
     /// Returns the sequences that the latest call has found.
@@ -78,34 +76,40 @@ impl<I: Input> Transfer<I> {
     pub async fn execute(&mut self, target: &Catalog) -> Result<(), Error> {
         self.recovery.plan_with(true).await?;
         self.check(Some(target)).await?;
-        let tag = tag(target).await?;
+        let tag = target.tag().await?;
         let mut sequences = self.sequences.clone();
-        for sequence in sequences.iter().filter(|it| !it.row.retired) {
-            self.journal.open(&sequence.name, tag).await?;
+        let mut pending = sequences.iter().filter(|it| !it.is_done);
+        if self.needs_independent_store().await? {
+            let id = target.begin().await?.0.attempt()?;
+            let locations = target.store.locations();
+            target.retry(|until| Box::pin(locations.register_with_scope(id, until))).await?;
         }
-        let mut arrivals = Journal::new(target, journal::MOVES);
-        arrivals.read().await?;
-        for sequence in sequences.iter().filter(|it| !it.is_done) {
-            arrivals.open(&sequence.name, tag).await?;
+        for sequence in pending.clone() {
+            target.set_entry(Kind::Move, &sequence.name, true, tag).await?;
             reserve_name(target, sequence).await?;
         }
-        for sequence in sequences.iter().filter(|it| it.is_live) {
-            match self.source.drop(&sequence.name).await {
-                Err(Error::Stopped(stop)) if stop.cause == StopCause::Retired => {}
-                result => drop(result?),
-            }
+        let has_work = pending.clone().next().is_some();
+        if let Some(sequence) = pending.find(|it| it.is_live) {
+            self.source.claim(&sequence.name, tag).await?;
         }
-        if sequences.iter().any(|it| !it.is_done) {
-            self.source.set_moved(true).await?;
+        for sequence in sequences.iter_mut().filter(|it| it.is_live) {
+            sequence.is_live = self.depart(sequence, tag).await?;
+        }
+        if has_work {
+            self.source.set_replaced(Some(tag)).await?;
         }
         // Ordinary sequences come first, so that they do not wait for the keys.
         sequences.sort_by_key(|sequence| sequence.row.is_per_key());
         for sequence in &mut sequences {
+            let name = &sequence.name.clone();
             if !sequence.is_done {
                 self.copy(target, sequence).await?;
+            } else if target.is_moving(name, tag).await? {
+                // A second run of the same move has reopened the entry.
+                target.set_entry(Kind::Move, name, false, Uuid::nil()).await?;
             }
-            if sequence.is_live && self.journal.is_open(&sequence.name) {
-                self.journal.close(&sequence.name).await?;
+            if self.source.is_moving(name, tag).await? {
+                self.source.set_entry(Kind::Move, name, false, tag).await?;
             }
         }
         sequences.sort_by(|a, b| a.name.cmp(&b.name));
@@ -120,28 +124,27 @@ impl<I: Input> Transfer<I> {
     }
 
     async fn check(&mut self, target: Option<&Catalog>) -> Result<(), Error> {
-        self.journal.read().await?;
         let tag = match target {
-            Some(target) => Some(tag(target).await?),
+            Some(target) => Some(target.tag().await?),
             None => None,
         };
-        let plans = self.recovery.plans().flat_map(|(_, plan)| plan);
-        let rows =
-            plans.map(|it| (it.evidence.name.clone(), it.evidence.row, it.evidence.creation));
+        if let Some(target) = target.filter(|target| !target.store.has_independent_store())
+            && self.needs_independent_store().await?
+        {
+            let message = "the source requires an independent store, but the target has none";
+            let error = StoreError::new(StoreErrorKind::Refused, message)
+                .with_hint("nothing was moved; give the target the same watermark options");
+            return Err(target.store.refused(error));
+        }
         self.sequences.clear();
-        for (name, row, creation) in rows.collect::<Vec<_>>() {
-            let (Some(row), Some(creation)) = (row, creation) else { continue };
-            let entry = self
-                .journal
-                .entries
-                .get(&name)
-                .copied()
-                .filter(|it| row.retired && !it.tag().is_nil());
-            let is_moving = entry.is_some_and(|entry| Some(entry.tag()) == tag);
-            if !is_moving && entry.is_some() {
-                return Err(blocked(&name, "it was moved, or is being moved, to another store"));
-            }
-            let is_live = !row.retired || is_moving;
+        for Plan { evidence, .. } in self.recovery.plans().flat_map(|(_, plan)| plan) {
+            let (Some(row), Some(creation)) = (evidence.row, evidence.creation) else { continue };
+            let name = evidence.name.clone();
+            let is_live = match evidence.moved {
+                Some(entry) if Some(entry.tag) != tag => return Err(moved_elsewhere(&name)),
+                Some(_) => !evidence.decisions().was_dropped_before_move(),
+                None => !row.retired,
+            };
             let mut sequence =
                 Transferred { name, row, keys: 0, is_live, is_done: false, creation };
             if let Some(target) = target {
@@ -165,12 +168,42 @@ impl<I: Input> Transfer<I> {
         Ok(())
     }
 
+    async fn needs_independent_store(&self) -> Result<bool, Error> {
+        let entry = self.source.read_entry(Kind::Registration, &Kind::Registration.name()).await?;
+        Ok(entry.is_some_and(|entry| entry.is_open))
+    }
+
+    /// Drops a sequence in the source. Returns `false` if an operator has dropped it first.
+    async fn depart(&self, sequence: &Transferred, tag: Uuid) -> Result<bool, Error> {
+        let (source, is_flagged) = (self.source.clone(), sequence.row.retired);
+        if !is_flagged {
+            source.set_entry(Kind::Move, &sequence.name, true, tag).await?;
+        }
+        self.source
+            .run(&sequence.name, |operation| async move {
+                let (protocol, deadline) = (&operation.protocol, operation.deadline);
+                if !is_flagged {
+                    protocol.decide(Kind::Departure, true, tag, deadline).await?;
+                }
+                match source.retire(&operation, tag).await {
+                    Err(error) if !error.is_dropped() => return Err(error),
+                    _ => {}
+                }
+                Ok(!protocol.read_decisions(deadline).await?.was_dropped_before_move())
+            })
+            .await
+    }
+
     /// Returns whether the target needs nothing more for a sequence. Fails if it cannot take it.
     async fn is_done(&self, target: &Catalog, sequence: &Transferred) -> Result<bool, Error> {
         let Transferred { name, row, is_live, creation, .. } = sequence;
         let evidence = target.evidence(name).await?;
-        let is_begun = self.journal.is_open(name);
-        let is_finished = *is_live && row.retired && !is_begun;
+        let (tag, source) =
+            (target.tag().await?, self.recovery.plans().find(|(it, _)| *it == name));
+        let moved = source.and_then(|(_, plan)| plan.ok()?.evidence.moved);
+        let is_begun = moved.is_some_and(|entry| entry.is_open);
+        // The source may have lost its entry, so the target's counts too.
+        let is_finished = moved.is_some() && !is_begun && !target.is_moving(name, tag).await?;
         let Some(found) = evidence.row else {
             // The target may have issued IDs before it lost the row.
             let mut watermarks = evidence.applicable.iter().map(|found| found.watermark.row);
@@ -189,7 +222,7 @@ impl<I: Input> Transfer<I> {
                 found.origin.kind == WatermarkKind::Store
                     && found.watermark.row.created == Some(*creation)
             });
-        if row.retired && (is_finished || was_revived || !found.retired) {
+        if (row.retired || moved.is_some()) && (is_finished || was_revived || !found.retired) {
             return Ok(true);
         }
         let is_copy = found.created == Some(*creation) || is_begun;
@@ -244,6 +277,8 @@ impl<I: Input> Transfer<I> {
             let revive =
                 Advance { is_recovery: true, ..Advance::above(value).recreate(definition) };
             target.advance(name, revive).await?;
+        } else {
+            target.record_drop(name).await?;
         }
         Ok(())
     }
@@ -290,13 +325,8 @@ async fn reserve_name(target: &Catalog, sequence: &Transferred) -> Result<(), Er
     if insert.await? { Ok(()) } else { Err(changed(name)) }
 }
 
-/// Returns a UUID that identifies a store, however its URL is spelled.
-async fn tag(catalog: &Catalog) -> Result<Uuid, Error> {
-    let (rng, deadline) = catalog.begin().await?;
-    let read = || catalog.store.store().identity(deadline);
-    let identity = catalog.store.retry_read(&rng, deadline, read).await?;
-    let scope = crc::Crc::<u64>::new(&crc::CRC_64_XZ).checksum(identity.scope.as_bytes());
-    Ok(Uuid::from_u128(identity.instance.as_u128() ^ u128::from(scope)))
+pub(super) fn moved_elsewhere(name: &SequenceName) -> Error {
+    blocked(name, "it was moved, or is being moved, to another store")
 }
 
 fn blocked(name: &SequenceName, reason: &str) -> Error {

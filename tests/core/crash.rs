@@ -5,11 +5,14 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::Relaxed};
 use std::time::Duration;
 
 use lamport_seq::__private::BoxFuture;
+use lamport_seq::recovery::{Recovery, RecoveryOptions};
 use lamport_seq::store::{
     DurableWatermark, NodeStatus, Nodes, Row, Store, StoreFuture, WatermarkOptions, WatermarkStore,
 };
 use lamport_seq::testing::{MemoryStore, SimulatedClock};
-use lamport_seq::{Catalog, Definition, Follower, Sequence, SequenceName, StoreHandle};
+use lamport_seq::{
+    Advance, Catalog, Definition, Follower, Sequence, SequenceName, StopCause, StoreHandle,
+};
 use test_support::faulty::orders;
 use test_support::{Intercepted, Interceptor};
 use tokio::time::{Instant, sleep};
@@ -21,6 +24,7 @@ const MINUTE: Duration = Duration::from_secs(60);
 #[derive(Default)]
 struct Site {
     rows: MemoryStore,
+    table: MemoryStore,
     directory: MemoryStore,
     started: AtomicI64,
     restarts_on_read: AtomicBool,
@@ -53,6 +57,10 @@ struct Node(Arc<Site>);
 impl Interceptor for Node {
     fn inner(&self) -> &dyn Store {
         &self.0.rows
+    }
+
+    fn watermarks(&self) -> Option<Arc<dyn WatermarkStore>> {
+        Some(Arc::new(self.0.table.clone()))
     }
 
     fn nodes(&self) -> Option<BoxFuture<'_, Nodes>> {
@@ -105,11 +113,15 @@ impl WatermarkStore for Site {
 
 /// Returns a site and a client of it that recovers automatically, and has issued ID 1.
 async fn client() -> (Arc<Site>, StoreHandle, Sequence) {
+    client_of(Definition::default()).await
+}
+
+async fn client_of(definition: Definition) -> (Arc<Site>, StoreHandle, Sequence) {
     let site = Arc::<Site>::default();
     let node = Intercepted(Node(site.clone()));
     let store = StoreHandle::with_clock(node, Arc::new(SimulatedClock::new()))
         .with_watermarks(WatermarkOptions::default().host(site.clone()));
-    Catalog::new(&store).create(orders(), Definition::default()).await.unwrap();
+    Catalog::new(&store).create(orders(), definition).await.unwrap();
     tokio::spawn(Follower::new(&store).await.auto_recover().run());
     let open = Sequence::open(&store, orders()).block_size(1).prefetch(false).timeout(MINUTE);
     let sequence = open.await.unwrap();
@@ -156,4 +168,39 @@ async fn s25_a_restore_to_before_a_skip_stops_the_sequence() {
     sleep(MINUTE).await;
     assert!(sequence.next_id().await.unwrap_err().stop().is_some());
     assert_eq!(site.row().await.timestamp, old.timestamp);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s25_a_refused_skip_stops_every_client_until_an_operator_recovers() {
+    let (bounded, options) =
+        (Definition::builder().max_value(99_999_999), RecoveryOptions::default());
+    let descending =
+        Definition::builder().start_value(1).max_value(1).min_value(-99_999_999).increment_by(-1);
+    for (definition, options, next) in [
+        (bounded.clone(), options.clone().margin(500), 502),
+        (bounded, options.clone().complete(true), 2),
+        (descending, options.margin(500), -500),
+    ] {
+        let (site, store, sequence) = client_of(definition.build().unwrap()).await;
+        // Another host may have reserved IDs that the crash has lost.
+        site.restart();
+        sleep(MINUTE).await;
+        let other_host = StoreHandle::new(Intercepted(Node(site.clone())));
+        for error in [
+            sequence.next_id().await.unwrap_err(),
+            Sequence::open(&other_host.fresh(), orders()).await.unwrap_err(),
+            Catalog::new(&other_host).advance(orders(), Advance::above(1)).await.unwrap_err(),
+        ] {
+            assert_eq!(error.stop().unwrap().cause, StopCause::AwaitingRecovery);
+        }
+        // The host's copy of the stop outlasts the store's.
+        site.table.clear_watermarks();
+        Sequence::open(&store.fresh(), orders()).await.unwrap_err();
+
+        let recover = |options| Recovery::new(&Catalog::new(&other_host), options);
+        recover(RecoveryOptions::default()).execute().await.unwrap_err();
+        recover(options).execute().await.unwrap();
+        let resumed = Sequence::open(&store.fresh(), orders()).await.unwrap();
+        assert_eq!(resumed.next_id().await.unwrap(), next);
+    }
 }

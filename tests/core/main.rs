@@ -12,6 +12,7 @@ mod examples;
 mod fairness;
 mod follow;
 mod in_flight;
+mod journal;
 mod known_issues;
 mod lease;
 mod logging;

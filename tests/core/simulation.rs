@@ -109,6 +109,7 @@ mod crashes {
             "server restarted",
             "server replaced",
             "recovered automatically",
+            "skip refused",
         ];
         assert_clean(Deployment::Unsynced, 20, &events);
     }

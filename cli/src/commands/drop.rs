@@ -14,7 +14,8 @@ use crate::rollback;
 ///
 /// All further reservations fail, and running servers refuse the sequence within 5 seconds. Other
 /// clients can issue buffered IDs until their next reservation. The row is kept to prevent
-/// duplicates: `lseq advance --recreate` can reuse the name, but only beyond the old value.
+/// duplicates: `lseq advance --recreate` can reuse the name, but only beyond the old value. The drop
+/// is also kept with the watermarks, so that it holds after a restore.
 ///
 /// A per-key sequence is dropped with all its keys, and `lseq recover --revive` brings it back.
 #[derive(Debug, clap::Args)]

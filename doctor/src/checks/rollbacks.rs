@@ -2,6 +2,7 @@
 
 use lamport_seq::__private::Suggestion;
 use lamport_seq::__private::text::visible_name;
+use lamport_seq::{SequenceName, StopCause};
 
 use super::privileges::missing_watermark_grants;
 use super::rows::missing_rows;
@@ -26,6 +27,7 @@ pub(super) fn rolled_back(facts: &Facts) -> CheckResult {
         |rollback: &&Rollback| missing.iter().all(|name| *name != rollback.name.as_str());
     let mut found: Vec<_> = rollbacks.found.iter().filter(is_unreported).map(describe).collect();
     found.extend(rollbacks.keys.iter().map(key_data::rolled_back));
+    found.extend(rollbacks.stopped.iter().map(describe_stop));
     for (cause, names) in &rollbacks.unreadable {
         found.push(Draft::unreadable(cause).sequences(names));
     }
@@ -56,6 +58,15 @@ fn describe(Rollback { name, value, sources }: &Rollback) -> Draft {
         position(*value),
         join_names(&sources.collect::<Vec<_>>())
     );
+    Draft::new(problem, recover(Suggestion::Recover)).sequences(&[name])
+}
+
+fn describe_stop((name, cause): &(SequenceName, StopCause)) -> Draft {
+    let problem = match cause {
+        StopCause::Retired => "was dropped, but its row does not show that; IDs can be reissued",
+        _ => "may have lost writes, so clients refuse it until it is recovered",
+    };
+    let problem = format!("{} {problem}", visible_name(name.as_str()));
     Draft::new(problem, recover(Suggestion::Recover)).sequences(&[name])
 }
 

@@ -6,7 +6,7 @@ use lamport_seq::__private::Suggestion;
 use lamport_seq::recovery::{Evidence, KeyReport, Source};
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::{Listed, StoreError, StoreErrorKind, WatermarkFailure, WatermarkKind};
-use lamport_seq::{Catalog, Error, SequenceName, StoreHandle};
+use lamport_seq::{Catalog, Error, SequenceName, StopCause, StoreHandle};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use uuid::Uuid;
@@ -73,6 +73,12 @@ pub(super) async fn read(
     }
     let instances = all.iter().flat_map(related_instances).collect();
     result.found = all.iter().filter_map(|evidence| rollback(evidence, &instances)).collect();
+    for evidence in all.iter().filter(|evidence| !evidence.is_awaiting_recovery()) {
+        if let Some(cause @ (StopCause::Retired | StopCause::AwaitingRecovery)) = evidence.problem()
+        {
+            result.stopped.push((evidence.name.clone(), cause));
+        }
+    }
     for evidence in all.iter().filter(|evidence| evidence.is_per_key && evidence.row.is_some()) {
         compare_keys(store, evidence, &mut result, options).await;
     }

@@ -4,7 +4,7 @@ use std::fmt::Display;
 
 use lamport_seq::__private::Suggestion;
 use lamport_seq::recovery::Observation;
-use lamport_seq::{Error as StoreError, SequenceInfo, SequenceName, StoreHandle};
+use lamport_seq::{Error as StoreError, SequenceInfo, SequenceName, StopCause, StoreHandle};
 
 use super::checks::check_ranges;
 use super::resumption::Resumption;
@@ -31,10 +31,8 @@ pub struct Returned {
 /// Makes the source resume after every ID that the target has reserved. `only` selects sequences;
 /// empty means all.
 ///
-/// Each sequence is dropped first, to prevent further reservations. Clients that use
-/// [`Verify::OnDoubt`](lamport_seq::Verify::OnDoubt) do not notice the drop and must be stopped
-/// beforehand. The source counter is then advanced and its fence removed. A new plan can recreate
-/// the sequences later.
+/// Each sequence is dropped first, to prevent further reservations. The source counter is then
+/// advanced and its fence removed. A new plan can recreate the sequences later.
 ///
 /// A sequence whose row is missing or behind any evidence is refused until it is
 /// [recovered](lamport_seq::Catalog::recover).
@@ -141,6 +139,9 @@ async fn roll_back_entry(
     change: Change,
 ) -> Result<Option<Returned>, Problem> {
     let planned = &plan.sequences[entry];
+    if change.execute {
+        finish_drop(&planned.name, sequences).await?;
+    }
     let Some(stored) = seeded_sequence(plan, planned, sequences).await? else { return Ok(None) };
     let name = &planned.name;
     check_evidence(plan, planned, &stored.info, sequences).await?;
@@ -187,6 +188,18 @@ async fn roll_back_entry(
         reserved = planned.direction().furthest(reserved, last);
     }
     Ok(Some(Returned { sequence: name.clone(), reserved, statements }))
+}
+
+/// Completes a drop that is recorded but not shown by the row, as after an interrupted run.
+async fn finish_drop(name: &SequenceName, sequences: &Sequences) -> Result<(), Problem> {
+    let catalog = sequences.catalog();
+    match catalog.get(name).await {
+        Err(StoreError::Stopped(stop)) if stop.cause == StopCause::Retired => {
+            catalog.drop(name).await.map(drop).map_err(|error| Problem::from_store(name, &error))
+        }
+        // The next read reports any other error.
+        _ => Ok(()),
+    }
 }
 
 /// Fails if any evidence is beyond the row. Unlike a lookup, this also reads the reservation

@@ -1,12 +1,17 @@
-//! Rollback protection: checks (S17) and raises (S18) durable watermarks.
+//! Protection against lost writes: what happens before a row is used, and after it has moved.
+//!
+//! This file checks (S17) and raises (S18) the watermarks around a reservation. `position.rs`
+//! applies the verdict, `decisions.rs` uses the journal (S27), `publish.rs` tells other clients
+//! of a loss (S19), and `follow/` listens to them (S20).
 
+mod decisions;
 mod flush;
 mod follow;
 mod lost_keys;
-pub(crate) mod moved;
 mod position;
 mod publish;
 
+use futures_util::future::try_join;
 use tokio::time::Instant;
 
 pub use self::follow::Follower;
@@ -15,9 +20,8 @@ pub(crate) use self::follow::resume_recovered;
 pub(crate) use self::lost_keys::escalated;
 pub(crate) use self::position::Position;
 use super::{Protocol, Retry, Start, hinted};
-use crate::error::{Error, StopCause};
-use crate::evidence::{Ticket, Urgency, WatermarkReport};
-use crate::runtime::{Clock as _, OsClock};
+use crate::error::Error;
+use crate::evidence::{Ticket, Urgency, Verdict, WatermarkReport};
 use crate::store::{Row, StoreError, StoreErrorKind, StoreFuture};
 
 /// Why a row is moved, which decides how it is protected against a rollback.
@@ -79,7 +83,7 @@ impl<'a> Protection<'a> {
         protocol.check_stop()?;
         let latest = protocol.state.latest(start.row);
         let row = if start.is_fresh { latest } else { self.catch_up(latest) };
-        if self.evidence.contradiction(Some(&row)).is_none() {
+        if self.evidence.verdict(Some(&row)) == Verdict::Continue {
             return Ok(Start { row, ..start });
         }
         let row = protocol.read_row(retry).await?;
@@ -104,11 +108,21 @@ impl<'a> Protection<'a> {
         Err(Error::Unknown { location: protocol.state.location.clone(), source })
     }
 
-    /// Reads the watermarks again. An earlier one that contradicts `row` is kept, because its
-    /// location may have been rolled back too.
+    /// Reads the evidence again. An earlier watermark that contradicts `row` is kept, because its
+    /// location may have lost writes too.
     async fn refresh_evidence(&mut self, row: &Row, retry: &mut Retry) -> Result<(), Error> {
         let unresolved = self.evidence.contradiction(Some(row)).cloned();
-        self.evidence = self.protocol.read_evidence(Urgency::Reservation, retry).await?;
+        let (protocol, deadline) = (self.protocol, retry.deadline);
+        let decisions = async {
+            match protocol.root().state.watermarks.recent_decisions() {
+                Some(decisions) => Ok(decisions),
+                None => Box::pin(protocol.refresh_decisions(deadline)).await,
+            }
+        };
+        let watermarks = protocol.read_evidence(Urgency::Reservation, retry);
+        let (watermarks, decisions) = try_join(watermarks, decisions).await?;
+        self.evidence = watermarks;
+        self.evidence.decisions = decisions;
         self.evidence.found.extend(unresolved);
         self.protocol.state.watermarks.remember(&self.evidence, Some(row));
         Ok(())
@@ -145,25 +159,18 @@ impl Protocol {
         if let Ok(evidence) = &evidence {
             self.state.watermarks.remember(evidence, known.as_ref());
         }
-        let (row, evidence) = (found?, evidence?);
+        // S27: a host keeps the drops that it sees, since the store may lose them later.
+        let decisions = match &found {
+            Ok(_) | Err(Error::Stopped(_)) => self.refresh_decisions(deadline).await,
+            Err(error) => Err(error.clone()),
+        };
+        let (row, mut evidence) = (found?, evidence?);
+        evidence.decisions = decisions?;
         self.check_evidence(&evidence, row.as_ref())?;
         if row.is_some_and(|row| row.is_per_key()) {
             self.check_recent_keys(deadline).await?;
         }
-        if row.is_some() && self.guard.is_active() {
-            self.check_drop_not_lost(deadline).await?;
-        }
         Ok(row)
-    }
-
-    /// S26: refuses a sequence whose row has lost a drop, and asks for the drop to be repeated.
-    async fn check_drop_not_lost(&self, deadline: Instant) -> Result<(), Error> {
-        let read = || Box::pin(self.locations.has_drop(self.name(), deadline)) as _;
-        if self.retry_locations(&mut Retry::until(deadline), read).await? {
-            self.guard.report_stop(self.name());
-            return Err(self.state.describe(StopCause::Retired).into());
-        }
-        Ok(())
     }
 
     /// Determines the store instances that a sequence with this row belongs to. One that `is_open`
@@ -194,22 +201,6 @@ impl Protocol {
         self.retry_locations(retry, read).await
     }
 
-    /// Stops the sequence if `row` contradicts `evidence`. The row must come from a serial read
-    /// that was sent after the evidence was read (S17).
-    pub(super) fn check_evidence(
-        &self,
-        evidence: &WatermarkReport,
-        row: Option<&Row>,
-    ) -> Result<(), Error> {
-        let Some(stop) = self.compare(evidence, row) else { return Ok(()) };
-        self.state.watermarks.remember(evidence, row);
-        Err(Error::Stopped(match row {
-            Some(_) => self.state.stop_with(stop.cause.clone(), stop.advice.clone()),
-            // This handle has never seen the row, so it has no generator to stop.
-            None => stop,
-        }))
-    }
-
     /// Raises every durable watermark to a confirmed row (S18).
     pub(crate) async fn raise_watermarks(&self, row: &Row, deadline: Instant) -> Result<(), Error> {
         self.raise_at(Urgency::Immediate, row, deadline).await
@@ -230,14 +221,7 @@ impl Protocol {
         if raised.is_err() {
             self.state.watermarks.set_unraised(Some(*row));
         }
-        raised.map_err(|error| match error {
-            // These errors promise that nothing was changed, but the row has moved.
-            Error::Refused { location, source }
-            | Error::Unavailable { location, source: Some(source), .. } => {
-                Error::Unknown { location, source }
-            }
-            error => error,
-        })
+        raised.map_err(Error::after_change)
     }
 
     fn send_raise<'a>(
@@ -254,17 +238,16 @@ impl Protocol {
     /// after another.
     pub(super) async fn raise_outstanding(&self, deadline: Instant) -> Result<(), Error> {
         let Some(row) = self.state.watermarks.unraised() else { return Ok(()) };
-        let raise = || self.send_raise(&row, Urgency::Immediate, deadline);
-        self.retry_locations(&mut Retry::until(deadline), raise).await?;
+        self.raise_unmoved(&row, deadline).await?;
         self.state.watermarks.set_unraised(None);
         Ok(())
     }
 
-    /// Notes a drop or a revival where a rollback cannot undo it (S26).
-    pub(crate) async fn note_drop(&self, is_dropped: bool, deadline: Instant) -> Result<(), Error> {
-        let (name, now) = (self.name(), OsClock.time_of_day());
-        let note = || Box::pin(self.locations.note_drop(name, is_dropped, now, deadline)) as _;
-        self.retry_locations(&mut Retry::until(deadline), note).await
+    /// Raises every durable watermark to a row that this call has not moved, so that a failure
+    /// means that nothing was changed.
+    pub(crate) async fn raise_unmoved(&self, row: &Row, deadline: Instant) -> Result<(), Error> {
+        let raise = || self.send_raise(row, Urgency::Immediate, deadline);
+        self.retry_locations(&mut Retry::until(deadline), raise).await
     }
 
     /// Repeats a question until the guard can answer it. Only a failure counts as an outage.

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
-use crate::error::{Error, Stop, StopCause};
-use crate::evidence::{Urgency, WatermarkReport};
+use crate::error::{Error, Stop, StopCause, Suggestion};
+use crate::evidence::{Urgency, Verdict, WatermarkReport};
 use crate::protocol::{Protocol, Retry};
 use crate::store::Row;
 
@@ -22,69 +22,96 @@ pub(crate) struct Position {
     pub(crate) row: Option<Row>,
     pub(crate) evidence: WatermarkReport,
     /// The stop that a client would report because of the evidence.
-    pub(crate) rollback: Option<Arc<Stop>>,
+    pub(crate) stop: Option<Arc<Stop>>,
 }
 
 impl Protocol {
     /// Reads the row and compares it with the evidence. Writes nothing, and stops no generator
-    /// because of a rollback.
+    /// because of lost writes.
     pub(crate) async fn position(&self, deadline: Instant) -> Result<Position, Error> {
         let (is_open, mut retry) = (self.state.row().is_some(), Retry::until(deadline));
-        // S17: read the watermarks first, or a concurrent reservation would look like a rollback.
+        // S17: read the watermarks first, or a concurrent reservation would look like lost writes.
         let mut evidence = self.read_evidence(Urgency::Immediate, &mut retry).await?;
         let row = self.read_unchecked(&mut retry).await?;
         if self.parent.is_none() {
             evidence = self.attribute(evidence, row.as_ref(), is_open, deadline).await?;
+            evidence.decisions = self.read_decisions(deadline).await?;
         }
-        let mut rollback = self.compare(&evidence, row.as_ref());
-        if rollback.is_none() && row.is_some_and(|row| row.is_per_key()) {
+        let mut stop = self.compare(&evidence, row.as_ref());
+        if evidence.verdict(row.as_ref()) == Verdict::DropLost {
+            // A client also sees a drop that is in progress, so only an operator gets this advice.
+            let advice = format!(
+                "Its row does not show the drop; run {} to review the repair",
+                Suggestion::Recover
+            );
+            stop = stop.map(|stop| match stop.advice {
+                Some(_) => stop,
+                None => self.state.describe_with_hint(StopCause::Retired, Some(advice)),
+            });
+        }
+        if stop.is_none() && row.is_some_and(|row| row.is_per_key()) {
             self.state.set_per_key(true);
-            rollback = self.lost_recent_key(deadline).await?.map(|(_, stop)| stop);
+            stop = self.lost_recent_key(deadline).await?.map(|(_, stop)| stop);
         }
-        Ok(Position { row, evidence, rollback })
+        Ok(Position { row, evidence, stop })
     }
 
     /// Returns the rollback that a listed row shows. A listing may be stale, so a contradiction is
     /// confirmed by a serial read.
-    pub(crate) async fn rollback_of_listed(
+    pub(crate) async fn stop_of_listed(
         &self,
         listed: &Row,
         deadline: Instant,
     ) -> Result<Option<Arc<Stop>>, Error> {
         if !listed.is_per_key() {
             let retry = &mut Retry::until(deadline);
-            let evidence = self.read_evidence(Urgency::Immediate, retry).await?;
+            let mut evidence = self.read_evidence(Urgency::Immediate, retry).await?;
+            if self.parent.is_none() {
+                evidence = self.attribute(evidence, Some(listed), true, deadline).await?;
+                evidence.decisions = self.read_decisions(deadline).await?;
+            }
             if self.compare(&evidence, Some(listed)).is_none() {
                 return Ok(None);
             }
         }
-        Ok(self.position(deadline).await?.rollback)
+        Ok(self.position(deadline).await?.stop)
     }
 
-    /// Returns the stop that `row` calls for if it contradicts `evidence` or awaits recovery. The
-    /// row must come from a serial read that was sent after the evidence was read (S17).
-    pub(super) fn compare(
+    /// Stops the sequence unless the verdict lets it continue from `row`.
+    pub(in crate::protocol) fn check_evidence(
         &self,
         evidence: &WatermarkReport,
         row: Option<&Row>,
-    ) -> Option<Arc<Stop>> {
-        if row.is_some_and(Row::is_awaiting_recovery) {
-            self.state.set_per_key(true);
-            return Some(self.state.describe(StopCause::AwaitingRecovery));
+    ) -> Result<(), Error> {
+        let Some(stop) = self.compare(evidence, row) else { return Ok(()) };
+        self.state.watermarks.remember(evidence, row);
+        if evidence.decisions.without_clones().is_dropped() {
+            self.recoveries.request(self.root().name());
         }
-        let found = evidence.contradiction(row)?;
-        if row.is_none() && found.watermark.row.is_per_key() {
-            // The value in a parent row's watermark is not an ID, so it would only mislead.
+        let state = if stop.sequence == *self.name() { &self.state } else { &self.root().state };
+        Err(Error::Stopped(match row {
+            Some(_) => state.stop_with(stop.cause.clone(), stop.advice.clone()),
+            // This handle has never seen the row, so it has no generator to stop.
+            None => stop,
+        }))
+    }
+
+    /// Describes the problem that the verdict finds with `row`, if any.
+    fn compare(&self, evidence: &WatermarkReport, row: Option<&Row>) -> Option<Arc<Stop>> {
+        let verdict = evidence.verdict(row);
+        let cause = verdict.problem(row)?;
+        let ahead = || evidence.applicable(row).filter(|found| found.watermark.contradicts(row));
+        if row.is_some_and(Row::is_per_key) || ahead().any(|it| it.watermark.row.is_per_key()) {
             self.state.set_per_key(true);
-            return Some(self.state.describe(StopCause::Missing));
         }
-        let cause = StopCause::RolledBack {
-            seen: found.watermark.row.timestamp,
-            found: row.filter(|row| !row.is_absent_key()).map(|row| row.timestamp),
-            evidence: found.origin.to_string(),
+        let own = evidence.decisions.without_clones();
+        // A decision concerns all keys of a sequence.
+        let (state, may_be_clone) = match verdict {
+            Verdict::DropLost => (&self.root().state, !own.is_dropped()),
+            Verdict::InDoubt => (&self.root().state, !own.is_in_doubt()),
+            _ if !matches!(cause, StopCause::RolledBack { .. }) => (&self.state, false),
+            _ => (&self.state, ahead().all(|found| evidence.may_be_from_clone(found))),
         };
-        let mut all = evidence.applicable(row).filter(|found| found.watermark.contradicts(row));
-        let may_be_clone = all.all(|found| evidence.may_be_from_clone(found));
-        Some(self.state.describe_with_hint(cause, may_be_clone.then(|| CLONE_ADVICE.to_owned())))
+        Some(state.describe_with_hint(cause, may_be_clone.then(|| CLONE_ADVICE.to_owned())))
     }
 }

@@ -12,7 +12,7 @@ use crate::protocol::{Protocol, Retry};
 use crate::store::{DurableWatermark, Notice, NoticeKind, Store, StoreError};
 
 /// The longest that publishing may delay the error for a stop.
-const PUBLISH_TIMEOUT: Duration = Duration::from_secs(2);
+pub(super) const PUBLISH_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Protocol {
     /// Returns `result`. If it reports a rollback, first publishes what this client knows (S19).
@@ -22,7 +22,7 @@ impl Protocol {
         deadline: Instant,
     ) -> Result<T, Error> {
         if matches!(&result, Err(Error::Stopped(stop)) if stop.cause.is_rollback()) {
-            self.guard.report_stop(self.name());
+            self.recoveries.request(self.name());
             let deadline = deadline.min(Instant::now() + PUBLISH_TIMEOUT);
             let request =
                 || Box::pin(publish(&*self.store, &self.locations, &self.state, deadline)) as _;

@@ -2,33 +2,46 @@
 
 use super::Outcome;
 use crate::catalog::Catalog;
-use crate::catalog::journal::{self, Entry, Journal};
 use crate::error::Error;
+use crate::evidence::Verdict;
 use crate::recovery::run::Proposal;
 use crate::recovery::{Action, RecoveryOptions};
 use crate::values::SequenceName;
 
 /// Does what `lseq recover --execute` does, unless that would ask whether the evidence is complete.
-pub(super) async fn recover(catalog: &Catalog, name: &SequenceName) -> Result<Outcome, Error> {
+pub(super) async fn recover(
+    catalog: &Catalog,
+    name: &SequenceName,
+    is_last_attempt: bool,
+) -> Result<Outcome, Error> {
     let (catalog, options) = (catalog.on_fresh_handle(), RecoveryOptions::default().complete(true));
     let mut proposal = Proposal::gather(&catalog, name, &options, &mut ()).await??;
     let plan = proposal.plan();
-    if plan.evidence.is_dropped() || plan.action == Action::Skip {
+    let (verdict, objection) = (plan.evidence.verdict(), catalog.objection(plan)?);
+    if matches!(verdict, Verdict::Dropped(_)) || plan.action == Action::Skip {
         return Ok(Outcome::Ignored);
     }
-    if let Some(reason) = catalog.objection(plan)? {
+    let refusal = match objection {
+        Some(_) if verdict == Verdict::Continue && !plan.is_behind() => {
+            return Ok(Outcome::Ignored);
+        }
+        None if plan.action == Action::Keep => return Ok(Outcome::Kept { is_synced: true }),
+        None if plan.evidence.may_be_incomplete() => {
+            let reason = "the independent store lacks some of its reservations";
+            // This is tried again, because a watermark may be on its way.
+            if !is_last_attempt {
+                return Err(plan.blocked(reason));
+            }
+            Some(reason.to_owned())
+        }
+        objection => objection,
+    };
+    if let Some(reason) = refusal {
+        // Clients see neither the reservation records nor the watermarks of every key.
+        if verdict == Verdict::Continue {
+            catalog.stop(name).await?;
+        }
         return Ok(Outcome::Refused(reason));
-    }
-    if plan.action == Action::Keep {
-        return Ok(Outcome::Kept { is_synced: true });
-    }
-    // The operator knows of evidence that is missing, and only that recovery may end the stop.
-    if Journal::new(&catalog, journal::MARGINS).read_one(name).await?.is_some_and(Entry::is_open) {
-        return Ok(Outcome::Refused("an operator's recovery of it is unfinished".to_owned()));
-    }
-    if plan.evidence.may_be_incomplete() {
-        // This is tried again, because a watermark may be on its way.
-        return Err(plan.blocked("the independent store lacks some of its reservations"));
     }
     match &mut proposal {
         Proposal::Row(plan) => catalog.recover(plan).await?,

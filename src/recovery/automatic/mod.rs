@@ -1,11 +1,11 @@
 //! Recovers the sequences of a store handle without an operator (S24 to S26).
 //!
-//! `watch.rs` finds possible losses, `skip.rs` and `evidence.rs` plan and apply the recovery of one
-//! sequence, and this file decides when.
+//! The guard finds possible losses, `skip.rs` and `evidence.rs` plan and apply the recovery of one
+//! sequence, and this file decides when. A sequence that cannot be recovered is stopped.
 
 mod evidence;
+mod progress;
 mod skip;
-mod watch;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,11 +20,11 @@ use uuid::Uuid;
 use super::Plan;
 use crate::catalog::Catalog;
 use crate::error::{Error, Suggestion};
-use crate::evidence::{Guard, Losses, Method};
-use crate::handle::StoreHandle;
+use crate::evidence::{Entry, Guard, Kind, Losses, Method, Verdict};
+use crate::handle::{Recoveries, StoreHandle};
 use crate::protocol::{Follower, resume_recovered};
 use crate::runtime::{self, ClientRng, Entropy, Tag};
-use crate::store::{NodeStatus, Nodes, Notice, NoticeKind};
+use crate::store::{NodeStatus, Nodes, NoticeKind};
 use crate::values::SequenceName;
 
 /// The pause between two looks at the guard.
@@ -73,9 +73,13 @@ impl Follower {
         if store.guard().enable(method, has_nodes) {
             let (sender, dropped) = oneshot::channel();
             self.recovery = Some(sender);
+            if has_nodes || method == Method::Evidence {
+                store.recoveries().enable();
+            }
             runtime::spawn(async move {
                 let recovery = Automatic { store, entropy, method };
-                select(Box::pin(join(recovery.watch(), recovery.work())), dropped).await;
+                let watch = recovery.guard().watch(recovery.store.locations());
+                select(Box::pin(join(watch, recovery.work())), dropped).await;
             });
         }
         self
@@ -85,6 +89,10 @@ impl Follower {
 impl Automatic {
     fn guard(&self) -> &Guard {
         self.store.guard()
+    }
+
+    fn queue(&self) -> &Recoveries {
+        self.store.recoveries()
     }
 
     async fn work(&self) {
@@ -117,11 +125,11 @@ impl Automatic {
         if *registered == Some(losses.count) {
             return Ok(());
         }
-        let (rng, deadline) = self.catalog(0).begin().await?;
-        let tag = rng.attempt()?;
-        let register = || Box::pin(self.store.locations().register(tag, deadline)) as _;
-        match self.store.retry_read(&rng, deadline, register).await {
+        let (catalog, locations) = (self.catalog(0), self.store.locations());
+        let tag = catalog.begin().await?.0.attempt()?;
+        match catalog.retry(|until| Box::pin(locations.register_with_scope(tag, until))).await {
             Err(error) if error.is_retryable() => return Err(error),
+            // Reservations make the same check, and fail if another store or scope is registered.
             Err(error) => {
                 tracing::warn!(%error, hint = error.hint(), "cannot register the independent store");
             }
@@ -135,7 +143,7 @@ impl Automatic {
     async fn skip_if_due(
         &self,
         losses: &Losses,
-        saved: &mut BTreeMap<Uuid, i64>,
+        saved: &mut BTreeMap<Uuid, Entry>,
     ) -> Result<(), Error> {
         if losses.count == 0 {
             self.save_nodes(losses, saved).await?;
@@ -150,7 +158,7 @@ impl Automatic {
         self.save_nodes(losses, saved).await?;
         // No new crash explains these stops, so the margin may not cover their cause.
         let pass = |name, _| async move { self.pass_lost_skip(&name).await };
-        let (outcomes, result) = self.recover_each(self.guard().stopped(), pass).await;
+        let (outcomes, result) = self.recover_each(self.queue().due(), pass).await;
         if outcomes.values().any(|outcome| matches!(outcome, Outcome::Moved(_))) {
             self.wait_for_sync(losses).await;
         }
@@ -178,14 +186,15 @@ impl Automatic {
         Ok(())
     }
 
-    /// Lets sequences continue once their skips are on disk.
+    /// Lets sequences continue once their skips are on disk. A stop must be on disk too, before
+    /// the verdict is all that holds its sequence back.
     async fn release(
         &self,
         outcomes: BTreeMap<SequenceName, Outcome>,
         losses: &Losses,
     ) -> Result<(), Error> {
         let may_be_unsynced = |outcome: &Outcome| {
-            matches!(outcome, Outcome::Moved(_) | Outcome::Kept { is_synced: false })
+            !matches!(outcome, Outcome::Ignored | Outcome::Kept { is_synced: true })
         };
         let unsynced = outcomes.iter().filter(|(_, outcome)| may_be_unsynced(outcome));
         let unsynced: Vec<_> = unsynced.map(|(name, _)| name.clone()).collect();
@@ -221,8 +230,9 @@ impl Automatic {
     /// S26: recovers the stopped sequences. After any loss, also examines the others.
     async fn continue_if_due(&self, losses: &Losses) -> Result<(), Error> {
         let catalog = &self.catalog(0);
-        let recover = |name, _| async move { evidence::recover(catalog, &name).await };
-        let stopped = self.guard().stopped();
+        let recover =
+            |name, is_last| async move { evidence::recover(catalog, &name, is_last).await };
+        let stopped = self.queue().due();
         let (outcomes, result) = self.recover_each(stopped.clone(), recover).await;
         let has_loss = outcomes.values().any(|outcome| matches!(outcome, Outcome::Moved(_)))
             || (losses.count > 0 && !self.guard().is_settled(losses));
@@ -264,21 +274,11 @@ impl Automatic {
         let start = ClientRng::draw(self.entropy.clone()).map_or(0, |rng| rng.below(names.len()));
         names.rotate_left(start);
         let recoveries = stream::iter(names).map(|name| async move {
-            let mut attempts = 1;
-            loop {
-                let catalog = Catalog { automatic: None, ..self.catalog(0).on_fresh_handle() };
-                let outcome = match catalog.keep_dropped(&name).await {
-                    Ok(false) => recover(name.clone(), attempts == ATTEMPTS).await,
-                    result => result.map(|_| Outcome::Ignored),
-                };
-                match outcome {
-                    Err(error) if error.is_retryable() || error.is_unknown() => return Err(error),
-                    Err(_) if attempts < ATTEMPTS => sleep(TICK * attempts).await,
-                    Err(error) => return Ok((name, Outcome::Refused(reason_of(error)))),
-                    Ok(outcome) => return Ok((name, outcome)),
-                }
-                attempts += 1;
+            let outcome = self.recover_one(&name, recover).await?;
+            if self.method == Method::Skip && matches!(outcome, Outcome::Refused(_)) {
+                self.catalog(0).stop(&name).await?;
             }
+            Ok((name, outcome))
         });
         let mut recoveries = recoveries.buffer_unordered(CONCURRENCY);
         let (mut outcomes, mut failures) = (BTreeMap::new(), Vec::new());
@@ -297,17 +297,39 @@ impl Automatic {
         (outcomes, failures.pop().map_or(Ok(()), Err))
     }
 
+    /// Recovers a sequence unless it was dropped, since another system may issue its IDs (S27).
+    async fn recover_one<F: Future<Output = Result<Outcome, Error>>>(
+        &self,
+        name: &SequenceName,
+        recover: impl Fn(SequenceName, bool) -> F,
+    ) -> Result<Outcome, Error> {
+        let mut attempts = 1;
+        loop {
+            let outcome = match self.catalog(0).repeat_drop(name, false).await {
+                Ok(false) => recover(name.clone(), attempts == ATTEMPTS).await,
+                result => result.map(|_| Outcome::Ignored),
+            };
+            match outcome {
+                Err(error) if error.is_retryable() || error.is_unknown() => return Err(error),
+                Err(_) if attempts < ATTEMPTS => sleep(TICK * attempts).await,
+                Err(error) => return Ok(Outcome::Refused(reason_of(error))),
+                outcome => return outcome,
+            }
+            attempts += 1;
+        }
+    }
+
     fn report(&self, sequence: &SequenceName, outcome: &Outcome) {
         match outcome {
             Outcome::Kept { .. } | Outcome::Ignored => {}
             Outcome::Moved(skipped) => {
-                self.guard().note_recovered(sequence, *skipped);
+                self.queue().add_recovered(sequence, *skipped);
                 tracing::warn!(%sequence, skipped, "recovered the sequence automatically");
             }
             Outcome::Refused(reason) => tracing::warn!(
                 %sequence,
                 hint = format!("run {} to review the evidence", Suggestion::Recover),
-                "the sequence was not recovered automatically: {reason}"
+                "the sequence is stopped, and was not recovered automatically: {reason}"
             ),
         }
     }
@@ -319,26 +341,20 @@ impl Automatic {
             let is_recovered = match outcome {
                 Outcome::Moved(_) => true,
                 Outcome::Kept { .. } if !may_resume => return,
-                Outcome::Kept { .. } => self.guard().is_recovering(&name),
+                Outcome::Kept { .. } => self.queue().is_recovering(&name),
                 Outcome::Ignored => {
-                    return self.guard().finish(&name, self.guard().is_stopped(&name));
+                    return self.queue().finish(&name, self.queue().is_stopped(&name));
                 }
-                Outcome::Refused(_) => return self.guard().finish(&name, true),
+                Outcome::Refused(_) => return self.queue().finish(&name, true),
             };
             if is_recovered {
                 resume_recovered(&self.store, &name, self.entropy.clone()).await;
                 // Without the notice, a client that has not opted in stays stopped.
-                drop(self.notify(&name).await);
+                drop(self.catalog(0).post(NoticeKind::Change, &name).await);
             }
-            self.guard().finish(&name, false);
+            self.queue().finish(&name, false);
         });
         conclusions.buffer_unordered(CONCURRENCY).collect::<()>().await;
-    }
-
-    async fn notify(&self, name: &SequenceName) -> Result<(), Error> {
-        let (store, (rng, deadline)) = (&**self.store.store(), self.catalog(0).begin().await?);
-        let post = || Box::pin(Notice::post(store, NoticeKind::Change, name, deadline)) as _;
-        self.store.retry_read(&rng, deadline, post).await
     }
 }
 
@@ -363,23 +379,19 @@ impl Catalog {
                 (self.store.location_arc().clone(), Some(source.error.clone()));
             return Err(Error::Unavailable { location, waited: self.timeout, source });
         }
-        Ok(plan.blockers.first().map(ToString::to_string))
+        Ok(match plan.evidence.verdict() {
+            // Only an operator knows which evidence is missing, or whether a clone was dropped.
+            Verdict::InDoubt => Some("it awaits an operator's recovery".to_owned()),
+            Verdict::DropLost => Some("a store with the same names has dropped it".to_owned()),
+            _ => plan.blockers.first().map(ToString::to_string),
+        })
     }
 
-    /// S26: returns whether a sequence is meant to be dropped, and drops it again if the store has
-    /// lost that. Another system may have issued its IDs since.
-    async fn keep_dropped(&self, sequence: &SequenceName) -> Result<bool, Error> {
-        let (rng, deadline) = self.begin().await?;
-        let read = || Box::pin(self.store.locations().has_drop(sequence, deadline)) as _;
-        let is_dropped: bool = self.store.retry_read(&rng, deadline, read).await?;
-        // Read the note again after the row, or a concurrent revival would look like a lost drop.
-        if is_dropped
-            && self.read_row(sequence).await?.0.is_some_and(|row| !row.retired)
-            && self.store.retry_read(&rng, deadline, read).await?
-        {
-            self.drop(sequence).await?;
-            tracing::warn!(%sequence, "dropped the sequence again, because the store had lost its drop");
+    /// Makes every client refuse a sequence until an operator has recovered it (S25).
+    async fn stop(&self, name: &SequenceName) -> Result<(), Error> {
+        if !self.read_entry(Kind::Margin, name).await?.is_some_and(|entry| entry.is_open) {
+            self.set_entry(Kind::Margin, name, true, Uuid::nil()).await?;
         }
-        Ok(is_dropped)
+        self.notify_of_rollback(name).await
     }
 }

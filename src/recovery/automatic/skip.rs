@@ -4,10 +4,10 @@ use super::{Automatic, Outcome};
 use crate::catalog::Catalog;
 use crate::error::Error;
 use crate::evidence::Losses;
-use crate::recovery::plan::{MARGIN_IDS, margin_for};
+use crate::recovery::plan::{MARGIN_IDS, margin_for, max_margin};
 use crate::recovery::{Action, Plan, RecoveryOptions};
 use crate::runtime::Tag;
-use crate::store::{RecordPage, Row, day};
+use crate::store::Row;
 use crate::values::{LamportTimestamp, SequenceName};
 
 /// How many of the latest records are searched for the largest block, on each of two days.
@@ -46,7 +46,7 @@ impl Automatic {
         plan.is_conditional = !is_last_attempt;
         let refusal = if lost_writes(&plan, &row).iter().any(|it| !it.is_skip && it.ids > margin) {
             Some("it has lost more IDs than the margin".to_owned())
-        } else if margin > row.definition().remaining(row.timestamp.value) / 100 {
+        } else if margin > max_margin(row.definition().remaining(row.timestamp.value)) {
             Some("the margin exceeds 1% of its remaining IDs".to_owned())
         } else if plan.action == Action::Restore {
             Some("its row does not match its creation record".to_owned())
@@ -102,15 +102,6 @@ fn lost_writes(plan: &Plan, row: &Row) -> Vec<LostWrite> {
 
 /// Returns the default margin for the busiest client, whose block need not be the latest.
 async fn margin(catalog: &Catalog, plan: &Plan) -> Result<u64, Error> {
-    let (evidence, store) = (&plan.evidence, &catalog.store);
-    let (definition, mut recent) = (evidence.definition.unwrap_or_default(), Vec::new());
-    if let (Some(records), Some(last)) = (store.store().records(), &evidence.record) {
-        for day in [day(last.at), day(last.at).saturating_sub(1)] {
-            let page = RecordPage::furthest(day, definition, RECORDS_PER_DAY);
-            let (rng, deadline) = catalog.begin().await?;
-            let read = || records.read_records(&evidence.name, page, deadline);
-            recent.extend(store.retry_read(&rng, deadline, read).await?);
-        }
-    }
-    Ok(margin_for(&recent, definition))
+    let recent = catalog.recent_records(&plan.evidence, RECORDS_PER_DAY).await?;
+    Ok(margin_for(&recent, plan.evidence.definition.unwrap_or_default()))
 }

@@ -19,10 +19,9 @@ impl Catalog {
     ) -> Result<(), Error> {
         let related = evidence.applicable.iter().map(|found| found.watermark.instance);
         let instances = related.chain([evidence.watermarks.instance]).collect();
-        let (rng, deadline) = self.begin().await?;
         let (locations, name) = (self.store.locations(), &evidence.name);
-        let sources = || Box::pin(locations.key_sources(name, &instances, deadline)) as _;
-        let mut sources: Vec<KeySource> = self.store.retry_read(&rng, deadline, sources).await?;
+        let sources = |until| Box::pin(locations.key_sources(name, &instances, until)) as _;
+        let mut sources: Vec<KeySource> = self.retry(sources).await?;
         // Otherwise a concurrent reservation could seem to have bypassed the independent store.
         sources.sort_by_key(|source| source.origin.kind == WatermarkKind::Independent);
         for source in sources {
@@ -51,9 +50,8 @@ impl Catalog {
     ) -> Result<Result<u64, StoreError>, Error> {
         let (mut after, mut count) = (None, 0);
         loop {
-            let (rng, deadline) = self.begin().await?;
-            let read = || store.scan_watermarks(scope, after.as_ref(), deadline);
-            let page = match self.store.retry_read(&rng, deadline, read).await {
+            let read = |until| store.scan_watermarks(scope, after.as_ref(), until);
+            let page = match self.retry(read).await {
                 Ok(page) if page.is_empty() => return Ok(Ok(count)),
                 Ok(page) => page,
                 Err(

@@ -5,7 +5,7 @@ use super::{Input, Proposal, Recovery, Timeouts};
 use crate::catalog::Catalog;
 use crate::error::Error;
 use crate::recovery::{Action, Concern, Plan, transfer};
-use crate::store::StoreErrorKind;
+use crate::store::{NoticeKind, StoreErrorKind};
 
 impl<I: Input> Recovery<I> {
     pub(super) async fn apply(&mut self) -> Result<(), Error> {
@@ -36,27 +36,24 @@ impl<I: Input> Recovery<I> {
             return Err(not_notified(error.clone()));
         }
         if self.has_loss() && self.omitted().next().is_none() {
-            self.forget_hosts().await?;
+            // These hosts must not count in the next recovery.
+            self.close_hosts().await?;
         }
         Ok(())
     }
 
-    /// Notes which sequences need the margin. Recovering a sequence erases its proof of lost
-    /// writes, so a later run could not tell.
+    /// Stops the sequences that need the margin, until they have moved by it.
     async fn open_margins(&mut self) -> Result<(), Error> {
         let in_doubt = self.candidates.iter().filter(|candidate| candidate.options.is_in_doubt);
         let mut in_doubt: Vec<_> = in_doubt.collect();
         // An open entry makes a loss count as known, so the sequences that show one come last.
         in_doubt.sort_by_key(|candidate| candidate.shows_loss());
-        let tag = match self.unfinished_recovery().filter(|_| !self.has_new_loss) {
+        let tag = match self.margins.unfinished_recovery().filter(|_| !self.has_new_loss) {
             Some(tag) => tag,
             None => self.catalog.begin().await?.0.creation()?,
         };
         for candidate in in_doubt {
-            match self.margins.open(&candidate.name, tag).await {
-                Err(Error::Refused { .. }) if self.options.ignore_unreadable => {}
-                result => result?,
-            }
+            self.margins.set(&self.catalog, candidate, true, tag).await?;
         }
         Ok(())
     }
@@ -96,11 +93,15 @@ impl<I: Input> Recovery<I> {
         // A closed entry also lets the same command recognize its repetition.
         let has_used_margin = candidate.options.margin > Some(0)
             && candidate.plan().is_ok_and(|plan| plan.action.is_change());
-        if self.margins.is_open(&candidate.name) || has_used_margin {
-            match self.margins.close(&candidate.name).await {
-                Err(Error::Refused { .. }) if self.options.ignore_unreadable => {}
-                result => result?,
-            }
+        let was_open = self.margins.is_open(&candidate.name);
+        if was_open || has_used_margin {
+            let tag = self.margins.tag(&candidate.name).unwrap_or_default();
+            self.margins.set(&self.catalog, candidate, false, tag).await?;
+        }
+        // S20: the earlier notice came while the entry still stopped the sequence.
+        if was_open && let Err(error) = self.catalog.post(NoticeKind::Change, &candidate.name).await
+        {
+            self.catalog.notice_error.get_or_init(|| error);
         }
         Ok(())
     }
@@ -121,7 +122,7 @@ impl<I: Input> Recovery<I> {
             }
         }
         self.check_plans()?;
-        self.record_host().await
+        self.announce_host().await
     }
 
     fn check_plans(&self) -> Result<(), Error> {
@@ -134,6 +135,7 @@ impl<I: Input> Recovery<I> {
 /// keys of one that is in doubt (S19).
 async fn stop(catalog: &Catalog, candidate: &Candidate) -> Result<(), Error> {
     let Ok(plan) = candidate.plan() else { return Ok(()) };
+    catalog.repair(plan).await?;
     let is_left = !candidate.is_included() || plan.action == Action::Blocked;
     if is_left {
         catalog.publish(plan).await?;

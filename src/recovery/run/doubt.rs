@@ -3,17 +3,10 @@
 //! A crash or a restore rarely affects only one sequence. Unless the evidence is complete, a loss
 //! in any sequence therefore puts all of them *in doubt*, and each moves by the margin.
 
-use std::time::Duration;
-
-use uuid::Uuid;
-
 use super::candidate::Candidate;
 use super::{Input, Recovery};
 use crate::recovery::{Action, Concern, Plan};
 use crate::values::SequenceName;
-
-/// How long after a run the same command counts as its repetition, and not as a new recovery.
-const REPETITION: Duration = Duration::from_secs(3600);
 
 impl<I: Input> Recovery<I> {
     /// Revises the plans in the light of all sequences.
@@ -58,8 +51,7 @@ impl<I: Input> Recovery<I> {
     /// Adds the concerns that depend on the whole run.
     fn qualify_plans(&mut self) {
         let has_loss = self.has_loss();
-        let is_settled = self.options.is_complete.is_some()
-            || self.margins.entries.values().any(|entry| entry.age() < REPETITION);
+        let is_settled = self.options.is_complete.is_some() || self.margins.has_recent_entry();
         for proposal in self.candidates.iter_mut().flat_map(|it| it.proposal.as_mut()) {
             let plan = proposal.plan_mut();
             let is_unused_margin =
@@ -79,19 +71,13 @@ impl<I: Input> Recovery<I> {
     /// Returns whether the operator or an earlier run has put a sequence in doubt.
     pub(super) fn is_declared_in_doubt(&self, name: &SequenceName, is_selected: bool) -> bool {
         if self.margins.is_open(name) {
-            return true;
+            // Complete evidence makes up for a skip that automatic recovery has refused.
+            return self.margins.is_unfinished(name) || self.options.answer() != Some(true);
         }
         // A run that continues another must not move the finished sequences again.
-        let tag = self.margins.entries.get(name).map(|entry| entry.tag());
-        let is_finished = tag.is_some() && tag == self.unfinished_recovery();
+        let tag = self.margins.tag(name);
+        let is_finished = tag.is_some() && tag == self.margins.unfinished_recovery();
         is_selected && self.options.is_complete == Some(false) && !is_finished
-    }
-
-    /// Returns the tag of the journal entries that a recent run has left open.
-    pub(super) fn unfinished_recovery(&self) -> Option<Uuid> {
-        let open = self.margins.entries.values().filter(|entry| entry.is_open());
-        let latest = open.min_by_key(|entry| entry.age())?;
-        (latest.age() < REPETITION).then(|| latest.tag())
     }
 
     /// Returns whether a sequence shows lost writes that no earlier run has dealt with.
@@ -99,8 +85,9 @@ impl<I: Input> Recovery<I> {
         // If the operator names the sequence, its list may describe another store.
         let is_listed = candidate.options.saved.iter().any(|saved| !saved.is_dropped);
         let is_missing = candidate.plan().is_ok_and(|plan| plan.evidence.row.is_none());
-        (candidate.shows_loss() || (self.names.is_empty() && is_listed && is_missing))
-            && !self.margins.is_open(&candidate.name)
+        let is_loss = candidate.shows_loss() || (self.names.is_empty() && is_listed && is_missing);
+        (is_loss && !self.margins.is_unfinished(&candidate.name))
+            || candidate.plan().is_ok_and(|plan| plan.evidence.decisions().show_loss())
     }
 }
 

@@ -1,11 +1,12 @@
 //! Selects the sequences of a recovery, and gathers their evidence.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::candidate::Candidate;
 use super::{Input, Proposal, Recovery, Timeouts};
 use crate::error::Error;
+use crate::evidence::{Entry, Kind};
 use crate::recovery::parent::KEY_MARGIN_IDS;
 use crate::recovery::plan::MARGIN_IDS;
 use crate::recovery::{Inventory, RecoveryOptions};
@@ -34,7 +35,7 @@ impl<I: Input> Recovery<I> {
         // A mistyped name would otherwise stay unfinished forever.
         let is_known =
             |name: &SequenceName| inventory.names.contains(name) || selected.contains(name);
-        self.margins.entries.retain(|name, entry| is_known(name) || !entry.is_open());
+        self.margins.0.retain(|name, entry| is_known(name) || !entry.is_open);
         let unfinished = inventory.names.iter().filter(|name| self.margins.is_open(name));
         let first: BTreeSet<_> = unfinished.chain(&selected).cloned().collect();
         self.examine(&first, &selected, &inventory).await?;
@@ -62,8 +63,17 @@ impl<I: Input> Recovery<I> {
             let error = StoreError::new(StoreErrorKind::Refused, unreadable.to_string());
             return Err(self.catalog.store.refused(error));
         }
-        match self.margins.read().await {
-            Err(Error::Refused { .. }) if !self.unlisted.is_empty() => Ok(()),
+        self.margins.0 = self.list_entries(Kind::Margin).await?;
+        Ok(())
+    }
+
+    /// Lists the journal's entries, unless the operator has been told that they are unreadable.
+    pub(super) async fn list_entries(
+        &self,
+        kind: Kind,
+    ) -> Result<BTreeMap<SequenceName, Entry>, Error> {
+        match self.catalog.list_entries(kind).await {
+            Err(Error::Refused { .. }) if !self.unlisted.is_empty() => Ok(BTreeMap::new()),
             result => result,
         }
     }
@@ -84,6 +94,13 @@ impl<I: Input> Recovery<I> {
             options.is_in_doubt = self.is_declared_in_doubt(name, is_selected);
             let proposal = Proposal::gather(&self.catalog, name, &options, &mut self.input).await?;
             timeouts.check(proposal.as_ref().err())?;
+            // Another location may have an entry that the store has lost.
+            let entry =
+                proposal.as_ref().ok().and_then(|it| it.plan().evidence.decisions().margin());
+            if let Some(entry) = entry.filter(|entry| entry.is_open || self.margins.is_open(name)) {
+                self.margins.0.insert(name.clone(), entry);
+                options.is_in_doubt = self.is_declared_in_doubt(name, is_selected);
+            }
             let candidate = Candidate { name: name.clone(), options, is_selected, proposal };
             self.has_new_loss |= self.proves_new_loss(&candidate);
             self.candidates.push(candidate);

@@ -6,11 +6,10 @@ use std::time::Duration;
 use uuid::Uuid;
 
 use super::{Input, Recovery};
-use crate::catalog::journal::{self, Journal};
 use crate::error::Error;
-use crate::evidence::{FoundWatermark, WatermarkKind};
+use crate::evidence::{FoundWatermark, Kind, WatermarkKind};
 use crate::runtime::process;
-use crate::store::{RecordPage, StoreError, StoreErrorKind, day};
+use crate::store::{StoreError, StoreErrorKind};
 use crate::values::SequenceName;
 
 /// How many of a sequence's latest records are searched for hosts, on each of two days.
@@ -32,8 +31,8 @@ impl<I: Input> Recovery<I> {
     #[doc(hidden)]
     pub async fn hosts(&self) -> Result<Vec<Host>, Error> {
         let this = self.this_host();
-        let entries = self.read_hosts().await?.entries.into_iter();
-        let others = entries.filter(|(name, entry)| entry.is_open() && Some(name) != this.as_ref());
+        let entries = self.list_entries(Kind::Host).await?.into_iter();
+        let others = entries.filter(|(name, entry)| entry.is_open && Some(name) != this.as_ref());
         let mut hosts: Vec<_> = (others.map(|(name, entry)| (name, entry.age())))
             .chain(this.clone().map(|name| (name, Duration::ZERO)))
             .map(|(name, age)| Host { name: name.to_string(), published: Some(age) })
@@ -59,7 +58,7 @@ impl<I: Input> Recovery<I> {
         names.into_iter().find_map(|name| SequenceName::new(name).ok())
     }
 
-    pub(super) async fn record_host(&self) -> Result<(), Error> {
+    pub(super) async fn announce_host(&self) -> Result<(), Error> {
         let Some(name) = self.this_host() else {
             // Only a directory that the operator has chosen is known to be the clients'.
             let origins = self.catalog.store.watermark_origins();
@@ -77,41 +76,21 @@ impl<I: Input> Recovery<I> {
             return Err(self.catalog.store.refused(error));
         };
         // Unlike the watermarks, this write fails if the store's table cannot be written.
-        self.read_hosts().await?.open(&name, Uuid::nil()).await
+        self.catalog.set_entry(Kind::Host, &name, true, Uuid::nil()).await
     }
 
-    /// Closes the entries of all hosts, so that they do not count in the next recovery.
-    pub(super) async fn forget_hosts(&self) -> Result<(), Error> {
-        let mut hosts = self.read_hosts().await?;
-        for (name, _) in hosts.entries.clone().iter().filter(|(_, entry)| entry.is_open()) {
-            hosts.close(name).await?;
-        }
-        Ok(())
-    }
-
-    async fn read_hosts(&self) -> Result<Journal, Error> {
-        let mut hosts = Journal::new(&self.catalog, journal::HOSTS);
-        match hosts.read().await {
-            Err(Error::Refused { .. }) if !self.unlisted.is_empty() => Ok(hosts),
-            result => result.map(|()| hosts),
+    pub(super) async fn close_hosts(&self) -> Result<(), Error> {
+        match self.catalog.close_entries(Kind::Host).await {
+            Err(Error::Refused { .. }) if !self.unlisted.is_empty() => Ok(()),
+            result => result,
         }
     }
 
     async fn recorded_hosts(&self) -> Result<BTreeSet<String>, Error> {
-        let (mut hosts, store) = (BTreeSet::new(), &self.catalog.store);
-        let Some(records) = store.store().records() else { return Ok(hosts) };
+        let mut hosts = BTreeSet::new();
         for plan in self.candidates.iter().flat_map(|candidate| candidate.plan()) {
-            let evidence = &plan.evidence;
-            let (Some(last), Some(definition)) = (&evidence.record, evidence.definition) else {
-                continue;
-            };
-            for day in [day(last.at), day(last.at).saturating_sub(1)] {
-                let page = RecordPage::furthest(day, definition, RECORDS_PER_DAY);
-                let (rng, deadline) = self.catalog.begin().await?;
-                let read = || records.read_records(&evidence.name, page, deadline);
-                let found = store.retry_read(&rng, deadline, read).await?;
-                hosts.extend(found.iter().map(|record| host_of(&record.client).to_owned()));
-            }
+            let records = self.catalog.recent_records(&plan.evidence, RECORDS_PER_DAY).await?;
+            hosts.extend(records.iter().map(|record| host_of(&record.client).to_owned()));
         }
         Ok(hosts)
     }

@@ -6,6 +6,7 @@ mod doubt;
 mod gather;
 mod hosts;
 mod input;
+mod margins;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,9 +15,9 @@ use self::candidate::Candidate;
 pub(super) use self::candidate::Proposal;
 pub use self::hosts::Host;
 pub use self::input::Input;
+use self::margins::Margins;
 use super::{Plan, RecoveryOptions, Unreadable};
 use crate::catalog::Catalog;
-use crate::catalog::journal::{self, Journal};
 use crate::error::{Error, Suggestion, invalid};
 use crate::values::SequenceName;
 
@@ -53,7 +54,7 @@ pub struct Recovery<I = ()> {
     /// The sequences of the latest run.
     candidates: Vec<Candidate>,
     /// The sequences that have yet to move by the margin.
-    margins: Journal,
+    margins: Margins,
     /// The watermark locations that could not be listed.
     unlisted: Vec<Unreadable>,
     /// Whether the run has found lost writes that no earlier run has dealt with.
@@ -79,7 +80,7 @@ impl<I: Input> Recovery<I> {
             names: BTreeSet::new(),
             input,
             candidates: Vec::new(),
-            margins: Journal::new(catalog, journal::MARGINS),
+            margins: Margins::default(),
             unlisted: Vec::new(),
             has_new_loss: false,
             is_unanswered: false,
@@ -219,7 +220,7 @@ impl<I: Input> Recovery<I> {
         // S5: sequences may have stopped on the caller's handle.
         self.catalog.store = self.catalog.store.fresh();
         self.catalog.notice_error = Arc::default();
-        self.margins = Journal::new(&self.catalog, journal::MARGINS);
+        self.margins = Margins::default();
         self.candidates.clear();
         (self.has_new_loss, self.is_unanswered) = (false, false);
         Ok(())

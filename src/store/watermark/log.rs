@@ -13,7 +13,7 @@ use crate::values::SequenceName;
 pub(super) type Contents = BTreeMap<SequenceName, Vec<DurableWatermark>>;
 
 /// Returns the checksum of `text`.
-pub(super) fn crc(text: &str) -> u64 {
+pub(crate) fn crc(text: &str) -> u64 {
     static CRC: Crc<u64, Table<16>> = Crc::<u64, Table<16>>::new(&CRC_64_XZ);
     CRC.checksum(text.as_bytes())
 }

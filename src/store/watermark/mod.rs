@@ -11,6 +11,7 @@ use uuid::Uuid;
 pub use self::directory::WatermarkDirectory;
 #[cfg(fuzzing)]
 pub use self::log::check_compaction;
+pub(crate) use self::log::crc;
 pub use self::value::DurableWatermark;
 use super::StoreFuture;
 use crate::values::SequenceName;

@@ -6,7 +6,7 @@ use std::str::FromStr;
 use uuid::Uuid;
 
 use crate::store::{Row, StoreError, StoreErrorKind};
-use crate::values::{Definition, LamportTimestamp};
+use crate::values::Definition;
 
 /// A confirmed state of a sequence's row. A row that is later found behind it was rolled back.
 ///
@@ -28,12 +28,6 @@ impl DurableWatermark {
             row.timestamp.node = Uuid::nil();
         }
         Self { row: Row { retired: false, written: None, ..row }, instance }
-    }
-
-    /// Creates an entry of the journal, which belongs to no sequence or store instance.
-    pub(crate) fn journal_entry(timestamp: LamportTimestamp) -> Self {
-        let row = Row { timestamp, created: None, definition: None, retired: false, written: None };
-        Self::new(row, Uuid::nil())
     }
 
     /// Returns whether `row` is missing, is behind this watermark, or has the same value from

@@ -1,6 +1,6 @@
 //! Model checking for the `lamport-seq` protocols.
 //!
-//! The [`sequence`], [`rollback`], [`keys`], [`crash`] and [`lease`] models are explored
+//! The [`sequence`], [`rollback`], [`keys`], [`crash`], [`moves`] and [`lease`] models are explored
 //! exhaustively. The [`checker`] verifies their invariants under the rules of `docs/design.md`,
 //! then breaks each rule in turn and finds the shortest counterexample. The [`document`] module
 //! renders the counterexamples as `verification/counterexamples.md`, which also states the models'
@@ -23,5 +23,6 @@ pub mod crash;
 pub mod document;
 pub mod keys;
 pub mod lease;
+pub mod moves;
 pub mod rollback;
 pub mod sequence;

@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use clap::Parser;
 use lamport_seq_model::checker::report::{check_case, check_setup};
 use lamport_seq_model::checker::suite::{Case, Scenario, Suite};
-use lamport_seq_model::{crash, document, keys, lease, rollback, sequence};
+use lamport_seq_model::{crash, document, keys, lease, moves, rollback, sequence};
 
 /// Model-check the protocol under its rules, then with each rule broken in turn
 #[derive(Parser)]
@@ -56,6 +56,7 @@ fn main() -> ExitCode {
             run(&rollback::SUITE, &args),
             run(&keys::SUITE, &args),
             run(&crash::SUITE, &args),
+            run(&moves::SUITE, &args),
         ]
         .concat()
     };

@@ -7,7 +7,7 @@ use lamport_seq_model::checker::report::{check_case, check_setup};
 use lamport_seq_model::checker::suite::{Case, Outcome, Scenario, Suite};
 use lamport_seq_model::lease::{self, quorum};
 use lamport_seq_model::sequence::setup::Setup;
-use lamport_seq_model::{crash, document, keys, rollback, sequence};
+use lamport_seq_model::{crash, document, keys, moves, rollback, sequence};
 
 fn assert_passes((report, passed): (String, bool)) {
     assert!(passed, "{report}");
@@ -86,6 +86,11 @@ fn crash_counterexamples_disappear_under_the_unmodified_rules() {
 }
 
 #[test]
+fn move_properties_hold() {
+    assert_holds(&moves::SUITE);
+}
+
+#[test]
 fn a_vacuous_setup_fails() {
     let (report, passed) = check_setup(&Setup::processes(1, 1));
     assert!(!passed, "{report}");
@@ -132,6 +137,7 @@ fn case_names_are_unique_and_only_known_limitations_use_unmodified_rules() {
         names(&rollback::SUITE),
         names(&keys::SUITE),
         names(&crash::SUITE),
+        names(&moves::SUITE),
     ]
     .into_iter()
     .unzip();
@@ -170,6 +176,7 @@ fn the_design_links_to_every_case() {
         names(&rollback::SUITE).0,
         names(&keys::SUITE).0,
         names(&crash::SUITE).0,
+        names(&moves::SUITE).0,
     ]
     .concat()
     {

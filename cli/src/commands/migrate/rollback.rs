@@ -11,9 +11,8 @@ use crate::exit::Exit;
 /// Return ID allocation to the source, after every ID that the target has reserved
 ///
 /// Drops each sequence to prevent further reservations, then advances the source counter and
-/// removes its fence. Stop clients that use `Verify::OnDoubt` first: they do not notice the drop. A
-/// new plan can recreate the sequences later. If the store has lost writes, run `lseq recover`
-/// first.
+/// removes its fence. A new plan can recreate the sequences later. If the store has lost writes,
+/// run `lseq recover` first.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Exits with 1 if any sequence cannot be rolled back; its source stays fenced or closed, and the

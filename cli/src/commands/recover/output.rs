@@ -23,6 +23,8 @@ pub(super) fn text(plan: &Plan, sources: &[Source], is_executed: bool) -> String
         (Action::Restore, true) => "restored",
         (Action::Revive, false) => "would revive",
         (Action::Revive, true) => "revived",
+        (Action::Drop, false) => "would drop again",
+        (Action::Drop, true) => "dropped again",
         (Action::Skip, _) => "skipped",
         _ => action.as_str(),
     };

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::error::{Error, StopCause};
-use crate::evidence::{Urgency, WatermarkReport};
+use crate::evidence::{Urgency, Verdict, WatermarkReport};
 use crate::handle::StoreHandle;
 use crate::protocol::{Protocol, Retry, Verify};
 use crate::runtime::{ClientRng, Entropy};
@@ -98,10 +98,13 @@ impl Protocol {
         let Err(stop) = self.state.check() else { return Ok(()) };
         let mut retry = Retry::until(deadline);
         // S17: read the watermarks before the row.
-        let evidence = self.read_evidence(Urgency::Immediate, &mut retry).await?;
+        let mut evidence = self.read_evidence(Urgency::Immediate, &mut retry).await?;
+        evidence.decisions = self.refresh_decisions(deadline).await?;
         let found = self.read_unchecked(&mut retry).await?;
-        let is_usable =
-            |row: &Row| !row.retired && !row.is_awaiting_recovery() && row.validate().is_ok();
+        let is_usable = |row: &Row| {
+            let verdict = evidence.verdict(Some(row));
+            matches!(verdict, Verdict::Continue | Verdict::Behind(_)) && row.validate().is_ok()
+        };
         let Some(row) = found.filter(is_usable) else {
             return Err(stop.into());
         };
@@ -151,6 +154,8 @@ impl Protocol {
         let is_passed = |old: &DurableWatermark| {
             direction(&old.row) == direction(row) && !old.contradicts(Some(row))
         };
-        is_resolved && known.iter().all(is_passed) && evidence.contradiction(Some(row)).is_none()
+        is_resolved
+            && known.iter().all(is_passed)
+            && evidence.verdict(Some(row)) == Verdict::Continue
     }
 }

@@ -4,9 +4,9 @@
 //! checks that:
 //!
 //! - no ID is issued twice;
-//! - every server can reserve from every sequence after the faults end;
+//! - every server can reserve from every sequence after the faults end, unless it cannot skip;
 //! - no sequence skips ahead, unless the cluster can lose writes and there is no independent store;
-//! - no recovery moves a sequence whose drop was lost.
+//! - a sequence whose drop was lost issues no further ID, and no recovery moves it.
 
 mod monitor;
 mod nemesis;
@@ -35,6 +35,8 @@ const BUFFERED: &str = "orders";
 const STRICT: &str = "invoices";
 /// Has a counter for each key. Only an independent store protects it.
 const PER_KEY: &str = "tickets";
+/// Has too few IDs for a skip, so it must stop after a power loss.
+const BOUNDED: &str = "seats";
 /// Is dropped just before the first power loss, if there is an independent store.
 const DROPPED: &str = "retired";
 
@@ -127,6 +129,7 @@ impl Scenario {
     fn sequences(&self) -> &'static [&'static str] {
         match self.deployment {
             Deployment::Independent => &[BUFFERED, STRICT, PER_KEY, DROPPED],
+            Deployment::Unsynced => &[BUFFERED, STRICT, BOUNDED],
             _ => &[BUFFERED, STRICT],
         }
     }
@@ -140,6 +143,11 @@ impl Scenario {
         for name in self.sequences().iter().copied() {
             let increment = self.rng.choose(&[1, 1, 3, -1, -2]).copied().unwrap_or(1);
             let definition = Definition::builder().increment_by(increment).strict(name == STRICT);
+            let definition = match name {
+                BOUNDED if increment > 0 => definition.max_value(999_999),
+                BOUNDED => definition.min_value(-999_999),
+                _ => definition,
+            };
             let definition = definition.build().expect("the definition is valid");
             if name == PER_KEY {
                 self.catalog().create_per_key(name, Definition::default()).await?;

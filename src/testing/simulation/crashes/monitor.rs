@@ -12,6 +12,8 @@ pub(super) struct Monitor(Mutex<State>);
 struct State {
     /// Each ID with its sequence and key.
     issued: BTreeSet<(&'static str, u64, i64)>,
+    /// A dropped sequence, and the magnitude of its final value.
+    dropped: Option<(&'static str, u64)>,
     is_healed: bool,
     violations: Vec<String>,
 }
@@ -23,6 +25,14 @@ impl Monitor {
         if !state.issued.insert((name, key, id)) {
             state.violations.push(format!("ID {id} of {name} was issued twice"));
         }
+        if state.dropped.is_some_and(|(dropped, last)| dropped == name && id.unsigned_abs() > last)
+        {
+            state.violations.push(format!("ID {id} of {name} was reserved after its drop"));
+        }
+    }
+
+    pub(super) fn dropped(&self, name: &'static str, value: i64) {
+        lock(&self.0).dropped = Some((name, value.unsigned_abs()));
     }
 
     pub(super) fn heal(&self) {

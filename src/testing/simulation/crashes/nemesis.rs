@@ -110,7 +110,10 @@ impl<'a> Nemesis<'a> {
 
     async fn drop_sequence(&self) {
         match self.scenario.catalog().drop(DROPPED).await {
-            Ok(_) => self.scenario.count("drop"),
+            Ok(info) => {
+                self.scenario.monitor.dropped(DROPPED, info.timestamp.value);
+                self.scenario.count("drop");
+            }
             Err(error) => self.scenario.monitor.report(format!("cannot drop {DROPPED}: {error}")),
         }
     }

@@ -7,7 +7,7 @@ use futures_util::future::{join_all, select};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use super::{BUFFERED, DROPPED, PER_KEY, STRICT, Scenario};
+use super::{BOUNDED, BUFFERED, DROPPED, PER_KEY, STRICT, Scenario};
 use crate::error::Error;
 use crate::evidence::WatermarkOptions;
 use crate::handle::StoreHandle;
@@ -120,6 +120,9 @@ impl Caller<'_> {
         while self.name != DROPPED {
             match self.call(true).await {
                 Ok(()) if healed.elapsed() > OBSERVATION_TIME => return,
+                Err(Error::Stopped(_)) if self.name == BOUNDED => {
+                    return self.scenario.count("skip refused");
+                }
                 Err(error) if healed.elapsed() > RECOVERY_TIME => {
                     return monitor.report(format!("{} did not recover: {error}", self.name));
                 }

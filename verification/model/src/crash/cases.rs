@@ -12,7 +12,7 @@ pub(super) const SECTIONS: [Section<Setup>; 2] = [
 const TWO_CRASHES: Setup = Setup { crashes: 2, ..Setup::BASE };
 const INDEPENDENT: Setup = Setup { independent: true, ..Setup::BASE };
 
-const REQUIRED: [Case<Setup>; 14] = [
+const REQUIRED: [Case<Setup>; 15] = [
     Case {
         name: "unchecked-after-write",
         rule: "S24",
@@ -116,6 +116,14 @@ const REQUIRED: [Case<Setup>; 14] = [
         rules: Some(Flaw::LostSkipCounted),
         setup: TWO_CRASHES,
         outcome: Outcome::Violates(NO_LASTING_STOP),
+    },
+    Case {
+        name: "refused-skip-resumed",
+        rule: "S25",
+        description: "a sequence whose skip is refused continues without it",
+        rules: Some(Flaw::RefusedSkipResumed),
+        setup: Setup { bounded: true, ..Setup::BASE },
+        outcome: Outcome::Violates(UNIQUE),
     },
     Case {
         name: "drop-record-ignored",

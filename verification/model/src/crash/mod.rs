@@ -18,11 +18,12 @@ use crate::checker::trace::Trace;
 pub const SUITE: Suite<Setup> =
     Suite { exhaustive: &setups(3, 2), quick: &setups(2, 1), sections: &cases::SECTIONS };
 
-const fn setups(reservations: u8, restarts: u8) -> [Setup; 4] {
+const fn setups(reservations: u8, restarts: u8) -> [Setup; 5] {
     let base = Setup { reservations, restarts, ..Setup::BASE };
     let twice = Setup { crashes: 2, restarts: restarts - 1, ..base };
     let independent = Setup { independent: true, lost_ids: reservations, ..base };
-    [base, twice, Setup { crashes: 2, ..independent }, Setup { drop: true, ..independent }]
+    let bounded = Setup { bounded: true, ..twice };
+    [base, twice, bounded, Setup { crashes: 2, ..independent }, Setup { drop: true, ..independent }]
 }
 
 impl Scenario for Setup {

@@ -16,6 +16,7 @@ pub(super) enum Event {
     Resumed,
     Burned,
     SkipShared,
+    SkipRefused,
 }
 
 impl From<Event> for u16 {
@@ -29,13 +30,19 @@ pub(super) fn all(setup: Setup) -> Vec<Property<CrashModel>> {
     let mut all = vec![
         always(UNIQUE, |_, state| state.violation != Some(Violation::Duplicate)),
         always(NO_REVIVAL, |_, state| state.violation != Some(Violation::Revival)),
-        sometimes("a server issues an ID from a recovered row", |model, _| {
-            model.coverage.contains(Event::Resumed)
-        }),
         sometimes("a crash burns a confirmed ID", |model, _| {
             model.coverage.contains(Event::Burned)
         }),
     ];
+    all.push(if setup.bounded {
+        sometimes("a refused skip stops the sequence", |model, _| {
+            model.coverage.contains(Event::SkipRefused)
+        })
+    } else {
+        sometimes("a server issues an ID from a recovered row", |model, _| {
+            model.coverage.contains(Event::Resumed)
+        })
+    });
     if !setup.independent {
         all.extend([
             always(NO_NEEDLESS_SKIP, |_, state| state.violation != Some(Violation::NeedlessSkip)),

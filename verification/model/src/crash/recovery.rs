@@ -88,6 +88,13 @@ impl CrashModel {
         if is_behind && !is_lost_skip && (evidence.0.value - row.value).max(1) > margin {
             return self.stop_for_good(state);
         }
+        if self.setup.bounded && !is_skipped {
+            if !self.has(Flaw::RefusedSkipResumed) {
+                state.write(|store| store.is_in_doubt = true);
+                self.coverage.record(Event::SkipRefused);
+            }
+            return self.wait();
+        }
         if self.has(Flaw::RecordedBeforeSkip) {
             state.record(index, view);
         }

@@ -76,7 +76,7 @@ impl CrashModel {
     /// Reads the row and compares it with the watermarks (S17).
     fn read(&self, state: &mut State, index: usize, evidence: Watermark) -> Phase {
         let row = state.store.row;
-        if state.store.is_dropped {
+        if state.store.is_dropped || state.store.is_in_doubt {
             return Phase::Stopped;
         }
         if evidence.contradicts(row) {

@@ -34,12 +34,15 @@ pub enum Flaw {
     StartTimesReadFirst,
     /// S25: the watermark of a lost skip counts as lost IDs.
     LostSkipCounted,
+    /// S25: a sequence whose skip is refused continues without it.
+    RefusedSkipResumed,
     /// S26: automatic recovery ignores the record of a drop.
     DropRecordIgnored,
 }
 
 /// Bounds of an exploration with two servers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "independent options")]
 pub struct Setup {
     /// Total number of IDs that the servers may reserve.
     pub reservations: u8,
@@ -53,6 +56,8 @@ pub struct Setup {
     pub independent: bool,
     /// Whether the operator drops the sequence.
     pub drop: bool,
+    /// Whether too few IDs remain for a skip.
+    pub bounded: bool,
     /// Whether no start times are recorded yet.
     pub first_use: bool,
 }
@@ -65,12 +70,13 @@ impl Setup {
         restarts: 0,
         independent: false,
         drop: false,
+        bounded: false,
         first_use: false,
     };
 
     /// Returns whether the servers must recover from every crash without an operator.
     pub(super) fn is_within_bound(self) -> bool {
-        self.independent || self.lost_ids < MARGIN
+        self.independent || (self.lost_ids < MARGIN && !self.bounded)
     }
 }
 
@@ -92,6 +98,7 @@ impl fmt::Display for Setup {
         }
         let options = [
             (self.drop, "; the operator drops the sequence"),
+            (self.bounded, "; too few IDs remain for a skip"),
             (self.first_use, "; no start times are recorded yet"),
         ];
         options.iter().filter(|(is_set, _)| *is_set).try_for_each(|(_, text)| f.write_str(text))

@@ -44,6 +44,8 @@ pub(super) struct Directory {
 pub(super) struct Store {
     pub(super) row: Position,
     pub(super) is_dropped: bool,
+    /// Whether the journal stops the sequence until an operator recovers it.
+    pub(super) is_in_doubt: bool,
     /// The latest start times that have been dealt with.
     pub(super) recorded: Option<Start>,
     /// Ghost state: how many of the writes so far were reservations.

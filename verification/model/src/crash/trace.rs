@@ -7,6 +7,11 @@ use crate::checker::trace::{Trace, client_name};
 impl Trace for CrashModel {
     fn describe_step(&self, before: &State, action: Action, after: &State) -> String {
         let (server, step) = match action {
+            Action::Step(server)
+                if self.setup.bounded && after.servers[server].phase == Phase::Waiting =>
+            {
+                (server, "REFUSES the skip, because too few IDs remain".to_owned())
+            }
             Action::Step(server) => (server, server_step(before, after, server)),
             Action::Recover(server) => {
                 (server, first_recovery_step(after.servers[server].phase).to_owned())

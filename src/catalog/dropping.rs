@@ -1,0 +1,205 @@
+//! Drops a sequence, first in the journal and then in its row, so that the drop survives lost
+//! writes (S27).
+
+use uuid::Uuid;
+
+use super::operation::Operation;
+use super::{Catalog, SequenceInfo};
+use crate::error::{Error, StopCause};
+use crate::evidence::{Decisions, Entry, Kind, Verdict};
+use crate::protocol::{Position, Retry};
+use crate::store::{Change, Row, StoreError, StoreErrorKind};
+use crate::values::SequenceName;
+
+/// Why a sequence that was moved cannot be revived.
+pub(crate) const MOVED: &str = "the sequence was moved, so give its clients the URL of the new \
+    store; to bring it back, drop it there and pass a later backup of that store with --from";
+/// Why a sequence that is being moved cannot be revived.
+pub(crate) const MOVING: &str =
+    "the move of the sequence is unfinished; run the same `move` command again";
+
+impl Catalog {
+    /// Drops a sequence, for a move to the store `target` unless that is nil.
+    pub(crate) async fn retire(
+        &self,
+        operation: &Operation,
+        target: Uuid,
+    ) -> Result<SequenceInfo, Error> {
+        let (protocol, deadline) = (&operation.protocol, operation.deadline);
+        let result = operation.retire(target).await;
+        // An earlier drop may have been interrupted before its notice.
+        if result.is_ok() || result.as_ref().is_err_and(Error::is_dropped) {
+            self.notify(protocol, deadline).await;
+        }
+        let (info, is_first) = result?;
+        // Of a drop and a move at the same time, at least one sees the other's entry.
+        let decisions = protocol.read_decisions(deadline).await.map_err(Error::after_change)?;
+        if target.is_nil()
+            && decisions.target().is_some()
+            && (is_first
+                || self.read_move(&info.name, &decisions).await?.is_some_and(|it| it.is_open))
+        {
+            let message = format!("`{}` is being moved to another store", info.name);
+            let hint =
+                "it is dropped in this store only; finish the move, then drop it in the new one";
+            return Err(self
+                .store
+                .refused(StoreError::new(StoreErrorKind::Refused, message).with_hint(hint)));
+        }
+        Ok(info)
+    }
+
+    /// Flags a row that has lost its drop, so that clients without the evidence refuse it too.
+    /// Returns whether the sequence is dropped. Evidence that may come from a clone counts only if
+    /// an operator `has_confirmed` it.
+    pub(crate) async fn repeat_drop(
+        &self,
+        name: &SequenceName,
+        has_confirmed: bool,
+    ) -> Result<bool, Error> {
+        let catalog = Self { automatic: None, ..self.for_recovery() };
+        catalog.clone().run(name, |operation| async move {
+            let (protocol, deadline) = (&operation.protocol, operation.deadline);
+            let Position { row, mut evidence, .. } = protocol.position(deadline).await?;
+            if !has_confirmed {
+                evidence.decisions = evidence.decisions.without_clones();
+            }
+            match evidence.verdict(row.as_ref()) {
+                Verdict::DropLost => {}
+                verdict => return Ok(matches!(verdict, Verdict::Dropped(_))),
+            }
+            protocol.publish_decisions(evidence.decisions, deadline).await?;
+            if let Some(target) = evidence.decisions.target() {
+                catalog.set_replaced(Some(target)).await?;
+            }
+            let Some(row) = row else { return Ok(true) };
+            let is_flagged = operation.flag(row).await?.is_some();
+            catalog.notify(protocol, deadline).await;
+            if is_flagged && !has_confirmed {
+                let sequence = protocol.name();
+                tracing::warn!(%sequence, "dropped the sequence again, because its row had lost the drop");
+            }
+            Ok(is_flagged)
+        })
+        .await
+    }
+
+    /// Returns the entry of a move that keeps a dropped sequence out of service, because another
+    /// store issues its IDs or has yet to hand them over. It is open if the move is unfinished.
+    pub(crate) async fn read_move(
+        &self,
+        name: &SequenceName,
+        decisions: &Decisions,
+    ) -> Result<Option<Entry>, Error> {
+        let entry = match self.read_entry(Kind::Move, name).await {
+            // A move needs the table of watermarks, which older installations lack.
+            Err(Error::Refused { .. }) if self.lacks_watermarks().await? => None,
+            result => result?,
+        };
+        let finished = decisions.target().map(|tag| Entry { tag, ..Entry::default() });
+        Ok(entry.filter(|entry| !entry.tag.is_nil()).or(finished))
+    }
+
+    async fn lacks_watermarks(&self) -> Result<bool, Error> {
+        let Some(table) = self.store.store().watermarks() else { return Ok(true) };
+        Ok(!self.retry(|until| table.exists(until)).await?)
+    }
+
+    /// Lets a dropped sequence be revived although a move has involved it.
+    pub(crate) async fn forget_move(&self, name: &SequenceName) -> Result<(), Error> {
+        let forget = self.run(name, |Operation { protocol, deadline, .. }| async move {
+            let has_left = protocol.position(deadline).await?.evidence.decisions.target().is_some();
+            if has_left {
+                protocol.decide(Kind::Departure, false, Uuid::nil(), deadline).await?;
+            }
+            Ok(has_left)
+        });
+        if forget.await? {
+            self.close_entries(Kind::Claim).await?;
+        }
+        self.set_entry(Kind::Move, name, false, Uuid::nil()).await?;
+        self.set_replaced(None).await
+    }
+
+    /// Declares which store has replaced this one, if any. Clients then create no sequences here.
+    pub(crate) async fn set_replaced(&self, target: Option<Uuid>) -> Result<(), Error> {
+        let name = &Kind::Replacement.name();
+        let is_replaced =
+            self.read_entry(Kind::Replacement, name).await?.is_some_and(|it| it.is_open);
+        if is_replaced || target.is_some() {
+            self.set_entry(Kind::Replacement, name, target.is_some(), target.unwrap_or_default())
+                .await?;
+        }
+        Ok(())
+    }
+}
+
+impl Operation {
+    /// Returns the dropped sequence, and whether this call has recorded the drop.
+    async fn retire(&self, target: Uuid) -> Result<(SequenceInfo, bool), Error> {
+        let (protocol, deadline, mut retry) =
+            (&self.protocol, self.deadline, Retry::until(self.deadline));
+        loop {
+            let Position { row: found, evidence, stop } = protocol.position(deadline).await?;
+            let row = self.existing().await?;
+            // The watermark links the entry to the sequence after a restore into new tables.
+            protocol.raise_unmoved(&row, deadline).await?;
+            let recorded = evidence.decisions.without_clones().drop();
+            let flagged = async {
+                let tag = recorded.map_or(target, |entry| entry.tag);
+                protocol.decide(Kind::Drop, true, tag, deadline).await?;
+                self.flag(row).await
+            };
+            let last = match flagged.await {
+                Ok(Some(last)) => last,
+                Ok(None) => {
+                    self.back_off(&mut retry).await?;
+                    continue;
+                }
+                // A client that may not write the row must not stop the sequence through the journal.
+                Err(error @ Error::Refused { .. }) if recorded.is_none() && target.is_nil() => {
+                    let undo = protocol.decide(Kind::Drop, false, target, deadline);
+                    return Err(undo.await.map_or_else(Error::after_change, |()| error));
+                }
+                Err(error) => return Err(error.after_change()),
+            };
+            if last.timestamp != row.timestamp {
+                protocol.raise_watermarks(&last, deadline).await?;
+            }
+            let found = found.map(|row| row.changed(Change::Retire));
+            let rollback = match stop.map(|stop| stop.cause.clone()) {
+                Some(StopCause::Retired) => {
+                    evidence.verdict(found.as_ref()).problem(found.as_ref())
+                }
+                cause => cause,
+            };
+            let info =
+                SequenceInfo { rollback, ..SequenceInfo::new(protocol.name().clone(), &last) };
+            return Ok((info, recorded.is_none()));
+        }
+    }
+
+    /// Flags a row as dropped, however far it has moved, and returns its final state. Returns `None`
+    /// if the sequence has been recreated or lost.
+    async fn flag(&self, mut row: Row) -> Result<Option<Row>, Error> {
+        let mut retry = Retry::until(self.deadline);
+        while !row.retired && !self.try_change(&row, Change::Retire).await? {
+            self.back_off(&mut retry).await?;
+            match self.protocol.read_unchecked(&mut retry).await? {
+                Some(found) if found.created == row.created => row = found,
+                _ => return Ok(None),
+            }
+        }
+        Ok(Some(row.changed(Change::Retire)))
+    }
+
+    /// Ends the sequence's drop in the journal. S27: this precedes the revival of its row, which
+    /// would otherwise count as a lost drop.
+    pub(super) async fn end_drop(&self) -> Result<(), Error> {
+        let Position { evidence, .. } = self.protocol.position(self.deadline).await?;
+        if evidence.decisions.drop().is_some() {
+            self.protocol.decide(Kind::Drop, false, Uuid::nil(), self.deadline).await?;
+        }
+        Ok(())
+    }
+}

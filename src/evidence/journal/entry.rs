@@ -1,0 +1,200 @@
+//! The kinds of journal entry and their stored form, as listed in `docs/formats.md`.
+
+use std::time::Duration;
+
+use uuid::Uuid;
+
+use crate::evidence::WatermarkKind;
+use crate::runtime::{Clock as _, OsClock};
+use crate::store::{DurableWatermark, NodeStatus, Row, StoreIdentity};
+use crate::values::{LamportTimestamp, SequenceName};
+
+/// What an entry is about. Unless stated otherwise, it is named after a sequence.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    /// Open if the sequence was dropped. The tag is the target if a move dropped it.
+    Drop,
+    /// Open if the sequence was moved to the store in the tag.
+    Departure,
+    /// Open until a recovery has moved the sequence by a margin. The tag identifies an operator's
+    /// recovery, and is nil if an automatic one has refused the sequence.
+    Margin,
+    /// Open while a move to the store in the tag is unfinished, in both stores. The tag is nil once
+    /// the sequence may be in service in this store.
+    Move,
+    /// The time of the sequence's latest skip that is on disk.
+    Skip,
+    /// Named after one run of a move. Open if it has claimed this store for the target in the tag.
+    Claim,
+    /// Named after a host. Open if it has published since the last recovery.
+    Host,
+    /// Named after a node. See [`Entry::of_node`].
+    Node,
+    /// [Single](Self::name). Open if the store in the tag has replaced this one.
+    Replacement,
+    /// [Single](Self::name). Open while clients need the independent store that knows the tag.
+    Registration,
+    /// Named after the tag of a registration, by which an independent store is recognized.
+    Registered,
+    /// Named likewise. The tag identifies the scope that all clients must use.
+    Scope,
+}
+
+/// The locations that keep a kind of entry.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Place {
+    Store,
+    Independent,
+    /// Outside the store, the scope names the store and its instance.
+    Everywhere,
+    /// The store's own scope names the instance too.
+    EverywhereByInstance,
+}
+
+impl Kind {
+    fn layout(self) -> (&'static str, Place) {
+        match self {
+            Self::Drop => ("journal/drops", Place::EverywhereByInstance),
+            Self::Departure => ("journal/departures", Place::Everywhere),
+            Self::Margin => ("journal/margins", Place::Everywhere),
+            Self::Move => ("journal/moves", Place::Store),
+            Self::Skip => ("journal/skips", Place::EverywhereByInstance),
+            Self::Claim => ("journal/claims", Place::Store),
+            Self::Host => ("journal/hosts", Place::Store),
+            Self::Node => ("journal/nodes", Place::EverywhereByInstance),
+            Self::Replacement => ("journal/store", Place::Everywhere),
+            Self::Registration => ("journal/independent", Place::Everywhere),
+            Self::Registered => ("journal/independent", Place::Independent),
+            Self::Scope => ("journal/scopes", Place::Independent),
+        }
+    }
+
+    /// Returns the scope of these entries in a location, or `None` if it keeps none.
+    pub(super) fn scope(self, location: WatermarkKind, store: &StoreIdentity) -> Option<String> {
+        let ((prefix, place), StoreIdentity { scope, instance }) = (self.layout(), store);
+        match (place, location) {
+            (Place::Store | Place::Everywhere, WatermarkKind::Store)
+            | (Place::Independent, WatermarkKind::Independent) => Some(prefix.to_owned()),
+            (Place::Store | Place::Independent, _) => None,
+            (_, WatermarkKind::Store) => Some(format!("{prefix}/{instance}/")),
+            _ => Some(format!("{prefix}/{instance}/{scope}")),
+        }
+    }
+
+    /// Returns whether no other location can make up for the store's own table.
+    pub(super) fn is_only_in_store(self) -> bool {
+        self.layout().1 == Place::Store
+    }
+
+    /// Returns whether these entries can be written to a store that lacks its table of watermarks.
+    pub(super) fn works_without_table(self) -> bool {
+        self.layout().1 == Place::EverywhereByInstance
+    }
+
+    /// Returns the name of the only entry of a kind that concerns the whole store.
+    pub(crate) fn name(self) -> SequenceName {
+        let name = if self == Self::Replacement { "moved" } else { "current" };
+        SequenceName::new(name).expect("the name is valid")
+    }
+}
+
+/// Returns the name of an entry about a node, a run or a registration.
+pub(crate) fn name_of(id: Uuid) -> SequenceName {
+    SequenceName::new(id.to_string()).expect("a UUID is a valid name")
+}
+
+/// The state of an entry. A later one replaces an earlier one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Entry {
+    /// The time of the change, in Unix seconds.
+    pub(crate) time: i64,
+    pub(crate) is_open: bool,
+    pub(crate) tag: Uuid,
+}
+
+impl Entry {
+    /// Returns an entry that replaces `previous`, whose writer's clock may have been ahead.
+    pub(super) fn after(previous: Option<Self>, is_open: bool, tag: Uuid) -> Self {
+        let next = previous.map_or(0, |previous| previous.time.saturating_add(1));
+        Self { time: now().max(next), is_open, tag }
+    }
+
+    /// Returns the entry for a node's latest start that needs no further skip. It is open if the
+    /// node syncs every write.
+    pub(crate) fn of_node(node: &NodeStatus) -> Self {
+        Self { time: node.started, is_open: node.sync_period.is_zero(), tag: Uuid::nil() }
+    }
+
+    /// Reverses [`of_node`](Self::of_node).
+    pub(super) fn to_node(self) -> NodeStatus {
+        let sync_period =
+            if self.is_open { Duration::ZERO } else { NodeStatus::DEFAULT_SYNC_PERIOD };
+        NodeStatus { started: self.time, seen: self.time, sync_period }
+    }
+
+    /// Returns the time since the entry last changed.
+    pub(crate) fn age(self) -> Duration {
+        Duration::from_secs(now().saturating_sub(self.time).try_into().unwrap_or(0))
+    }
+
+    /// Returns the watermark that stores this entry. Its value only grows, like the entry's time.
+    pub(super) fn encode(self, kind: Kind) -> DurableWatermark {
+        let value = match kind {
+            Kind::Skip => self.time,
+            _ => self.time.saturating_mul(2).saturating_add(self.is_open.into()),
+        };
+        let timestamp = LamportTimestamp::new(value, self.tag);
+        let row = Row { timestamp, created: None, definition: None, retired: false, written: None };
+        DurableWatermark::new(row, Uuid::nil())
+    }
+
+    pub(super) fn decode(kind: Kind, watermark: &DurableWatermark) -> Self {
+        let LamportTimestamp { value, node: tag } = watermark.row.timestamp;
+        match kind {
+            Kind::Skip => Self { time: value, is_open: false, tag },
+            _ => Self { time: value / 2, is_open: value % 2 == 1, tag },
+        }
+    }
+}
+
+fn now() -> i64 {
+    OsClock.time_of_day().as_secs().try_into().unwrap_or(i64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const NIL: &str = "00000000-0000-0000-0000-000000000000";
+
+    #[test]
+    fn stored_form_is_that_of_earlier_releases() {
+        let store = StoreIdentity::new("Production/shop.counters", Uuid::nil());
+        let (own, outside) = (format!("/{NIL}/"), format!("/{NIL}/Production/shop.counters"));
+        for (kind, location, prefix, suffix, value) in [
+            (Kind::Drop, WatermarkKind::Store, "drops", &*own, 15),
+            (Kind::Drop, WatermarkKind::Host, "drops", &outside, 15),
+            (Kind::Node, WatermarkKind::Independent, "nodes", &outside, 15),
+            (Kind::Skip, WatermarkKind::Store, "skips", &own, 7),
+            (Kind::Margin, WatermarkKind::Store, "margins", "", 15),
+            (Kind::Move, WatermarkKind::Store, "moves", "", 15),
+            (Kind::Host, WatermarkKind::Store, "hosts", "", 15),
+            (Kind::Replacement, WatermarkKind::Store, "store", "", 15),
+            (Kind::Registration, WatermarkKind::Store, "independent", "", 15),
+            (Kind::Registered, WatermarkKind::Independent, "independent", "", 15),
+        ] {
+            assert_eq!(kind.scope(location, &store), Some(format!("journal/{prefix}{suffix}")));
+            let entry = Entry { time: 7, is_open: kind != Kind::Skip, tag: Uuid::nil() };
+            let stored = format!("v1 {value}@{NIL} {NIL} -");
+            assert_eq!(entry.encode(kind).to_string(), stored);
+            assert_eq!(Entry::decode(kind, &stored.parse().unwrap()), entry);
+        }
+    }
+
+    #[test]
+    fn a_change_replaces_an_entry_from_a_clock_that_is_ahead() {
+        let ahead = Entry { time: now() + 3600, is_open: true, tag: Uuid::max() };
+        let closed = Entry::after(Some(ahead), false, Uuid::nil());
+        assert!(closed.encode(Kind::Drop).position() > ahead.encode(Kind::Drop).position());
+    }
+}

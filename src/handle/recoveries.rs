@@ -1,0 +1,100 @@
+//! The sequences of a store handle that wait for automatic recovery, and those that it has moved.
+
+// Without this feature, nothing recovers automatically.
+#![cfg_attr(not(feature = "sqlite"), allow(dead_code))]
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use crate::runtime::{Clock, lock};
+use crate::values::SequenceName;
+
+/// How long a sequence that was left stopped is not examined again.
+const PAUSE_AFTER_REFUSAL: Duration = Duration::from_secs(30);
+
+/// The latest automatic recovery of a sequence.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AutoRecovered {
+    /// The sequence.
+    pub sequence: SequenceName,
+    /// The time since the Unix epoch.
+    pub at: Duration,
+    /// The margin, or 0 if the sequence continued from complete evidence.
+    pub skipped: u64,
+    /// How often this handle has recovered the sequence.
+    pub count: u64,
+}
+
+/// A queue that reservations add to, and that automatic recovery works through.
+#[derive(Debug)]
+pub(crate) struct Recoveries {
+    clock: Arc<dyn Clock>,
+    state: Mutex<State>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    is_enabled: bool,
+    /// The sequences that have stopped because of lost writes, and have yet to be examined.
+    stopped: BTreeSet<SequenceName>,
+    /// When each sequence was left stopped.
+    refused: BTreeMap<SequenceName, Duration>,
+    recovered: BTreeMap<SequenceName, AutoRecovered>,
+}
+
+impl Recoveries {
+    pub(super) fn new(clock: Arc<dyn Clock>) -> Self {
+        Self { clock, state: Mutex::default() }
+    }
+
+    /// Accepts requests from now on.
+    pub(crate) fn enable(&self) {
+        lock(&self.state).is_enabled = true;
+    }
+
+    /// Asks for the recovery of a sequence that has stopped because of lost writes.
+    pub(crate) fn request(&self, name: &SequenceName) {
+        let mut state = lock(&self.state);
+        if state.is_enabled {
+            state.stopped.insert(name.clone());
+        }
+    }
+
+    /// Returns the stopped sequences that are due to be examined.
+    pub(crate) fn due(&self) -> BTreeSet<SequenceName> {
+        let (state, now) = (lock(&self.state), self.clock.elapsed());
+        let is_due = |name: &&SequenceName| {
+            state.refused.get(*name).is_none_or(|at| now.saturating_sub(*at) > PAUSE_AFTER_REFUSAL)
+        };
+        state.stopped.iter().filter(is_due).cloned().collect()
+    }
+
+    pub(crate) fn is_stopped(&self, name: &SequenceName) -> bool {
+        lock(&self.state).stopped.contains(name)
+    }
+
+    pub(crate) fn is_recovering(&self, name: &SequenceName) -> bool {
+        let state = lock(&self.state);
+        state.stopped.contains(name) && !state.refused.contains_key(name)
+    }
+
+    /// Removes a sequence that has been examined, and remembers whether it is left to an operator.
+    pub(crate) fn finish(&self, name: &SequenceName, is_refused: bool) {
+        let mut state = lock(&self.state);
+        state.stopped.remove(name);
+        state.refused.remove(name);
+        state.refused.extend(is_refused.then(|| (name.clone(), self.clock.elapsed())));
+    }
+
+    pub(crate) fn add_recovered(&self, name: &SequenceName, skipped: u64) {
+        let (recovered, at) = (&mut lock(&self.state).recovered, self.clock.time_of_day());
+        let count = recovered.get(name).map_or(0, |earlier| earlier.count) + 1;
+        let sequence = name.clone();
+        recovered.insert(name.clone(), AutoRecovered { sequence, at, skipped, count });
+    }
+
+    pub(super) fn recovered(&self) -> Vec<AutoRecovered> {
+        lock(&self.state).recovered.values().cloned().collect()
+    }
+}

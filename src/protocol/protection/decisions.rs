@@ -1,0 +1,91 @@
+//! Reads, publishes and makes the decisions about a sequence in the journal (S27).
+
+use tokio::time::Instant;
+use uuid::Uuid;
+
+use super::publish::{PUBLISH_TIMEOUT, publish};
+use crate::error::Error;
+use crate::evidence::{Decisions, Entry, Instances, Kind};
+use crate::protocol::{Protocol, Retry};
+use crate::store::{StoreError, StoreErrorKind, StoreIdentity};
+
+impl Protocol {
+    /// Reads the decisions about this sequence, or about a key's sequence. Writes nothing.
+    pub(crate) async fn read_decisions(&self, deadline: Instant) -> Result<Decisions, Error> {
+        let instances = self.instances(deadline).await?;
+        let journal = self.locations.journal(deadline).of(&instances);
+        let read = || Box::pin(Decisions::read(journal, self.root().name())) as _;
+        self.retry_locations(&mut Retry::until(deadline), read).await
+    }
+
+    /// Like [`read_decisions`](Self::read_decisions), but also copies them to the locations that
+    /// lack them. If the store is one of those, it has lost writes, so followers are told (S19).
+    pub(super) async fn refresh_decisions(&self, deadline: Instant) -> Result<Decisions, Error> {
+        let (root, sent) = (self.root(), Instant::now());
+        let decisions = self.read_decisions(deadline).await?;
+        root.state.watermarks.set_decisions(sent, decisions);
+        // The decisions bind this client even if it cannot publish them.
+        let (own, until) =
+            (decisions.without_clones(), deadline.min(Instant::now() + PUBLISH_TIMEOUT));
+        drop(self.publish_decisions(own, until).await);
+        if own.show_loss() {
+            drop(publish(&*self.store, &self.locations, &root.state, until).await);
+        }
+        Ok(decisions)
+    }
+
+    /// Copies `decisions` to the locations that lack them.
+    pub(crate) async fn publish_decisions(
+        &self,
+        decisions: Decisions,
+        deadline: Instant,
+    ) -> Result<(), Error> {
+        let instances = self.instances(deadline).await?;
+        let journal = self.locations.journal(deadline).of(&instances);
+        let publish = || Box::pin(decisions.publish(journal, self.root().name())) as _;
+        self.retry_locations(&mut Retry::until(deadline), publish).await
+    }
+
+    /// Opens or closes one of this sequence's entries.
+    pub(crate) async fn decide(
+        &self,
+        kind: Kind,
+        is_open: bool,
+        tag: Uuid,
+        deadline: Instant,
+    ) -> Result<(), Error> {
+        let instances = self.instances(deadline).await?;
+        let journal = self.locations.journal(deadline).of(&instances);
+        let set = || Box::pin(journal.set(kind, self.name(), is_open, tag)) as _;
+        self.retry_locations::<Entry>(&mut Retry::until(deadline), set).await.map(drop)
+    }
+
+    /// Fails if another store has replaced this one. That store would not know a sequence that is
+    /// created here, so other clients could create it there as well.
+    pub(in crate::protocol) async fn check_store_not_moved(
+        &self,
+        deadline: Instant,
+    ) -> Result<(), Error> {
+        let name = &Kind::Replacement.name();
+        let read = || Box::pin(self.locations.journal(deadline).read(Kind::Replacement, name)) as _;
+        let entry: Option<Entry> = self.retry_locations(&mut Retry::until(deadline), read).await?;
+        if entry.is_none_or(|entry| !entry.is_open) {
+            return Ok(());
+        }
+        let name = self.name();
+        let message =
+            format!("its sequences were moved to another store, so `{name}` was not created");
+        let error = StoreError::new(StoreErrorKind::Refused, message);
+        Err(self
+            .state
+            .refusal(error.with_hint("restart this client with the URL of the new store")))
+    }
+
+    /// Returns the store instances of this sequence, as of its last comparison with the evidence.
+    async fn instances(&self, deadline: Instant) -> Result<Instances, Error> {
+        let read = || Box::pin(self.locations.instances_of(&self.state.watermarks, deadline)) as _;
+        let (_, instances): (StoreIdentity, _) =
+            self.retry_locations(&mut Retry::until(deadline), read).await?;
+        Ok(instances)
+    }
+}

@@ -1,0 +1,62 @@
+//! Shares with other clients which restarts and sequences have been dealt with (S25).
+
+use std::collections::BTreeMap;
+
+use uuid::Uuid;
+
+use super::Automatic;
+use crate::error::Error;
+use crate::evidence::{Entry, Kind, Losses, name_of};
+use crate::store::NodeStatus;
+use crate::values::SequenceName;
+
+impl Automatic {
+    /// Returns whether a client has recorded the sequence, or all of them, as dealt with.
+    pub(super) async fn was_recovered_elsewhere(
+        &self,
+        name: &SequenceName,
+        losses: &Losses,
+    ) -> Result<bool, Error> {
+        let catalog = self.catalog(0);
+        if catalog
+            .read_entry(Kind::Skip, name)
+            .await?
+            .is_some_and(|it| losses.is_covered_by(it.time))
+        {
+            return Ok(true);
+        }
+        let recorded =
+            catalog.with_journal(|journal| journal.read_nodes(losses.nodes.keys())).await?;
+        let is_recorded = |(id, node): (&Uuid, &NodeStatus)| {
+            recorded.get(id).is_some_and(|recorded| recorded.started == node.started)
+        };
+        // The nodes of a loss that was only presumed have no new start time.
+        let is_restart = recorded.values().any(|node| node.started >= losses.at);
+        Ok(is_restart && losses.nodes.iter().all(is_recorded))
+    }
+
+    /// Records the nodes whose entries differ from the `saved` ones. S25: a client that finds them
+    /// does not skip, so every skip for these restarts must be on disk.
+    pub(super) async fn save_nodes(
+        &self,
+        losses: &Losses,
+        saved: &mut BTreeMap<Uuid, Entry>,
+    ) -> Result<(), Error> {
+        for (id, node) in &losses.nodes {
+            let (name, entry) = (&name_of(*id), Entry::of_node(node));
+            if saved.get(id) != Some(&entry) {
+                self.catalog(0)
+                    .with_journal(|journal| journal.write(Kind::Node, name, entry))
+                    .await?;
+                saved.insert(*id, entry);
+            }
+        }
+        Ok(())
+    }
+
+    /// Records that the skip or the stop of one sequence is on disk.
+    pub(super) async fn save_skip(&self, name: SequenceName, losses: &Losses) -> Result<(), Error> {
+        let entry = Entry { time: losses.time_of_skip(), ..Entry::default() };
+        self.catalog(0).with_journal(|journal| journal.write(Kind::Skip, &name, entry)).await
+    }
+}

@@ -1,0 +1,74 @@
+//! The journal's entries for the sequences that have yet to move by the margin.
+//!
+//! Recovering a sequence erases its proof of lost writes, so a later run could not tell that the
+//! others are still in doubt. Clients refuse a sequence while its entry is open (S27).
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use uuid::Uuid;
+
+use super::candidate::Candidate;
+use crate::catalog::Catalog;
+use crate::error::Error;
+use crate::evidence::{Entry, Kind};
+use crate::values::SequenceName;
+
+/// How long after a run the same command counts as its repetition, and not as a new recovery.
+const REPETITION: Duration = Duration::from_secs(3600);
+
+#[derive(Debug, Default)]
+pub(super) struct Margins(pub(super) BTreeMap<SequenceName, Entry>);
+
+impl Margins {
+    pub(super) fn is_open(&self, name: &SequenceName) -> bool {
+        self.0.get(name).is_some_and(|entry| entry.is_open)
+    }
+
+    /// Returns the tag of the operator's recovery that last involved a sequence.
+    pub(super) fn tag(&self, name: &SequenceName) -> Option<Uuid> {
+        self.0.get(name).map(|entry| entry.tag).filter(|tag| !tag.is_nil())
+    }
+
+    /// Returns whether an operator's recovery, rather than an automatic one, has left an entry open.
+    pub(super) fn is_unfinished(&self, name: &SequenceName) -> bool {
+        self.is_open(name) && self.tag(name).is_some()
+    }
+
+    /// Returns the tag of the entries that a recent run has left open.
+    pub(super) fn unfinished_recovery(&self) -> Option<Uuid> {
+        let open = self.0.iter().filter(|(name, _)| self.is_unfinished(name));
+        let latest = open.map(|(_, entry)| entry).min_by_key(|entry| entry.age())?;
+        (latest.age() < REPETITION).then_some(latest.tag)
+    }
+
+    pub(super) fn has_recent_entry(&self) -> bool {
+        self.0.values().any(|entry| entry.age() < REPETITION)
+    }
+
+    /// Opens or closes the entry of a sequence.
+    pub(super) async fn set(
+        &mut self,
+        catalog: &Catalog,
+        candidate: &Candidate,
+        is_open: bool,
+        tag: Uuid,
+    ) -> Result<(), Error> {
+        let (name, catalog) = (&candidate.name, catalog.for_recovery());
+        let instances = candidate.plan().ok().map(|plan| plan.evidence.instances());
+        let set = catalog.with_journal(|journal| {
+            instances.as_ref().map_or(journal, |it| journal.of(it)).set(
+                Kind::Margin,
+                name,
+                is_open,
+                tag,
+            )
+        });
+        match set.await {
+            Ok(entry) => drop(self.0.insert(name.clone(), entry)),
+            Err(Error::Refused { .. }) if candidate.options.ignore_unreadable => {}
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+}
