@@ -36,7 +36,7 @@ pub(crate) trait Listed: Sized {
     }
 
     /// Returns whether evidence contradicts the item.
-    fn is_rolled_back(&self) -> bool {
+    fn is_behind(&self) -> bool {
         false
     }
 
@@ -49,7 +49,7 @@ pub(crate) trait Listed: Sized {
 #[derive(Default)]
 pub(crate) struct Problems {
     pub(crate) corrupt: u64,
-    pub(crate) rolled_back: u64,
+    pub(crate) behind: u64,
 }
 
 /// Prints up to `limit` items whose names start with `prefix`.
@@ -83,7 +83,7 @@ pub(crate) fn print<L: Listed>(
             }
             printed += 1;
             problems.corrupt += u64::from(row.is_err());
-            problems.rolled_back += u64::from(row.as_ref().is_ok_and(L::is_rolled_back));
+            problems.behind += u64::from(row.as_ref().is_ok_and(L::is_behind));
             let shown = visible_name(name.as_str());
             match row {
                 Ok(listed) if is_json => writeln!(lines, "{}", listed.object())?,

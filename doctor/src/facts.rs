@@ -57,7 +57,7 @@ pub(crate) struct Facts {
     /// SQLite integrity check errors; `None` for other stores.
     pub(crate) damage: Option<ReadResult<Vec<String>>>,
     /// `None` if the evidence has not been read.
-    pub(crate) rollbacks: Option<ReadResult<Rollbacks>>,
+    pub(crate) losses: Option<ReadResult<Losses>>,
     /// The watermark directories, and the space on their volumes.
     pub(crate) volumes: Vec<(WatermarkOrigin, ReadResult<Space>)>,
     pub(crate) scans: Vec<ColumnScan>,
@@ -76,7 +76,7 @@ impl Facts {
             creations: None,
             cluster: None,
             damage: None,
-            rollbacks: None,
+            losses: None,
             volumes: Vec::new(),
             scans: Vec::new(),
             spellings: None,
@@ -94,9 +94,9 @@ impl Facts {
 
 /// The result of comparing the rows with their watermarks and reservation records.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Rollbacks {
-    pub(crate) found: Vec<Rollback>,
-    pub(crate) keys: Vec<KeyRollback>,
+pub(crate) struct Losses {
+    pub(crate) found: Vec<Loss>,
+    pub(crate) keys: Vec<KeyLoss>,
     /// The sequences that clients refuse because of an entry in the journal.
     pub(crate) stopped: Vec<(SequenceName, StopCause)>,
     /// The failed reads, each with the sequences that it affects.
@@ -105,7 +105,7 @@ pub(crate) struct Rollbacks {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Rollback {
+pub(crate) struct Loss {
     pub(crate) name: SequenceName,
     /// The row's value, or `None` if the row is missing.
     pub(crate) value: Option<i64>,
@@ -115,7 +115,7 @@ pub(crate) struct Rollback {
 
 /// A per-key sequence that needs a recovery of its keys.
 #[derive(Clone, Debug)]
-pub(crate) struct KeyRollback {
+pub(crate) struct KeyLoss {
     pub(crate) name: SequenceName,
     /// Whether the parent row is marked, which stops all clients.
     pub(crate) is_stopped: bool,

@@ -53,8 +53,8 @@ impl SequenceInfo {
     }
 
     /// Returns the state of a sequence or key whose row has been compared with the evidence.
-    pub(super) fn compared(name: SequenceName, row: &Row, rollback: Option<&Stop>) -> Self {
-        Self { rollback: rollback.map(|stop| stop.cause.clone()), ..Self::new(name, row) }
+    pub(super) fn compared(name: SequenceName, row: &Row, stop: Option<&Stop>) -> Self {
+        Self { rollback: stop.map(|stop| stop.cause.clone()), ..Self::new(name, row) }
     }
 
     /// Compares the listed row of `protocol`'s sequence or key with the evidence.
@@ -66,8 +66,8 @@ impl SequenceInfo {
         let name = protocol.name().clone();
         Ok(match row {
             Ok(row) => {
-                let rollback = protocol.stop_of_listed(&row, deadline).await?;
-                Ok(Self::compared(name, &row, rollback.as_deref()))
+                let stop = protocol.stop_of_listed(&row, deadline).await?;
+                Ok(Self::compared(name, &row, stop.as_deref()))
             }
             Err(problem) => Err(CorruptSequence { name, problem }),
         })

@@ -235,7 +235,7 @@ impl KeyRead {
             }
             return Ok(planned);
         }
-        operation.record(&row);
+        operation.start_history(&row);
         let (location, deadline) = (operation.protocol.state.location.clone(), operation.deadline);
         runtime::detached(&location, deadline, async move { operation.advance(advance).await })
             .await

@@ -168,8 +168,8 @@ impl Catalog {
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
         self.run(name, |operation| async move {
-            let (info, rollback) = operation.info().await?;
-            rollback.map_or(Ok(info), |stop| Err(stop.into()))
+            let (info, stop) = operation.info().await?;
+            stop.map_or(Ok(info), |stop| Err(stop.into()))
         })
         .await
     }
@@ -241,7 +241,7 @@ impl Catalog {
             } else {
                 let row = operation.existing().await?;
                 operation.check_ordinary(row.created)?;
-                operation.record(&row);
+                operation.start_history(&row);
                 operation.advance(advance).await?
             };
             if !advance.dry_run {

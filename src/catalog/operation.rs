@@ -23,8 +23,8 @@ pub(crate) struct Operation {
 
 impl Operation {
     /// Starts recording this operation in the history, as an incarnation that issues no IDs.
-    pub(crate) fn record(&mut self, found: &Row) {
-        self.protocol.record(&self.recorder, found, self.recorder.now());
+    pub(crate) fn start_history(&mut self, found: &Row) {
+        self.protocol.start_history(&self.recorder, found, self.recorder.now());
     }
 
     pub(crate) fn exists(&self) -> Error {
@@ -70,16 +70,16 @@ impl Operation {
 
     /// Returns the sequence's state, and the stop that its evidence calls for.
     pub(crate) async fn info(&self) -> Result<(SequenceInfo, Option<Arc<Stop>>), Error> {
-        let Position { row, stop: rollback, .. } = self.protocol.position(self.deadline).await?;
+        let Position { row, stop, .. } = self.protocol.position(self.deadline).await?;
         match (row, self.protocol.read_creation(self.deadline).await?) {
             (Some(row), Some(_)) => {
                 let row = row.checked().map_err(|why| self.stopped(StopCause::Corrupt(why)))?;
                 let name = self.protocol.name().clone();
-                Ok((SequenceInfo::compared(name, &row, rollback.as_deref()), rollback))
+                Ok((SequenceInfo::compared(name, &row, stop.as_deref()), stop))
             }
             (Some(_), None) => Err(self.protocol.not_adopted()),
             (None, Some(_)) => Err(self.stopped(StopCause::Missing)),
-            (None, None) => Err(rollback.map_or_else(|| self.protocol.not_found(), Error::from)),
+            (None, None) => Err(stop.map_or_else(|| self.protocol.not_found(), Error::from)),
         }
     }
 
@@ -131,8 +131,8 @@ impl Operation {
             }
             // `after` lies beyond `before`, so there is an ID between them.
             let first = definition.ids_after(before, 1).map_or(after, |ids| ids.first());
-            let note = RecordFields { kind: RecordKind::Advanced, first, given: before };
-            Ok(Plan::Move { value: after, output, note })
+            let fields = RecordFields { kind: RecordKind::Advanced, first, given: before };
+            Ok(Plan::Move { value: after, output, fields })
         };
         let ((advanced, row), _) = self.protocol.propose(plan, self.deadline).await?;
         if !advance.dry_run {
@@ -175,10 +175,10 @@ impl Operation {
         let mut retry = Retry::until(self.deadline);
         let grace_deadline = creation_grace(self.deadline);
         loop {
-            let (row, record) = self.read_unchecked().await?;
+            let (row, creation) = self.read_unchecked().await?;
             // S22: only a recovery of its keys may recreate a per-key sequence.
-            self.check_ordinary(record)?;
-            let Some(record) = record else {
+            self.check_ordinary(creation)?;
+            let Some(creation) = creation else {
                 if row.is_some() {
                     return Ok(None);
                 }
@@ -189,12 +189,12 @@ impl Operation {
                 continue;
             };
             let alive = row.filter(|row| !row.retired);
-            if alive.is_some_and(|row| row.created.is_none_or(|own| own == record)) {
+            if alive.is_some_and(|row| row.created.is_none_or(|own| own == creation)) {
                 return Ok(None);
             }
             // A mismatch may be a concurrent recreation between its two writes, so let it finish.
             if (alive.is_none() || Instant::now() >= grace_deadline)
-                && let Some(advanced) = self.try_recreate(advance, fallback, row, record).await?
+                && let Some(advanced) = self.try_recreate(advance, fallback, row, creation).await?
             {
                 return Ok(Some(advanced));
             }
@@ -223,13 +223,13 @@ impl Operation {
         Ok(Row { timestamp: LamportTimestamp::new(value, self.protocol.rng.attempt()?), ..unused })
     }
 
-    /// Recreates the sequence if `row` and `record` are unchanged. Returns `None` on a conflict.
+    /// Recreates the sequence if `row` and `creation` are unchanged. Returns `None` on a conflict.
     async fn try_recreate(
         &self,
         advance: Advance,
         fallback: Definition,
         row: Option<Row>,
-        record: Uuid,
+        creation: Uuid,
     ) -> Result<Option<Advanced>, Error> {
         let definition = row.map_or(fallback, |row| row.definition());
         let before = row.map(|row| row.timestamp.value);
@@ -240,15 +240,15 @@ impl Operation {
             return Ok(Some(advanced));
         }
         let new = self.new_row_at(after, definition)?;
-        Ok(self.replace(row, Some(record), new).await?.then_some(advanced))
+        Ok(self.replace(row, Some(creation), new).await?.then_some(advanced))
     }
 
-    /// Gives the sequence the timestamp and identity of `new` if `row` and `record` are unchanged.
+    /// Gives the sequence the timestamp and identity of `new` if `row` and `creation` are unchanged.
     /// Returns `false` on a conflict.
     pub(crate) async fn replace(
         &self,
         row: Option<Row>,
-        record: Option<Uuid>,
+        creation: Option<Uuid>,
         new: Row,
     ) -> Result<bool, Error> {
         let (to, created) = (new.timestamp, new.created.unwrap_or_default());
@@ -256,8 +256,8 @@ impl Operation {
             self.end_drop().await?;
         }
         // S6: write the creation record first, so no client mistakes the new row for the old one.
-        let recorded = self.protocol.record_creation(created, record, self.deadline).await?;
-        let won = recorded
+        let is_written = self.protocol.write_creation(created, creation, self.deadline).await?;
+        let won = is_written
             && match row {
                 Some(row) => self.try_change(&row, Change::Revive { to, created }).await?,
                 None => {
@@ -281,11 +281,11 @@ impl Operation {
     async fn reconcile_creation_record(&self) -> Result<(), Error> {
         let mut retry = Retry::until(self.deadline);
         loop {
-            let (row, record) = self.read_unchecked().await?;
+            let (row, creation) = self.read_unchecked().await?;
             let created = row.filter(|row| !row.retired).and_then(|row| row.created);
-            match (created, record) {
-                (Some(created), Some(record)) if created != record => {
-                    self.protocol.record_creation(created, Some(record), self.deadline).await?;
+            match (created, creation) {
+                (Some(created), Some(creation)) if created != creation => {
+                    self.protocol.write_creation(created, Some(creation), self.deadline).await?;
                 }
                 _ => return Ok(()),
             }

@@ -121,11 +121,11 @@ impl Operation {
     pub(super) async fn restore_parent(&self, definition: Definition) -> Result<(), Error> {
         let mut retry = Retry::until(self.deadline);
         loop {
-            let (old, record) = self.read_unchecked().await?;
+            let (old, creation) = self.read_unchecked().await?;
             self.check_restorable(old, definition)?;
             let stored = old.map_or(definition, |old| old.definition());
             let new = Row::parent(stored, self.protocol.rng.creation()?);
-            if self.replace(old, record, new).await? {
+            if self.replace(old, creation, new).await? {
                 return Ok(());
             }
             self.back_off(&mut retry).await?;

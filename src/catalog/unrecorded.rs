@@ -69,7 +69,7 @@ impl Catalog {
                 let restore = self.run(name, |operation| async move {
                     let (protocol, deadline) = (&operation.protocol, operation.deadline);
                     Ok(protocol.read_creation(deadline).await?.is_none()
-                        && (dry_run || protocol.record_creation(created, None, deadline).await?))
+                        && (dry_run || protocol.write_creation(created, None, deadline).await?))
                 });
                 count += u64::from(restore.await?);
             }

@@ -130,7 +130,7 @@ pub enum StopCause {
 
 impl StopCause {
     /// Returns whether the store may have lost reservations, which other clients must learn (S19).
-    pub(crate) fn is_rollback(&self) -> bool {
+    pub(crate) fn is_loss(&self) -> bool {
         !matches!(self, Self::Retired | Self::PlainWrite(_) | Self::Corrupt(_) | Self::Gone(_))
     }
 }
@@ -170,7 +170,7 @@ impl Stop {
     pub fn hint(&self) -> String {
         let remedy = match (&self.advice, &self.cause) {
             (None, _) | (_, StopCause::Gone(_)) => self.remedy(),
-            (Some(advice), cause) if cause.is_rollback() || *cause == StopCause::Retired => {
+            (Some(advice), cause) if cause.is_loss() || *cause == StopCause::Retired => {
                 format!("{}. {advice}", self.remedy())
             }
             (Some(advice), _) => format!("{advice}. Then restart the clients"),
@@ -271,7 +271,7 @@ mod tests {
 
     /// A client's memory may be the only evidence of a rollback.
     #[test]
-    fn hint_for_a_rollback_leads_to_recover_before_any_restart() {
+    fn hint_for_a_loss_leads_to_recover_before_any_restart() {
         let [seen, found] = [7, 5].map(LamportTimestamp::from);
         for cause in [
             StopCause::Missing,

@@ -175,7 +175,7 @@ impl Locations {
             }
             let sent = Instant::now();
             let watermarks = read(location).await?;
-            state.note_read(sent, watermarks.clone());
+            state.set_last_read(sent, watermarks.clone());
             Ok(watermarks)
         });
         let (instance, ancestors) = (identity.instance, instances.ancestors.clone());
@@ -293,7 +293,7 @@ impl Locations {
         let Some(row) = row.filter(|_| !is_raised) else { return Ok(()) };
         let watermark = DurableWatermark::new(row, identity.instance);
         self.raise_everywhere(identity, None, &parent.name, watermark, deadline).await?;
-        parent.note_raised();
+        parent.set_raised();
         Ok(())
     }
 
@@ -345,7 +345,7 @@ impl Locations {
             let identity = self.identity(deadline).await?.with_instance(watermark.instance);
             let scope = own.scope(&identity, state.parent_name());
             own.raise(&scope, &state.name, watermark, deadline).await?;
-            state.note_written(watermark);
+            state.remove_deferred(watermark);
         }
         Ok(())
     }

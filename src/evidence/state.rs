@@ -41,7 +41,7 @@ struct Inner {
     lost_keys: Vec<KeyWatermark>,
 }
 
-/// The watermarks behind a rollback notice, and whether all locations had them.
+/// The watermarks behind a notice of a loss, and whether all locations had them.
 type Announcement = (Vec<DurableWatermark>, bool);
 
 /// The watermark of one key.
@@ -81,7 +81,7 @@ impl WatermarkState {
         (sent.elapsed() < COALESCING_INTERVAL).then(|| watermarks.clone())
     }
 
-    pub(super) fn note_read(&self, sent: Instant, watermarks: Vec<DurableWatermark>) {
+    pub(super) fn set_last_read(&self, sent: Instant, watermarks: Vec<DurableWatermark>) {
         lock(&self.inner).last_read = Some((sent, watermarks));
     }
 
@@ -114,7 +114,7 @@ impl WatermarkState {
         lock(&self.inner).deferred.clone()
     }
 
-    pub(super) fn note_written(&self, watermark: DurableWatermark) {
+    pub(super) fn remove_deferred(&self, watermark: DurableWatermark) {
         lock(&self.inner).deferred.retain(|waiting| *waiting != watermark);
     }
 }
@@ -146,7 +146,7 @@ impl WatermarkState {
         lock(&self.inner).is_raised
     }
 
-    pub(super) fn note_raised(&self) {
+    pub(super) fn set_raised(&self) {
         lock(&self.inner).is_raised = true;
     }
 
@@ -168,7 +168,7 @@ impl WatermarkState {
     }
 }
 
-/// Publishing a rollback (S19).
+/// Publishing a loss (S19).
 impl WatermarkState {
     /// Keeps the watermarks of `report` that may be published.
     pub(crate) fn remember(&self, report: &WatermarkReport, row: Option<&Row>) {
@@ -195,12 +195,12 @@ impl WatermarkState {
         lock(&self.inner).lost_keys.clone()
     }
 
-    /// Returns whether the latest rollback notice was posted for `news`.
+    /// Returns whether the latest notice of a loss was posted for `news`.
     pub(crate) fn has_announced(&self, news: &Announcement) -> bool {
         lock(&self.inner).announced.as_ref() == Some(news)
     }
 
-    pub(crate) fn note_announced(&self, news: Announcement) {
+    pub(crate) fn set_announced(&self, news: Announcement) {
         lock(&self.inner).announced = Some(news);
     }
 }

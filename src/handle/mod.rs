@@ -209,7 +209,7 @@ impl StoreHandle {
     /// Reads a sequence's durable watermarks. Locations that fail are listed in the report, as are
     /// configured ones that do not exist.
     ///
-    /// Call this *before* reading the row, or a concurrent reservation looks like a rollback (S17).
+    /// Call this *before* reading the row, or a concurrent reservation looks like a loss (S17).
     pub async fn read_watermarks(
         &self,
         name: &SequenceName,

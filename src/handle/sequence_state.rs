@@ -1,5 +1,5 @@
-//! A store handle's state for one sequence: the watermark (S4), the stop (S5) and the shared floor
-//! (S14).
+//! A store handle's state for one sequence: the last known position (S4), the stop (S5) and the
+//! shared floor (S14).
 //!
 //! `protocol/mod.rs` lists the rules.
 
@@ -36,14 +36,14 @@ pub(crate) struct SequenceState {
 #[derive(Debug, Default)]
 struct Progress {
     /// The most advanced row seen by a single-row SERIAL read or an applied write (S4).
-    mark: Option<Row>,
+    known: Option<Row>,
     /// IDs up to this one are no longer issued, because of an advance or a notice.
     floor: Option<i64>,
 }
 
 impl Progress {
     fn raise(&mut self, row: Row) {
-        self.mark = Some(self.mark.map_or(row, |mark| most_advanced(mark, row)));
+        self.known = Some(self.known.map_or(row, |known| most_advanced(known, row)));
     }
 }
 
@@ -104,13 +104,13 @@ impl SequenceState {
     /// Returns the most advanced row seen. Capture it before sending a read, for
     /// [`check_read`](Self::check_read).
     pub(crate) fn row(&self) -> Option<Row> {
-        self.lock().mark
+        self.lock().known
     }
 
-    /// Returns whether eviction would lose a watermark (S4), a stop (S5) or a floor (S14).
+    /// Returns whether eviction would lose a position (S4), a stop (S5) or a floor (S14).
     pub(super) fn has_state(&self) -> bool {
-        let Progress { mark, floor } = &*self.lock();
-        mark.is_some() || floor.is_some() || self.stop.get().is_some()
+        let Progress { known, floor } = &*self.lock();
+        known.is_some() || floor.is_some() || self.stop.get().is_some()
     }
 
     /// Returns the floor set by an advance through this handle, or by its follower.
@@ -218,8 +218,8 @@ impl SequenceState {
         Error::Stopped(self.stop_with(cause, error.hint().map(str::to_owned)))
     }
 
-    /// Checks a SERIAL read against the watermark captured when it was `sent`, then raises the
-    /// watermark (S4).
+    /// Checks a SERIAL read against the position captured when it was `sent`, then raises the
+    /// position (S4).
     pub(crate) fn check_read(
         &self,
         sent: Option<&Row>,
@@ -257,10 +257,10 @@ impl SequenceState {
         self.check_read(sent, found)
     }
 
-    /// Returns the more advanced of `row` and the watermark. A write conditional on an older row
+    /// Returns the more advanced of `row` and the known row. A write conditional on an older row
     /// could succeed only if the row had regressed (S4).
     pub(crate) fn latest(&self, row: Row) -> Row {
-        self.row().map_or(row, |mark| most_advanced(row, mark))
+        self.row().map_or(row, |known| most_advanced(row, known))
     }
 
     /// Checks an applied write from `old` to `new` (S4).
@@ -272,23 +272,23 @@ impl SequenceState {
             |a: &Row, b: &Row| old.definition().is_beyond(a.timestamp.value, b.timestamp.value);
         let seen = {
             let mut progress = self.lock();
-            let before = progress.mark;
+            let before = progress.known;
             progress.raise(new);
-            before.filter(|mark| is_beyond(mark, old) && mark.timestamp != new.timestamp)
+            before.filter(|known| is_beyond(known, old) && known.timestamp != new.timestamp)
         };
         match seen {
-            Some(mark) if is_beyond(&mark, &new) => Ok(false),
+            Some(known) if is_beyond(&known, &new) => Ok(false),
             // Another generator saw the row between `old` and `new`, yet a write conditional on
             // `old` succeeded, so the row regressed.
-            Some(mark) => {
-                let (seen, found) = (mark.timestamp, new.timestamp);
+            Some(known) => {
+                let (seen, found) = (known.timestamp, new.timestamp);
                 Err(self.stop(StopCause::Regressed { seen, found }))
             }
             None => Ok(true),
         }
     }
 
-    /// Raises the watermark to `row`, which must come from a SERIAL read or an applied write (S4).
+    /// Raises the last known position to `row`, which must come from a SERIAL read or an applied write (S4).
     pub(crate) fn raise(&self, row: Row) {
         self.lock().raise(row);
     }
@@ -316,11 +316,11 @@ fn contradiction(seen: &Row, found: &Row) -> Option<StopCause> {
 }
 
 /// Returns the more advanced of two rows, with the wider of their bounds.
-fn most_advanced(mark: Row, row: Row) -> Row {
-    let definition = mark.definition();
+fn most_advanced(known: Row, row: Row) -> Row {
+    let definition = known.definition();
     let mut most_advanced =
-        if definition.is_beyond(row.timestamp.value, mark.timestamp.value) { row } else { mark };
-    if let (Some(a), Some(b)) = (mark.definition, row.definition) {
+        if definition.is_beyond(row.timestamp.value, known.timestamp.value) { row } else { known };
+    if let (Some(a), Some(b)) = (known.definition, row.definition) {
         most_advanced.definition = Some(a.widest(&b));
     }
     most_advanced

@@ -166,7 +166,7 @@ impl Lines<'_> {
         if self.text.starts_with(UTF8_BOM) {
             self.text.drain(..UTF8_BOM.len());
         }
-        if UTF16_BOMS.iter().any(|mark| self.text.starts_with(mark)) {
+        if UTF16_BOMS.iter().any(|bom| self.text.starts_with(bom)) {
             return Err(self.source.malformed(number, "the file is UTF-16; save it as UTF-8"));
         }
         Ok(read)

@@ -25,7 +25,7 @@ impl Protocol {
         target: LamportTimestamp,
         retry: &mut Retry,
     ) -> Result<(), Error> {
-        retry.note_doubt("the write was applied, but the confirming read failed");
+        retry.add_doubt("the write was applied, but the confirming read failed");
         let sent = self.state.row();
         let found = self.read_unchecked(retry).await?;
         let found = self.state.check_confirmation(target, sent.as_ref(), found)?;

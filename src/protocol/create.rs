@@ -26,8 +26,8 @@ impl Protocol {
         let creation_grace = creation_grace(deadline);
         loop {
             let row = self.read_optional(deadline).await?;
-            let record = self.read_creation(deadline).await?;
-            match (row, record) {
+            let creation = self.read_creation(deadline).await?;
+            match (row, creation) {
                 (Some(row), Some(created)) => {
                     let is_own = row.created.is_none_or(|own| own == created);
                     if is_own || !backoff.wait(&self.rng, creation_grace).await {
@@ -52,11 +52,11 @@ impl Protocol {
     }
 
     /// Returns `row` if its identity matches the creation record, and stops the sequence otherwise.
-    fn check_identity(&self, row: Row, recorded: Uuid) -> Result<Row, Error> {
+    fn check_identity(&self, row: Row, creation: Uuid) -> Result<Row, Error> {
         // S6: an adopted row has no identity of its own. Its creation record is enough.
         match row.created {
-            Some(created) if created != recorded => {
-                let (seen, found) = (Some(recorded), row.created);
+            Some(created) if created != creation => {
+                let (seen, found) = (Some(creation), row.created);
                 Err(self.state.stop(StopCause::Recreated { seen, found }).into())
             }
             _ => Ok(row),
@@ -107,7 +107,7 @@ impl Protocol {
             Some(true) => {}
             Some(false) => return Ok(None),
             None => {
-                if !self.record_creation(row.created.unwrap_or_default(), None, deadline).await? {
+                if !self.write_creation(row.created.unwrap_or_default(), None, deadline).await? {
                     return Ok(None);
                 }
                 self.insert(&row, deadline).await?;
@@ -131,14 +131,14 @@ impl Protocol {
                 Ok(Swapped::NotApplied { .. }) => {
                     return Ok(Some(self.read_creation(deadline).await? == row.created));
                 }
-                Err(error) => retry.note_write(error, &self.state)?,
+                Err(error) => retry.write_failed(error, &self.state)?,
             }
             retry.wait(&self.rng, &self.state).await?;
         }
     }
 
     /// Writes the creation record. Returns `false` if a conflicting record exists.
-    pub(crate) async fn record_creation(
+    pub(crate) async fn write_creation(
         &self,
         created: Uuid,
         replaces: Option<Uuid>,

@@ -94,7 +94,7 @@ impl Parent {
             // S4: only a serial read can stop the sequence or widen its bounds.
             if !self.is_unchanged(deadline).await {
                 let row = self.protocol.read_row(&mut retry).await;
-                self.protocol.publish_if_rolled_back(row, deadline).await?;
+                self.protocol.publish_if_lost(row, deadline).await?;
             }
             self.confirmed.fetch_max(number, Ordering::SeqCst);
         }
@@ -169,7 +169,7 @@ impl Protocol {
     /// S22: checks the parent row once a key's write is known to have been applied.
     pub(super) async fn confirm_parent(&self, deadline: Instant) -> Result<(), Error> {
         let mut retry = Retry::until(deadline);
-        retry.note_doubt("the write was applied, but the sequence's own row could not be read");
+        retry.add_doubt("the write was applied, but the sequence's own row could not be read");
         self.check_parent(retry).await
     }
 
@@ -185,7 +185,7 @@ impl Protocol {
                 drop(self.check_parent(Retry::until(deadline)).await);
                 Err(Box::pin(parent.protocol.stop_for_key(&self.state, stop, deadline)).await)
             }
-            (_, result) => self.publish_if_rolled_back(result, deadline).await,
+            (_, result) => self.publish_if_lost(result, deadline).await,
         }
     }
 

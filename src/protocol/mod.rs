@@ -127,8 +127,8 @@ impl Protocol {
         loop {
             old = protection.before_write(old, &mut retry).await?;
             // 2. Compute the new value.
-            let (value, output, note) = match plan(&old.row) {
-                Ok(Plan::Move { value, output, note }) => (value, output, note),
+            let (value, output, fields) = match plan(&old.row) {
+                Ok(Plan::Move { value, output, fields }) => (value, output, fields),
                 Ok(Plan::Keep(output)) if old.is_fresh => return Ok((output, old.row.timestamp)),
                 Err(error) if old.is_fresh => return Err(error),
                 // The known row may be stale, so only a fresh read justifies not writing.
@@ -140,7 +140,7 @@ impl Protocol {
             };
             // 3. Send the write. S2: every attempt gets a new UUID.
             let new = LamportTimestamp::new(value, self.rng.attempt()?);
-            let mut pending = Pending::begin(self, &old.row, new, note);
+            let mut pending = Pending::begin(self, &old.row, new, fields);
             let attempt = match self.attempt(&old.row, new, &mut retry, &mut pending).await {
                 Ok(Attempt::Ours) => {
                     let confirmed = Row { timestamp: new, ..old.row };
@@ -189,9 +189,9 @@ impl Protocol {
         match swap.await {
             Ok(Swapped::Applied) => {
                 self.outage.succeeded(&self.state);
-                // S1: the first proof of ownership. S4: an applied write raises the watermark.
+                // S1: the first proof of ownership. S4: an applied write raises the position.
                 if !self.state.check_write(row, moved)? {
-                    retry.note_doubt(
+                    retry.add_doubt(
                         "the write was applied, but a later value was observed before its \
                          response arrived",
                     );
@@ -239,7 +239,7 @@ impl Protocol {
     ) -> Result<Attempt, Error> {
         self.outage.failed(&error, &self.state);
         let is_unknown = error.kind() == StoreErrorKind::Unknown;
-        retry.note_write(error, &self.state)?;
+        retry.write_failed(error, &self.state)?;
         if !is_unknown {
             return Ok(Attempt::ReadAgain);
         }
@@ -256,7 +256,7 @@ impl Protocol {
         Ok(Attempt::NotOurs { row: found })
     }
 
-    /// Reads the row, retrying until the deadline, and checks it against the watermark (S4).
+    /// Reads the row, retrying until the deadline, and checks it against the known row (S4).
     async fn read_row(&self, retry: &mut Retry) -> Result<Row, Error> {
         let sent = self.state.row();
         let found = self.read_unchecked(retry).await?;
@@ -268,7 +268,7 @@ impl Protocol {
         Ok(row)
     }
 
-    /// Reads the row without checking it against the watermark.
+    /// Reads the row without checking it against the known row.
     pub(crate) async fn read_unchecked(&self, retry: &mut Retry) -> Result<Option<Row>, Error> {
         self.interpret(self.retry_read(retry, |p, until| p.store.read(p.name(), until)).await?)
     }
@@ -287,7 +287,7 @@ impl Protocol {
                 }
                 Err(error) => {
                     self.outage.failed(&error, &self.state);
-                    retry.note_read(error, &self.state)?;
+                    retry.read_failed(error, &self.state)?;
                 }
             }
             retry.wait(&self.rng, &self.state).await?;
@@ -306,7 +306,7 @@ impl Protocol {
         loop {
             match write(self, retry.deadline).await {
                 Ok(swapped) => return Ok(swapped == Swapped::Applied),
-                Err(error) => retry.note_write(error, &self.state)?,
+                Err(error) => retry.write_failed(error, &self.state)?,
             }
             retry.wait(&self.rng, &self.state).await?;
         }
@@ -325,7 +325,7 @@ impl Protocol {
 
 /// Returns `row` updated with a timestamp from a non-serial source, if that is ahead.
 ///
-/// S4: such hints never raise the watermark, and only a serial read can establish a regression.
+/// S4: such hints never raise the position, and only a serial read can establish a regression.
 fn hinted(row: &Row, found: LamportTimestamp) -> Option<Row> {
     let ahead = row.definition().is_beyond(found.value, row.timestamp.value);
     ahead.then_some(Row { timestamp: found, ..*row })

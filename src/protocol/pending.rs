@@ -25,13 +25,13 @@ impl<'a> Pending<'a> {
         protocol: &'a Protocol,
         old: &Row,
         new: LamportTimestamp,
-        note: RecordFields,
+        fields: RecordFields,
     ) -> Self {
         let (definition, records) = (old.definition(), &protocol.records);
         Self {
             history: protocol.recording.sent(&definition, old.timestamp.value, new),
             records,
-            record: records.draft(note, old.timestamp, new),
+            record: records.draft(fields, old.timestamp, new),
             increment: definition.increment_by(),
             is_recorded: false,
             has_failed: false,

@@ -9,7 +9,7 @@ use crate::values::IdRange;
 #[derive(Debug)]
 pub(crate) enum Plan<T> {
     /// Advance the row to `value`.
-    Move { value: i64, output: T, note: RecordFields },
+    Move { value: i64, output: T, fields: RecordFields },
     /// Leave the row unchanged. S4: a write must always advance the value.
     Keep(T),
 }
@@ -47,7 +47,7 @@ impl Request {
         state.check_jump(&definition, value, ids, self.max_jump)?;
         let kind = if definition.is_strict() { RecordKind::Among } else { RecordKind::Reserved };
         let given = if self.is_issued { range.last() } else { self.floor.unwrap_or(value) };
-        let note = RecordFields { kind, first: range.first(), given };
-        Ok(Plan::Move { value: range.last(), output: range, note })
+        let fields = RecordFields { kind, first: range.first(), given };
+        Ok(Plan::Move { value: range.last(), output: range, fields })
     }
 }

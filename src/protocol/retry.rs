@@ -44,25 +44,29 @@ impl Retry {
     }
 
     /// Records a failed write. Returns an error if the failure is permanent.
-    pub(crate) fn note_write(
+    pub(crate) fn write_failed(
         &mut self,
         error: StoreError,
         at: &SequenceState,
     ) -> Result<(), Error> {
         if error.kind() != StoreErrorKind::Unknown {
-            return self.note_read(error, at);
+            return self.read_failed(error, at);
         }
         self.doubt = Some(error);
         Ok(())
     }
 
     /// Records that a write is not yet confirmed, so a timeout reports an unknown outcome.
-    pub(crate) fn note_doubt(&mut self, why: &str) {
+    pub(crate) fn add_doubt(&mut self, why: &str) {
         self.doubt.get_or_insert_with(|| StoreError::new(StoreErrorKind::Unknown, why));
     }
 
     /// Records a failure that changed nothing. Returns an error if the failure is permanent.
-    pub(crate) fn note_read(&mut self, error: StoreError, at: &SequenceState) -> Result<(), Error> {
+    pub(crate) fn read_failed(
+        &mut self,
+        error: StoreError,
+        at: &SequenceState,
+    ) -> Result<(), Error> {
         match error.kind() {
             // A request that came too late to be sent says less than the failure before it.
             StoreErrorKind::NotApplied if Instant::now() >= self.deadline => {

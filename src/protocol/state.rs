@@ -41,7 +41,7 @@ pub(crate) struct Protocol {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Verify {
-    /// Confirm every write with a serial read, which detects an unconditional write or a rollback
+    /// Confirm every write with a serial read, which detects an unconditional write or a loss
     /// before any of the new IDs is issued.
     #[default]
     Always,
@@ -110,7 +110,7 @@ impl Protocol {
     }
 
     /// Starts recording this incarnation in the history. `began` is when the open call started.
-    pub(crate) fn record(&mut self, recorder: &MaybeRecorder, opened: &Row, began: u64) {
+    pub(crate) fn start_history(&mut self, recorder: &MaybeRecorder, opened: &Row, began: u64) {
         let (definition, value) = (opened.definition(), opened.timestamp.value);
         let SequenceState { sequence, recording, .. } = &*self.state;
         self.recording = recording.start(recorder, sequence, &definition, value, began);

@@ -60,11 +60,11 @@ impl Catalog {
             if is_restored { Ok(()) } else { Err(changed(operation.protocol.name())) }
         })
         .await?;
-        self.record_drop(&plan.evidence.name).await
+        self.add_drop_entry(&plan.evidence.name).await
     }
 
     /// Gives a row that was written as dropped its entry in the journal.
-    pub(super) async fn record_drop(&self, name: &SequenceName) -> Result<(), Error> {
+    pub(super) async fn add_drop_entry(&self, name: &SequenceName) -> Result<(), Error> {
         self.run(name, |Operation { protocol, deadline, .. }| async move {
             match protocol.position(deadline).await?.evidence.decisions.drop() {
                 Some(_) => Ok(()),

@@ -185,7 +185,7 @@ impl Catalog {
             }
         }
 
-        // S17: read the row last, or a concurrent reservation would look like a rollback.
+        // S17: read the row last, or a concurrent reservation would look like a loss.
         let (row, creation) = self.read_row(&name).await?;
         let (applicable, definition) = identify(row.as_ref(), &watermarks, options);
         // S27: read the journal after the row, or a concurrent revival would look like a lost drop.

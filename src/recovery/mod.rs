@@ -171,11 +171,11 @@ impl Catalog {
             return Ok(());
         }
         catalog.raise_to(name, rows).await?;
-        self.notify_of_rollback(name).await
+        self.notify_of_loss(name).await
     }
 
     /// Tells followers to check a sequence, if the store has notices.
-    async fn notify_of_rollback(&self, name: &SequenceName) -> Result<(), Error> {
+    async fn notify_of_loss(&self, name: &SequenceName) -> Result<(), Error> {
         match self.request_evidence(name).await {
             Err(Error::Refused { .. }) => Ok(()),
             result => result,

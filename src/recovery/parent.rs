@@ -45,7 +45,7 @@ impl Catalog {
             operation.try_change(&row, row.mark()).await
         });
         mark.await?;
-        self.notify_of_rollback(&plan.evidence.name).await
+        self.notify_of_loss(&plan.evidence.name).await
     }
 
     /// Links this store instance to the key watermarks of earlier ones, by giving it the watermarks

@@ -28,7 +28,7 @@ impl RecordPage {
 }
 
 impl RecordSearch<'_> {
-    /// Searches every day, because the latest record is not the furthest after a rollback.
+    /// Searches every day, because the latest record is not the furthest after a loss.
     pub(super) async fn furthest(&self) -> Result<Option<Record>, StoreError> {
         let now = OsClock.time_of_day();
         let mut first = self.records.first_day(self.name, self.deadline).await?;

@@ -278,7 +278,7 @@ impl<I: Input> Transfer<I> {
                 Advance { is_recovery: true, ..Advance::above(value).recreate(definition) };
             target.advance(name, revive).await?;
         } else {
-            target.record_drop(name).await?;
+            target.add_drop_entry(name).await?;
         }
         Ok(())
     }
@@ -313,15 +313,15 @@ pub(super) fn behind_source(name: &SequenceName) -> Error {
 /// Creates a sequence in the target as a dropped copy of its row, unless it is there.
 async fn reserve_name(target: &Catalog, sequence: &Transferred) -> Result<(), Error> {
     let Transferred { name, row, creation, .. } = sequence;
-    let (found, record) = target.read_row(name).await?;
+    let (found, old_creation) = target.read_row(name).await?;
     if found.is_some() {
         return Ok(());
     }
     let definition = Some(row.definition());
     let copy = Row { created: Some(*creation), definition, ..row.changed(Change::Retire) };
     let copy = Row { written: None, ..copy };
-    let insert =
-        target.run(name, |operation| async move { operation.replace(None, record, copy).await });
+    let insert = target
+        .run(name, |operation| async move { operation.replace(None, old_creation, copy).await });
     if insert.await? { Ok(()) } else { Err(changed(name)) }
 }
 

@@ -230,7 +230,7 @@ impl SequenceBuilder {
         protocol.state.check()?;
         let row = self.find_or_create(&protocol, deadline).await?;
         self.accept(protocol.name(), &row)?;
-        protocol.record(&self.recorder, &row, began);
+        protocol.start_history(&self.recorder, &row, began);
         Ok(Sequence { generator: Arc::new(Generator::new(protocol, policy, &row)) })
     }
 

@@ -180,7 +180,7 @@ impl Generator {
         if !permit.is_current() || self.is_closed() {
             buffer.count(block.range.len());
             let why = if self.is_closed() { RecordKind::Closed } else { RecordKind::Skipped };
-            buffer.note_unused(why, block);
+            buffer.report_unused(why, block);
             return Share::default();
         }
         if self.is_strict() {
@@ -262,7 +262,7 @@ impl Generator {
         if is_issued {
             self.protocol.recording.issued(&reserved.range, began);
         } else {
-            buffer.note_unused(RecordKind::Skipped, reserved);
+            buffer.report_unused(RecordKind::Skipped, reserved);
         }
         Ok(is_issued)
     }

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use crate::runtime::lock;
-use crate::store::watermark::key_scope::{SCAN_PAGE, note_recent};
+use crate::store::watermark::key_scope::{SCAN_PAGE, push_recent};
 use crate::store::{
     Change, DurableWatermark, LeaseChange, LeaseRow, Listed, ListedLease, Notice, Notices, Record,
     RecordPage, Records, Row, Store, StoreFuture, Swapped, WatermarkStore, day,
@@ -298,7 +298,7 @@ impl WatermarkStore for MemoryStore {
         self.with_tables(move |tables| {
             let scope = tables.watermarks.entry(scope.to_owned()).or_default();
             if watermark.merge_into(scope.watermarks.entry(name.clone()).or_default()) {
-                note_recent(&mut scope.recent, name);
+                push_recent(&mut scope.recent, name);
             }
         })
     }

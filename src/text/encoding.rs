@@ -54,10 +54,10 @@ pub fn saved(bytes: &[u8]) -> Result<String, NotText> {
 
 /// Returns `text` with the line endings and byte-order mark of `before`. UTF-16 becomes UTF-8.
 pub fn saved_like(before: &[u8], text: &str) -> String {
-    let marks: [&[u8]; 3] = [b"\xef\xbb\xbf", b"\xff\xfe", b"\xfe\xff"];
-    let mark = if marks.iter().any(|mark| before.starts_with(mark)) { "\u{feff}" } else { "" };
+    let boms: [&[u8]; 3] = [b"\xef\xbb\xbf", b"\xff\xfe", b"\xfe\xff"];
+    let bom = if boms.iter().any(|bom| before.starts_with(bom)) { "\u{feff}" } else { "" };
     let is_windows = before.windows(2).any(|pair| pair == b"\r\n");
-    format!("{mark}{}", if is_windows { text.replace('\n', "\r\n") } else { text.to_owned() })
+    format!("{bom}{}", if is_windows { text.replace('\n', "\r\n") } else { text.to_owned() })
 }
 
 fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, NotText> {

@@ -95,7 +95,7 @@ impl Contender {
             Counter::Library(sequence) => sequence.next_id(&name).await?,
             Counter::Baseline(baseline) => baseline.next_id(&name).await?,
         };
-        lock(&self.ledger).record(key, floor, id);
+        lock(&self.ledger).add(key, floor, id);
         Ok(())
     }
 
@@ -120,7 +120,7 @@ impl Ledger {
     }
 
     /// Records the result of a call that began when `floor` was the key's highest number.
-    fn record(&mut self, key: u64, floor: i64, id: i64) {
+    fn add(&mut self, key: u64, floor: i64, id: i64) {
         let (highest, issued) = self.keys.entry(key).or_insert_with(|| (id, IssuedIds::new(1)));
         *highest = id.max(*highest);
         issued.add(vec![(id, id)]);
@@ -142,7 +142,7 @@ mod tests {
         for (key, id, expected) in
             [(0, 1, (0, 0)), (0, 3, (0, 0)), (1, 1, (0, 0)), (1, 1, (1, 0)), (0, 2, (1, 1))]
         {
-            ledger.record(key, ledger.highest(key), id);
+            ledger.add(key, ledger.highest(key), id);
             assert_eq!((ledger.duplicates(), ledger.out_of_order), expected);
         }
     }

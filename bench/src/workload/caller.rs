@@ -94,11 +94,11 @@ impl Caller {
                 continue;
             };
             let took = began.elapsed();
-            self.tracker.record(id);
+            self.tracker.add(id);
             let ids = 1 + self.take_buffered(BATCH - 1);
             if began >= self.window.from {
                 self.tally.ids += ids;
-                self.tally.latency.record(took, ids);
+                self.tally.latency.add(took, ids);
             }
             if ids < BATCH {
                 self.wait(Instant::now()).await?;
@@ -112,7 +112,7 @@ impl Caller {
     fn take_buffered(&mut self, max: u64) -> u64 {
         for taken in 0..max {
             match self.source.try_next() {
-                Some(id) => self.tracker.record(id),
+                Some(id) => self.tracker.add(id),
                 None => return taken,
             }
         }
@@ -132,16 +132,16 @@ impl Caller {
                 continue;
             }
             if now >= self.window.until {
-                self.record_late(schedule);
+                self.add_late(schedule);
                 return Ok(());
             }
             schedule.number += schedule.stride;
             if let Some(id) = self.source.try_next() {
-                self.tracker.record(id);
+                self.tracker.add(id);
                 let ended = Instant::now();
                 if ended >= self.window.from {
                     self.tally.ids += 1;
-                    self.tally.latency.record(ended - due, 1);
+                    self.tally.latency.add(ended - due, 1);
                 }
             } else {
                 self.wait(due).await?;
@@ -150,7 +150,7 @@ impl Caller {
     }
 
     /// Records the calls that never started, with their wait so far, in up to 1,000 samples.
-    fn record_late(&mut self, schedule: Schedule) {
+    fn add_late(&mut self, schedule: Schedule) {
         let until = self.window.until;
         let left = schedule.left(until);
         let part = left.div_ceil(1000).max(1);
@@ -158,7 +158,7 @@ impl Caller {
             let number = schedule.number + done * schedule.stride;
             let due = Schedule { number, ..schedule }.due();
             let waited = until.saturating_duration_since(due);
-            self.tally.latency.record(waited, part.min(left - done));
+            self.tally.latency.add(waited, part.min(left - done));
         }
         self.tally.late += left;
     }
@@ -169,11 +169,11 @@ impl Caller {
         let ended = Instant::now();
         if ended >= self.window.from {
             self.tally.waits += 1;
-            self.tally.latency.record(ended - began, 1);
+            self.tally.latency.add(ended - began, 1);
         }
         match taken {
             Ok(taken) => {
-                self.tracker.record_range(taken.first, taken.last);
+                self.tracker.add_range(taken.first, taken.last);
                 if (self.window.from..self.window.until).contains(&ended) {
                     self.tally.ids += taken.ids;
                 }

@@ -66,7 +66,7 @@ impl IdTracker {
     }
 
     #[inline]
-    pub(crate) fn record(&mut self, id: i64) {
+    pub(crate) fn add(&mut self, id: i64) {
         if id != self.next {
             self.start_span(id);
         }
@@ -74,8 +74,8 @@ impl IdTracker {
     }
 
     /// Records all IDs from `first` to `last`.
-    pub(crate) fn record_range(&mut self, first: i64, last: i64) {
-        self.record(first);
+    pub(crate) fn add_range(&mut self, first: i64, last: i64) {
+        self.add(first);
         self.next = last.wrapping_add(self.increment);
     }
 
@@ -127,7 +127,7 @@ mod tests {
         let mut out_of_order = 0;
         for ids in callers {
             let mut tracker = IdTracker::new(increment, &all);
-            ids.iter().for_each(|id| tracker.record(*id));
+            ids.iter().for_each(|id| tracker.add(*id));
             out_of_order += tracker.finish();
         }
         let mut issued = all.lock().unwrap();

@@ -14,7 +14,7 @@ const MAX_LATENCY: Duration = Duration::from_secs(3600);
 pub(crate) struct Latency(Histogram<u64>);
 
 impl Latency {
-    pub(crate) fn record(&mut self, time: Duration, calls: u64) {
+    pub(crate) fn add(&mut self, time: Duration, calls: u64) {
         self.0.saturating_record_n(nanos(time), calls);
     }
 

@@ -14,9 +14,9 @@ use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::history::History;
 use crate::ids::IdWriter;
+use crate::lost_writes;
 use crate::printer::{OutputError, Printer};
 use crate::progress::Progress;
-use crate::rollback;
 use crate::target::{Target, TargetArgs};
 
 /// The default for `--block`.
@@ -65,7 +65,7 @@ impl Args {
         let target = self.target.parse()?;
         let history = self.history.as_deref().map(History::start).transpose()?;
         let client = if self.create { context.connect_or_create()? } else { context.connect()? };
-        if !self.create && rollback::check_locations(&client).is_err() {
+        if !self.create && lost_writes::check_locations(&client).is_err() {
             context.printer.warning(
                 "the configured watermark directory was not found, so it holds no evidence of \
                  earlier reservations; check its path and its volume unless this is its first use",

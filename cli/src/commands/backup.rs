@@ -16,7 +16,7 @@ use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::key_report::{Console, counted};
-use crate::{definition, rollback, target};
+use crate::{definition, lost_writes, target};
 
 /// Write all sequences and keys to a file
 ///
@@ -64,7 +64,7 @@ fn healthy_sequences(client: &Client, console: Console) -> anyhow::Result<Vec<Se
     let options = RecoveryOptions::default().own_watermarks(true);
     let mut recovery = Recovery::with_input(&catalog, options, console);
     client.wait(recovery.plan())?;
-    recovery.check_healthy(|_| false).map_err(|error| rollback::refusal("back up", error))?;
+    recovery.check_healthy(|_| false).map_err(|error| lost_writes::refusal("back up", error))?;
     let plans = recovery.plans().flat_map(|(_, plan)| plan);
     let plans: Vec<_> = plans.collect();
     if let Some(plan) = plans.iter().find(|plan| plan.evidence.is_moving) {

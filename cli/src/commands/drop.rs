@@ -7,8 +7,8 @@ use super::status;
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
+use crate::lost_writes;
 use crate::report::on_the_same_store;
-use crate::rollback;
 
 /// Drop a sequence
 ///
@@ -47,7 +47,7 @@ impl Args {
             if let Some(cause) = &info.rollback {
                 context.printer.important_warning(&format!(
                     "the sequence was rolled back, so later IDs have been issued: {cause}; {}",
-                    on_the_same_store(&rollback::hint(), context)
+                    on_the_same_store(&lost_writes::hint(), context)
                 ));
             }
             let note = "running servers refuse the sequence within 5 s; stop other clients, \

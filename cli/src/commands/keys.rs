@@ -8,7 +8,7 @@ use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::Printer;
-use crate::{key_list, rollback, target};
+use crate::{key_list, lost_writes, target};
 
 /// List the keys of a per-key sequence as CSV
 ///
@@ -64,7 +64,7 @@ impl Args {
             Printer::lines(&lines)?;
         }
         super::check_parent(&client, &parent)?;
-        rollback::check(&parent)?;
+        lost_writes::check(&parent)?;
         if corrupt > 0 {
             let hint = "pass --json to see the problems, and see docs/guides/operations.md";
             return Err(Failure::refused(format!("corrupt keys: {corrupt}")).hint(hint).into());
@@ -78,7 +78,7 @@ impl Args {
                  `{key}`, which had reached {evidence}",
                 compared.outdated()
             );
-            return Err(Failure::refused(message).hint(rollback::hint()).into());
+            return Err(Failure::refused(message).hint(lost_writes::hint()).into());
         }
         if let Some(problem) = compared.errors.first() {
             let message = format!(
@@ -86,7 +86,7 @@ impl Args {
                  their watermarks, including: {problem}",
                 compared.failed
             );
-            return Err(Failure::refused(message).hint(rollback::hint()).into());
+            return Err(Failure::refused(message).hint(lost_writes::hint()).into());
         }
         Ok(())
     }

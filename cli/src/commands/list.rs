@@ -10,7 +10,7 @@ use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::listing::{self, Listed, Problems, Row};
-use crate::rollback;
+use crate::lost_writes;
 
 /// List sequences
 ///
@@ -34,7 +34,7 @@ impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let (prefix, limit) = (self.prefix.unwrap_or_default(), self.limit.unwrap_or(u64::MAX));
         let client = context.connect()?;
-        let Problems { corrupt, rolled_back } =
+        let Problems { corrupt, behind } =
             listing::print::<SequenceInfo>(context, &client, &prefix, limit)?;
         let subject = |count| {
             if count == 1 { "1 sequence is".to_owned() } else { format!("{count} sequences are") }
@@ -51,11 +51,11 @@ impl Args {
         // A sequence that was created after a backup has no row to list.
         let is_complete = prefix.is_empty() && self.limit.is_none();
         let lost = if is_complete { count_lost(&client)? } else { 0 };
-        if rolled_back + lost > 0 {
-            let message = format!("{} rolled back or lost", subject(rolled_back + lost));
-            return Err(Failure::refused(message).hint(rollback::hint()).into());
+        if behind + lost > 0 {
+            let message = format!("{} rolled back or lost", subject(behind + lost));
+            return Err(Failure::refused(message).hint(lost_writes::hint()).into());
         }
-        rollback::check_locations(&client)?;
+        lost_writes::check_locations(&client)?;
         Ok(Exit::Done)
     }
 }
@@ -92,7 +92,7 @@ impl Listed for SequenceInfo {
         Ok(without_row.chain(lacking(catalog.list_omitted().await?, "creation record")).collect())
     }
 
-    fn is_rolled_back(&self) -> bool {
+    fn is_behind(&self) -> bool {
         self.rollback.is_some()
     }
 

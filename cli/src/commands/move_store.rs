@@ -18,7 +18,7 @@ use crate::failure::Failure;
 use crate::key_report::{Console, counted};
 use crate::printer::OutputError;
 use crate::settings::{self, Settings};
-use crate::{duration, rollback};
+use crate::{duration, lost_writes};
 
 /// Move all sequences and keys to another store
 ///
@@ -146,6 +146,6 @@ fn explain(error: Error) -> anyhow::Error {
             let hint = "run the same command again; it continues where this run has stopped";
             Failure::new(Exit::Unknown, "the move stopped").source(error).hint(hint).into()
         }
-        error => rollback::refusal("move", error),
+        error => lost_writes::refusal("move", error),
     }
 }

@@ -9,7 +9,7 @@ use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::target::{Target, TargetArgs};
-use crate::{definition, rollback};
+use crate::{definition, lost_writes};
 
 /// The fullness at which `lseq status` warns of exhaustion.
 const WARN_PERCENT: f64 = 90.0;
@@ -58,8 +58,8 @@ impl Args {
         }
         let object = definition::merge([target.object(), state(&info)]);
         let shown = context.printer.answer(text(&target, &info), &object);
-        rollback::check(&info)?;
-        rollback::check_locations(&client)?;
+        lost_writes::check(&info)?;
+        lost_writes::check_locations(&client)?;
         let (used, full, left) = (usage(&info), fullness(&info), info.remaining());
         let message = format!(
             "sequence `{target}` is {full} full and has used {used} of its IDs; {left} remain"
@@ -154,7 +154,7 @@ fn state(info: &SequenceInfo) -> Value {
         definition::object(&info.definition),
         rest,
         definition::kind(info.per_key),
-        rollback::object(info),
+        lost_writes::object(info),
     ])
 }
 

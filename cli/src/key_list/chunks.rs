@@ -36,7 +36,7 @@ impl<R: Read> Chunks<R> {
         self.is_at_end = self.buffer.len() < CHUNK_BYTES;
 
         let first_line = self.lines_read + 1;
-        let (mark, lf, cr): (_, &[u8], &[u8]) = match self.buffer[..] {
+        let (bom, lf, cr): (_, &[u8], &[u8]) = match self.buffer[..] {
             [] => return Ok(None),
             [0xff, 0xfe, ..] => (2, b"\n\0", b"\r\0"),
             [0xfe, 0xff, ..] => (2, b"\0\n", b"\0\r"),
@@ -54,7 +54,7 @@ impl<R: Read> Chunks<R> {
             error.line += self.lines_read;
             error.to_string()
         })?;
-        self.buffer.drain(mark..end);
+        self.buffer.drain(bom..end);
 
         // Concatenated files keep their byte-order marks.
         let mut text = text.replace("\n\u{feff}", "\n");

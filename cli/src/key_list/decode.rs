@@ -35,10 +35,10 @@ pub(super) fn unwrap(text: &str) -> Option<String> {
         Some(if is_python { inner.to_owned() } else { inner.replace(&close.repeat(2), close) })
     });
     // An apostrophe makes a spreadsheet treat a number or a formula as text.
-    let marked = text.strip_prefix('\'').filter(|rest| {
+    let with_bom = text.strip_prefix('\'').filter(|rest| {
         rest.trim_start().starts_with(|c: char| c.is_ascii_digit() || "=+-@".contains(c))
     });
-    quoted.or_else(|| marked.map(|rest| rest.trim_start().to_owned()))
+    quoted.or_else(|| with_bom.map(|rest| rest.trim_start().to_owned()))
 }
 
 /// Returns whether `text` has an escape sequence for a character that a key can contain.

@@ -3,15 +3,15 @@
 const FORMULA_SIGNS: [char; 4] = ['=', '+', '-', '@'];
 /// The apostrophe makes the cell text. No key contains a no-break space, so the reader can tell
 /// this mark from a key that starts with an apostrophe.
-const TEXT_MARK: &str = "'\u{a0}";
+const TEXT_PREFIX: &str = "'\u{a0}";
 
 /// Formats a key as a CSV cell.
 pub(super) fn cell(key: &str) -> String {
     // In many locales, spreadsheets split at semicolons.
     let mut later_cells = key.split(';').skip(1);
     let needs_quotes = later_cells.any(|cell| is_formula(cell.trim_start()));
-    let mark = if is_formula(key) { TEXT_MARK } else { "" };
-    quote(&format!("{mark}{key}"), needs_quotes)
+    let prefix = if is_formula(key) { TEXT_PREFIX } else { "" };
+    quote(&format!("{prefix}{key}"), needs_quotes)
 }
 
 /// Returns whether `written` is how this or an earlier release formats `key`.
@@ -21,7 +21,7 @@ pub(super) fn is_cell_of(key: &str, written: &str) -> bool {
 
 /// Removes the mark that [`cell`] adds.
 pub(super) fn unmark(cell: &str) -> &str {
-    cell.strip_prefix(TEXT_MARK).unwrap_or(cell)
+    cell.strip_prefix(TEXT_PREFIX).unwrap_or(cell)
 }
 
 fn is_formula(text: &str) -> bool {

@@ -39,9 +39,9 @@ fn released_line(key: &str, value: i64) -> String {
 }
 
 fn encodings(text: &str) -> [Vec<u8>; 4] {
-    let marked = format!("\u{feff}{text}");
-    let utf16 = |bytes: fn(u16) -> [u8; 2]| marked.encode_utf16().flat_map(bytes).collect();
-    [text.into(), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes), marked.into()]
+    let with_bom = format!("\u{feff}{text}");
+    let utf16 = |bytes: fn(u16) -> [u8; 2]| with_bom.encode_utf16().flat_map(bytes).collect();
+    [text.into(), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes), with_bom.into()]
 }
 
 #[test]

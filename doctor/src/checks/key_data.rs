@@ -4,8 +4,8 @@ use lamport_seq::__private::Suggestion;
 use lamport_seq::SequenceName;
 use lamport_seq::recovery::{KeyChange, KeyReport};
 
-use super::rollbacks::{recover, recover_from_column};
-use crate::facts::{ColumnScan, Counters, KeyRollback, Unreadable};
+use super::losses::{recover, recover_from_column};
+use crate::facts::{ColumnScan, Counters, KeyLoss, Unreadable};
 use crate::finding::Draft;
 
 const MAX_EXAMPLES: usize = 3;
@@ -26,7 +26,7 @@ fn describe(name: &SequenceName, source: &str, short_name: &str, keys: &KeyRepor
 }
 
 /// Reports keys that are behind their watermarks, or a sequence that a client stopped for that.
-pub(super) fn rolled_back(KeyRollback { name, is_stopped, keys }: &KeyRollback) -> Draft {
+pub(super) fn lost_writes(KeyLoss { name, is_stopped, keys }: &KeyLoss) -> Draft {
     let cause = if keys.outdated() > 0 {
         describe(name, "its watermarks", "watermark", keys)
     } else {

@@ -4,12 +4,12 @@ mod commit_log;
 mod forwarding;
 mod key_data;
 mod keyspace;
+mod losses;
 mod nodes;
 mod paxos;
 mod privileges;
 mod repairs;
 mod replicas;
-mod rollbacks;
 mod rows;
 mod servers;
 mod settings;
@@ -20,9 +20,9 @@ mod volumes;
 
 use self::commit_log::COMMITLOG_PERIODIC;
 use self::forwarding::READ_BALANCING;
+pub(crate) use self::losses::DATA_AHEAD;
 use self::paxos::PAXOS_STATE;
 pub(crate) use self::replicas::lagging_replicas;
-pub(crate) use self::rollbacks::DATA_AHEAD;
 pub(crate) use self::servers::UNTESTED_SERVER;
 use self::settings::PAXOS_V1;
 pub(crate) use self::settings::{READ as SETTINGS, TABLETS_MODE};
@@ -91,8 +91,8 @@ const fn advice(id: &'static str, evaluate: fn(&Facts) -> CheckResult) -> Check 
 pub(crate) const CHECKS: [Check; 48] = [
     danger(UNTESTED_SERVER, servers::untested_server),
     danger("two-histories", replicas::two_histories),
-    danger("rolled-back", rollbacks::rolled_back),
-    danger(DATA_AHEAD, rollbacks::data_ahead),
+    danger("rolled-back", losses::lost_writes),
+    danger(DATA_AHEAD, losses::data_ahead),
     danger("replica-behind", replicas::replica_behind),
     danger("plain-write", replicas::plain_write),
     danger("local-serial", replicas::local_serial),
@@ -113,7 +113,7 @@ pub(crate) const CHECKS: [Check; 48] = [
     outage("expiring-row", replicas::expiring_row),
     outage("future-write", rows::future_write),
     outage("exhaustion", rows::exhaustion),
-    outage("watermark-unavailable", rollbacks::watermark_unavailable),
+    outage("watermark-unavailable", losses::watermark_unavailable),
     outage("watermark-space", volumes::watermark_space),
     outage("node-away", nodes::node_away),
     outage("clocks", nodes::clocks),

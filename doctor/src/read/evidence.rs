@@ -12,9 +12,7 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::{Options, is_transient, unreadable};
-use crate::facts::{
-    Facts, KeyRollback, ReadResult, Rollback, Rollbacks, UnavailableLocation, Unreadable,
-};
+use crate::facts::{Facts, KeyLoss, Loss, Losses, ReadResult, UnavailableLocation, Unreadable};
 
 /// The number of sequences read at a time. Each reads many days of records concurrently.
 const CONCURRENCY: usize = 4;
@@ -24,7 +22,7 @@ pub(super) async fn read(
     store: &StoreHandle,
     facts: &mut Facts,
     options: Options,
-) -> ReadResult<Rollbacks> {
+) -> ReadResult<Losses> {
     let mut names = names(facts)?;
     let listed = store.list_watermarks(options.timeout).await;
     if listed.is_err()
@@ -34,7 +32,7 @@ pub(super) async fn read(
         let cause = Unreadable::because("cannot read the watermarks", &error).hint(error.hint());
         let unreadable = [(cause.clone(), Vec::new())].into();
         let unavailable = vec![UnavailableLocation { is_required: true, if_missing: None, cause }];
-        return Ok(Rollbacks { unreadable, unavailable, ..Rollbacks::default() });
+        return Ok(Losses { unreadable, unavailable, ..Losses::default() });
     }
     let (watermarked, failures) =
         listed.map_err(|error| Unreadable::because("cannot list the watermarks", &error))?;
@@ -43,7 +41,7 @@ pub(super) async fn read(
         facts.skipped().binary_search_by_key(&name.as_str(), String::as_str).is_err()
     });
 
-    let mut result = Rollbacks::default();
+    let mut result = Losses::default();
     for WatermarkFailure { origin, error, .. } in failures {
         let is_required = origin.is_required;
         let source = Source::Watermark(origin);
@@ -72,7 +70,7 @@ pub(super) async fn read(
         add_unlisted(rows, &all);
     }
     let instances = all.iter().flat_map(related_instances).collect();
-    result.found = all.iter().filter_map(|evidence| rollback(evidence, &instances)).collect();
+    result.found = all.iter().filter_map(|evidence| loss(evidence, &instances)).collect();
     for evidence in all.iter().filter(|evidence| !evidence.is_awaiting_recovery()) {
         if let Some(cause @ (StopCause::Retired | StopCause::AwaitingRecovery)) = evidence.problem()
         {
@@ -89,7 +87,7 @@ pub(super) async fn read(
 async fn compare_keys(
     store: &StoreHandle,
     evidence: &Evidence,
-    result: &mut Rollbacks,
+    result: &mut Losses,
     options: Options,
 ) {
     let name = &evidence.name;
@@ -115,7 +113,7 @@ async fn compare_keys(
     }
     let (is_stopped, keys) = (evidence.is_awaiting_recovery(), compared.unwrap_or_default());
     if is_stopped || keys.outdated() > 0 {
-        result.keys.push(KeyRollback { name: name.clone(), is_stopped, keys });
+        result.keys.push(KeyLoss { name: name.clone(), is_stopped, keys });
     }
 }
 
@@ -181,7 +179,7 @@ fn related_instances(evidence: &Evidence) -> impl Iterator<Item = Uuid> {
     evidence.watermarks.applicable(evidence.row.as_ref()).map(|found| found.watermark.instance)
 }
 
-fn rollback(evidence: &Evidence, instances: &BTreeSet<Uuid>) -> Option<Rollback> {
+fn loss(evidence: &Evidence, instances: &BTreeSet<Uuid>) -> Option<Loss> {
     let mut sources: Vec<_> =
         evidence.contradictions().map(|seen| (seen.source.clone(), seen.value)).collect();
     if evidence.row.is_none() && sources.is_empty() {
@@ -193,7 +191,7 @@ fn rollback(evidence: &Evidence, instances: &BTreeSet<Uuid>) -> Option<Rollback>
         ));
     }
     let value = evidence.row.map(|row| row.timestamp.value);
-    (!sources.is_empty()).then(|| Rollback { name: evidence.name.clone(), value, sources })
+    (!sources.is_empty()).then(|| Loss { name: evidence.name.clone(), value, sources })
 }
 
 fn unreadable_row(error: &Error) -> Unreadable {

@@ -141,7 +141,7 @@ pub fn examine_with_data(
             }
         };
         sequences::ignore_records_of_keys(&**store.store(), &mut facts, options).await;
-        facts.rollbacks = Some(evidence::read(store, &mut facts, options).await);
+        facts.losses = Some(evidence::read(store, &mut facts, options).await);
         facts.volumes = volumes::read(store, options).await;
         facts.auto_recover = options.auto_recover;
         facts.has_independent_store = store

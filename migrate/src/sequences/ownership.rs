@@ -103,7 +103,7 @@ impl Sequences {
 
     /// Records the store and the pending sequences before creating any. An interrupted run then
     /// resumes in the same store and can tell its own sequences from another plan's.
-    pub(crate) fn record_pending<'p>(
+    pub(crate) fn save_pending<'p>(
         &self,
         plan: &mut Plan,
         new: impl Iterator<Item = &'p Planned>,
@@ -119,7 +119,7 @@ impl Sequences {
 
     /// Records the identities of the seeded sequences, and reports those that the plan cannot
     /// claim.
-    pub(crate) async fn record_seeded(
+    pub(crate) async fn save_seeded(
         &self,
         plan: &mut Plan,
         placed: &[SeedResult<'_>],

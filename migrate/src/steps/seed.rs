@@ -80,7 +80,7 @@ pub async fn seed(
     let ready = ready(plan, &mut shards, &before, adopt, &mut report).await?;
     if execute && !ready.is_empty() {
         let new: Vec<_> = ready.iter().filter(|ready| ready.is_new(plan)).collect();
-        sequences.record_pending(plan, new.iter().map(|ready| &ready.planned))?;
+        sequences.save_pending(plan, new.iter().map(|ready| &ready.planned))?;
     }
     let planned = ready.iter().map(|ready| (&ready.planned, ready.before()));
     let results = sequences.place(planned, WriteMode { execute, recreate }).await;
@@ -98,7 +98,7 @@ pub async fn seed(
             .iter()
             .map(|(ready, placement)| (&ready.planned, stored(ready.before), placement.clone()))
             .collect();
-        report.problems.extend(sequences.record_seeded(plan, &results).await?);
+        report.problems.extend(sequences.save_seeded(plan, &results).await?);
     }
     report.done = placed.into_iter().map(|(ready, (change, _))| ready.seeded(change)).collect();
     Ok(report)

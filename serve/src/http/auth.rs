@@ -40,7 +40,7 @@ impl Login {
             return Ok(());
         }
         if !current.matches(&candidate) {
-            context.record_auth_failure();
+            context.count_auth_failure();
             return Err(HttpError::unauthorized("wrong password"));
         }
         self.0.store(Some(Arc::clone(current)));

@@ -93,7 +93,7 @@ impl Http {
         let path = uri.path();
         tracing::debug!(request = ?id, %method, path, status = status.as_u16(), "request handled");
         if status.is_client_error() || status.is_server_error() {
-            client.context.record_error(status.as_str());
+            client.context.count_error(status.as_str());
         }
         response.headers_mut().insert(request::ID, id);
         response.headers_mut().extend(nonce.map(|nonce| (request::NONCE, nonce)));
@@ -112,7 +112,7 @@ impl Http {
         let (Shared { ids, credentials, config }, context) = (&self.shared, &client.context);
         let route = Route::parse(request.uri().path());
         if client.is_overflow && !route.as_ref().is_ok_and(Route::is_monitoring) {
-            context.record_rejection();
+            context.count_rejection();
             return Err(HttpError::unavailable("too many connections"));
         }
         let route = route?;

@@ -70,7 +70,7 @@ impl Ids {
     }
 
     /// Updates the [refused](Self::refused) sequences with the result of opening one.
-    pub(super) fn record_open(&self, name: &SequenceName, error: Option<&Error>) {
+    pub(super) fn update_refused(&self, name: &SequenceName, error: Option<&Error>) {
         let mut refused = lock(&self.refused);
         match error {
             Some(Error::Stopped(stop)) if stop.cause != StopCause::Retired => {

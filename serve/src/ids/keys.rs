@@ -144,7 +144,7 @@ impl Ids {
             }
             let result = open.await;
             if self.is_served(name) {
-                self.record_open(name, result.as_ref().err());
+                self.update_refused(name, result.as_ref().err());
             }
             result
         };

@@ -155,7 +155,7 @@ impl Ids {
             },
             (None, None) => open.await,
         };
-        self.record_open(name, result.as_ref().err());
+        self.update_refused(name, result.as_ref().err());
         result
     }
 

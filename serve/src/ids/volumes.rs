@@ -80,17 +80,17 @@ impl Watched {
         let mut check = spawn_blocking(move || {
             *lock(&this.space) = this.volume.space().ok();
             let result = if this.volume.origin.is_required { probe(&this.volume) } else { Ok(()) };
-            this.record(result);
+            this.remember(result);
         });
         if timeout(TIMEOUT, &mut check).await.is_err() {
-            self.record(Err(ErrorKind::TimedOut.into()));
+            self.remember(Err(ErrorKind::TimedOut.into()));
             // Another check would only block another thread.
             let _ = check.await;
         }
     }
 
     /// Stores the result of a check, and logs it if it has changed.
-    fn record(&self, result: io::Result<()>) {
+    fn remember(&self, result: io::Result<()>) {
         let failure = result.as_ref().err().map(io::Error::kind);
         let has_changed = std::mem::replace(&mut *lock(&self.failure), failure) != failure;
         if !has_changed || !self.volume.origin.is_required {

@@ -68,15 +68,15 @@ impl Context {
     }
 
     /// Counts an error by its protocol-specific code, which must not come from client input.
-    pub(crate) fn record_error(&self, status: &str) {
+    pub(crate) fn count_error(&self, status: &str) {
         counter!(ERRORS, "protocol" => self.protocol, "status" => status.to_owned()).increment(1);
     }
 
-    pub(crate) fn record_rejection(&self) {
+    pub(crate) fn count_rejection(&self) {
         counter!(REJECTED, "protocol" => self.protocol).increment(1);
     }
 
-    pub(crate) fn record_auth_failure(&self) {
+    pub(crate) fn count_auth_failure(&self) {
         counter!(AUTH_FAILURES, "protocol" => self.protocol).increment(1);
         if self.auth_log.allow() {
             tracing::warn!(protocol = self.protocol, peer = %self.peer, "authentication failed");

@@ -188,7 +188,7 @@ async fn authenticate(
     });
     read_password_message(wire, &mut message).await?;
     let Some(proof) = exchange.finish(utf8(&message)?) else {
-        wire.context.record_auth_failure();
+        wire.context.count_auth_failure();
         let message = format!("password authentication failed for user \"{}\"", startup.user);
         return Err(PgError::new("28P01", message).into());
     };

@@ -89,7 +89,7 @@ async fn report_fatal(wire: &mut Wire, outcome: Result<(), RequestError>) -> io:
         Ok(()) => Ok(true),
         Err(RequestError::Connection(error)) => Err(error),
         Err(RequestError::PgError(error)) => {
-            wire.context.record_error(error.code);
+            wire.context.count_error(error.code);
             Reply(&mut wire.output).fatal(&error);
             wire.flush().await?;
             Ok(false)
@@ -123,7 +123,7 @@ impl Protocol for Postgres {
         let opened =
             open(stream, &context, self.shared.credentials.tls.load_full(), &self.keys).await?;
         let Some((mut wire, _)) = opened else { return Ok(()) };
-        context.record_rejection();
+        context.count_rejection();
         let error = PgError::new("53300", "sorry, too many clients already");
         report_fatal(&mut wire, Err(error.into())).await.map(drop)
     }

@@ -126,7 +126,7 @@ impl Session {
                 self.wire.insert(|output| next.write(id, &mut Reply(output)));
             }
             Err(error) => {
-                self.wire.context.record_error(error.code);
+                self.wire.context.count_error(error.code);
                 self.wire.insert(|output| Reply(output).error(&error));
             }
         }

@@ -106,7 +106,7 @@ impl Session {
     }
 
     fn fail(&mut self, error: &PgError) {
-        self.wire.context.record_error(error.code);
+        self.wire.context.count_error(error.code);
         self.reply().error(error);
         if self.transaction == Transaction::Open {
             self.transaction = Transaction::Failed;

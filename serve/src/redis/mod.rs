@@ -47,7 +47,7 @@ impl Protocol for Redis {
     }
 
     async fn serve_overflow(&self, mut stream: Stream, context: Arc<Context>) -> io::Result<()> {
-        context.record_rejection();
+        context.count_rejection();
         // Some clients retry on this exact message. TLS clients see a failed handshake instead.
         stream.write_all(b"-ERR max number of clients reached\r\n").await
     }

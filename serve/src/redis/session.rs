@@ -149,7 +149,7 @@ impl Session {
 
     /// Writes an error reply and counts it by its code, the first word of `message`.
     pub(super) fn fail(&self, output: &mut Vec<u8>, message: &str) {
-        self.context.record_error(message.split(' ').next().unwrap_or_default());
+        self.context.count_error(message.split(' ').next().unwrap_or_default());
         reply::error(output, &message);
     }
 
@@ -209,7 +209,7 @@ impl Session {
         let password = self.shared.credentials.password.load();
         let is_valid = password.as_ref().is_none_or(|password| password.matches(candidate));
         if !is_valid {
-            self.context.record_auth_failure();
+            self.context.count_auth_failure();
         }
         self.authenticated |= is_valid;
         is_valid

@@ -41,7 +41,7 @@ impl StoreHandle {
     ) -> Result<(), StoreError> {
         match state.check() {
             // S19: callers see a stop before the task that detected it has finished publishing.
-            Err(stop) if stop.cause.is_rollback() => {
+            Err(stop) if stop.cause.is_loss() => {
                 publish(&**self.store(), self.locations(), state, deadline).await
             }
             _ => self.locations().write_deferred(&state.watermarks, deadline).await,

@@ -1,4 +1,4 @@
-//! Turns the rollback of one key into a stop of its whole sequence (S19).
+//! Turns the loss of one key into a stop of its whole sequence (S19).
 //!
 //! A crash or a restore rarely affects only one key, and the evidence for the others may be on
 //! other hosts. The stop is therefore published, and lasts until a recovery.
@@ -46,13 +46,13 @@ impl Protocol {
         let mut known = key.watermarks.evidence();
         known.extend(key.row().map(|row| DurableWatermark::new(row, uuid::Uuid::nil())));
         let furthest = known.into_iter().max_by_key(DurableWatermark::position);
-        if let Some(watermark) = furthest.filter(|_| cause.is_rollback() && !may_be_clone) {
+        if let Some(watermark) = furthest.filter(|_| cause.is_loss() && !may_be_clone) {
             self.state
                 .watermarks
                 .remember_lost_key(KeyWatermark { name: key.sequence.clone(), watermark });
         }
         let error = Error::from(self.state.stop_with(cause, stop.advice.clone()));
-        drop(self.publish_if_rolled_back::<()>(Err(error.clone()), deadline).await);
+        drop(self.publish_if_lost::<()>(Err(error.clone()), deadline).await);
         error
     }
 
@@ -77,7 +77,7 @@ impl Protocol {
             self.retry_locations(&mut Retry::until(deadline), read).await?;
         let checks = keys.iter().map(|(key, _)| async move {
             let mut retry = Retry::until(deadline);
-            self.retry_read(&mut retry, |p, until| Box::pin(p.rollback_of_key(key, until))).await
+            self.retry_read(&mut retry, |p, until| Box::pin(p.loss_of_key(key, until))).await
         });
         for (cause, (key, may_be_clone)) in join_all(checks).await.into_iter().zip(&keys) {
             if let Some(cause) = cause? {
@@ -90,7 +90,7 @@ impl Protocol {
 
     /// Compares a key's row with its watermark. A row that is corrupt, or that belongs to an
     /// ordinary sequence, affects only its own key.
-    async fn rollback_of_key(
+    async fn loss_of_key(
         &self,
         KeyWatermark { name, watermark }: &KeyWatermark,
         deadline: Instant,

@@ -24,7 +24,7 @@ use crate::error::Error;
 use crate::evidence::{Ticket, Urgency, Verdict, WatermarkReport};
 use crate::store::{Row, StoreError, StoreErrorKind, StoreFuture};
 
-/// Why a row is moved, which decides how it is protected against a rollback.
+/// Why a row is moved, which decides how it is protected against a loss.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Purpose {
     /// The IDs will be issued, so the row must not be behind a durable watermark (S17).
@@ -33,7 +33,7 @@ pub(super) enum Purpose {
     Operator,
 }
 
-/// The rollback policy of one move of a row: what happens before each write, and after the last.
+/// The protection of one move of a row: what happens before each write, and after the last.
 pub(super) struct Protection<'a> {
     protocol: &'a Protocol,
     purpose: Purpose,
@@ -47,8 +47,8 @@ impl<'a> Protection<'a> {
         Self { protocol, purpose, evidence: WatermarkReport::default(), ticket: None }
     }
 
-    /// Returns the row to write from, which is behind neither the client's own watermark (S4) nor,
-    /// for a reservation, a durable one (S17) or a crash (S24).
+    /// Returns the row to write from, which is behind neither the last known position (S4) nor,
+    /// for a reservation, a watermark (S17) or a crash (S24).
     pub(super) async fn before_write(
         &mut self,
         mut start: Start,
@@ -145,13 +145,13 @@ impl Protocol {
     /// Like [`find`](Self::find), but fails if the result contradicts a durable watermark.
     pub(crate) async fn find_checked(&self, deadline: Instant) -> Result<Option<Row>, Error> {
         let checked = self.find_unpublished(deadline).await;
-        self.publish_if_rolled_back(checked, deadline).await
+        self.publish_if_lost(checked, deadline).await
     }
 
-    /// Like [`find_checked`](Self::find_checked), but the caller must publish a rollback (S19).
+    /// Like [`find_checked`](Self::find_checked), but the caller must publish a loss (S19).
     pub(super) async fn find_unpublished(&self, deadline: Instant) -> Result<Option<Row>, Error> {
         let is_open = self.state.row().is_some();
-        // S17: read the watermarks first, or a concurrent reservation would look like a rollback.
+        // S17: read the watermarks first, or a concurrent reservation would look like a loss.
         let evidence = self.read_evidence(Urgency::Immediate, &mut Retry::until(deadline)).await?;
         let found = self.find(deadline).await;
         let known = self.state.row();
@@ -261,7 +261,7 @@ impl Protocol {
                 Ok(answer) => return Ok(answer),
                 Err(error) => error,
             };
-            retry.note_read(error.clone(), &self.state)?;
+            retry.read_failed(error.clone(), &self.state)?;
             let waited = retry.wait(&self.rng, &self.state).await;
             waited.inspect_err(|_| self.outage.failed(&error, &self.state))?;
         }
@@ -280,7 +280,7 @@ impl Protocol {
                 Err(error) => error,
             };
             self.outage.failed(&error, &self.state);
-            retry.note_read(error, &self.state)?;
+            retry.read_failed(error, &self.state)?;
             retry.wait(&self.rng, &self.state).await?;
         }
     }

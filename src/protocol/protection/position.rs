@@ -56,7 +56,7 @@ impl Protocol {
         Ok(Position { row, evidence, stop })
     }
 
-    /// Returns the rollback that a listed row shows. A listing may be stale, so a contradiction is
+    /// Returns the loss that a listed row shows. A listing may be stale, so a contradiction is
     /// confirmed by a serial read.
     pub(crate) async fn stop_of_listed(
         &self,

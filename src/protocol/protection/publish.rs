@@ -1,4 +1,4 @@
-//! Tells the other clients of a store about a rollback (S19).
+//! Tells the other clients of a store about a loss (S19).
 
 use std::time::Duration;
 
@@ -15,13 +15,13 @@ use crate::store::{DurableWatermark, Notice, NoticeKind, Store, StoreError};
 pub(super) const PUBLISH_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Protocol {
-    /// Returns `result`. If it reports a rollback, first publishes what this client knows (S19).
-    pub(crate) async fn publish_if_rolled_back<T>(
+    /// Returns `result`. If it reports a loss, first publishes what this client knows (S19).
+    pub(crate) async fn publish_if_lost<T>(
         &self,
         result: Result<T, Error>,
         deadline: Instant,
     ) -> Result<T, Error> {
-        if matches!(&result, Err(Error::Stopped(stop)) if stop.cause.is_rollback()) {
+        if matches!(&result, Err(Error::Stopped(stop)) if stop.cause.is_loss()) {
             self.recoveries.request(self.name());
             let deadline = deadline.min(Instant::now() + PUBLISH_TIMEOUT);
             let request =
@@ -74,7 +74,7 @@ pub(super) async fn publish(
         match Notice::post(store, NoticeKind::Rollback, name, deadline).await {
             Err(error) if error.is_transient() => return Err(error),
             // Notices are optional, so a missing table or privilege is not a failure.
-            _ => state.watermarks.note_announced(news),
+            _ => state.watermarks.set_announced(news),
         }
     }
     raised

@@ -392,6 +392,6 @@ impl Catalog {
         if !self.read_entry(Kind::Margin, name).await?.is_some_and(|entry| entry.is_open) {
             self.set_entry(Kind::Margin, name, true, Uuid::nil()).await?;
         }
-        self.notify_of_rollback(name).await
+        self.notify_of_loss(name).await
     }
 }

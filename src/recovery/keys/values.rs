@@ -14,7 +14,7 @@ use crate::values::{Definition, Key};
 /// The furthest known ID of each key of a per-key sequence.
 ///
 /// Add all evidence first, then [`check`](Self::check) or [`advance`](Self::advance) the keys. The
-/// rows are thus read last, so that concurrent reservations cannot look like a rollback.
+/// rows are thus read last, so that concurrent reservations cannot look like a loss.
 ///
 /// Beyond 4 MiB, the values move to a temporary file, which is accessed with blocking I/O. Every
 /// method fails with [`Error::Refused`] if that file cannot be used. Requires the `sqlite` feature.

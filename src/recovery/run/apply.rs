@@ -65,7 +65,7 @@ impl<I: Input> Recovery<I> {
             let candidate = &mut candidates[index];
             let stopped = stop(&self.catalog, candidate).await;
             let outage = timeouts.check(stopped.as_ref().err());
-            candidate.record(stopped);
+            candidate.keep_error(stopped);
             outage.inspect_err(|_| candidates.clear())?;
         }
         candidates.sort_by_key(|it| it.plan().is_ok_and(|plan| plan.evidence.is_per_key));
@@ -73,7 +73,7 @@ impl<I: Input> Recovery<I> {
             let candidate = &mut candidates[index];
             let recovered = self.recover(candidate).await;
             let outage = timeouts.check(recovered.as_ref().err());
-            candidate.record(recovered);
+            candidate.keep_error(recovered);
             outage.inspect_err(|_| candidates.truncate(index))?;
         }
         candidates.sort_by(|a, b| a.name.cmp(&b.name));
@@ -115,7 +115,7 @@ impl<I: Input> Recovery<I> {
                 Err(_) => Ok(()),
             };
             let outage = timeouts.check(published.as_ref().err());
-            candidate.record(published);
+            candidate.keep_error(published);
             outage?;
             if let Ok(proposal) = &mut candidate.proposal {
                 proposal.plan_mut().blockers.retain(hides_evidence);

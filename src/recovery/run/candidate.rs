@@ -65,7 +65,7 @@ impl Proposal {
         }
         let mut evidence = plan.evidence;
         evidence.add(found);
-        // S17: read the row last, or a concurrent reservation would look like a rollback.
+        // S17: read the row last, or a concurrent reservation would look like a loss.
         (evidence.row, evidence.creation) = catalog.read_row(name).await?;
         Ok(Plan::new(evidence, None, options))
     }
@@ -125,11 +125,11 @@ impl Candidate {
             Ok(Proposal::Keys(keys)) => keys.revise(&self.options, input.progress()).await,
             Err(_) => Ok(()),
         };
-        self.record(revised);
+        self.keep_error(revised);
     }
 
     /// Replaces the proposal with the error in `result`, if there is one.
-    pub(super) fn record(&mut self, result: Result<(), Error>) {
+    pub(super) fn keep_error(&mut self, result: Result<(), Error>) {
         if let Err(error) = result {
             self.proposal = Err(error);
         }

@@ -96,7 +96,7 @@ impl Blocks {
         let kept = ids.range.beyond(floor);
         let lost = ids.range.len() - kept.map_or(0, |kept| kept.len());
         if lost > 0 {
-            self.note_unused(
+            self.report_unused(
                 RecordKind::Skipped,
                 Reservation { range: ids.range.split(lost).0, ..ids },
             );
@@ -105,7 +105,7 @@ impl Blocks {
     }
 
     /// Queues a record that `ids` will never be issued.
-    pub(crate) fn note_unused(&mut self, why: RecordKind, ids: Reservation) {
+    pub(crate) fn report_unused(&mut self, why: RecordKind, ids: Reservation) {
         if self.newest.is_some_and(|newest| newest.end() == ids.end()) {
             self.newest = None;
         }
@@ -255,7 +255,7 @@ impl Blocks {
             let kept = self.beyond(rest, self.floor);
             self.leftovers.extend(kept);
         } else {
-            self.note_unused(RecordKind::Skipped, rest);
+            self.report_unused(RecordKind::Skipped, rest);
         }
     }
 
@@ -315,10 +315,10 @@ impl Blocks {
     /// S5: burns every buffered ID.
     pub(crate) fn burn_all(&mut self, why: RecordKind) {
         for ids in std::mem::take(&mut self.queue) {
-            self.note_unused(why, ids);
+            self.report_unused(why, ids);
         }
         for ids in std::mem::take(&mut self.leftovers) {
-            self.note_unused(why, ids);
+            self.report_unused(why, ids);
         }
         // A fully issued last block leaves nothing to burn, so record its completion explicitly.
         if let Some(newest) = self.newest.take() {

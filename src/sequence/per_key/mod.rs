@@ -167,7 +167,7 @@ impl PerKeySequence {
         let began = self.0.recorder.now();
         let mut protocol = Protocol::for_key(parent, key)?;
         let (row, _) = protocol.read_key(deadline).await?;
-        protocol.record(&self.0.recorder, &row, began);
+        protocol.start_history(&self.0.recorder, &row, began);
         let generator = Generator::new(protocol, self.0.policy.clone(), &row);
         // S23: a recovery may have missed numbers that this client remembers.
         if let Some(floor) = floor {

@@ -171,7 +171,7 @@ impl Client {
         };
         response.map_err(|error| {
             match &error {
-                ExecutionError::RequestTimeout(_) => route.record_timeout(timeout),
+                ExecutionError::RequestTimeout(_) => route.count_timeout(timeout),
                 // A server upgrade changed the statement ID, so prepare it again next time.
                 ExecutionError::LastAttemptError(RequestAttemptError::RepreparedIdChanged {
                     ..

@@ -32,7 +32,7 @@ const TIMEOUT_PENALTY_BOUNDS: (Duration, Duration) =
     (Duration::from_secs(1), Duration::from_secs(30));
 
 impl Suspects {
-    pub(super) fn record_timeout(&self, node: Uuid, waited: Duration) {
+    pub(super) fn count_timeout(&self, node: Uuid, waited: Duration) {
         let (min, max) = TIMEOUT_PENALTY_BOUNDS;
         self.avoid(node, waited.saturating_mul(10).clamp(min, max));
     }
@@ -73,9 +73,9 @@ impl Route {
     }
 
     /// Penalizes the last node tried. The driver does not report timeouts to the policy.
-    pub(super) fn record_timeout(&self, waited: Duration) {
+    pub(super) fn count_timeout(&self, waited: Duration) {
         if let Some(node) = *lock(&self.tried) {
-            self.suspects.record_timeout(node, waited);
+            self.suspects.count_timeout(node, waited);
         }
     }
 
@@ -217,17 +217,17 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn s13_unresponsive_node_is_avoided_for_a_bounded_time() {
         let suspects = Suspects::default();
-        suspects.record_timeout(NODE, Duration::from_secs(3));
+        suspects.count_timeout(NODE, Duration::from_secs(3));
         assert!(is_suspect_after(&suspects, Duration::from_secs(29)).await);
         assert!(!is_suspect_after(&suspects, Duration::from_secs(1)).await);
-        suspects.record_timeout(NODE, Duration::from_secs(3600));
+        suspects.count_timeout(NODE, Duration::from_secs(3600));
         assert!(!is_suspect_after(&suspects, Duration::from_secs(30)).await);
     }
 
     #[tokio::test(start_paused = true)]
     async fn short_timeout_causes_a_short_penalty() {
         let suspects = Suspects::default();
-        suspects.record_timeout(NODE, Duration::from_millis(5));
+        suspects.count_timeout(NODE, Duration::from_millis(5));
         assert!(is_suspect_after(&suspects, Duration::from_millis(999)).await);
         assert!(!is_suspect_after(&suspects, Duration::from_millis(1)).await);
     }
@@ -235,7 +235,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn short_penalty_does_not_shorten_a_long_one() {
         let suspects = Suspects::default();
-        suspects.record_timeout(NODE, Duration::from_secs(3));
+        suspects.count_timeout(NODE, Duration::from_secs(3));
         suspects.avoid(NODE, FAILURE_PENALTY);
         assert!(is_suspect_after(&suspects, Duration::from_secs(29)).await);
     }
@@ -243,7 +243,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn response_clears_the_penalty() {
         let suspects = Suspects::default();
-        suspects.record_timeout(NODE, Duration::from_secs(3));
+        suspects.count_timeout(NODE, Duration::from_secs(3));
         suspects.clear(NODE);
         assert!(suspects.until(NODE).is_none());
     }

@@ -47,7 +47,7 @@ pub(crate) fn stored_name(name: &str) -> Result<SequenceName, crate::store::Stor
 }
 
 /// Moves `name` to the front of a scope's recent keys.
-pub(crate) fn note_recent(recent: &mut Vec<SequenceName>, name: &SequenceName) {
+pub(crate) fn push_recent(recent: &mut Vec<SequenceName>, name: &SequenceName) {
     recent.retain(|other| other != name);
     recent.truncate(RECENT_KEYS - 1);
     recent.insert(0, name.clone());

@@ -24,14 +24,14 @@ pub(super) fn checksum(text: &str) -> String {
 }
 
 /// Encodes one record. Names cannot contain tabs or newlines.
-pub(super) fn record(name: &SequenceName, watermark: &DurableWatermark) -> String {
+pub(super) fn encode_line(name: &SequenceName, watermark: &DurableWatermark) -> String {
     let body = format!("{}\t{watermark}", name.as_str());
     format!("\n{}\t{body}\n", checksum(&body))
 }
 
 /// Encodes a whole file.
 pub(super) fn encode(contents: &Contents) -> String {
-    contents.iter().flat_map(|(name, all)| all.iter().map(|one| record(name, one))).collect()
+    contents.iter().flat_map(|(name, all)| all.iter().map(|one| encode_line(name, one))).collect()
 }
 
 /// Decodes a file, keeping the furthest watermarks.
@@ -113,7 +113,7 @@ mod tests {
             let name: SequenceName = "año 1/2".parse().unwrap();
             let (mut file, mut acknowledged) = (Vec::new(), Vec::new());
             for (watermark, tear) in appends {
-                let mut bytes = record(&name, &watermark).into_bytes();
+                let mut bytes = encode_line(&name, &watermark).into_bytes();
                 match tear {
                     // After a power failure, the unwritten part of a file reads as zeros.
                     Some(at) => {

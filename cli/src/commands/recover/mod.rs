@@ -19,7 +19,7 @@ use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::OutputError;
-use crate::{report, rollback};
+use crate::{lost_writes, report};
 
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
@@ -87,7 +87,7 @@ impl Run<'_> {
             match error {
                 _ if failures > 0 => {}
                 Error::Refused { source, .. } => return Err(self.refusal(source).into()),
-                error => return Err(rollback::refusal("finish recovering", error)),
+                error => return Err(lost_writes::refusal("finish recovering", error)),
             }
         }
         self.finish(failures, exit)?;

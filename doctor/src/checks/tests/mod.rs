@@ -2,8 +2,8 @@
 //! ScyllaDB, Cassandra 4.0 and mixed versions. Each test adds a fault to a healthy cluster.
 
 mod cluster;
+mod losses;
 mod reports;
-mod rollbacks;
 mod sequences;
 mod settings;
 mod unreadable;

@@ -6,7 +6,7 @@ use std::time::SystemTime;
 use lamport_seq::Definition;
 
 use super::{denied, healthy};
-use crate::facts::{Facts, Rollbacks, Unreadable};
+use crate::facts::{Facts, Losses, Unreadable};
 use crate::finding::Level;
 use crate::report::Report;
 
@@ -19,7 +19,7 @@ fn lost() -> Unreadable {
 }
 
 fn cassandra() -> Facts {
-    let mut facts = Facts { rollbacks: Some(Ok(Rollbacks::default())), ..healthy() };
+    let mut facts = Facts { losses: Some(Ok(Losses::default())), ..healthy() };
     facts.sequence("orders", Definition::default(), 100);
     facts
 }
@@ -58,7 +58,7 @@ fn rows_and_evidence() {
         let creations = "rolled-back missing-row unborn-row exhaustion repair-old";
         assert_blocks(facts(), |facts| facts.creations = Some(Err(lost())), creations);
         let evidence = "rolled-back watermark-unavailable";
-        assert_blocks(facts(), |facts| facts.rollbacks = Some(Err(lost())), evidence);
+        assert_blocks(facts(), |facts| facts.losses = Some(Err(lost())), evidence);
     }
 }
 

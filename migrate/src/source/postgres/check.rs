@@ -93,7 +93,7 @@ impl<'c> Checks<'c> {
 
     /// Returns the statement that marks the constraint at `boundary` as closed, unless it already
     /// is. Without the marker, it looks like a fence whose headroom is exhausted.
-    pub(super) fn mark_closed(&self, direction: Direction, boundary: i64) -> Option<String> {
+    pub(super) fn label_closed(&self, direction: Direction, boundary: i64) -> Option<String> {
         let [schema, table, column] = self.column;
         let marker = closed_marker(boundary);
         let holds = |fence: &&Constraint| {

@@ -43,7 +43,7 @@ pub(super) struct Bound {
 
 /// Starts the note in a sequence's comment that saves its original bound. The note and the new
 /// bound are written in one transaction.
-const NOTE: &str = "[lseq: before the fence ";
+const SAVED_BOUND: &str = "[lseq: before the fence ";
 
 impl State {
     pub(super) fn direction(&self) -> Direction {
@@ -184,34 +184,34 @@ impl State {
     ///
     /// The comment saves the original bound for `rollback`, and shows other plans that the sequence
     /// is fenced. The saved bound comes last, where earlier releases expect it.
-    fn annotate(&self, path: &str, boundary: i64, mark_closed: bool) -> Option<String> {
+    fn annotate(&self, path: &str, boundary: i64, label_closed: bool) -> Option<String> {
         let (comment, saved) = self.parse_comment();
         // A fence of the first release has no note. It is at the boundary, unless it was closed.
         let is_fence = self.bound.end == self.fence_bound(boundary) || !self.is_open();
         let is_original =
             self.bound.cycles || self.direction().is_beyond(self.bound.end, boundary) || !is_fence;
-        let marker =
-            Some(closed_marker(boundary)).filter(|marker| mark_closed && !comment.contains(marker));
+        let marker = Some(closed_marker(boundary))
+            .filter(|marker| label_closed && !comment.contains(marker));
         if marker.is_none() && (saved.is_some() || !is_original) {
             return None;
         }
-        let note = saved.or(is_original.then_some(self.bound)).map(|Bound { end, cycles }| {
+        let suffix = saved.or(is_original.then_some(self.bound)).map(|Bound { end, cycles }| {
             let cycle = if cycles { " CYCLE" } else { "" };
             // A default bound is not saved as a number, because the type may be widened later.
             match self.keyword() {
-                keyword if end == self.end_of_type => format!("{NOTE}NO {keyword}{cycle}]"),
-                keyword => format!("{NOTE}{keyword} {end}{cycle}]"),
+                keyword if end == self.end_of_type => format!("{SAVED_BOUND}NO {keyword}{cycle}]"),
+                keyword => format!("{SAVED_BOUND}{keyword} {end}{cycle}]"),
             }
         });
         let comment = (!comment.is_empty()).then(|| comment.to_owned());
-        let parts: Vec<_> = [comment, marker, note].into_iter().flatten().collect();
+        let parts: Vec<_> = [comment, marker, suffix].into_iter().flatten().collect();
         Some(format!("COMMENT ON SEQUENCE {path} IS {}", literal(&parts.join(" "))))
     }
 
     /// Splits the comment into the text before the note and the bound saved in the note.
     fn parse_comment(&self) -> (&str, Option<Bound>) {
-        let note = self.comment.rsplit_once(NOTE).and_then(|(comment, note)| {
-            let mut words = note.strip_suffix(']')?.split(' ');
+        let suffix = self.comment.rsplit_once(SAVED_BOUND).and_then(|(comment, suffix)| {
+            let mut words = suffix.strip_suffix(']')?.split(' ');
             let is_default = words.next()? == "NO";
             let end = words.next()?;
             let end = if is_default { self.end_of_type } else { end.parse().ok()? };
@@ -220,7 +220,7 @@ impl State {
                 Some(Bound { end, cycles: words.next().is_some() }),
             ))
         });
-        note.unwrap_or((&self.comment, None))
+        suffix.unwrap_or((&self.comment, None))
     }
 }
 
@@ -320,10 +320,10 @@ mod tests {
     fn rollback_restores_the_original_bound_and_comment() {
         let bound = Bound { end: 2_000_000_000, cycles: true };
         let custom = State { bound, comment: "it's ours".to_owned(), ..state() };
-        let note = "it's ours [lseq: before the fence MAXVALUE 2000000000 CYCLE]";
+        let suffix = "it's ours [lseq: before the fence MAXVALUE 2000000000 CYCLE]";
         let statements = custom.statements("s", Limit::Fence(50));
-        assert_eq!(statements[1], format!("COMMENT ON SEQUENCE s IS {}", literal(note)));
-        let fenced = State { comment: note.to_owned(), ..ends_at(50) };
+        assert_eq!(statements[1], format!("COMMENT ON SEQUENCE s IS {}", literal(suffix)));
+        let fenced = State { comment: suffix.to_owned(), ..ends_at(50) };
         assert_eq!(
             fenced.statements("s", Limit::Close(50)),
             ["ALTER SEQUENCE s MAXVALUE 7 NO CYCLE"],

@@ -52,7 +52,7 @@ impl Postgres {
             if let Limit::Close(boundary) = limit
                 && last == Some(boundary)
             {
-                statements.extend(checks.mark_closed(direction, boundary));
+                statements.extend(checks.label_closed(direction, boundary));
             }
             batches.push(Batch::new(column, statements));
         }

@@ -25,7 +25,7 @@ pub(super) fn all(explained_stops: bool) -> Vec<Box<dyn Checker>> {
         Box::<order::Order>::default(),
         Box::<realtime::RealTime>::default(),
         Box::<observe::Observations>::default(),
-        Box::<watermarks::Marks>::default(),
+        Box::<watermarks::Watermarks>::default(),
         Box::<stop::Stops>::default(),
     ];
     if explained_stops {

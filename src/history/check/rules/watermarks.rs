@@ -29,13 +29,13 @@ enum Evidence {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Marks {
-    marks: Table<Option<Watermark>>,
+pub(super) struct Watermarks {
+    watermarks: Table<Option<Watermark>>,
     /// Reservations sent from behind the watermark. They must not be claimed.
     suspects: HashMap<u32, Watermark>,
 }
 
-impl Checker for Marks {
+impl Checker for Watermarks {
     fn step(&mut self, ledger: &Ledger, step: &Step, _: &mut Findings) {
         match *step {
             Step::Open { generator } => {
@@ -45,8 +45,10 @@ impl Checker for Marks {
             Step::Sent { reservation, .. } => {
                 let sent = &ledger.reservations[reservation as usize];
                 let register = ledger.generators[sent.generator as usize].register;
-                if let Some(mark) = self.marks.at(register).filter(|m| sent.old < m.position) {
-                    self.suspects.insert(reservation, mark);
+                if let Some(watermark) =
+                    self.watermarks.at(register).filter(|m| sent.old < m.position)
+                {
+                    self.suspects.insert(reservation, watermark);
                 }
             }
             Step::Ended { reservation } => {
@@ -70,26 +72,26 @@ impl Checker for Marks {
     fn finish(&mut self, ledger: &Ledger, findings: &mut Findings) {
         let mut suspects: Vec<_> = self.suspects.drain().collect();
         suspects.sort_unstable_by_key(|(number, _)| *number);
-        for (number, mark) in suspects {
+        for (number, watermark) in suspects {
             let claimed = &ledger.reservations[number as usize];
-            if !claimed.is_claimed() || mark.evidence.is_invalid(ledger) {
+            if !claimed.is_claimed() || watermark.evidence.is_invalid(ledger) {
                 continue;
             }
             findings.add(Property::Marks, || {
                 let id = |position| ledger.sequence_of(claimed.generator).id(position);
-                let (old, seen) = (id(claimed.old), id(mark.position));
+                let (old, seen) = (id(claimed.old), id(watermark.position));
                 let problem = format!("a reservation starts from {old}, behind watermark {seen}");
-                (problem, [mark.evidence.witness(ledger), ledger.reserve_witness(number)])
+                (problem, [watermark.evidence.witness(ledger), ledger.reserve_witness(number)])
             });
         }
     }
 }
 
-impl Marks {
+impl Watermarks {
     fn raise(&mut self, ledger: &Ledger, generator: u32, position: i64, evidence: Evidence) {
-        let mark = self.marks.at(ledger.generators[generator as usize].register);
-        if mark.is_none_or(|mark| position > mark.position) {
-            *mark = Some(Watermark { position, evidence });
+        let watermark = self.watermarks.at(ledger.generators[generator as usize].register);
+        if watermark.is_none_or(|watermark| position > watermark.position) {
+            *watermark = Some(Watermark { position, evidence });
         }
     }
 }

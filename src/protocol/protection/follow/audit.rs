@@ -1,4 +1,4 @@
-//! Samples rows for rollbacks that no client has reported.
+//! Samples rows for losses that no client has reported.
 //!
 //! Restoring a backup that is newer than the last notice leaves the token unchanged. If the restore
 //! lost any of this handle's reservations, it lost the latest one, so that sequence is sampled in
@@ -29,7 +29,7 @@ pub(super) struct Audit {
 impl Audit {
     /// Samples all sequences soon, because a crash or a restore rarely affects only one.
     pub(super) fn sweep(&mut self) {
-        // Restarting a sweep for every rollback that it finds would starve the end of the queue.
+        // Restarting a sweep for every loss that it finds would starve the end of the queue.
         if !self.is_sweeping {
             self.queue.clear();
         }

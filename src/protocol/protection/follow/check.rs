@@ -18,11 +18,11 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(4);
 /// Why a sequence is checked. Each variant also has the effects of the earlier ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Reason {
-    /// A possibly stale read showed a rollback. Stops the sequence if that is confirmed.
+    /// A possibly stale read showed a loss. Stops the sequence if that is confirmed.
     Suspicion,
-    /// A rollback was reported. Discards buffered IDs, which another client may have reserved
+    /// A loss was reported. Discards buffered IDs, which another client may have reserved
     /// again.
-    Rollback,
+    Loss,
     /// An operator changed the sequence. Resumes it if it is recovered. Nothing else resumes it,
     /// because a row that other clients have moved forward again is no proof of recovery.
     Change,
@@ -31,8 +31,8 @@ pub(super) enum Reason {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
     Done,
-    /// The sequence is stopped because of a rollback.
-    RolledBack,
+    /// The sequence is stopped because of a loss.
+    Lost,
     /// The check could not be completed.
     Retry,
 }
@@ -60,8 +60,8 @@ pub(super) async fn check(
         }
     }
     // S19: publish even an old stop, because a restore may have erased its evidence.
-    match protocol.publish_if_rolled_back(result, deadline).await {
-        Err(Error::Stopped(stop)) if stop.cause.is_rollback() => Outcome::RolledBack,
+    match protocol.publish_if_lost(result, deadline).await {
+        Err(Error::Stopped(stop)) if stop.cause.is_loss() => Outcome::Lost,
         Ok(()) | Err(Error::Stopped(_) | Error::NotAdopted { .. } | Error::IsKey { .. }) => {
             Outcome::Done
         }

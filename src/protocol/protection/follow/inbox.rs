@@ -59,14 +59,13 @@ impl Inbox {
         let notices = HashSet::from_iter(source.list_notices(Instant::now() + TIMEOUT).await?);
         let posted = notices.difference(&self.notices).map(|notice| match notice.kind {
             NoticeKind::Change => (notice.sequence.clone(), Reason::Change),
-            NoticeKind::Rollback => (notice.sequence.clone(), Reason::Rollback),
+            NoticeKind::Rollback => (notice.sequence.clone(), Reason::Loss),
         });
         // Notices are never deleted, so a missing one suggests a restore.
         let keys: HashSet<_> =
             notices.iter().map(|notice| (notice.kind, &notice.sequence)).collect();
         let lost = self.notices.iter().filter(|old| !keys.contains(&(old.kind, &old.sequence)));
-        let changes =
-            posted.chain(lost.map(|old| (old.sequence.clone(), Reason::Rollback))).collect();
+        let changes = posted.chain(lost.map(|old| (old.sequence.clone(), Reason::Loss))).collect();
         (self.token, self.notices) = (token, notices);
         Ok(changes)
     }

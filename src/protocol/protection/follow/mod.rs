@@ -1,6 +1,6 @@
 //! Applies other clients' changes to the sequences of a store handle (S20).
 //!
-//! `inbox.rs` finds new notices, `audit.rs` finds rollbacks that no client has reported, and
+//! `inbox.rs` finds new notices, `audit.rs` finds losses that no client has reported, and
 //! `check.rs` discards buffered IDs, stops or resumes.
 
 mod audit;
@@ -33,7 +33,7 @@ const CONCURRENCY: usize = 32;
 /// Without a follower, a generator notices a change only at its next reservation. With one:
 ///
 /// - After an [advance](crate::Catalog::advance), it burns its buffered IDs and continues.
-/// - After a [drop](crate::Catalog::drop) or a detected rollback, it stops.
+/// - After a [drop](crate::Catalog::drop) or a detected loss, it stops.
 /// - After `lseq recover`, a stopped sequence [can be reopened](crate::Sequence::can_reopen) on the
 ///   same handle.
 ///
@@ -105,7 +105,7 @@ impl Follower {
     /// The next round completes any unfinished checks, but does not report the finished ones.
     pub async fn poll(&mut self) -> Vec<SequenceName> {
         for (name, reason) in self.inbox.read(&self.store).await {
-            if reason == Reason::Rollback {
+            if reason == Reason::Loss {
                 self.audit.sweep();
             }
             self.enqueue(name, reason);
@@ -139,7 +139,7 @@ impl Follower {
             .buffer_unordered(CONCURRENCY);
         let mut changed = Vec::new();
         while let Some((outcome, name)) = checks.next().await {
-            if outcome == Outcome::RolledBack {
+            if outcome == Outcome::Lost {
                 self.audit.sweep();
             }
             if outcome != Outcome::Retry && self.pending.remove(&name) == Some(Reason::Change) {

@@ -101,9 +101,9 @@ impl Query {
             // S13: later requests avoid a node that timed out here.
             match (&error, &self.node) {
                 (ExecutionError::RequestTimeout(_), Some(node)) => {
-                    self.suspects.record_timeout(node.host_id, self.timeout);
+                    self.suspects.count_timeout(node.host_id, self.timeout);
                 }
-                (ExecutionError::RequestTimeout(_), None) => any.record_timeout(self.timeout),
+                (ExecutionError::RequestTimeout(_), None) => any.count_timeout(self.timeout),
                 _ => {}
             }
             failure::failed(QUERY_LABEL, &error, self.timeout)

@@ -10,7 +10,7 @@ use super::call::if_exists;
 use super::page::{Page, rank};
 use super::{create, log_file};
 use crate::store::DurableWatermark;
-use crate::store::watermark::key_scope::{SCAN_PAGE, note_recent};
+use crate::store::watermark::key_scope::{SCAN_PAGE, push_recent};
 use crate::store::watermark::log;
 use crate::values::SequenceName;
 
@@ -25,7 +25,7 @@ pub(super) fn append(
     until: Instant,
 ) -> io::Result<()> {
     let mut stored = log_file::read(path)?.remove(name).unwrap_or_default();
-    log_file::append(path, &log::record(name, &watermark), until)?;
+    log_file::append(path, &log::encode_line(name, &watermark), until)?;
     match path.parent() {
         Some(directory) if watermark.merge_into(&mut stored) => write_recent(directory, name),
         _ => Ok(()),
@@ -44,7 +44,7 @@ fn write_recent(directory: &Path, name: &SequenceName) -> io::Result<()> {
     if names.first() == Some(name) {
         return Ok(());
     }
-    note_recent(&mut names, name);
+    push_recent(&mut names, name);
     let lines: Vec<_> = names.iter().map(SequenceName::as_str).collect();
     let temporary = path.with_extension("tmp");
     create::replace(&temporary)?.write_all(lines.join("\n").as_bytes())?;
@@ -114,7 +114,7 @@ mod tests {
             let name = SequenceName::new(format!("tickets:{number}")).unwrap();
             let mut text = String::new();
             if number % 3 == 0 {
-                text = log::record(&name, &watermark);
+                text = log::encode_line(&name, &watermark);
                 expected.push((name.clone(), watermark));
             }
             fs::write(log_file::path(directory.path(), &name), text).unwrap();

@@ -48,7 +48,7 @@ pub(super) fn read(path: &Path) -> io::Result<log::Contents> {
     log::decode(&bytes).map_err(|error| io::Error::new(ErrorKind::InvalidData, error))
 }
 
-pub(super) fn append(path: &Path, record: &str, until: Instant) -> io::Result<()> {
+pub(super) fn append(path: &Path, line: &str, until: Instant) -> io::Result<()> {
     path.parent().map_or(Ok(()), create::directories)?;
     // The lock has its own file, because compaction replaces the log.
     let lock = create::open(&path.with_extension("lock"))?;
@@ -63,13 +63,13 @@ pub(super) fn append(path: &Path, record: &str, until: Instant) -> io::Result<()
         path.parent().map_or(Ok(()), sync_directory)?;
     }
     // `write_all` could split the record around another process's append.
-    if file.write(record.as_bytes())? < record.len() {
+    if file.write(line.as_bytes())? < line.len() {
         return Err(ErrorKind::StorageFull.into());
     }
     // A compaction that starts now syncs its own copy of the record.
     lock.unlock()?;
     file.sync_data()?;
-    let is_due = before.len() % COMPACTION_INTERVAL + record.len() >= COMPACTION_INTERVAL;
+    let is_due = before.len() % COMPACTION_INTERVAL + line.len() >= COMPACTION_INTERVAL;
     if is_due && lock.try_lock().is_ok() {
         compact(path)?;
     }

@@ -135,7 +135,7 @@ impl WatermarkStore for WatermarkDirectory {
                 if is_key {
                     key_logs::append(path, &raised, watermark, until)
                 } else {
-                    log_file::append(path, &log::record(&raised, &watermark), until)
+                    log_file::append(path, &log::encode_line(&raised, &watermark), until)
                 }
             });
             append.await

@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
-use super::rollback::recover_completely;
+use super::losses::recover_completely;
 use super::{Loss, SEQUENCE, SETTLING_TIME, Scenario};
 use crate::error::{Error, Stop, StopCause};
 use crate::handle::StoreHandle;

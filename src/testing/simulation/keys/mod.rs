@@ -19,9 +19,9 @@
 
 mod client;
 mod legacy;
+mod losses;
 mod monitor;
 mod operator;
-mod rollback;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -95,7 +95,7 @@ async fn simulate(seed: u64) -> Run {
     } else if scenario.loss == Some(Loss::Table) {
         tasks.spawn(operator::truncate_and_recover(scenario.clone()));
     } else if scenario.loss == Some(Loss::Keys) {
-        tasks.spawn(rollback::roll_back_and_recover(scenario.clone()));
+        tasks.spawn(losses::lose_writes_and_recover(scenario.clone()));
     }
     let histories: Vec<_> = (0..sim.rng.number(2..=3)).map(|_| SharedBuffer::default()).collect();
     for history in &histories {

@@ -31,7 +31,7 @@ struct KeyState {
     issued: BTreeSet<u64>,
     /// The calls that were abandoned, saw an unknown outcome or are still in progress.
     unresolved: u32,
-    is_rolled_back: bool,
+    has_lost_writes: bool,
     is_ordinary: bool,
 }
 
@@ -60,10 +60,10 @@ impl Monitor {
         lock(&self.state).is_data_lost = true;
     }
 
-    pub(super) fn rolled_back(&self, key: u64) {
+    pub(super) fn lost_writes(&self, key: u64) {
         let mut state = lock(&self.state);
         state.is_data_lost = true;
-        state.keys.entry(key).or_default().is_rolled_back = true;
+        state.keys.entry(key).or_default().has_lost_writes = true;
     }
 
     pub(super) fn recovery_started(&self) {
@@ -113,7 +113,7 @@ impl Monitor {
             "despite the evidence in a location"
         } else if known.is_ordinary {
             "although an ordinary sequence has the name"
-        } else if known.is_rolled_back {
+        } else if known.has_lost_writes {
             if is_duplicate {
                 self.store.servers().count("duplicate without evidence");
             }

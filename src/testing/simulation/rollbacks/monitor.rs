@@ -13,13 +13,13 @@ pub(super) struct Monitor(Mutex<State>);
 #[derive(Default)]
 struct State {
     issued: BTreeSet<i64>,
-    is_rolled_back: bool,
+    has_lost_writes: bool,
     violations: Vec<String>,
 }
 
 impl Monitor {
-    pub(super) fn rolled_back(&self) {
-        lock(&self.0).is_rolled_back = true;
+    pub(super) fn lost_writes(&self) {
+        lock(&self.0).has_lost_writes = true;
     }
 
     /// Checks an ID whose reservation began after `snapshot`.
@@ -30,7 +30,7 @@ impl Monitor {
                 format!("ID {id} was issued despite evidence up to magnitude {protected}");
             state.violations.push(problem);
         }
-        if !state.issued.insert(id) && !state.is_rolled_back {
+        if !state.issued.insert(id) && !state.has_lost_writes {
             state.violations.push(format!("ID {id} was issued twice without data loss"));
         }
         snapshot.protect(id.unsigned_abs());
@@ -38,7 +38,7 @@ impl Monitor {
 
     pub(super) fn stopped(&self, stop: &Stop) {
         let mut state = lock(&self.0);
-        if !state.is_rolled_back {
+        if !state.has_lost_writes {
             state.violations.push(format!("false alarm: {stop}"));
         }
     }

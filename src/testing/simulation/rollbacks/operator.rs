@@ -20,10 +20,10 @@ pub(super) async fn create(scenario: &Scenario) -> Result<(), Error> {
 /// Rolls back or recovers the sequence at random intervals until faults end.
 pub(super) async fn work(scenario: Arc<Scenario>) {
     let rng = &scenario.sim.rng;
-    let has_rollbacks = rng.happens(500);
+    let has_losses = rng.happens(500);
     while !scenario.sim.is_healed() {
         tokio::time::sleep(rng.millis(100..=1500)).await;
-        if has_rollbacks && rng.happens(500) {
+        if has_losses && rng.happens(500) {
             roll_back(&scenario);
         } else {
             // Recovery may fail under faults, and must be harmless on a healthy sequence.
@@ -38,7 +38,7 @@ fn roll_back(scenario: &Scenario) {
     // A crash loses only the last few writes, while a restore can lose any number.
     let oldest = if sim.rng.happens(500) { past.len().saturating_sub(4) } else { 0 };
     let Some(row) = sim.rng.choose(&past[oldest..]) else { return };
-    monitor.rolled_back();
+    monitor.lost_writes();
     sim.store.restore(name, *row);
     if sim.rng.happens(500) {
         cluster.lose_data();

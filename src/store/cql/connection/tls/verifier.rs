@@ -109,7 +109,7 @@ impl ServerCertVerifier for Verifier {
             self.names.check(end_entity, node)?;
             Ok(ServerCertVerified::assertion())
         };
-        verify().inspect_err(|error| lock(&self.rejections).record(node, error))
+        verify().inspect_err(|error| lock(&self.rejections).remember(node, error))
     }
 
     fn verify_tls12_signature(
@@ -151,7 +151,7 @@ impl RejectionLog {
         self.warnings.iter().for_each(warn);
     }
 
-    fn record(&mut self, node: &ServerName<'_>, error: &Error) {
+    fn remember(&mut self, node: &ServerName<'_>, error: &Error) {
         if self.warnings.len() == MAX_REMEMBERED_REJECTIONS {
             self.warnings.clear();
         }

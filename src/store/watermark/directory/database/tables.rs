@@ -10,7 +10,7 @@ use rusqlite::{Connection, Error, OptionalExtension, Result, Row, params};
 use super::connection::io_error;
 use crate::store::DurableWatermark;
 use crate::store::watermark::directory::page::{Page, rank};
-use crate::store::watermark::key_scope::{SCAN_PAGE, note_recent};
+use crate::store::watermark::key_scope::{SCAN_PAGE, push_recent};
 use crate::values::SequenceName;
 
 /// `lswm` in ASCII.
@@ -110,7 +110,7 @@ pub(super) fn raise(db: &Connection, raises: &[Raise]) -> Result<()> {
         };
         let (position, text) = (watermark.position(), watermark.to_string());
         if statement.execute(params![*id, rank(name), name.as_str(), position, text])? > 0 {
-            note_recent(recent, name);
+            push_recent(recent, name);
         }
     }
     let sql = "UPDATE scopes SET recent = ?2 WHERE id = ?1 AND recent != ?2";

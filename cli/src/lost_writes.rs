@@ -1,4 +1,4 @@
-//! Reports a rollback that a command has found in the state of a sequence or key.
+//! Reports the lost writes that a command has found in the state of a sequence or key.
 
 use lamport_seq::__private::Suggestion;
 use lamport_seq::{Error, SequenceInfo, StopCause};

@@ -8,11 +8,11 @@ use lamport_seq::store::{WatermarkDirectory, WatermarkOptions};
 use lamport_seq::testing::MemoryStore;
 
 use super::healthy;
-use crate::facts::{Facts, Permission, Rollbacks};
+use crate::facts::{Facts, Losses, Permission};
 use crate::finding::Level;
 
 fn with_evidence() -> Facts {
-    Facts { rollbacks: Some(Ok(Rollbacks::default())), ..healthy() }
+    Facts { losses: Some(Ok(Losses::default())), ..healthy() }
 }
 
 fn permission(role: &str, name: &str, resource: &str) -> Permission {

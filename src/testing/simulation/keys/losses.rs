@@ -10,7 +10,7 @@ use crate::testing::simulation::location::Location;
 use crate::values::Key;
 
 /// Rolls back keys and attempts a recovery at random intervals until faults end.
-pub(super) async fn roll_back_and_recover(scenario: Arc<Scenario>) {
+pub(super) async fn lose_writes_and_recover(scenario: Arc<Scenario>) {
     let rng = &scenario.sim.rng;
     while !scenario.sim.is_healed() {
         sleep(rng.millis(0..=1000)).await;
@@ -33,7 +33,7 @@ async fn crash(scenario: &Scenario) {
     sleep(rng.millis(200..=500)).await;
     let key = scenario.pick_key();
     let (name, lost) = (row_name(key), if rng.happens(500) { 1 } else { 3 });
-    scenario.monitor.rolled_back(key);
+    scenario.monitor.lost_writes(key);
     match store.past(&name).into_iter().rev().nth(lost) {
         Some(row) => store.restore(&name, row),
         None => store.delete(&name),
@@ -49,7 +49,7 @@ async fn restore_backup(scenario: &Scenario) {
     for key in monitor.keys() {
         let saved = backup.iter().find(|(saved, _)| *saved == key).and_then(|(_, row)| *row);
         if saved != scenario.row(key) {
-            monitor.rolled_back(key);
+            monitor.lost_writes(key);
             match saved {
                 Some(row) => sim.store.restore(&row_name(key), row),
                 None => sim.store.delete(&row_name(key)),

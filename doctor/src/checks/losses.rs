@@ -7,7 +7,7 @@ use lamport_seq::{SequenceName, StopCause};
 use super::privileges::missing_watermark_grants;
 use super::rows::missing_rows;
 use super::{CheckResult, applicable, key_data};
-use crate::facts::{ColumnScan, Counters, Facts, Rollback, UnavailableLocation, Unreadable};
+use crate::facts::{ColumnScan, Counters, Facts, Loss, UnavailableLocation, Unreadable};
 use crate::finding::{Draft, Fix};
 use crate::format::{count, join_names};
 
@@ -19,16 +19,15 @@ pub(super) fn recover(command: Suggestion<'_>) -> Fix {
         .and("review this dry run, then follow the procedure in docs/guides/recovery.md")
 }
 
-pub(super) fn rolled_back(facts: &Facts) -> CheckResult {
-    let rollbacks = applicable(facts.rollbacks.as_ref())?.as_ref()?;
+pub(super) fn lost_writes(facts: &Facts) -> CheckResult {
+    let losses = applicable(facts.losses.as_ref())?.as_ref()?;
     // `missing-row` reports these, and their creation records already prevent duplicates.
     let missing = missing_rows(facts).unwrap_or_default();
-    let is_unreported =
-        |rollback: &&Rollback| missing.iter().all(|name| *name != rollback.name.as_str());
-    let mut found: Vec<_> = rollbacks.found.iter().filter(is_unreported).map(describe).collect();
-    found.extend(rollbacks.keys.iter().map(key_data::rolled_back));
-    found.extend(rollbacks.stopped.iter().map(describe_stop));
-    for (cause, names) in &rollbacks.unreadable {
+    let is_unreported = |loss: &&Loss| missing.iter().all(|name| *name != loss.name.as_str());
+    let mut found: Vec<_> = losses.found.iter().filter(is_unreported).map(describe).collect();
+    found.extend(losses.keys.iter().map(key_data::lost_writes));
+    found.extend(losses.stopped.iter().map(describe_stop));
+    for (cause, names) in &losses.unreadable {
         found.push(Draft::unreadable(cause).sequences(names));
     }
     // Without the creation records, a sequence that has lost its row may not have been examined.
@@ -47,7 +46,7 @@ pub(super) fn rolled_back(facts: &Facts) -> CheckResult {
     Ok(found)
 }
 
-fn describe(Rollback { name, value, sources }: &Rollback) -> Draft {
+fn describe(Loss { name, value, sources }: &Loss) -> Draft {
     let sources = sources.iter().map(|(source, seen)| {
         let writer = if Some(*seen) == *value { " through another reservation" } else { "" };
         format!("{seen}{writer} according to {source}")
@@ -75,8 +74,8 @@ fn position(value: Option<i64>) -> String {
 }
 
 pub(super) fn watermark_unavailable(facts: &Facts) -> CheckResult {
-    let rollbacks = applicable(facts.rollbacks.as_ref())?.as_ref()?;
-    let found = rollbacks.unavailable.iter().map(describe_location);
+    let losses = applicable(facts.losses.as_ref())?.as_ref()?;
+    let found = losses.unavailable.iter().map(describe_location);
     Ok(found.chain(missing_watermark_grants(facts)).collect())
 }
 
