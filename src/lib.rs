@@ -37,8 +37,8 @@
 //!   operator.
 //! - [`store::Store`] is the trait to implement for another storage backend.
 //!
-//! Labels such as S3 and L4 refer to the safety rules in `docs/design.md`. The statements sent to
-//! the database are specified in `cql/protocol.md`.
+//! `docs/design.md` explains the safety rules, and `cql/protocol.md` specifies the statements that
+//! are sent to the database.
 //!
 //! # Examples
 //!

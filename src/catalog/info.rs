@@ -90,7 +90,7 @@ impl SequenceInfo {
     }
 }
 
-/// A listed sequence whose row is invalid (S9).
+/// A listed sequence whose row is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("sequence `{name}` is corrupt: {problem}")]
 #[non_exhaustive]
@@ -118,7 +118,7 @@ pub struct Advance {
 impl Advance {
     /// Advances the sequence so that all later reservations lie beyond `id`.
     ///
-    /// A large jump is refused unless [`max_jump`](Self::max_jump) allows it (S12).
+    /// A large jump is refused unless [`max_jump`](Self::max_jump) allows it.
     pub fn above(id: i64) -> Self {
         let (max_jump, recreate, expected) = (None, None, None);
         Self { above: id, max_jump, dry_run: false, recreate, is_recovery: false, expected }
@@ -136,7 +136,7 @@ impl Advance {
         self
     }
 
-    /// Recreates the sequence if it was dropped, lost its row (S6) or is unknown to the store, for
+    /// Recreates the sequence if it was dropped, lost its row or is unknown to the store, for
     /// example after the whole store was lost.
     ///
     /// A dropped sequence keeps its definition; one without a row gets `definition`. Stop all
@@ -157,7 +157,7 @@ pub struct Advanced {
     pub after: i64,
     /// The next ID, or `None` if the sequence is exhausted.
     pub next: Option<i64>,
-    /// Whether the sequence was recreated (S6), even if its value did not move.
+    /// Whether the sequence was recreated, even if its value did not move.
     pub recreated: bool,
     /// The sequence's definition.
     pub definition: Definition,

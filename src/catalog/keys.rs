@@ -120,7 +120,7 @@ impl KeyCatalog {
     }
 
     /// Returns the state of a key, or `None` if it is unused, after comparing its row with its
-    /// durable watermarks (S17).
+    /// durable watermarks.
     ///
     /// # Errors
     ///
@@ -138,7 +138,7 @@ impl KeyCatalog {
     /// # Errors
     ///
     /// See [`get`](Self::get) and [`Catalog::advance`]. If the key was rolled back, the whole
-    /// sequence stops until it is recovered (S19).
+    /// sequence stops until it is recovered.
     pub async fn advance(&self, key: &str, advance: Advance) -> Result<Advanced, Error> {
         self.read(&Key::new(key)?, advance.dry_run).await?.advance(advance).await
     }

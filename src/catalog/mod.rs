@@ -102,7 +102,7 @@ impl Catalog {
         self
     }
 
-    /// Sets the source of UUIDs (S2). Defaults to the operating system.
+    /// Sets the source of UUIDs. Defaults to the operating system.
     #[cfg(feature = "testing")]
     #[must_use]
     pub fn entropy(mut self, entropy: Arc<dyn Entropy>) -> Self {
@@ -112,7 +112,7 @@ impl Catalog {
 
     /// Creates a sequence.
     ///
-    /// This takes two conditional writes, and reads that need every replica (S6). It also reads and
+    /// This takes two conditional writes, and reads that need every replica. It also reads and
     /// raises the durable watermarks.
     ///
     /// # Errors
@@ -156,7 +156,7 @@ impl Catalog {
     }
 
     /// Returns the state of a sequence, even a dropped one, after comparing its row with its
-    /// durable watermarks (S17).
+    /// durable watermarks.
     ///
     /// # Errors
     ///
@@ -221,7 +221,7 @@ impl Catalog {
     ///
     /// # Errors
     ///
-    /// - [`Error::JumpTooFar`] for an unconfirmed large jump (S12), [`Error::InvalidOption`] for an
+    /// - [`Error::JumpTooFar`] for an unconfirmed large jump, [`Error::InvalidOption`] for an
     ///   ID past the sequence's end, [`Error::NotFound`] or [`Error::Stopped`]: nothing was
     ///   changed. A rolled-back sequence is refused unless the advance passes all its watermarks.
     /// - [`Error::Unknown`]: the advance may take effect, now or later. Calling again is safe.

@@ -89,19 +89,19 @@ pub enum Error {
         /// The sequence's name.
         sequence: SequenceName,
     },
-    /// The name of a key was used for an ordinary sequence (S21). Nothing was changed.
+    /// The name of a key was used for an ordinary sequence. Nothing was changed.
     #[error("`{name}` is a key of the per-key sequence `{}`", parent_of(name))]
     IsKey {
         /// The combined name, `NAME:KEY`.
         name: SequenceName,
     },
-    /// An ordinary sequence has the name of a key (S21). Nothing was changed.
+    /// An ordinary sequence has the name of a key. Nothing was changed.
     #[error("`{name}` is an ordinary sequence, so it cannot be a key of `{}`", parent_of(name))]
     NotAKey {
         /// The combined name, `NAME:KEY`.
         name: SequenceName,
     },
-    /// The stored definition differs from the expected one (S10). Nothing was changed.
+    /// The stored definition differs from the expected one. Nothing was changed.
     #[error("sequence `{sequence}` is defined as {found}, not as {expected}")]
     DefinitionMismatch {
         /// The sequence's name.
@@ -111,7 +111,7 @@ pub enum Error {
         /// The stored definition.
         found: Definition,
     },
-    /// The requested bounds are narrower than the stored ones (S10). Nothing was changed.
+    /// The requested bounds are narrower than the stored ones. Nothing was changed.
     #[error("the bounds of sequence `{sequence}` can only be widened: they are {found}")]
     NotWider {
         /// The sequence's name.
@@ -145,7 +145,7 @@ pub enum Error {
         /// The number of IDs requested.
         wanted: u64,
     },
-    /// The call would irreversibly consume a large share of the remaining IDs (S12). Nothing was
+    /// The call would irreversibly consume a large share of the remaining IDs. Nothing was
     /// changed.
     #[error(
         "sequence `{sequence}` has {left} IDs left, and this would consume {ids} of them at once"
@@ -158,13 +158,13 @@ pub enum Error {
         /// The number of IDs remaining.
         left: u64,
     },
-    /// A block size was set for a strict sequence, which never buffers (S15). Nothing was changed.
+    /// A block size was set for a strict sequence, which never buffers. Nothing was changed.
     #[error("sequence `{sequence}` is strict: its IDs cannot be reserved in blocks")]
     Strict {
         /// The sequence's name.
         sequence: SequenceName,
     },
-    /// The sequence has stopped permanently on this store handle (S5). This call changed nothing.
+    /// The sequence has stopped permanently on this store handle. This call changed nothing.
     #[error(transparent)]
     Stopped(#[from] Arc<Stop>),
     /// The generator was closed. Nothing was changed by this call.
@@ -221,7 +221,7 @@ pub enum Error {
         /// The failure that delayed the reservation, if known.
         source: Option<Arc<Error>>,
     },
-    /// The outcome of a write is unknown (S3). Any IDs it reserved are burned.
+    /// The outcome of a write is unknown. Any IDs it reserved are burned.
     #[error("{}; any IDs it reserved are burned", match source.place() {
         Some(place) => format!("cannot record a write to {location} in {place}"),
         None => format!("{location}: the outcome of the last write is unknown"),
@@ -257,7 +257,7 @@ pub enum Error {
         /// The reason for the loss.
         cause: LeaseLoss,
     },
-    /// The outcome of a lease write is unknown (S3). The lease may stay blocked until its TTL
+    /// The outcome of a lease write is unknown. The lease may stay blocked until its TTL
     /// expires.
     #[error("{location}: the outcome of the last write to lease `{lease}` is unknown")]
     LeaseUnknown {
@@ -346,7 +346,7 @@ impl Error {
         matches!(self, Self::Exhausted { .. })
     }
 
-    /// Returns the details of the stop, if this is [`Error::Stopped`] (S5).
+    /// Returns the details of the stop, if this is [`Error::Stopped`].
     pub fn stop(&self) -> Option<&Stop> {
         match self {
             Self::Stopped(stop) => Some(stop),

@@ -41,8 +41,7 @@ pub enum StopCause {
     /// The sequence was created, but its row is missing.
     #[error("its row is missing (was it deleted, truncated, expired or not restored?)")]
     Missing,
-    /// The row is behind this client's watermark, or has the same value from a different attempt
-    /// (S4).
+    /// The row is behind this client's watermark, or has the same value from a different attempt.
     #[error(
         "its row holds {found}, but this client has seen {seen} (was a backup restored, or a \
          replica lost?)"
@@ -53,7 +52,7 @@ pub enum StopCause {
         /// The timestamp in the row.
         found: LamportTimestamp,
     },
-    /// The sequence was recreated with a different identity (S4, S6).
+    /// The sequence was recreated with a different identity.
     #[error("{}", recreated(*seen, *found))]
     Recreated {
         /// The identity that this client expected.
@@ -64,7 +63,7 @@ pub enum StopCause {
     /// The sequence was dropped.
     #[error("it was dropped")]
     Retired,
-    /// A conditional write was applied, but the row does not reflect it (S7).
+    /// A conditional write was applied, but the row does not reflect it.
     #[error(
         "{written} was applied and the row holds {found} (was the row written without a \
          condition, or rolled back?)"
@@ -75,10 +74,10 @@ pub enum StopCause {
         /// The timestamp in the row.
         found: LamportTimestamp,
     },
-    /// The row's write times reveal a write that was not a lightweight transaction (S7).
+    /// The row's write times reveal a write that was not a lightweight transaction.
     #[error("its row was written without a condition: {0}")]
     PlainWrite(String),
-    /// The definition changed other than by widening its bounds (S10).
+    /// The definition changed other than by widening its bounds.
     #[error("its definition was {seen}, and is now {found}")]
     Redefined {
         /// The definition that this client expected.
@@ -86,14 +85,14 @@ pub enum StopCause {
         /// The definition in the row.
         found: String,
     },
-    /// The row is not a valid sequence row (S9).
+    /// The row is not a valid sequence row.
     #[error("its row is corrupt: {0}")]
     Corrupt(String),
-    /// The underlying storage was removed or replaced (S16).
+    /// The underlying storage was removed or replaced.
     #[error("its store was removed or replaced: {0}")]
     Gone(String),
     /// The row is missing or behind a durable watermark, or has the same value from a different
-    /// attempt (S17).
+    /// attempt.
     #[error(
         "its row {}, but {evidence} records {seen} (did the database crash, or was a backup \
          restored?)",
@@ -108,7 +107,7 @@ pub enum StopCause {
         evidence: String,
     },
     /// A key's row is missing or contradicts a watermark. The whole per-key sequence stops for all
-    /// clients, because its other keys may have been rolled back too (S19).
+    /// clients, because its other keys may have been rolled back too.
     #[error(
         "the row of `{name}` {}, but it had reached {seen} (was it deleted, did the \
          database crash, or was a backup restored?)",

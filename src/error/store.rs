@@ -26,15 +26,15 @@ enum Place {
 pub enum StoreErrorKind {
     /// A transient failure. The write was not applied and never will be.
     NotApplied,
-    /// The write may have been applied, or may be applied later (S3). For a read, this is a
+    /// The write may have been applied, or may be applied later. For a read, this is a
     /// transient failure.
     Unknown,
     /// A permanent failure, such as a missing privilege or table, an unsupported version or a wrong
     /// password. Nothing was changed.
     Refused,
-    /// The stored row is invalid (S9). Nothing was changed.
+    /// The stored row is invalid. Nothing was changed.
     Corrupt,
-    /// The underlying storage was removed or replaced (S16). This stops the sequence.
+    /// The underlying storage was removed or replaced. This stops the sequence.
     Gone,
 }
 

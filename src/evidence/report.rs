@@ -113,7 +113,7 @@ impl WatermarkReport {
     }
 
     /// Returns the furthest applicable watermark that [contradicts](DurableWatermark::contradicts)
-    /// `row`. Clients refuse the sequence while there is one (S17).
+    /// `row`. Clients refuse the sequence while there is one.
     pub fn contradiction(&self, row: Option<&Row>) -> Option<&FoundWatermark> {
         FoundWatermark::furthest_ahead(self.applicable(row), row)
     }

@@ -40,8 +40,8 @@ use crate::values::SequenceName;
 
 /// A connection to a store, shared by every sequence that is opened through it. Cheap to clone.
 ///
-/// For each sequence, the handle remembers the most advanced timestamp it has seen (S4) and whether
-/// the sequence has stopped (S5). It also accumulates observations of leases held by other clients.
+/// For each sequence, the handle remembers the most advanced timestamp it has seen and whether
+/// the sequence has stopped. It also accumulates observations of leases held by other clients.
 /// Use one handle per store in a process: separate handles are safe, but share no state and so
 /// detect fewer problems.
 #[derive(Clone)]
@@ -138,7 +138,7 @@ impl StoreHandle {
         &self.0.location
     }
 
-    /// Returns the underlying store. Calls on it bypass the handle's watermarks (S4) and stops.
+    /// Returns the underlying store. Calls on it bypass the handle's watermarks and stops.
     pub fn store(&self) -> &Arc<dyn Store> {
         &self.0.store
     }
@@ -209,7 +209,7 @@ impl StoreHandle {
     /// Reads a sequence's durable watermarks. Locations that fail are listed in the report, as are
     /// configured ones that do not exist.
     ///
-    /// Call this *before* reading the row, or a concurrent reservation looks like a loss (S17).
+    /// Call this *before* reading the row, or a concurrent reservation looks like a loss.
     pub async fn read_watermarks(
         &self,
         name: &SequenceName,

@@ -44,11 +44,11 @@ pub enum Event<'a> {
     Info(End<'a>),
     /// IDs were issued to a caller.
     Give(Give),
-    /// A generator will issue only IDs beyond the observed one (S14).
+    /// A generator will issue only IDs beyond the observed one.
     Observe(Observe),
     /// All generators of a handle will issue only IDs beyond the given one.
     Advance(Advance),
-    /// The sequence stops on one handle (S5).
+    /// The sequence stops on one handle.
     Stop(Stop),
     /// A generator was closed.
     Close(Close),
@@ -164,7 +164,7 @@ pub struct Reserve {
     /// The number that links this invocation to its completion.
     #[serde(rename = "n")]
     pub operation: u64,
-    /// The attempt UUID, which is written to the row's `node` column (S2).
+    /// The attempt UUID, which is written to the row's `node` column.
     pub attempt: Uuid,
     /// The value that the row must have for the write to be applied.
     pub old: i64,
@@ -266,7 +266,7 @@ pub struct Advance {
     pub time: u64,
 }
 
-/// A stop, which is final for the generator's handle and sequence (S5).
+/// A stop, which is final for the generator's handle and sequence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Stop {

@@ -47,7 +47,7 @@ impl Incarnation {
     /// Records an attempt to move the row from `old` to `target`.
     ///
     /// Call this before sending the write. Call [`Operation::ok`] only if this generator owns the
-    /// range, and before issuing any of its IDs (S1).
+    /// range, and before issuing any of its IDs.
     pub fn reserve(&self, old: i64, target: LamportTimestamp) -> Operation {
         let (generator, attempt, value) = (self.generator, target.node, target.value);
         self.recorder.begin(|operation, time| {
@@ -86,7 +86,7 @@ impl Incarnation {
         Give { generator, local: 0, id, to, how, duration, time }
     }
 
-    /// Records that only IDs beyond `seen` will be issued (S14). Requires exclusive access to the
+    /// Records that only IDs beyond `seen` will be issued. Requires exclusive access to the
     /// generator.
     pub fn observe(&self, seen: LamportTimestamp, began: u64) {
         let (generator, id) = (self.generator, seen.value);
@@ -103,7 +103,7 @@ impl Incarnation {
         self.recorder.write(|time| Event::Advance(Advance { generator, id, time }));
     }
 
-    /// Records that the sequence has stopped on this handle (S5).
+    /// Records that the sequence has stopped on this handle.
     pub fn stop(&self, cause: Cause) {
         let generator = self.generator;
         self.recorder.write(|time| Event::Stop(Stop { generator, cause, time }));

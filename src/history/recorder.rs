@@ -128,7 +128,7 @@ impl Recorder {
         Arc::ptr_eq(&self.0, &other.0)
     }
 
-    /// Allocates a handle number, shared by the generators of one sequence on a store handle (S5).
+    /// Allocates a handle number, shared by the generators of one sequence on a store handle.
     pub fn handle(&self) -> u32 {
         self.0.handles.fetch_add(1, Ordering::Relaxed)
     }
@@ -243,7 +243,7 @@ impl Operation {
         self.end(Some(why), Event::Fail);
     }
 
-    /// Records an unknown outcome. Use this for timeouts, never [`fail`](Self::fail) (S3).
+    /// Records an unknown outcome. Use this for timeouts, never [`fail`](Self::fail).
     pub fn info(self, why: &str) {
         self.end(Some(why), Event::Info);
     }

@@ -114,7 +114,7 @@ macro_rules! options {
             self
         }
 
-        /// Sets the source of UUIDs and jitter (S2). Defaults to the operating system.
+        /// Sets the source of UUIDs and jitter. Defaults to the operating system.
         #[cfg(feature = "testing")]
         pub fn entropy(mut self, entropy: Arc<dyn Entropy>) -> Self {
             self.options.entropy = entropy;

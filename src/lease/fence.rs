@@ -47,7 +47,7 @@ impl<T> Fence<T> {
     /// Locks the value, blocking until it is available. All lower tokens are rejected from then on.
     ///
     /// Reading also requires entering, so a previous holder cannot change a value that the new
-    /// holder has read (L9).
+    /// holder has read.
     ///
     /// # Errors
     ///

@@ -37,7 +37,7 @@ pub(crate) struct Protocol {
     pub(crate) is_name_taken: AtomicBool,
 }
 
-/// Whether an applied write is confirmed by a read (S7).
+/// Whether an applied write is confirmed by a read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Verify {

@@ -26,7 +26,7 @@ pub enum Concern {
     /// A source has this ID, which lies past the sequence's end.
     #[error("ID {0} lies past the end of the sequence; check its source, or widen the bounds")]
     OutOfBounds(i64),
-    /// The operator's input would skip this many IDs, which needs confirmation (S12).
+    /// The operator's input would skip this many IDs, which needs confirmation.
     #[error("the given evidence and margin would irreversibly skip {0} IDs; pass --yes to confirm")]
     LargeJump(u64),
     /// No IDs remain after the recovery.

@@ -142,7 +142,7 @@ impl RecoveryOptions {
         self
     }
 
-    /// Allows added evidence and an explicit margin to skip up to `ids` IDs (S12).
+    /// Allows added evidence and an explicit margin to skip up to `ids` IDs.
     pub fn max_jump(mut self, ids: u64) -> Self {
         self.max_jump = ids;
         self

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 /// Chooses how many IDs each reservation requests.
 ///
 /// The generator raises the result to cover all waiting callers, and caps it at the IDs remaining
-/// and at the largest jump that needs no confirmation (S12). Strict sequences ignore the policy and
+/// and at the largest jump that needs no confirmation. Strict sequences ignore the policy and
 /// reserve one ID per waiting caller.
 pub trait BlockPolicy: Send + Sync + 'static {
     /// Returns the number of IDs in the next block. Zero is treated as 1.

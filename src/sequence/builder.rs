@@ -150,13 +150,13 @@ impl SequenceBuilder {
     /// Allows a single call to consume up to `ids` IDs.
     ///
     /// By default, a call fails with [`Error::JumpTooFar`] if it would consume more than both
-    /// 1,000,000 IDs and 1% of those remaining (S12).
+    /// 1,000,000 IDs and 1% of those remaining.
     pub fn max_jump(mut self, ids: u64) -> Self {
         self.max_jump = Some(ids);
         self
     }
 
-    /// Makes opening fail with [`Error::Behind`] if the stored value is behind `id` (S5).
+    /// Makes opening fail with [`Error::Behind`] if the stored value is behind `id`.
     ///
     /// Pass an ID that is known to have been issued, such as the largest in your data.
     pub fn not_below(mut self, id: i64) -> Self {
@@ -165,7 +165,7 @@ impl SequenceBuilder {
     }
 
     /// Makes opening fail with [`Error::DefinitionMismatch`] unless the sequence has this
-    /// definition (S10). By default, any definition is accepted.
+    /// definition. By default, any definition is accepted.
     pub fn expect(mut self, definition: Definition) -> Self {
         self.expected = Some(definition);
         self
@@ -174,7 +174,7 @@ impl SequenceBuilder {
     /// Creates the sequence if it never existed, and otherwise [expects](Self::expect) this
     /// definition. By default, opening a missing sequence fails with [`Error::NotFound`].
     ///
-    /// A sequence that lost its row is never recreated: opening fails with [`Error::Stopped`] (S6).
+    /// A sequence that lost its row is never recreated: opening fails with [`Error::Stopped`].
     pub fn create_if_missing(mut self, definition: Definition) -> Self {
         self.create = true;
         self.expect(definition)
@@ -196,14 +196,14 @@ impl SequenceBuilder {
         self
     }
 
-    /// Sets the source of attempt UUIDs (S2). Defaults to the operating system.
+    /// Sets the source of attempt UUIDs. Defaults to the operating system.
     #[cfg(feature = "testing")]
     pub fn entropy(mut self, entropy: Arc<dyn Entropy>) -> Self {
         self.entropy = entropy;
         self
     }
 
-    /// Sets the tag that prefixes this generator's attempt UUIDs (S2). Random by default.
+    /// Sets the tag that prefixes this generator's attempt UUIDs. Random by default.
     #[cfg(feature = "testing")]
     pub fn tag(mut self, tag: [u8; 6]) -> Self {
         self.tag = Some(tag);
@@ -334,7 +334,7 @@ impl IntoFuture for SequenceBuilder {
     /// Opens the sequence, creating it if requested. No IDs are reserved yet.
     ///
     /// Opening takes two serial reads, and reads the durable watermarks. Creating adds two
-    /// conditional writes and two reads that need every replica (S6), and raises the watermarks.
+    /// conditional writes and two reads that need every replica, and raises the watermarks.
     ///
     /// # Errors
     ///

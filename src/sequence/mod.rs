@@ -247,7 +247,7 @@ impl Sequence {
 
     /// Ensures that all further IDs lie beyond `seen`, an ID or another generator's timestamp.
     ///
-    /// This is Lamport's rule for receiving a message (S14). It performs no I/O, but buffered IDs
+    /// This is Lamport's rule for receiving a message. It performs no I/O, but buffered IDs
     /// up to `seen` are [burned](Self::burned), so the next call may need a reservation.
     ///
     /// # Errors
@@ -330,7 +330,7 @@ impl Sequence {
     /// Returns whether this generator has stopped and a [`Follower`](crate::Follower) has since
     /// found the sequence recovered. Performs no I/O.
     ///
-    /// This generator stays stopped (S5). [Open](Self::open) another on the same store handle.
+    /// This generator stays stopped. [Open](Self::open) another on the same store handle.
     #[inline]
     pub fn can_reopen(&self) -> bool {
         self.generator.protocol.state.is_superseded()
@@ -359,7 +359,7 @@ impl Sequence {
         self.generator.close();
     }
 
-    /// Checks whether this generator may consume `count` IDs at once (S12). Performs no I/O.
+    /// Checks whether this generator may consume `count` IDs at once. Performs no I/O.
     ///
     /// Use it to validate the total before allocating many IDs in small batches.
     ///

@@ -38,7 +38,7 @@ pub enum TryNextError {
     /// The sequence has no IDs left.
     #[error("the sequence is exhausted")]
     Exhausted,
-    /// The sequence has stopped permanently (S5).
+    /// The sequence has stopped permanently.
     #[error(transparent)]
     Stopped(Arc<Stop>),
     /// The generator was closed.
@@ -71,7 +71,7 @@ pub enum State {
         /// The store's last error.
         cause: StoreError,
     },
-    /// The sequence has stopped permanently (S5).
+    /// The sequence has stopped permanently.
     Stopped {
         /// The details of the stop.
         cause: Arc<Stop>,

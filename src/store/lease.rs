@@ -13,11 +13,11 @@ pub(super) const FREE_LEASE_RETENTION: Duration = Duration::from_secs(30 * 24 * 
 /// The stored state of a lease.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LeaseRow {
-    /// Increases with every write except a renewal (L1, L7).
+    /// Increases with every write except a renewal.
     pub fencing_token: i64,
-    /// The attempt that last increased the fencing token (S2).
+    /// The attempt that last increased the fencing token.
     pub node: Uuid,
-    /// A `UUIDv7` that changes with every write (L6) and carries the writer's wall-clock time.
+    /// A `UUIDv7` that changes with every write and carries the writer's wall-clock time.
     pub renewal: Uuid,
     /// How long each renewal is valid, in milliseconds. Zero means that the lease is free.
     pub ttl_ms: u32,
@@ -36,7 +36,7 @@ impl LeaseRow {
         Duration::from_millis(self.ttl_ms.into())
     }
 
-    /// Returns whether both rows have the same fencing token and attempt (S1).
+    /// Returns whether both rows have the same fencing token and attempt.
     pub fn is_same_grant(&self, other: &Self) -> bool {
         (self.fencing_token, self.node) == (other.fencing_token, other.node)
     }
@@ -54,13 +54,13 @@ impl LeaseRow {
 pub enum LeaseChange {
     /// Grants the lease to a new holder by replacing the row, if it still matches `seen`.
     Grant {
-        /// The observed row, whose token, node and renewal must be unchanged (L5). `None` requires
+        /// The observed row, whose token, node and renewal must be unchanged. `None` requires
         /// that no row exists.
         seen: Option<LeaseRow>,
         /// The new row.
         row: LeaseRow,
     },
-    /// Extends the lease by writing only `renewal` (L7), if the grant is still current.
+    /// Extends the lease by writing only `renewal`, if the grant is still current.
     Renew {
         /// The token of the grant.
         fencing_token: i64,

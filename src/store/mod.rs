@@ -60,20 +60,20 @@ pub type StoreFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, StoreError>>
 ///
 /// # Requirements
 ///
-/// - Reads, swaps and inserts of one name are linearizable across all clients (S8).
+/// - Reads, swaps and inserts of one name are linearizable across all clients.
 /// - [`Swapped::Applied`] is returned only if this call durably changed the row.
 /// - [`StoreErrorKind::NotApplied`] is returned only if the write was not applied and never will
-///   be. Any uncertain outcome is [`StoreErrorKind::Unknown`] (S3): a late write is harmless, but a
+///   be. Any uncertain outcome is [`StoreErrorKind::Unknown`]: a late write is harmless, but a
 ///   misreported outcome causes duplicate IDs.
-/// - Each call is sent at most once. No lower layer retries a write (S8).
-/// - Each call completes by its deadline or shortly after (S13).
-/// - Rows are never deleted (S6), and only these methods write them (S9).
+/// - Each call is sent at most once. No lower layer retries a write.
+/// - Each call completes by its deadline or shortly after.
+/// - Rows are never deleted, and only these methods write them.
 ///
 /// # The creation record
 ///
 /// Each sequence also has a creation record, which holds the UUID that identifies the sequence. The
 /// record is written before the row and outlives it, so a lost row is detected instead of
-/// restarting the sequence and reissuing IDs (S6). The method names `read_birth` and `write_birth`
+/// restarting the sequence and reissuing IDs. The method names `read_birth` and `write_birth`
 /// refer to this record.
 ///
 /// Methods added in later versions will have default implementations.
@@ -82,7 +82,7 @@ pub trait Store: Any + Send + Sync {
     fn location(&self) -> String;
 
     /// Checks that the store is reachable, has the expected schema and can meet the requirements of
-    /// this trait (S9, S16). Called before any other request.
+    /// this trait. Called before any other request.
     fn check(&self, deadline: Instant) -> StoreFuture<'_, ()>;
 
     /// Reads a sequence's row, linearizably.
@@ -102,14 +102,14 @@ pub trait Store: Any + Send + Sync {
         self.read(name, deadline)
     }
 
-    /// Reads the identity in the creation record, linearizably (S6).
+    /// Reads the identity in the creation record, linearizably.
     fn read_birth<'a>(
         &'a self,
         name: &'a SequenceName,
         deadline: Instant,
     ) -> StoreFuture<'a, Option<Uuid>>;
 
-    /// Returns whether every replica lacks both a row and a creation record for `name` (S6). Fails
+    /// Returns whether every replica lacks both a row and a creation record for `name`. Fails
     /// if any replica is unreachable.
     fn confirm_absent<'a>(
         &'a self,
@@ -161,8 +161,7 @@ pub trait Store: Any + Send + Sync {
     }
 
     /// Reads a row's timestamp without consensus. Returns `None` if the store has no read cheaper
-    /// than [`read`](Self::read). The result may be stale and is only a hint for the next attempt
-    /// (S4).
+    /// than [`read`](Self::read). The result may be stale and is only a hint for the next attempt.
     fn peek<'a>(
         &'a self,
         name: &'a SequenceName,
@@ -344,11 +343,11 @@ pub struct Row {
     pub timestamp: LamportTimestamp,
     /// The UUID assigned at creation. `None` for a row adopted from an existing table.
     pub created: Option<Uuid>,
-    /// The start, increment and bounds. `None` for a row adopted from an existing table (S10).
+    /// The start, increment and bounds. `None` for a row adopted from an existing table.
     pub definition: Option<Definition>,
     /// Whether the sequence was dropped. A dropped sequence rejects all reservations.
     pub retired: bool,
-    /// The write times of the timestamp's two columns, if the store reports them (S7).
+    /// The write times of the timestamp's two columns, if the store reports them.
     pub written: Option<WriteTimes>,
 }
 
@@ -364,7 +363,7 @@ impl Row {
         }
     }
 
-    /// Checks that the value is consistent with the definition (S9).
+    /// Checks that the value is consistent with the definition.
     ///
     /// # Errors
     ///
@@ -388,7 +387,7 @@ impl Row {
         self.validate().map_err(|error| error.to_string())
     }
 
-    /// Returns the definition. An adopted row increments by one over the whole `i64` range (S10).
+    /// Returns the definition. An adopted row increments by one over the whole `i64` range.
     pub fn definition(&self) -> Definition {
         self.definition.unwrap_or_else(Definition::undefined)
     }
@@ -447,14 +446,14 @@ pub enum Change {
         /// The new timestamp.
         to: LamportTimestamp,
     },
-    /// Widens the bounds. Touches neither value nor node (S4).
+    /// Widens the bounds. Touches neither value nor node.
     Widen {
         /// The new definition.
         definition: Definition,
     },
-    /// Marks the sequence as dropped. Touches neither value nor node (S4).
+    /// Marks the sequence as dropped. Touches neither value nor node.
     Retire,
-    /// Recreates a dropped sequence with a new identity, continuing past its old value (S6).
+    /// Recreates a dropped sequence with a new identity, continuing past its old value.
     Revive {
         /// The new timestamp.
         to: LamportTimestamp,
@@ -470,8 +469,7 @@ pub enum Swapped {
     Applied,
     /// This call did not change the row and never will.
     NotApplied {
-        /// The conflicting timestamp, if the store reports it. Only a hint for the next attempt
-        /// (S4).
+        /// The conflicting timestamp, if the store reports it. Only a hint for the next attempt.
         found: Option<LamportTimestamp>,
     },
 }
@@ -499,7 +497,7 @@ impl Listed {
     }
 }
 
-/// The reason a stored row cannot be used (S9).
+/// The reason a stored row cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum InvalidRow {

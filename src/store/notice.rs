@@ -11,7 +11,7 @@ use crate::values::SequenceName;
 ///
 /// A store keeps one notice per sequence and kind, and one store-wide *token* that changes with
 /// every notice. Reads must reflect all completed posts, and every call must complete by its
-/// deadline or shortly after (S13).
+/// deadline or shortly after.
 pub trait Notices: Send + Sync {
     /// Replaces the sequence's notice of the same kind, and *then* sets the token to the notice's
     /// ID. Either write may lose only to a concurrent one, regardless of the clients' clocks.
@@ -43,7 +43,7 @@ pub struct Notice {
 pub enum NoticeKind {
     /// An operator advanced, dropped or recovered the sequence.
     Change,
-    /// A client detected a rollback (S19).
+    /// A client detected a rollback.
     Rollback,
 }
 

@@ -19,7 +19,7 @@ pub struct Record {
     pub first: i64,
     /// The last ID of the range.
     pub last: i64,
-    /// The attempt that reserved the range. The UUID starts with the generator's tag (S2).
+    /// The attempt that reserved the range. The UUID starts with the generator's tag.
     pub attempt: Uuid,
     /// The timestamp that the write replaced. For a record without a write, holds the last issued
     /// ID.
@@ -43,13 +43,13 @@ pub enum RecordKind {
     Among,
     /// An operator advanced the sequence past the range.
     Advanced,
-    /// The reservation's outcome is unknown, so the generator burned the range (S3).
+    /// The reservation's outcome is unknown, so the generator burned the range.
     Doubt,
     /// Unused when the generator was closed.
     Closed,
     /// The generator was closed after issuing all of this range, its last block.
     Done,
-    /// Unused when the sequence stopped (S5).
+    /// Unused when the sequence stopped.
     Stopped,
     /// Unused because the generator observed a later ID or reserved a contiguous range.
     Skipped,

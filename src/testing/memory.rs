@@ -16,7 +16,7 @@ use crate::store::{
 };
 use crate::values::SequenceName;
 
-/// An in-memory store for tests. It is not durable, so no store URL selects it (S16).
+/// An in-memory store for tests. It is not durable, so no store URL selects it.
 ///
 /// Clones share their contents, as two connections to one server do.
 #[derive(Clone, Debug, Default)]

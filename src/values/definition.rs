@@ -7,8 +7,8 @@ use super::range::{self, IdRange};
 
 /// The start, increment and bounds of a sequence.
 ///
-/// A definition is stored with its sequence and is immutable, except that its bounds can be widened
-/// (S10). Terms and defaults follow PostgreSQL's `CREATE SEQUENCE`: an ascending sequence runs from
+/// A definition is stored with its sequence and is immutable, except that its bounds can be widened.
+/// Terms and defaults follow PostgreSQL's `CREATE SEQUENCE`: an ascending sequence runs from
 /// 1 to `i64::MAX`, and a descending one from -1 to `i64::MIN`. There is no `CYCLE`.
 ///
 /// # Examples
@@ -116,7 +116,7 @@ impl Definition {
         self.max_value
     }
 
-    /// Returns whether IDs are linearizable across all clients (S15).
+    /// Returns whether IDs are linearizable across all clients.
     pub const fn is_strict(&self) -> bool {
         self.strict
     }
@@ -307,7 +307,7 @@ impl DefinitionBuilder {
 
     /// Sets whether IDs are linearizable across all clients. Defaults to `false`.
     ///
-    /// A strict sequence buffers nothing (S15), so every call waits for a reservation. Concurrent
+    /// A strict sequence buffers nothing, so every call waits for a reservation. Concurrent
     /// callers share one.
     pub fn strict(mut self, strict: bool) -> Self {
         self.strict = strict;

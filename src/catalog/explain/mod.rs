@@ -58,7 +58,7 @@ pub enum IdStatus {
     },
     /// A client or operator advanced the sequence past the IDs without reserving them.
     Passed(RecordAuthor),
-    /// A client burned the IDs because the outcome of its reservation was unknown (S3).
+    /// A client burned the IDs because the outcome of its reservation was unknown.
     Doubt(RecordAuthor),
     /// No record covers the IDs: it was lost or has expired, or another program reserved them. If
     /// known, holds the client that wrote the row at that point and the time of its latest record.

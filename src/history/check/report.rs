@@ -12,23 +12,23 @@ use serde::Serialize;
 pub enum Property {
     /// No ID is issued twice within an epoch.
     Unique,
-    /// No two claimed reservations of an epoch overlap (S1).
+    /// No two claimed reservations of an epoch overlap.
     Ranges,
-    /// No two attempts share a UUID (S2).
+    /// No two attempts share a UUID.
     Attempts,
     /// Every ID belongs to a reservation that its generator made and that did not fail.
     Explained,
-    /// Every ID is within the bounds and reachable from the start value (S10, S12).
+    /// Every ID is within the bounds and reachable from the start value.
     Bounds,
     /// A generator issues IDs in the sequence's direction.
     Order,
-    /// The IDs of a strict sequence follow the real-time order of calls across clients (S15).
+    /// The IDs of a strict sequence follow the real-time order of calls across clients.
     RealTime,
-    /// IDs issued after an observation or an advance are beyond its value (S14).
+    /// IDs issued after an observation or an advance are beyond its value.
     Observe,
-    /// No reservation starts behind its handle's watermark (S4).
+    /// No reservation starts behind its handle's watermark.
     Marks,
-    /// No ID is issued after a stop or a close (S5).
+    /// No ID is issued after a stop or a close.
     Stop,
     /// Every stop is explained by a recorded fault.
     Cause,

@@ -50,7 +50,7 @@ impl KeyAdvance {
         self
     }
 
-    /// Allows each key to skip up to `ids` IDs (S12).
+    /// Allows each key to skip up to `ids` IDs.
     pub fn max_jump(mut self, ids: u64) -> Self {
         self.max_jump = ids;
         self

@@ -155,7 +155,7 @@ impl KeyRecovery {
     }
 
     /// Stops the sequence if a key is behind, advances the keys, and then puts the sequence back
-    /// into service (S19, S22). Returns the plan with the changes that were made to the keys.
+    /// into service. Returns the plan with the changes that were made to the keys.
     ///
     /// # Errors
     ///

@@ -116,7 +116,7 @@ impl KeyValues {
         Ok(())
     }
 
-    /// Returns whether advancing an unused key to `id` needs confirmation (S12).
+    /// Returns whether advancing an unused key to `id` needs confirmation.
     pub fn is_far_from_start(&self, id: i64) -> bool {
         let definition = &self.definition;
         KeyAdvance::default().large_jump(definition, definition.initial_value(), id).is_some()

@@ -126,7 +126,7 @@ impl<I: Input> Recovery<I> {
     }
 
     /// Copies this host's evidence of lost writes to the store, where all clients and a recovery
-    /// on any host find it (S19). Covers every sequence, and moves no row.
+    /// on any host find it. Covers every sequence, and moves no row.
     ///
     /// # Errors
     ///

@@ -63,7 +63,7 @@ impl PerKeySequenceBuilder {
         Self { options: self.options.label_metrics(), ..self }
     }
 
-    /// Sets the source of attempt UUIDs (S2). Defaults to the operating system.
+    /// Sets the source of attempt UUIDs. Defaults to the operating system.
     #[cfg(feature = "testing")]
     pub fn entropy(self, entropy: Arc<dyn runtime::Entropy>) -> Self {
         Self { options: self.options.entropy(entropy), ..self }

@@ -1,4 +1,4 @@
-//! The embedded store: one SQLite file, shared safely by all processes of one machine (S16).
+//! The embedded store: one SQLite file, shared safely by all processes of one machine.
 
 mod busy_timeout;
 mod database;

@@ -31,8 +31,7 @@ impl DurableWatermark {
     }
 
     /// Returns whether `row` is missing, is behind this watermark, or has the same value from
-    /// another attempt. That proves a rollback if the row was read serially *after* the watermark
-    /// (S17).
+    /// another attempt. That proves a rollback if the row was read serially *after* the watermark.
     ///
     /// Keys and their parent row are compared by value alone, so that a recovery can continue a key
     /// without a gap.

@@ -6,25 +6,25 @@ use super::support::{
 };
 use crate::store::{Store, Swapped};
 
-/// Checks that an unused name is confirmed absent (S6).
+/// Checks that an unused name is confirmed absent.
 pub async fn absence_is_confirmed(store: &dyn Store) {
     assert!(confirm_absent(store, &fresh_name("absence")).await);
 }
 
-/// Checks that a name with only a creation record is not absent, since its row may be lost (S6).
+/// Checks that a name with only a creation record is not absent, since its row may be lost.
 pub async fn a_birth_denies_absence(store: &dyn Store) {
     let name = fresh_name("creation record");
     write_birth(store, &name, fresh_uuid(), None).await;
     assert!(!confirm_absent(store, &name).await, "reported absent despite a creation record");
 }
 
-/// Checks that a name with only a row, such as one inserted manually, is not absent (S6).
+/// Checks that a name with only a row, such as one inserted manually, is not absent.
 pub async fn a_register_denies_absence(store: &dyn Store) {
     let (name, _) = inserted(store, "row", fresh_row()).await;
     assert!(!confirm_absent(store, &name).await, "reported absent despite a row");
 }
 
-/// Checks that an existing creation record is kept when `replaces` is `None` (S6).
+/// Checks that an existing creation record is kept when `replaces` is `None`.
 pub async fn the_first_birth_stays(store: &dyn Store) {
     let (name, first) = (fresh_name("first creation record"), fresh_uuid());
     assert_eq!(write_birth(store, &name, first, None).await, Swapped::Applied);
@@ -32,7 +32,7 @@ pub async fn the_first_birth_stays(store: &dyn Store) {
     assert_eq!(read_birth(store, &name).await, Some(first), "creation record was overwritten");
 }
 
-/// Checks that a creation record is replaced when `replaces` matches, as recreation requires (S6).
+/// Checks that a creation record is replaced when `replaces` matches, as recreation requires.
 pub async fn a_birth_is_replaced_by_who_knows_it(store: &dyn Store) {
     let (name, first, second) =
         (fresh_name("replaced creation record"), fresh_uuid(), fresh_uuid());
@@ -56,7 +56,7 @@ pub async fn a_missing_birth_is_not_replaced(store: &dyn Store) {
     assert_eq!(read_birth(store, &name).await, None, "rejected write left a creation record");
 }
 
-/// Checks that writing a creation record does not create a row, and vice versa (S6).
+/// Checks that writing a creation record does not create a row, and vice versa.
 pub async fn births_and_registers_are_written_apart(store: &dyn Store) {
     let name = fresh_name("creation record alone");
     write_birth(store, &name, fresh_uuid(), None).await;

@@ -39,7 +39,7 @@ fn applied(call: &str, result: Result<Swapped, StoreError>) -> bool {
     }
 }
 
-/// Checks that a write with an expired deadline only takes effect if it reports `Applied` (S3).
+/// Checks that a write with an expired deadline only takes effect if it reports `Applied`.
 pub async fn a_passed_deadline_changes_nothing_unsaid(store: &dyn Store) {
     let (name, row) = (fresh_name("late insertion"), fresh_row());
     let result = within_grace("insert", store.insert(&name, &row, expired())).await;
@@ -92,7 +92,7 @@ pub async fn a_read_ends_by_its_deadline(store: &dyn Store) {
     }
 }
 
-/// Checks that a canceled swap is atomic and leaves the store usable (S11).
+/// Checks that a canceled swap is atomic and leaves the store usable.
 pub async fn a_dropped_swap_happens_or_does_not(store: &dyn Store) {
     let (name, mut row) = inserted(store, "dropped", fresh_row()).await;
     for round in 1..=10 {

@@ -61,7 +61,7 @@ pub async fn a_lease_without_a_row_is_granted_once(store: &dyn Store) {
     expect(store, &name, &grant(None, &second), false, Some(&first)).await;
 }
 
-/// Checks that a takeover requires the observed token, node and renewal (L5).
+/// Checks that a takeover requires the observed token, node and renewal.
 pub async fn a_lease_is_taken_over_only_as_it_was_seen(store: &dyn Store) {
     let (name, row) = granted(store, "take over").await;
     let next = held(8);
@@ -77,7 +77,7 @@ pub async fn a_lease_is_taken_over_only_as_it_was_seen(store: &dyn Store) {
     expect(store, &missing, &grant(Some(&row), &next), false, None).await;
 }
 
-/// Checks that repeated renewals change only the `renewal` column (L7).
+/// Checks that repeated renewals change only the `renewal` column.
 pub async fn a_renewal_changes_the_renewal_alone(store: &dyn Store) {
     let (name, mut row) = granted(store, "renewal").await;
     for _ in 0..3 {

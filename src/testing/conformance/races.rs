@@ -74,7 +74,7 @@ pub async fn of_racing_swaps_one_is_applied(store: &dyn Store) {
     assert!(certain > 0, "none of {ROUNDS} races had a confirmed winner");
 }
 
-/// Checks that only one of several concurrent creation records is written (S6).
+/// Checks that only one of several concurrent creation records is written.
 pub async fn of_racing_births_one_is_applied(store: &dyn Store) {
     for _ in 0..ROUNDS {
         let name = &fresh_name("racing creation records");
@@ -86,7 +86,7 @@ pub async fn of_racing_births_one_is_applied(store: &dyn Store) {
     }
 }
 
-/// Checks that only one of several concurrent inserts is applied (S6).
+/// Checks that only one of several concurrent inserts is applied.
 pub async fn of_racing_insertions_one_is_applied(store: &dyn Store) {
     for _ in 0..ROUNDS {
         let name = &fresh_name("racing insertions");

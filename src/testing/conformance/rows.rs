@@ -43,7 +43,7 @@ pub async fn an_inserted_register_is_read_back(store: &dyn Store) {
     }
 }
 
-/// Checks that an insert does not overwrite an existing row (S6).
+/// Checks that an insert does not overwrite an existing row.
 pub async fn the_first_register_stays(store: &dyn Store) {
     let first = Row { timestamp: at(7), ..fresh_row() };
     let (name, _) = inserted(store, "first row", first).await;

@@ -33,7 +33,7 @@ pub async fn a_move_is_applied(store: &dyn Store) {
     }
 }
 
-/// Checks that a row can hold any `i64`, since a sequence may end at either extreme (S12).
+/// Checks that a row can hold any `i64`, since a sequence may end at either extreme.
 pub async fn a_move_reaches_both_ends(store: &dyn Store) {
     let (name, mut row) = inserted(store, "ends", fresh_row()).await;
     for value in [i64::MAX, i64::MIN, -1, i64::MIN + 1, 0] {
@@ -41,7 +41,7 @@ pub async fn a_move_reaches_both_ends(store: &dyn Store) {
     }
 }
 
-/// Checks that a move is rejected if the expected value differs (S1).
+/// Checks that a move is rejected if the expected value differs.
 pub async fn a_move_from_another_value_is_not_applied(store: &dyn Store) {
     let (name, row) = inserted(store, "other value", fresh_row()).await;
     let moved = apply(store, &name, &row, move_to(100)).await;
@@ -50,7 +50,7 @@ pub async fn a_move_from_another_value_is_not_applied(store: &dyn Store) {
     reject(store, &name, &ahead, move_to(200), &moved).await;
 }
 
-/// Checks that a move is rejected if `created` differs, as it does after recreation (S4).
+/// Checks that a move is rejected if `created` differs, as it does after recreation.
 pub async fn a_move_under_another_identity_is_not_applied(store: &dyn Store) {
     let (name, row) = inserted(store, "other identity", fresh_row()).await;
     let other = Row { created: Some(fresh_uuid()), ..row };
@@ -59,7 +59,7 @@ pub async fn a_move_under_another_identity_is_not_applied(store: &dyn Store) {
     reject(store, &name, &without_identity, move_to(100), &row).await;
 }
 
-/// Checks that a move is rejected if the value matches but the node differs (S4).
+/// Checks that a move is rejected if the value matches but the node differs.
 pub async fn a_move_from_another_node_is_not_applied(store: &dyn Store) {
     let (name, row) = inserted(store, "other node", fresh_row()).await;
     let moved = apply(store, &name, &row, move_to(100)).await;
@@ -68,7 +68,7 @@ pub async fn a_move_from_another_node_is_not_applied(store: &dyn Store) {
 }
 
 /// Checks that a move neither compares nor overwrites the definition, so that widening the bounds
-/// does not disturb running clients (S10).
+/// does not disturb running clients.
 pub async fn a_move_does_not_compare_the_definition(store: &dyn Store) {
     let (name, row) = inserted(store, "stale knowledge", narrow_row()).await;
     let widened = apply(store, &name, &row, widening()).await;
@@ -81,7 +81,7 @@ pub async fn a_move_does_not_compare_the_definition(store: &dyn Store) {
     );
 }
 
-/// Checks that a swap of a missing row is rejected and creates nothing (S6).
+/// Checks that a swap of a missing row is rejected and creates nothing.
 pub async fn a_swap_of_a_missing_register_creates_nothing(store: &dyn Store) {
     for change in [move_to(100), widening(), Change::Retire, revival()] {
         let name = fresh_name("missing");
@@ -103,7 +103,7 @@ pub async fn a_hint_is_the_current_timestamp(store: &dyn Store) {
     }
 }
 
-/// Checks that a peek returns the current or an earlier timestamp of the row (S4).
+/// Checks that a peek returns the current or an earlier timestamp of the row.
 pub async fn a_peek_shows_what_was_there(store: &dyn Store) {
     let (name, mut stored) = inserted(store, "peek", fresh_row()).await;
     let mut held = vec![stored.timestamp];
@@ -117,7 +117,7 @@ pub async fn a_peek_shows_what_was_there(store: &dyn Store) {
     }
 }
 
-/// Checks that widening the bounds neither compares nor changes the value and node (S4).
+/// Checks that widening the bounds neither compares nor changes the value and node.
 pub async fn a_widening_changes_the_definition_only(store: &dyn Store) {
     let (name, row) = inserted(store, "widening", narrow_row()).await;
     let moved = apply(store, &name, &row, move_to(77)).await;
@@ -130,7 +130,7 @@ pub async fn a_widening_changes_the_definition_only(store: &dyn Store) {
     );
 }
 
-/// Checks that widening is rejected if the expected definition is stale (S10).
+/// Checks that widening is rejected if the expected definition is stale.
 pub async fn a_widening_of_another_definition_is_not_applied(store: &dyn Store) {
     let (name, row) = inserted(store, "other definition", narrow_row()).await;
     let widened = apply(store, &name, &row, widening()).await;
@@ -138,14 +138,14 @@ pub async fn a_widening_of_another_definition_is_not_applied(store: &dyn Store) 
     reject(store, &name, &row, Change::Widen { definition }, &widened).await;
 }
 
-/// Checks that widening is rejected if `created` differs (S4).
+/// Checks that widening is rejected if `created` differs.
 pub async fn a_widening_under_another_identity_is_not_applied(store: &dyn Store) {
     let (name, row) = inserted(store, "widening another", narrow_row()).await;
     let other = Row { created: Some(fresh_uuid()), ..row };
     reject(store, &name, &other, widening(), &row).await;
 }
 
-/// Checks that dropping a sequence keeps its value and node (S4, S6).
+/// Checks that dropping a sequence keeps its value and node.
 pub async fn a_retirement_leaves_the_timestamp(store: &dyn Store) {
     let (name, row) = inserted(store, "retirement", narrow_row()).await;
     let moved = apply(store, &name, &row, move_to(42)).await;
@@ -162,7 +162,7 @@ pub async fn a_retirement_from_another_value_is_not_applied(store: &dyn Store) {
     reject(store, &name, &other, Change::Retire, &moved).await;
 }
 
-/// Checks that recreating a dropped sequence changes its identity and keeps its definition (S6).
+/// Checks that recreating a dropped sequence changes its identity and keeps its definition.
 pub async fn a_revival_changes_the_identity(store: &dyn Store) {
     let (name, row) = inserted(store, "revival", narrow_row()).await;
     let retired = apply(store, &name, &row, Change::Retire).await;

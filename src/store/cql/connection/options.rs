@@ -112,7 +112,7 @@ impl CqlOptions {
     /// Sets the preferred datacenter. By default there is none.
     ///
     /// This affects only the choice of coordinator. Reads and writes remain serial across all
-    /// datacenters that replicate the keyspace (S8).
+    /// datacenters that replicate the keyspace.
     pub fn datacenter(mut self, datacenter: impl Into<String>) -> Self {
         self.datacenter = Some(datacenter.into());
         self

@@ -1,4 +1,4 @@
-//! Deterministic simulation of automatic recovery on a cluster of three nodes (S24 to S26).
+//! Deterministic simulation of automatic recovery on a cluster of three nodes.
 //!
 //! Two or three servers issue IDs while nodes restart or lose power. No operator helps them. A run
 //! checks that:

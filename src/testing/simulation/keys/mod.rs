@@ -1,4 +1,4 @@
-//! Deterministic simulation of a per-key sequence (S17 to S23).
+//! Deterministic simulation of a per-key sequence.
 //!
 //! Clients with tiny caches race for new keys and return to evicted ones. Depending on the seed,
 //! they also suffer network faults and crashes, compete with a client that predates keys, or lose

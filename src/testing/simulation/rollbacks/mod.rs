@@ -1,4 +1,4 @@
-//! Deterministic simulation of rollbacks combined with client restarts (S17 to S19).
+//! Deterministic simulation of rollbacks combined with client restarts.
 //!
 //! Clients crash and restart on shared or fresh hosts, and some keep no watermarks. In half of the
 //! runs, the row or the whole keyspace is rolled back and later recovered. A run checks that:
