@@ -21,24 +21,36 @@ async fn without_ids(options: Options) -> (FaultyStore, TestServer, Client) {
     (store, running, client)
 }
 
+/// Sends a cancel request, and waits until the server has handled it.
+async fn cancel(running: &TestServer, key: &[u8]) {
+    let mut other = Client::open(running.postgres).await;
+    other.stream.write_all(&[&[0, 0, 0, 16, 4, 210, 22, 46], key].concat()).await.unwrap();
+    assert_eq!(other.stream.read(&mut [0]).await.unwrap(), 0, "cancel has no response");
+}
+
 #[tokio::test(start_paused = true)]
 async fn cancel_request_aborts_a_query_without_allocating() {
     let (store, running, mut client) = without_ids(Options::default()).await;
-    let mut cancel = vec![0, 0, 0, 16, 4, 210, 22, 46];
-    cancel.extend(&client.key);
     client.send(&[query(NEXT)]).await;
     tokio::time::sleep(Duration::from_secs(1)).await;
-    // A wrong key cancels nothing.
-    let mut wrong = cancel.clone();
-    wrong[15] ^= 1;
-    for request in [wrong, cancel] {
-        let mut other = Client::open(running.postgres).await;
-        other.stream.write_all(&request).await.unwrap();
-        assert_eq!(other.stream.read(&mut [0]).await.unwrap(), 0, "cancel has no response");
-    }
+    cancel(&running, &client.key).await;
     assert_eq!(client.until_ready().await, ["E 57014", "Z I"]);
     store.set_unavailable(false);
     assert_eq!(client.query(NEXT).await[1], "D 1");
+    running.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn cancel_request_with_a_wrong_key_is_ignored() {
+    let (store, running, mut client) = without_ids(Options::default()).await;
+    client.send(&[query(NEXT)]).await;
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    // The key is a process ID followed by a secret.
+    let mut wrong = client.key.clone();
+    wrong[7] ^= 1;
+    cancel(&running, &wrong).await;
+    store.set_unavailable(false);
+    assert_eq!(client.until_ready().await, ["T nextval", "D 1", "C SELECT 1", "Z I"]);
     running.stop().await;
 }
 
