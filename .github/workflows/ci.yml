@@ -53,7 +53,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
-      - run: cargo xtask containers
+      - run: cargo xtask check containers
 
   msrv:
     runs-on: ubuntu-24.04
@@ -72,7 +72,7 @@ jobs:
           fetch-depth: 0
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - run: cargo install --locked cargo-semver-checks
-      - run: cargo xtask semver
+      - run: cargo xtask check semver
 
   advisories:
     runs-on: ubuntu-24.04

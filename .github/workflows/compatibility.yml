@@ -40,7 +40,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - uses: mamba-org/setup-micromamba@v2
-      - run: cargo xtask ${{ matrix.task }}
+      - run: cargo xtask check ${{ matrix.task }}
 
   scylladb:
     runs-on: ubuntu-24.04
@@ -59,4 +59,4 @@ jobs:
           mariadb-client-core mariadb-server-core pgbouncer postgresql-client sqlite3
       # The nodes share the host's limit on asynchronous I/O requests.
       - run: sudo sysctl -w fs.aio-max-nr=1048576
-      - run: cargo xtask scylladb ${{ matrix.mode }}
+      - run: cargo xtask check scylladb ${{ matrix.mode }}

@@ -24,4 +24,4 @@ jobs:
       - uses: actions/checkout@v6
       - uses: mamba-org/setup-micromamba@v2
       - run: git config --global --add safe.directory "$PWD"
-      - run: cargo xtask mutations
+      - run: cargo xtask check mutations

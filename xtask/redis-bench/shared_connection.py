@@ -27,7 +27,7 @@ RANDOM_KEY = "__rand_int__"
 
 
 def install() -> dict[str, list[str]]:
-    """Installs the client versions that `cargo xtask clients` tests, and returns the commands."""
+    """Installs the versions that `cargo xtask check clients` tests, and returns the commands."""
     INSTALLED.mkdir(parents=True, exist_ok=True)
     jars = f"{INSTALLED}/jars/*"
     if not (INSTALLED / "node_modules" / "ioredis").exists():

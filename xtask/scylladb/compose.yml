@@ -1,4 +1,5 @@
-# Three ScyllaDB nodes in three racks, for `cargo xtask scylladb`. Node N serves CQL on 127.0.0.N.
+# Three ScyllaDB nodes in three racks, for `cargo xtask check scylladb`.
+# Node N serves CQL on 127.0.0.N.
 # TABLETS_MODE is `enabled` or `disabled`. Read balancing is off, so that `lseq doctor` can read
 # each replica on its own.
 

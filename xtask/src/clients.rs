@@ -1,4 +1,4 @@
-//! `cargo xtask clients`: tests `lseq serve` with real client libraries.
+//! `cargo xtask check clients`: tests `lseq serve` with real client libraries.
 //!
 //! Each directory in `xtask/clients/` holds one language's test programs and package list. Our own
 //! clients, in `clients/`, each have a `check` script.

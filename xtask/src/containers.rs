@@ -1,4 +1,4 @@
-//! `cargo xtask containers`: runs the manual's container commands and checks their results.
+//! `cargo xtask check containers`: runs the manual's container commands and checks their results.
 
 mod page;
 mod project;
@@ -26,7 +26,7 @@ const CHECKS: [(&str, Check); 7] = [
     ("Use your own cluster", own_cluster),
     ("Remove everything", remove),
 ];
-/// These commands need a Kubernetes cluster. `cargo xtask packaging` validates the manifests.
+/// These commands need a Kubernetes cluster. `cargo xtask check packaging` validates the manifests.
 const NOT_RUN: &str = "Kubernetes";
 
 const NODES: [&str; 3] = ["cassandra-1", "cassandra-2", "cassandra-3"];

@@ -47,10 +47,38 @@ enum Command {
     /// Manage local PostgreSQL, MariaDB and MySQL servers
     #[command(subcommand)]
     Databases(databases::Command),
-    /// Test `lseq serve` with client libraries in several languages
-    Clients(clients::Options),
     /// Run the lints, the optimized tests and the tests that need servers
     Test(test::Options),
+    /// Run one check that needs more time or other tools than the test suites
+    #[command(subcommand)]
+    Check(Check),
+    /// Run a workload on a cluster under injected faults
+    #[command(subcommand)]
+    Soak(Soak),
+    /// Run a benchmark
+    #[command(subcommand)]
+    Bench(Bench),
+    /// Short for `check semver`
+    #[command(hide = true)]
+    Semver(scripts::Arguments),
+    /// Short for `check mutations`
+    #[command(hide = true)]
+    Mutations(mutations::Options),
+    /// Short for `check containers`
+    #[command(hide = true)]
+    Containers,
+    /// Run the job that a `soak ids --leases` client executes under its lease
+    #[command(hide = true)]
+    SoakWork(soak::work::Work),
+    /// Detach, write a PID file and execute a server
+    #[command(hide = true)]
+    ExecDaemon(daemon::Exec),
+}
+
+#[derive(Subcommand)]
+enum Check {
+    /// Apply each mutation in turn and check that the tests catch it
+    Mutations(mutations::Options),
     /// Run live tests and a short soak on each Cassandra version
     Matrix(compatibility::matrix::Options),
     /// Upgrade a cluster from Cassandra 4.1 to 5.0 under load
@@ -59,27 +87,30 @@ enum Command {
     Scylladb(compatibility::scylladb::Options),
     /// Check that clients keep working while two datacenters are partitioned
     Regions(regions::Options),
-    /// Apply each mutation in turn and check that the tests catch it
-    #[command(alias = "planted-bugs")]
-    Mutations(mutations::Options),
-    /// Allocate IDs under injected faults and check the recorded histories
-    Soak(soak::Options),
-    /// Request IDs for many keys from three servers under faults and check the responses
-    KeySoak(soak::keys::Options),
     /// Run the commands of docs/guides/containers.md; requires Docker and their ports
     Containers,
+    /// Test `lseq serve` with client libraries in several languages
+    Clients(clients::Options),
     #[command(flatten)]
-    Script(scripts::Script),
-    /// Compare the data scan of `lseq doctor` with `SELECT max(id)`; requires GNU time
-    ScanBench(scan_bench::Options),
+    Script(scripts::Check),
+}
+
+#[derive(Subcommand)]
+enum Soak {
+    /// Allocate IDs or hold leases under faults and check the recorded histories
+    Ids(soak::Options),
+    /// Request IDs for many keys from three servers under faults and check the responses
+    Keys(soak::keys::Options),
+}
+
+#[derive(Subcommand)]
+enum Bench {
     /// Measure the memory, speed and metrics of a server under many keys; requires Linux
-    KeyBench(key_bench::Options),
-    /// Run the job that a `soak --leases` client executes under its lease
-    #[command(hide = true)]
-    SoakWork(soak::work::Work),
-    /// Detach, write a PID file and execute a server
-    #[command(hide = true)]
-    ExecDaemon(daemon::Exec),
+    Keys(key_bench::Options),
+    /// Compare the data scan of `lseq doctor` with `SELECT max(id)`; requires GNU time
+    Scan(scan_bench::Options),
+    #[command(flatten)]
+    Script(scripts::Bench),
 }
 
 /// The conventional exit code after SIGINT.
@@ -90,19 +121,16 @@ fn main() -> ExitCode {
     let result = match cli.command {
         Command::Cluster(command) => cluster::run(command),
         Command::Databases(command) => databases::run(command),
-        Command::Clients(options) => clients::run(&options),
         Command::Test(options) => test::run(&options),
-        Command::Matrix(options) => compatibility::matrix::run(&options),
-        Command::Upgrade(options) => compatibility::upgrade::run(&options),
-        Command::Scylladb(options) => compatibility::scylladb::run(&options),
-        Command::Regions(options) => regions::run(&options),
-        Command::ScanBench(options) => scan_bench::run(&options),
-        Command::KeyBench(options) => key_bench::run(&options),
-        Command::Containers => containers::run(),
-        Command::Script(script) => script.run(),
-        Command::Mutations(options) => mutations::run(&options),
-        Command::Soak(options) => soak::run(&options),
-        Command::KeySoak(options) => soak::keys::run(&options),
+        Command::Check(command) => check(command),
+        Command::Soak(Soak::Ids(options)) => soak::run(&options),
+        Command::Soak(Soak::Keys(options)) => soak::keys::run(&options),
+        Command::Bench(Bench::Keys(options)) => key_bench::run(&options),
+        Command::Bench(Bench::Scan(options)) => scan_bench::run(&options),
+        Command::Bench(Bench::Script(script)) => scripts::run(script.command()),
+        Command::Semver(given) => check(Check::Script(scripts::Check::Semver(given))),
+        Command::Mutations(options) => check(Check::Mutations(options)),
+        Command::Containers => check(Check::Containers),
         Command::SoakWork(work) => return soak::work::exit_code(&work),
         Command::ExecDaemon(command) => daemon::exec(&command),
     };
@@ -116,5 +144,18 @@ fn main() -> ExitCode {
                 ExitCode::FAILURE
             }
         }
+    }
+}
+
+fn check(command: Check) -> anyhow::Result<()> {
+    match command {
+        Check::Mutations(options) => mutations::run(&options),
+        Check::Matrix(options) => compatibility::matrix::run(&options),
+        Check::Upgrade(options) => compatibility::upgrade::run(&options),
+        Check::Scylladb(options) => compatibility::scylladb::run(&options),
+        Check::Regions(options) => regions::run(&options),
+        Check::Containers => containers::run(),
+        Check::Clients(options) => clients::run(&options),
+        Check::Script(script) => scripts::run(script.command()),
     }
 }

@@ -1,4 +1,4 @@
-//! `cargo xtask mutations`: introduces one bug at a time and checks that the tests catch it.
+//! `cargo xtask check mutations`: introduces one bug at a time and checks that the tests catch it.
 
 mod sources;
 

@@ -1,4 +1,5 @@
-//! `cargo xtask regions`: checks that clients keep working while two datacenters are partitioned.
+//! `cargo xtask check regions`: checks that clients keep working while two datacenters are
+//! partitioned.
 
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;

@@ -1,4 +1,5 @@
-//! Commands that only start another program, so that `cargo xtask --help` lists every check.
+//! Commands that only start another program, so that the help lists every check and benchmark.
+//! The top of each script names the tools that it needs.
 
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt as _;
@@ -10,42 +11,47 @@ use crate::cluster::Version;
 use crate::{cargo, exec, paths};
 
 /// The commit of the last release.
-const LAST_RELEASE: &str = "cfbf7b04";
+const LAST_RELEASE: &str = "5983d948";
 
-/// The top of each script names the tools that it needs.
 #[derive(clap::Subcommand)]
-pub(crate) enum Script {
-    /// Check the Rust API against the last release; requires cargo-semver-checks
-    Semver(Arguments),
-    /// Run a fuzz target (TARGET); requires a nightly compiler and cargo-fuzz
-    Fuzz(Arguments),
-    /// Validate the Kubernetes manifests and test the alert rules
-    Packaging,
+pub(crate) enum Check {
     /// Lint and test the Java client and the Spring Boot starter (LSEQ)
-    JavaCheck(Arguments),
+    Java(Arguments),
     /// Run the Spring Boot example while its servers are killed (LSEQ)
     JavaFailover(Arguments),
     /// Lint and test the Python client (LSEQ)
-    PythonCheck(Arguments),
+    Python(Arguments),
+    /// Run a slow test of the Python client (matrix|outage LSEQ, or fuzz)
+    PythonTools(Arguments),
     /// Migrate a Hibernate and a Django application while they write (LSEQ)
     MigrationApps(Arguments),
     /// Migrate a Django application with the manual's commands (LSEQ)
     DjangoGuide(Arguments),
     /// Migrate a Spring Boot application with the manual's commands (LSEQ)
     SpringGuide(Arguments),
-    /// Test or measure the Python client (bench|compare|matrix|outage LSEQ, or fuzz)
-    PythonTools(Arguments),
-    /// Measure the Java client (LSEQ cost|compare|wait|outage|balancers)
-    JavaBench(Arguments),
+    /// Check the Rust API against the last release; requires cargo-semver-checks
+    Semver(Arguments),
+    /// Run a fuzz target (TARGET); requires a nightly compiler and cargo-fuzz
+    Fuzz(Arguments),
+    /// Validate the Kubernetes manifests and test the alert rules
+    Packaging,
+}
+
+#[derive(clap::Subcommand)]
+pub(crate) enum Bench {
     /// Measure the time per buffered ID in Rust
-    HotPathBench(Arguments),
+    HotPath(Arguments),
+    /// Measure the Java client (LSEQ cost|compare|wait|outage|balancers)
+    Java(Arguments),
+    /// Measure the Python client (bench|compare LSEQ)
+    Python(Arguments),
     /// Compare `lseq serve` with redis-server (LSEQ)
-    RedisBench(Arguments),
+    Redis(Arguments),
     /// Compare one shared Redis connection with 64 connections (LSEQ STORE)
-    ConnectionBench(Arguments),
+    Connections(Arguments),
     /// Compare the commit log modes of single nodes (HOST...); requires the JARs that
     /// `cluster up --backend maven` downloads
-    CommitLogBench(Arguments),
+    CommitLog(Arguments),
 }
 
 #[derive(clap::Args)]
@@ -55,34 +61,41 @@ pub(crate) struct Arguments {
     arguments: Vec<OsString>,
 }
 
-impl Script {
-    /// Replaces this process with the program, and returns only on failure.
-    pub(crate) fn run(&self) -> anyhow::Result<()> {
-        let mut command = self.command();
-        Err(command.exec()).with_context(|| format!("cannot run `{}`", exec::display(&command)))
-    }
+/// Replaces this process with `command`, and returns only on failure.
+pub(crate) fn run(mut command: Command) -> anyhow::Result<()> {
+    Err(command.exec()).with_context(|| format!("cannot run `{}`", exec::display(&command)))
+}
 
-    fn command(&self) -> Command {
+impl Check {
+    pub(crate) fn command(&self) -> Command {
         let (mut command, given) = match self {
-            Self::Semver(given) => (semver(), given),
-            Self::Fuzz(given) => (fuzz(), given),
-            Self::Packaging => return script("packaging/check"),
-            Self::JavaCheck(given) => (script("clients/java/check"), given),
+            Self::Java(given) => (script("clients/java/check"), given),
             Self::JavaFailover(given) => (script("clients/java/failover"), given),
-            Self::PythonCheck(given) => (script("clients/python/check"), given),
+            Self::Python(given) => (script("clients/python/check"), given),
+            Self::PythonTools(given) => (script("clients/python/tools/run"), given),
             Self::MigrationApps(given) => (python("xtask/migration-apps/run.py"), given),
             Self::DjangoGuide(given) => (python("xtask/migration-apps/django_guide.py"), given),
             Self::SpringGuide(given) => (python("xtask/migration-apps/spring_guide.py"), given),
-            Self::PythonTools(given) => (script("clients/python/tools/run"), given),
-            Self::JavaBench(given) => (script("clients/java/bench/run"), given),
-            Self::HotPathBench(given) => {
+            Self::Semver(given) => (semver(), given),
+            Self::Fuzz(given) => (fuzz(), given),
+            Self::Packaging => return script("packaging/check"),
+        };
+        command.args(&given.arguments);
+        command
+    }
+}
+
+impl Bench {
+    pub(crate) fn command(&self) -> Command {
+        let (mut command, given) = match self {
+            Self::HotPath(given) => {
                 (cargo::command(&["bench", "-p", "lamport-seq-bench", "--bench=hot_path"]), given)
             }
-            Self::RedisBench(given) => (python("xtask/redis-bench/versus_redis.py"), given),
-            Self::ConnectionBench(given) => {
-                (python("xtask/redis-bench/shared_connection.py"), given)
-            }
-            Self::CommitLogBench(given) => (java("xtask/commit-log-bench/Writes.java"), given),
+            Self::Java(given) => (script("clients/java/bench/run"), given),
+            Self::Python(given) => (script("clients/python/tools/run"), given),
+            Self::Redis(given) => (python("xtask/redis-bench/versus_redis.py"), given),
+            Self::Connections(given) => (python("xtask/redis-bench/shared_connection.py"), given),
+            Self::CommitLog(given) => (java("xtask/commit-log-bench/Writes.java"), given),
         };
         command.args(&given.arguments);
         command
@@ -124,17 +137,20 @@ fn java(path: &str) -> Command {
 mod tests {
     use std::path::Path;
 
-    use clap::{FromArgMatches as _, Subcommand as _};
-
     use super::*;
 
     #[test]
     fn every_script_exists() {
-        let parser = Script::augment_subcommands(clap::Command::new("xtask"));
+        assert_scripts_exist(Check::command);
+        assert_scripts_exist(Bench::command);
+    }
+
+    fn assert_scripts_exist<T: clap::Subcommand>(command: fn(&T) -> Command) {
+        let parser = T::augment_subcommands(clap::Command::new("xtask"));
         let mut found = 0;
         for name in parser.get_subcommands().map(clap::Command::get_name) {
             let matches = parser.clone().get_matches_from(["xtask", name]);
-            let command = Script::from_arg_matches(&matches).unwrap().command();
+            let command = command(&T::from_arg_matches(&matches).unwrap());
             let script = Path::new(command.get_args().last().unwrap_or(command.get_program()));
             if script.is_absolute() {
                 assert!(script.is_file(), "{name}: {}", script.display());

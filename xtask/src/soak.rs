@@ -1,5 +1,5 @@
-//! `cargo xtask soak`: allocates IDs on a real cluster while a nemesis injects faults, then checks
-//! the recorded histories.
+//! `cargo xtask soak ids`: allocates IDs on a real cluster while a nemesis injects faults, then
+//! checks the recorded histories.
 
 mod clients;
 mod fault;
@@ -199,7 +199,7 @@ impl Soak {
         Ok(Self::brief_in(history_dir(None)?))
     }
 
-    /// Returns the soak of `cargo xtask matrix`, which has time for about one fault of each kind.
+    /// Returns the soak of `cargo xtask check matrix`, with about one fault of each kind.
     pub(crate) fn minimal(version: Version, binary: Option<PathBuf>) -> anyhow::Result<Self> {
         // Keep the histories of a failed version while the next one runs.
         let dir = paths::workspace().join(format!("target/soak-{version}"));
@@ -255,7 +255,7 @@ impl Soak {
             some => format!(" --leases {some}"),
         };
         format!(
-            "cargo xtask soak --duration {}s --clients {}{leases} --sequences {} --nemesis {} \
+            "cargo xtask soak ids --duration {}s --clients {}{leases} --sequences {} --nemesis {} \
              --seed {} --version {}{build}{}",
             self.duration.as_secs(),
             self.clients,

@@ -15,7 +15,7 @@ use crate::databases::Databases;
 use crate::tools::{self, Tool};
 use crate::{cargo, clients, interrupt, out, step};
 
-/// These languages cover all three protocols. `cargo xtask clients` runs the rest.
+/// These languages cover all three protocols. `cargo xtask check clients` runs the rest.
 const LANGUAGES: [&str; 3] = ["shell", "python", "java"];
 
 #[derive(clap::Args)]

@@ -1,4 +1,4 @@
-//! `cargo xtask matrix`: runs live tests and a short soak on each Cassandra version.
+//! `cargo xtask check matrix`: runs live tests and a short soak on each Cassandra version.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! `cargo xtask scylladb`: runs the live tests on ScyllaDB.
+//! `cargo xtask check scylladb`: runs the live tests on ScyllaDB.
 
 use std::fmt;
 use std::process::Command;
@@ -65,8 +65,8 @@ fn on_existing_cluster(hosts: &str, modes: &[Mode]) -> anyhow::Result<()> {
     if modes.len() != 1 {
         bail!(
             "{CONTACT_POINTS} names an existing cluster, so exactly one mode is required; run \
-             `cargo xtask scylladb tablets` or `cargo xtask scylladb vnodes`, whichever the \
-             cluster gives to new keyspaces"
+             `cargo xtask check scylladb tablets` or `cargo xtask check scylladb vnodes`, \
+             whichever the cluster gives to new keyspaces"
         );
     }
     ensure!(

@@ -1,4 +1,4 @@
-//! `cargo xtask upgrade`: a rolling upgrade from Cassandra 4.1 to 5.0 under load.
+//! `cargo xtask check upgrade`: a rolling upgrade from Cassandra 4.1 to 5.0 under load.
 
 use std::path::PathBuf;
 use std::process::Command;

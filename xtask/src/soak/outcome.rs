@@ -96,7 +96,7 @@ mod tests {
         progress.add("s1", 1);
         progress.add("s2", 1);
         Outcome {
-            command: "cargo xtask soak".to_owned(),
+            command: "cargo xtask soak ids".to_owned(),
             seed: 1,
             clients: 2,
             nemesis,

@@ -1,4 +1,4 @@
-//! Runs the operator examples of the server. `cargo xtask clients` runs the client recipes.
+//! Runs the operator examples of the server. `cargo xtask check clients` runs the client recipes.
 
 use super::Served;
 use super::start_and_stop;

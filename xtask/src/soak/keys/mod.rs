@@ -1,4 +1,4 @@
-//! `cargo xtask key-soak`: requests IDs for many keys from three servers on a real cluster, and
+//! `cargo xtask soak keys`: requests IDs for many keys from three servers on a real cluster, and
 //! checks the responses.
 
 mod callers;
@@ -24,12 +24,12 @@ keys. Redis clients request IDs for new, evicted and hot keys in three phases:
 
   restarts   The servers restart gracefully in turn. Every key must receive exactly 1 to n.
   node-down  One node is down. Every request for a new key must succeed.
-  faults     The nemesis of `cargo xtask soak` runs, with the servers as its clients.
+  faults     The nemesis of `cargo xtask soak ids` runs, with the servers as its clients.
 
 In every phase, each key's IDs must be unique, linearizable and in each client's request order,
 every key must work at the end, no server may report a rollback, and `lseq check` must accept the
 servers' histories. The last phase must also issue at least as many IDs as there are keys, and meet
-the progress and coverage criteria of `cargo xtask soak`.")]
+the progress and coverage criteria of `cargo xtask soak ids`.")]
 pub(crate) struct Options {
     /// Length of the phase with faults, such as 90s or 10m
     #[arg(long, value_name = "TIME", default_value = "10m", value_parser = duration)]
@@ -74,7 +74,7 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     lseq.prepare(0)?;
 
     let seed = options.seed.unwrap_or_else(seed_from_clock);
-    out::result(format_args!("\n==> key-soak with seed {seed}"));
+    out::result(format_args!("\n==> key soak with seed {seed}"));
     let soak = KeySoak { options, spec: &spec, lseq: &lseq, seed, dir: &dir };
     let failed = format!("the soak failed; its histories are in {}", dir.display());
     let problems = soak.run().context(failed.clone())?;
@@ -82,6 +82,6 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     if options.keep.is_none() {
         std::fs::remove_dir_all(&dir).context("cannot remove the histories")?;
     }
-    out::result(format_args!("<== key-soak: passed"));
+    out::result(format_args!("<== key soak: passed"));
     Ok(())
 }
