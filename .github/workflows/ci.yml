@@ -35,15 +35,17 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        suite: [optimized, secured, crashes, compat, long, soak]
+        suite: [features, optimized-all, secured, crashes, compat, long]
+    # The `crashes` suite drops packets with nftables.
     container:
       image: rust:1.95.0-bookworm
-      options: --init
+      options: --init --cap-add NET_ADMIN
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v6
       - uses: mamba-org/setup-micromamba@v2
       - run: git config --global --add safe.directory "$PWD"
+      - run: rustup component add clippy
       - run: cargo xtask test ${{ matrix.suite }}
 
   # The manual's commands, on the official base images.

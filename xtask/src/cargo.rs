@@ -12,6 +12,21 @@ pub(crate) const BUILD_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 /// The profile with release optimizations and a shorter build.
 pub(crate) const OPTIMIZED: &str = "ci";
 
+/// The packages, features and tests of the optimized build that the test suites share. It leaves
+/// out `lseq bench` and `lseq migrate`, which take long to compile.
+const OPTIMIZED_BUILD: [&str; 10] = [
+    "--locked",
+    "--profile",
+    OPTIMIZED,
+    "--package=lamport-seq",
+    "--package=lamport-seq-cli",
+    "--package=lamport-seq-simulate",
+    "--no-default-features",
+    "--features=lamport-seq-cli/serve,lamport-seq-cli/tls",
+    "--test=core",
+    "--test=history",
+];
+
 /// Returns a Cargo command that runs in the workspace root.
 pub(crate) fn command(arguments: &[&str]) -> Command {
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
@@ -28,6 +43,22 @@ pub(crate) fn test() -> Command {
 /// Builds the tests, and the binaries and examples that they run.
 pub(crate) fn build_tests() -> anyhow::Result<()> {
     exec::run(test().arg("--no-run"), BUILD_TIMEOUT)
+}
+
+/// Builds `lseq`, the simulator and [`optimized_tests`] together, so that each dependency is
+/// compiled once. Returns the path of the binary `name`.
+pub(crate) fn build_optimized(name: &str) -> anyhow::Result<PathBuf> {
+    let mut build = command(&["build", "--bin=lseq", "--bin=lamport-seq-simulate"]);
+    exec::run(build.args(OPTIMIZED_BUILD), BUILD_TIMEOUT).map(|()| program(OPTIMIZED, name))
+}
+
+/// Returns a command that runs the library's tests of the safety rules and of the history checker
+/// on optimized code.
+pub(crate) fn optimized_tests() -> Command {
+    let mut command = command(&["test", "--no-fail-fast"]);
+    // The tests of the examples would start another build.
+    command.args(OPTIMIZED_BUILD).args(["--", "--skip", "examples::"]);
+    command
 }
 
 /// Builds `lseq` with `profile` and returns its path.

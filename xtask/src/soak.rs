@@ -195,8 +195,8 @@ impl RunLog {
 
 impl Soak {
     /// Returns the two-minute soak of `cargo xtask test`.
-    pub(crate) fn brief() -> anyhow::Result<Self> {
-        Ok(Self::brief_in(history_dir(None)?))
+    pub(crate) fn brief(binary: PathBuf) -> anyhow::Result<Self> {
+        Ok(Self { binary: Some(binary), ..Self::brief_in(history_dir(None)?) })
     }
 
     /// Returns the soak of `cargo xtask check matrix`, with about one fault of each kind.

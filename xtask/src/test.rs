@@ -18,6 +18,9 @@ use crate::{cargo, clients, interrupt, out, step};
 /// These languages cover all three protocols. `cargo xtask check clients` runs the rest.
 const LANGUAGES: [&str; 3] = ["shell", "python", "java"];
 
+/// The path of the `lseq` that the tests of the CLI run.
+const BINARY: &str = "LSEQ_TEST_BINARY";
+
 #[derive(clap::Args)]
 #[command(after_help = "\
 Servers are started and stopped as needed. To use your own, set LSEQ_TEST_CASSANDRA to a
@@ -30,7 +33,7 @@ pub(crate) struct Options {
     /// Skip the suites that need Cassandra or a SQL server
     #[arg(long)]
     no_cluster: bool,
-    /// Also run the `optimized`, `crashes`, `compat`, `long` and `soak` suites, and all of `secured`
+    /// Also run the `features`, `optimized-all`, `secured`, `crashes`, `compat` and `long` suites
     #[arg(long, conflicts_with = "no_cluster")]
     long: bool,
     /// Leave the last cluster running for debugging
@@ -50,10 +53,14 @@ impl Options {
 /// The suites in execution order. `Sources` and all later suites need servers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 enum Suite {
-    /// Clippy, rustdoc, feature combinations, packaging and the fuzz targets
+    /// Clippy and rustdoc
     Lints,
-    /// The workspace tests on optimized code, which needs a second build of everything
+    /// Builds of single features, the packaged library and the fuzz targets
+    Features,
+    /// The tests of the safety rules, the history checker and `lseq alloc`, on optimized code
     Optimized,
+    /// All workspace tests on optimized code, which needs another build of everything
+    OptimizedAll,
     /// The model checker, and deterministic simulation with fixed and new seeds, on optimized code
     Simulation,
     /// Tests that need programs such as psql and redis-cli
@@ -66,6 +73,8 @@ enum Suite {
     Secured,
     /// Crashes and restores of one node with default durability settings
     Stock,
+    /// Automatic recovery from a power loss of three such nodes, on optimized code
+    PowerLoss,
     /// Pauses, restarts, crashes and power losses of three such nodes
     Crashes,
     /// Basic tests on one Cassandra 4.1 node with default durability settings
@@ -82,16 +91,27 @@ enum Suite {
     Clients,
 }
 
+/// The suites that are too slow for the gate. The `long` job of .github/workflows/ci.yml runs them.
+const LONG: [Suite; 6] = [
+    Suite::Features,
+    Suite::OptimizedAll,
+    Suite::Secured,
+    Suite::Crashes,
+    Suite::Compat,
+    Suite::Long,
+];
+
 impl Suite {
+    /// Returns the suite's name on the command line.
+    fn name(self) -> String {
+        self.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
+    }
+
     /// Returns why the suite cannot or should not run.
     fn skip_reason(self, options: &Options) -> Option<&'static str> {
         match self {
             _ if options.no_cluster && self >= Self::Sources => Some("--no-cluster"),
-            Self::Optimized | Self::Crashes | Self::Compat | Self::Long | Self::Soak
-                if options.is_short() =>
-            {
-                Some("needs --long")
-            }
+            _ if options.is_short() && LONG.contains(&self) => Some("needs --long"),
             Self::Privileged if !rustix::process::geteuid().is_root() => Some("needs root"),
             _ if (Self::Secured..=Self::Soak).contains(&self) => {
                 cluster::external().map(|_| "external cluster")
@@ -110,18 +130,18 @@ struct Report {
 pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     interrupt::install()?;
     let suites = if options.suites.is_empty() { Suite::value_variants() } else { &options.suites };
-    if suites != [Suite::Lints] {
+    if suites.iter().any(|suite| *suite >= Suite::Optimized) {
         cargo::build_tests()?;
     }
     let mut cluster = cluster::Guard::new(&options.cluster, options.keep)?;
     let mut report = Report::default();
     for &suite in suites {
-        let name = format!("{suite:?}").to_lowercase();
+        let name = suite.name();
         if let Some(reason) = suite.skip_reason(options) {
             report.skipped.push(format!("{name} ({reason})"));
             continue;
         }
-        let count = run_suite(suite, options, &mut cluster, &mut report.skipped)
+        let count = run_suite(suite, &mut cluster, &mut report.skipped)
             .map_err(|error| error.context(format!("`cargo xtask test {name}` failed")))?;
         report.passed.push(format!("{name} ({count})"));
     }
@@ -133,13 +153,14 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
 /// Runs one suite and returns the number of checks that passed.
 fn run_suite(
     suite: Suite,
-    options: &Options,
     cluster: &mut cluster::Guard,
     skipped: &mut Vec<String>,
 ) -> anyhow::Result<usize> {
     match suite {
         Suite::Lints => lints::run(),
-        Suite::Optimized => {
+        Suite::Features => lints::features(),
+        Suite::Optimized => optimized(),
+        Suite::OptimizedAll => {
             step::run_tests(cargo::test().args(["--tests", "--profile", cargo::OPTIMIZED]))
         }
         Suite::Simulation => simulate(),
@@ -158,16 +179,16 @@ fn run_suite(
             let databases = Databases::find()?;
             step::run_tests(cargo::ignored_tests("::sources_", 4).envs(databases.variables.clone()))
         }
-        Suite::Secured if options.is_short() => {
-            skipped.push("slow secured tests (need --long)".to_owned());
-            live::secured(cluster, &["doctor::privileges::", "serve::rotation::"])
+        Suite::Secured => live::secured(cluster),
+        Suite::Stock => live::stock(cluster, 1, &["::stock_"], &cargo::tested_lseq()),
+        Suite::PowerLoss => {
+            let lseq = cargo::build_optimized("lseq")?;
+            live::stock(cluster, 3, &["::stock_files_sequences_skip_ahead"], &lseq)
         }
-        Suite::Secured => live::secured(cluster, &[]),
-        Suite::Stock => live::stock(cluster, 1, &["::stock_"]),
         Suite::Crashes => {
             tools::require(&[Tool::Nftables])?;
             let filters = ["_s13_quorum_reads", "::stock_files_crash", "::power_loss::"];
-            live::stock(cluster, 3, &filters)
+            live::stock(cluster, 3, &filters, &cargo::tested_lseq())
         }
         Suite::Compat => matrix::single_node(cluster),
         Suite::Nodes => live::with_node_faults(cluster, "live_nodes", skipped),
@@ -182,18 +203,35 @@ fn run_suite(
     }
 }
 
-/// Checks the model, and simulates fixed seeds and then seeds that differ on every run. Returns the
+/// Tests the optimized library and `lseq`, because a compiler bug can make them issue duplicates.
+/// See "Compiler bugs" in verification/README.md.
+fn optimized() -> anyhow::Result<usize> {
+    let lseq = cargo::build_optimized("lseq")?;
+    // These tests only start `lseq`, so their debug build suffices.
+    let mut cli = cargo::test();
+    cli.args(["--test=cli", "--", "--include-ignored", "alloc::", "concurrency::"]);
+    Ok(step::run_tests(cli.env(BINARY, lseq))? + step::run_tests(&mut cargo::optimized_tests())?)
+}
+
+/// Checks the model, and simulates fixed seeds and seeds that differ on every run. Returns the
 /// number of seeds.
 fn simulate() -> anyhow::Result<usize> {
-    // This also builds the simulator. Neither package needs a database driver.
-    let mut tests = cargo::command(&["test", "--locked", "--tests", "--profile", cargo::OPTIMIZED]);
-    step::run_tests(tests.args(["--package=lamport-seq-model", "--package=lamport-seq-simulate"]))?;
+    // The model does not depend on the library. In the shared build, selecting its unit tests would
+    // also select those of the library and the CLI.
+    let mut model = cargo::command(&["test", "--locked", "--tests", "--profile", cargo::OPTIMIZED]);
+    step::run_tests(model.arg("--package=lamport-seq-model"))?;
+    let simulator = cargo::build_optimized("lamport-seq-simulate")?;
     let fresh = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs() * 1_000_000;
     let mut total = 0;
-    for (scenario, from, seeds) in
-        [(None, 0, 10_000), (None, fresh, 2_000), (Some("--leases"), 0, 100)]
-    {
-        let mut command = Command::new(cargo::program(cargo::OPTIMIZED, "lamport-seq-simulate"));
+    // Each seed of the default scenario also runs that of `--rollbacks`.
+    for (scenario, from, seeds) in [
+        (None, 0, 10_000),
+        (None, fresh, 2_000),
+        (Some("--keys"), 0, 500),
+        (Some("--crashes"), 0, 300),
+        (Some("--leases"), 0, 100),
+    ] {
+        let mut command = Command::new(&simulator);
         command.args(scenario).args(["--from", &from.to_string(), "--seeds", &seeds.to_string()]);
         step::run(&mut command)?;
         total += seeds;
@@ -211,6 +249,13 @@ impl Report {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_workflow_runs_every_suite_that_the_gate_skips() {
+        let workflow = crate::paths::workspace().join(".github/workflows/ci.yml");
+        let suites = format!("suite: [{}]", LONG.map(Suite::name).join(", "));
+        assert!(std::fs::read_to_string(workflow).unwrap().contains(&suites), "expected {suites}");
+    }
 
     #[test]
     fn summary_names_skipped_suites() {

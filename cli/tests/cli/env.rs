@@ -81,8 +81,10 @@ impl TestEnv {
         std::fs::write(self.path(file), text).unwrap();
     }
 
+    /// Returns a command for `lseq`, or for the build of it that `LSEQ_TEST_BINARY` names.
     pub(crate) fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new(LSEQ);
+        let binary = std::env::var_os("LSEQ_TEST_BINARY").unwrap_or_else(|| LSEQ.into());
+        let mut command = Command::new(binary);
         command.args(arguments);
         self.isolate(command)
     }

@@ -1,4 +1,4 @@
-//! Password authentication and mutual TLS. `cargo xtask test` starts a suitable cluster.
+//! Password authentication and mutual TLS. `cargo xtask test secured` starts a suitable cluster.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -18,7 +18,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 fn variable(name: &str) -> String {
     std::env::var(name)
-        .unwrap_or_else(|_| panic!("{name} is not set; run this test with `cargo xtask test`"))
+        .unwrap_or_else(|_| panic!("{name} is not set; run `cargo xtask test secured`"))
 }
 
 fn file(name: &str) -> PathBuf {

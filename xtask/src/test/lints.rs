@@ -7,15 +7,17 @@ use crate::{cargo, paths, step};
 /// Library features that must each compile without warnings on their own.
 const FEATURES: [&str; 6] = ["", "cassandra", "sqlite", "testing", "history", "metrics"];
 
-/// Runs all checks and returns their count.
+/// Runs Clippy and rustdoc on the workspace, and returns the number of checks.
 pub(super) fn run() -> anyhow::Result<usize> {
+    step::run(&mut clippy(&["--workspace", "--all-targets", "--all-features"]))?;
     let mut doc = cargo::command(&["doc", "--locked", "--workspace", "--no-deps"]);
-    doc.env("RUSTDOCFLAGS", "-Dwarnings");
-    let mut checks = vec![
-        clippy(&["--workspace", "--all-targets", "--all-features"]),
-        doc,
-        clippy(&["--package=lamport-seq-cli", "--no-default-features"]),
-    ];
+    step::run(doc.env("RUSTDOCFLAGS", "-Dwarnings"))?;
+    Ok(2)
+}
+
+/// Checks the builds that use other features than the workspace, and returns their count.
+pub(super) fn features() -> anyhow::Result<usize> {
+    let mut checks = vec![clippy(&["--package=lamport-seq-cli", "--no-default-features"])];
     checks.extend(FEATURES.map(|feature| {
         clippy(&["--package=lamport-seq", "--no-default-features", "--features", feature])
     }));

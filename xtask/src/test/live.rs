@@ -1,9 +1,11 @@
 //! The test suites that need a Cassandra cluster.
 
+use std::path::Path;
 use std::process::Command;
 
 use anyhow::ensure;
 
+use super::BINARY;
 use crate::cluster::{self, BackendKind, CONTACT_POINTS, ClusterSpec, Guard};
 use crate::compatibility::subset::Subset;
 use crate::databases::Databases;
@@ -54,15 +56,21 @@ pub(super) fn with_node_faults(
     Ok(passed)
 }
 
-/// Runs tests on `nodes` nodes with default durability settings, one at a time.
-pub(super) fn stock(cluster: &mut Guard, nodes: u8, filters: &[&str]) -> anyhow::Result<usize> {
+/// Runs tests on `nodes` nodes with default durability settings, one at a time, with the binary
+/// `lseq`.
+pub(super) fn stock(
+    cluster: &mut Guard,
+    nodes: u8,
+    filters: &[&str],
+    lseq: &Path,
+) -> anyhow::Result<usize> {
     // The tests access the nodes' processes and files, which containers hide.
     let spec = ClusterSpec { kind: BackendKind::Maven, nodes, stock: true, ..cluster.plain };
     let mut passed = 0;
     for filter in filters {
         cluster.up(&spec)?;
         let mut command = cargo::ignored_tests(filter, 1);
-        command.env(XTASK, std::env::current_exe()?);
+        command.env(XTASK, std::env::current_exe()?).env(BINARY, lseq);
         command.arg("--show-output").env(CONTACT_POINTS, spec.contact_points());
         passed += step::run_tests(&mut command)?;
     }
@@ -70,19 +78,18 @@ pub(super) fn stock(cluster: &mut Guard, nodes: u8, filters: &[&str]) -> anyhow:
 }
 
 pub(super) fn soak(cluster: &mut Guard) -> anyhow::Result<()> {
+    let lseq = cargo::build_optimized("lseq")?;
     let spec = cluster.plain.clone();
     cluster.up(&spec)?;
-    Soak::brief()?.run_on(&spec)
+    Soak::brief(lseq)?.run_on(&spec)
 }
 
-/// Runs the tests that need authentication, TLS and client certificates, except those whose names
-/// contain one of `skips`.
-pub(super) fn secured(cluster: &mut Guard, skips: &[&str]) -> anyhow::Result<usize> {
+/// Runs the tests that need authentication, TLS and client certificates.
+pub(super) fn secured(cluster: &mut Guard) -> anyhow::Result<usize> {
     let spec = ClusterSpec::secured(cluster.plain.kind, cluster.plain.network);
     cluster.up(&spec)?;
     step::run_tests(
         cargo::ignored_tests("secured", 1)
-            .args(skips.iter().flat_map(|name| ["--skip", name]))
             .env("LSEQ_TEST_SECURED", spec.address(1).to_string())
             .env("LSEQ_TEST_TLS_DIR", paths::tls_dir())
             .env(XTASK, std::env::current_exe()?),

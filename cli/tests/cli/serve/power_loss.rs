@@ -1,8 +1,8 @@
 //! `lseq serve --auto-recover` on real nodes with Cassandra's default durability settings.
 //!
 //! A power loss is imitated by restarting nodes from a copy of their files that is a few seconds
-//! old. `cargo xtask test stock` runs the `stock_` tests on one node, and `cargo xtask test crashes`
-//! runs all of them on three.
+//! old. In `cargo xtask test`, the `stock` suite runs the `stock_` tests on one node, `power-loss`
+//! runs the first of them on three nodes, and `crashes` runs every test on three nodes.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
