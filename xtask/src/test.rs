@@ -53,7 +53,7 @@ impl Options {
 /// The suites in execution order. `Sources` and all later suites need servers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 enum Suite {
-    /// Clippy and rustdoc
+    /// Clippy, rustdoc and a search for rule numbers in the API documentation
     Lints,
     /// Builds of single features, the packaged library and the fuzz targets
     Features,

@@ -1,18 +1,65 @@
 //! Static checks: Clippy, rustdoc, feature combinations, packaging and the fuzz targets.
 
+use std::path::Path;
 use std::process::Command;
+
+use anyhow::ensure;
 
 use crate::{cargo, paths, step};
 
 /// Library features that must each compile without warnings on their own.
 const FEATURES: [&str; 6] = ["", "cassandra", "sqlite", "testing", "history", "metrics"];
 
+/// The verification crates, whose documentation may cite safety rules.
+const UNPUBLISHED: [&str; 2] = ["lamport_seq_model", "lamport_seq_simulate"];
+
 /// Runs Clippy and rustdoc on the workspace, and returns the number of checks.
 pub(super) fn run() -> anyhow::Result<usize> {
     step::run(&mut clippy(&["--workspace", "--all-targets", "--all-features"]))?;
     let mut doc = cargo::command(&["doc", "--locked", "--workspace", "--no-deps"]);
     step::run(doc.env("RUSTDOCFLAGS", "-Dwarnings"))?;
-    Ok(2)
+    no_rule_numbers(&cargo::target_dir().join("doc"))?;
+    Ok(3)
+}
+
+/// Fails if the rendered documentation of a library cites a safety rule by its number, which means
+/// nothing to a reader of the API.
+fn no_rule_numbers(docs: &Path) -> anyhow::Result<()> {
+    let mut pending = Vec::new();
+    for entry in std::fs::read_dir(docs)? {
+        let name = entry?.file_name().to_string_lossy().into_owned();
+        if name.starts_with("lamport_seq") && !UNPUBLISHED.contains(&name.as_str()) {
+            pending.push(docs.join(name));
+        }
+    }
+    ensure!(!pending.is_empty(), "{} contains no library's documentation", docs.display());
+    let mut found = Vec::new();
+    while let Some(path) = pending.pop() {
+        if path.is_dir() {
+            for entry in std::fs::read_dir(path)? {
+                pending.push(entry?.path());
+            }
+        } else if path.extension().is_some_and(|extension| extension == "html") {
+            let page = std::fs::read_to_string(&path)?;
+            found.extend(rule_numbers(&page).map(|rule| format!("{}: {rule}", path.display())));
+        }
+    }
+    found.sort();
+    found.dedup();
+    ensure!(
+        found.is_empty(),
+        "the public API documentation cites safety rules by number; describe the behavior instead, \
+         or move the number to a `//` comment:\n  {}",
+        found.join("\n  ")
+    );
+    Ok(())
+}
+
+/// Returns the words of `text` that are rule numbers, such as `S17` and `L4`.
+fn rule_numbers(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|c: char| !c.is_alphanumeric() && c != '_').filter(|word| {
+        word.strip_prefix(['S', 'L']).is_some_and(|n| n.len() <= 2 && n.parse::<u8>().is_ok())
+    })
 }
 
 /// Checks the builds that use other features than the workspace, and returns their count.
@@ -43,4 +90,32 @@ fn clippy(arguments: &[&str]) -> Command {
     let mut command = cargo::command(&["clippy", "--quiet", "--locked"]);
     command.args(arguments).args(["--", "-D", "warnings"]);
     command
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rule_numbers_are_whole_words() {
+        let found: Vec<_> =
+            rule_numbers("<p>S1 holds (S17, L4). See <code>L10</code>.</p>").collect();
+        assert_eq!(found, ["S1", "S17", "L4", "L10"]);
+        let others = "TLS1 SHA256 S L S100 S3Bucket LEVEL_L1 design.md#s17-check-watermarks";
+        assert_eq!(rule_numbers(others).next(), None);
+    }
+
+    #[test]
+    fn only_the_pages_of_libraries_are_checked() {
+        let docs = tempfile::tempdir().unwrap();
+        for dir in ["lamport_seq/store", "lamport_seq_model", "src/lamport_seq", "xtask"] {
+            std::fs::create_dir_all(docs.path().join(dir)).unwrap();
+            std::fs::write(docs.path().join(dir).join("index.html"), "S17").unwrap();
+        }
+        let error = no_rule_numbers(docs.path()).unwrap_err().to_string();
+        let page = docs.path().join("lamport_seq/store/index.html");
+        assert!(error.ends_with(&format!(":\n  {}: S17", page.display())), "{error}");
+        std::fs::write(page, "No rule.").unwrap();
+        no_rule_numbers(docs.path()).unwrap();
+    }
 }
