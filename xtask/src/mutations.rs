@@ -36,13 +36,14 @@ enum CaughtBy {
 }
 
 /// Each mutation is the patch `xtask/mutations/NAME.patch`.
-const MUTATIONS: [(&str, CaughtBy); 70] = [
+const MUTATIONS: [(&str, CaughtBy); 76] = [
     ("advance-moves-backward", CaughtBy::Simulation),
     ("canceled-block-reused", CaughtBy::Simulation),
     ("conflict-claimed", CaughtBy::Simulation),
     ("crash-drop-record-ignored", CaughtBy::CrashSimulation),
     ("crash-old-skip-accepted", CaughtBy::CrashSimulation),
     ("crash-recorded-before-skip", CaughtBy::CrashSimulation),
+    ("crash-refused-skip-resumed", CaughtBy::CrashSimulation),
     ("crash-reserved-before-skip", CaughtBy::CrashSimulation),
     ("crash-rolling-restart-skips", CaughtBy::CrashSimulation),
     ("crash-skip-unsynced", CaughtBy::CrashSimulation),
@@ -61,6 +62,8 @@ const MUTATIONS: [(&str, CaughtBy); 70] = [
     ("follower-resumes-unchecked", CaughtBy::RuleTests),
     ("get-trusts-row", CaughtBy::RuleTests),
     ("hint-raises-watermark", CaughtBy::Simulation),
+    ("journal-kept-to-instance", CaughtBy::RuleTests),
+    ("journal-unpublished", CaughtBy::RuleTests),
     ("key-conflict-claimed", CaughtBy::KeySimulation),
     ("key-evicted-in-flight", CaughtBy::RuleTests),
     ("key-identity-kept", CaughtBy::RuleTests),
@@ -95,13 +98,16 @@ const MUTATIONS: [(&str, CaughtBy); 70] = [
     ("migration-unknown-statement-accepted", CaughtBy::AnalysisTests),
     ("migration-unresolved-accepted", CaughtBy::Migrations),
     ("missing-recreated", CaughtBy::Simulation),
+    ("move-claim-unchecked", CaughtBy::RuleTests),
     ("no-cross-check", CaughtBy::Simulation),
     ("node-change-accepted", CaughtBy::RuleTests),
     ("observe-keeps-buffer", CaughtBy::Simulation),
+    ("on-doubt-ignores-drop", CaughtBy::RuleTests),
     ("ownership-by-node-only", CaughtBy::Simulation),
     ("range-from-old-value", CaughtBy::Simulation),
     ("regression-accepted", CaughtBy::Simulation),
     ("rollback-unpublished", CaughtBy::RollbackSimulation),
+    ("scope-unchecked", CaughtBy::RuleTests),
     ("stop-keeps-buffer", CaughtBy::Simulation),
     ("strict-buffered", CaughtBy::Simulation),
     ("unknown-claimed", CaughtBy::Simulation),
