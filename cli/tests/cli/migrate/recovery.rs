@@ -115,11 +115,13 @@ fn later_plan_adopts_a_recovered_row() {
 
 /// Watermarks do not record a drop, so the recovery brings the sequence back.
 #[test]
-fn sequence_recovered_after_a_rollback_can_be_dropped_again() {
+fn sequence_revived_after_a_rollback_can_be_dropped_again() {
     let env = migrating();
     assert_rolls_back_beyond(&env, LAST);
     env.execute(LOSE_ROW);
     env.ok(&RECOVER);
+    env.fails(1, "it was dropped", &["alloc", "orders"]);
+    run(&env, "lseq recover orders --revive --execute");
     let last = ids(env.ok(&["alloc", "orders"]).as_bytes())[0];
     env.fails(1, ADOPT, &ROLLBACK);
     let (drop, rollback) = ("lseq drop --yes orders", "lseq migrate rollback --execute plan.toml");
@@ -127,6 +129,18 @@ fn sequence_recovered_after_a_rollback_can_be_dropped_again() {
     run(&env, drop);
     run(&env, rollback);
     assert!(insert(&env, 1)[0] > last);
+}
+
+#[test]
+fn rollback_continues_a_drop_that_was_interrupted_before_it_reached_the_row() {
+    let env = migrating();
+    let trigger = "CREATE TRIGGER fail BEFORE UPDATE ON counters
+        BEGIN SELECT RAISE(ABORT, 'injected failure'); END";
+    env.execute(trigger);
+    env.fails(1, "injected failure", &[&ROLLBACK[..], &["--timeout=2s"]].concat());
+    env.execute("DROP TRIGGER fail");
+    assert_rolls_back_beyond(&env, LAST);
+    assert_eq!(env.json(&["status", "orders"])["retired"], true);
 }
 
 #[test]

@@ -74,6 +74,7 @@ fn drop_in_a_backup_blocks_unless_the_sequence_was_revived() {
         env.ok(&["drop", "x", "--yes"]);
         env.ok(&["backup", "ids.jsonl"]);
         env.execute("UPDATE counters SET retired = 0");
+        env.execute("DELETE FROM watermarks WHERE scope LIKE 'journal/%'");
         env.ok(&["alloc", name]);
         env.fails(1, "lseq drop --yes x", &["recover", "--from", "ids.jsonl", "--execute"]);
         env.ok(&["drop", "x", "--yes"]);

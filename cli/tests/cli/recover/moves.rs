@@ -53,9 +53,9 @@ fn fail_and_repeat(store: &str, allowed: u32) {
     file.execute_batch(&format!("{setup}{}", triggers.concat())).unwrap();
     let output = env.run(&on("a", &format!("{MOVE} --timeout 3s")));
     assert!(output.contains("injected failure"), "{store} {allowed}: {output}");
-    let in_service = |store| env.json(&["status", "orders", store])["retired"] == false;
+    let status = env.run(&["status", "orders", "--store=sqlite:ids.db", "--json"]);
     assert!(
-        !in_service("--store=sqlite:ids.db")
+        status.contains(r#""retired":true"#)
             || !env.output(&["alloc", "orders", "--store=sqlite:new.db"]).status.success()
     );
     file.execute_batch("DROP TRIGGER on_INSERT; DROP TRIGGER on_UPDATE").unwrap();

@@ -255,7 +255,7 @@ fn unfinished_recovery_of_an_operator_is_not_cut_short() {
     env.fails(1, "--without-keys", &["recover", "--execute", "--incomplete"]);
     let server = Served::start(&env, &["--auto-recover"]);
     wait_for_stop(&server, "tickets:acme");
-    server.wait_for_log("an operator's recovery of it is unfinished", 1);
+    server.wait_for_log("it awaits an operator's recovery", 1);
 }
 
 #[test]
