@@ -5,6 +5,8 @@ mod commands;
 pub(crate) mod docs;
 mod doubt;
 mod hosts;
+#[cfg(all(unix, feature = "serve"))]
+mod journal;
 mod lists;
 mod live;
 mod moves;

@@ -1,0 +1,303 @@
+//! Drops, moves and the registration of an independent store hold after a restore, and when two
+//! commands run at once.
+
+use test_support::assert_contains;
+
+use super::hosts::on;
+use crate::env::{TestEnv, finish, wait_until};
+use crate::serve::Served;
+
+const DROPPED: &str = "it was dropped";
+const REQUIRED: &str = "requires an independent store";
+const MOVE: &str = "move --to sqlite:new.db --execute";
+const RECOVER: &str = "recover --execute --complete";
+const INDEPENDENT_STORE: (&str, &str) = ("LSEQ_WATERMARK_STORE", "sqlite:independent.db");
+
+/// Each sequence of [`used`], and the name under which it issues IDs.
+const SEQUENCES: [(&str, &str); 2] = [("orders", "orders"), ("tickets", "tickets:acme")];
+
+/// How often a test repeats commands that race.
+const RACES: usize = 5;
+
+/// Returns a store without sequences, whose clients use an independent store.
+fn with_independent_store() -> TestEnv {
+    let env = TestEnv::embedded();
+    env.ok(&["init", "--store", INDEPENDENT_STORE.1]);
+    env.with(INDEPENDENT_STORE.0, INDEPENDENT_STORE.1)
+}
+
+/// Issues the first ID of each of [`SEQUENCES`] on `host`, and backs up the store.
+fn used(env: TestEnv, host: &str) -> TestEnv {
+    env.ok(&on(host, "alloc orders --create"));
+    env.ok(&on(host, "alloc tickets --key acme --create"));
+    env.copy("ids.db", "backup.db");
+    env
+}
+
+/// Replaces the store with `backup.db`, which is safe while a server runs.
+fn restore(env: &TestEnv) {
+    let mut store = rusqlite::Connection::open(env.path("ids.db")).unwrap();
+    let progress = None::<fn(rusqlite::backup::Progress)>;
+    store.restore(rusqlite::MAIN_DB, env.path("backup.db"), progress).unwrap();
+}
+
+/// Returns a store that has lost the drops of [`SEQUENCES`]. Only host `a` knows of them.
+fn lost_drops() -> TestEnv {
+    let env = used(TestEnv::embedded(), "a");
+    for (sequence, _) in SEQUENCES {
+        env.ok(&on("a", &format!("drop {sequence} --yes")));
+    }
+    restore(&env);
+    env
+}
+
+/// Starts a server that creates no sequence.
+fn serve(env: &TestEnv, options: &[&str]) -> Served {
+    let addresses = ["--redis=127.0.0.1:0", "--postgres=127.0.0.1:0", "--http=127.0.0.1:0"];
+    Served::attach(env.spawn(&[&["serve", "--json"], &addresses[..], options].concat()))
+}
+
+/// Registers the independent store, and issues an ID of `orders`.
+fn register(env: TestEnv) -> TestEnv {
+    let server = serve(&env, &["--auto-recover"]);
+    let env = env.without(INDEPENDENT_STORE.0);
+    wait_until("the server registers it", || env.run(&["list"]).contains(REQUIRED));
+    server.client().id();
+    env.with(INDEPENDENT_STORE.0, INDEPENDENT_STORE.1)
+}
+
+#[track_caller]
+fn assert_dropped(env: &TestEnv, host: &str) {
+    for (_, name) in SEQUENCES {
+        env.fails(1, DROPPED, &on(host, &format!("alloc {name}")));
+    }
+}
+
+/// Asserts that a server issues no ID, and refuses each of [`SEQUENCES`] as dropped.
+fn assert_server_refuses(server: &Served) {
+    for (_, name) in SEQUENCES {
+        wait_until("the server reports the drop", || {
+            let reply = server.client().request(&format!("INCR {name}"));
+            assert!(reply.starts_with('-'), "the server issued {name} {reply}");
+            reply.contains(DROPPED)
+        });
+    }
+}
+
+/// Runs two commands at once, and returns their exit codes.
+fn race(env: &TestEnv, commands: [&str; 2]) -> [i32; 2] {
+    let children = commands.map(|command| env.spawn(&on("off", command)));
+    children.map(|child| finish(child).status.code().unwrap())
+}
+
+/// Returns what `store` issues for each of [`SEQUENCES`].
+fn issued(env: &TestEnv, store: &str) -> [String; 2] {
+    SEQUENCES.map(|(_, name)| {
+        String::from_utf8(env.output(&["alloc", name, "--store", store]).stdout).unwrap()
+    })
+}
+
+#[test]
+fn commands_refuse_a_sequence_whose_drop_was_lost() {
+    let env = lost_drops();
+    env.write("keys.csv", "acme,5\n");
+    for command in [
+        "alloc orders",
+        "alloc orders --create",
+        "alloc tickets:acme",
+        "alloc tickets:new",
+        "create orders --if-not-exists",
+        "advance orders --above 100",
+        "import tickets keys.csv",
+    ] {
+        env.fails(1, DROPPED, &on("a", command));
+        // The refusal has copied the entry to the store.
+        restore(&env);
+    }
+}
+
+#[test]
+fn server_refuses_a_sequence_whose_drop_was_lost() {
+    let env = lost_drops();
+    assert_server_refuses(&serve(&env, &["--watermark-dir=a"]));
+}
+
+#[test]
+fn lost_drop_is_reported_until_a_recovery_repeats_it() {
+    let env = lost_drops();
+    for command in ["status orders", "status tickets", "list", "backup ids.jsonl", "doctor"] {
+        env.fails(1, "drop", &on("a", command));
+    }
+    env.ok(&on("a", RECOVER));
+    for (sequence, _) in SEQUENCES {
+        assert_eq!(env.json(&on("a", &format!("status {sequence}")))["retired"], true);
+    }
+    for command in ["list", "backup ids.jsonl", "doctor"] {
+        env.ok(&on("a", command));
+    }
+}
+
+#[test]
+fn sequence_whose_drop_was_lost_can_be_revived() {
+    let env = lost_drops();
+    for (sequence, name) in SEQUENCES {
+        env.fails(1, DROPPED, &on("a", &format!("alloc {name}")));
+        env.ok(&on("b", &format!("{RECOVER} {sequence} --revive")));
+        let id: i64 = env.ok(&on("a", &format!("alloc {name}"))).trim().parse().unwrap();
+        assert!(id > 1, "{name} {id}");
+    }
+}
+
+#[test]
+fn refusal_publishes_a_lost_drop_to_other_hosts() {
+    let env = lost_drops();
+    assert_dropped(&env, "a");
+    assert_dropped(&env, "b");
+}
+
+#[test]
+fn published_drop_stays_on_a_second_host() {
+    let env = lost_drops();
+    env.ok(&on("a", "recover --publish"));
+    assert_dropped(&env, "b");
+    restore(&env);
+    assert_dropped(&env, "b");
+}
+
+#[test]
+fn recovery_of_the_old_store_repeats_a_lost_move() {
+    let env = used(with_independent_store(), "off");
+    env.ok(&["alloc", "orders"]);
+    env.ok(&on("off", MOVE));
+    restore(&env);
+    env.ok(&on("off", RECOVER));
+    assert_dropped(&env, "off");
+    env.fails(1, "was moved", &on("off", &format!("{RECOVER} orders --revive")));
+    env.fails(1, "moved to another store", &["create", "late"]);
+    assert_eq!(issued(&env, "sqlite:new.db"), ["3\n", "2\n"]);
+}
+
+#[test]
+fn host_that_made_a_move_refuses_the_restored_store() {
+    let env = used(TestEnv::embedded(), "a");
+    env.ok(&on("a", MOVE));
+    restore(&env);
+    env.fails(1, "moved to another store", &on("a", "create late"));
+    assert_dropped(&env, "a");
+    env.fails(1, "was moved", &on("b", &format!("{RECOVER} orders --revive")));
+}
+
+#[test]
+fn move_follows_a_restore_into_new_tables() {
+    const NIL: &str = "00000000-0000-0000-0000-000000000000";
+    const OLD: &str = "00000001-1111-4111-8111-111111111111";
+    let env = used(with_independent_store(), "off");
+    env.ok(&on("off", MOVE));
+    restore(&env);
+    // The instance of a SQLite store is always nil, so attribute the watermarks to other tables.
+    // A journal entry has the instance only in its scope.
+    let relabel = format!(
+        "UPDATE watermarks SET scope = replace(scope, '{NIL}', '{OLD}');
+         UPDATE watermarks SET watermark = replace(watermark, ' {NIL} ', ' {OLD} '),
+             lineage = replace(lineage, '{NIL}/', '{OLD}/') WHERE scope NOT LIKE 'journal/%'"
+    );
+    for file in ["ids.db", "independent.db"] {
+        env.execute_on(file, &relabel);
+    }
+    assert_server_refuses(&serve(&env, &["--auto-recover"]));
+    assert_dropped(&env, "off");
+    env.fails(1, "was moved", &on("off", &format!("{RECOVER} orders --revive --all-watermarks")));
+}
+
+#[test]
+fn one_of_two_simultaneous_moves_to_different_targets_wins() {
+    for _ in 0..RACES {
+        let env = used(TestEnv::embedded(), "off");
+        let (winner, loser) = match race(&env, [MOVE, "move --to sqlite:other.db --execute"]) {
+            [0, 1] => ("sqlite:new.db", "sqlite:other.db"),
+            [1, 0] => ("sqlite:other.db", "sqlite:new.db"),
+            exits => panic!("the moves exited with {exits:?}"),
+        };
+        assert_eq!(issued(&env, winner), ["2\n"; 2]);
+        assert_eq!(issued(&env, loser), [""; 2]);
+        assert_dropped(&env, "off");
+    }
+}
+
+#[test]
+fn simultaneous_moves_to_the_same_target_leave_no_gap() {
+    for _ in 0..RACES {
+        let env = used(TestEnv::embedded(), "off");
+        let exits = race(&env, [MOVE; 2]);
+        assert!(matches!(exits, [0, 0 | 1] | [1, 0]), "the moves exited with {exits:?}");
+        assert_eq!(issued(&env, "sqlite:new.db"), ["2\n"; 2]);
+        assert_dropped(&env, "off");
+    }
+}
+
+#[test]
+fn drop_beside_a_move_holds_in_the_target_or_fails() {
+    for round in 0..RACES {
+        let env = used(TestEnv::embedded(), "off");
+        let mover = env.spawn(&on("off", MOVE));
+        // The move creates the target after it has read the sequences for the first time.
+        wait_until("the move has begun", || round == 0 || env.path("new.db").exists());
+        let expected = match env.output(&["drop", "orders", "--yes"]).status.code() {
+            Some(0) => ["", "2\n"],
+            Some(1) => ["2\n", "2\n"],
+            exit => panic!("the drop exited with {exit:?}"),
+        };
+        match finish(mover).status.code() {
+            Some(0) => {}
+            // The drop has interrupted the move.
+            Some(1) if expected[0].is_empty() => drop(env.ok(&on("off", MOVE))),
+            exit => panic!("the move exited with {exit:?}"),
+        }
+        assert_eq!(issued(&env, "sqlite:new.db"), expected);
+        assert_dropped(&env, "off");
+    }
+}
+
+#[test]
+fn client_with_another_scope_is_refused() {
+    let env = register(used(with_independent_store(), "off"));
+    for (_, name) in SEQUENCES {
+        env.fails(1, "watermark scope", &["alloc", name, "--watermark-scope=other"]);
+    }
+    let server = serve(&env, &["--auto-recover", "--watermark-scope=other"]);
+    assert_contains!(server.client().request("INCR orders"), "watermark scope");
+}
+
+#[test]
+fn move_registers_the_independent_store_in_the_target() {
+    let env = register(used(with_independent_store(), "off"));
+    env.ok(&on("off", MOVE));
+    let env = env.with("LSEQ_STORE", "sqlite:new.db").without(INDEPENDENT_STORE.0);
+    env.fails(1, REQUIRED, &["alloc", "orders"]);
+    env.with(INDEPENDENT_STORE.0, INDEPENDENT_STORE.1).ok(&["alloc", "orders"]);
+}
+
+#[test]
+fn registration_returns_to_a_restored_store() {
+    let env = register(used(with_independent_store(), "off"));
+    env.ok(&on("a", "alloc orders"));
+    restore(&env);
+    let env = env.without(INDEPENDENT_STORE.0);
+    env.fails(1, REQUIRED, &on("a", "alloc tickets:acme"));
+
+    restore(&env);
+    let env = env.with(INDEPENDENT_STORE.0, INDEPENDENT_STORE.1);
+    env.ok(&on("off", "alloc tickets:acme"));
+    env.without(INDEPENDENT_STORE.0).fails(1, REQUIRED, &on("off", "alloc tickets:acme"));
+}
+
+#[test]
+fn sequence_in_doubt_is_refused_until_a_recovery_finishes() {
+    let env = TestEnv::with_sequence(&["orders", "--max=1000"]);
+    env.ok(&["alloc", "orders"]);
+    env.fails(1, "few IDs remain", &["recover", "--execute", "--incomplete"]);
+    env.fails(1, "lseq recover", &["alloc", "orders"]);
+    assert_contains!(serve(&env, &[]).client().request("INCR orders"), "lseq recover");
+    env.ok(&["recover", "orders", "--execute", "--incomplete", "--margin=100"]);
+    assert_eq!(env.ok(&["alloc", "orders"]), "102\n");
+}
