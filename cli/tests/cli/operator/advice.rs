@@ -4,7 +4,7 @@ use anyhow::{Result, bail, ensure};
 
 use super::Event;
 use super::deployment::Host;
-use super::scenario::{INVOICES, ORDERS, Operator, TICKETS};
+use super::scenario::{INVOICES, Operator, TICKETS, is_bounded};
 
 /// How often the operator follows advice before one command must succeed.
 pub(super) const MAX_ROUNDS: usize = 6;
@@ -68,9 +68,9 @@ impl Operator {
     ) -> Result<Result<String, String>> {
         self.history.note_use(sequence);
         let output = self.deployment.lseq(host, command)?;
-        // A recovery since the first attempt may have raised the maximum even further.
+        // A recovery since the first attempt may have widened the bounds even further.
         let is_wider = output.text.contains("can only be widened")
-            && output.text.contains(&format!(" max {}", self.max_order));
+            && output.text.contains(&format!(" {}", self.bound(sequence)));
         if output.is_success || is_wider {
             return Ok(Ok(output.stdout));
         }
@@ -91,7 +91,7 @@ impl Operator {
 
     /// Fails unless the operator has given the sequence a reason to refuse.
     fn check_refusal(&self, sequence: &str, message: &str) -> Result<()> {
-        let is_at_limit = sequence == ORDERS && message.contains("`lseq alter");
+        let is_at_limit = is_bounded(sequence) && message.contains("`lseq alter");
         let is_about_plan =
             sequence == INVOICES && self.migration.may_be_outdated && message.contains("plan");
         ensure!(
@@ -132,7 +132,7 @@ impl Operator {
         };
         self.events.push(Event::MessageFollowed);
         if command.starts_with("alter") {
-            let command = command.replace(" N ", &format!(" {} ", self.raise_max_order()));
+            let command = command.replace(" N ", &format!(" {} ", self.extend_bound(sequence)));
             self.insist(host, sequence, &command).map(drop)
         } else if command.starts_with("recover") {
             self.recover_as_advised(host, sequence, command)
@@ -149,10 +149,10 @@ impl Operator {
         }
     }
 
-    /// Raises the maximum of `orders`.
-    pub(super) fn widen(&mut self, host: Host) -> Result<()> {
-        self.history.note_use(ORDERS);
-        let command = format!("alter {ORDERS} --max {}", self.raise_max_order());
+    /// Widens the bounds of a bounded sequence.
+    pub(super) fn widen(&mut self, host: Host, sequence: &'static str) -> Result<()> {
+        self.history.note_use(sequence);
+        let command = self.alter_command(sequence);
         self.deployment.succeed(host, &command).map(drop)
     }
 }

@@ -120,7 +120,7 @@ impl Operator {
         for _ in 0..SERVER_POLLS {
             match self.request(host, counter) {
                 Ok(id) => return self.record(Client::Server(host), counter, id),
-                Err(reply) if reply.contains("is exhausted") => self.widen(host)?,
+                Err(reply) if reply.contains("is exhausted") => self.widen(host, counter)?,
                 Err(_) => {}
             }
             std::thread::sleep(POLL_INTERVAL);

@@ -8,7 +8,7 @@ use rustix::process::Signal;
 use super::Event;
 use super::deployment::Host;
 use super::oracle::{Counter, Evidence, sequence_of};
-use super::scenario::{INVOICES, ORDERS, Operator, REFUNDS, TICKETS};
+use super::scenario::{INVOICES, ORDINARY, Operator, TICKETS};
 
 /// A copy of the whole store.
 #[derive(Clone)]
@@ -80,7 +80,7 @@ impl Operator {
     pub(super) fn note_loss(&mut self, evidence: &Evidence, changed: &BTreeSet<&'static str>) {
         self.oracle.restore(evidence);
         for host in self.deployment.serving() {
-            for sequence in [ORDERS, REFUNDS, INVOICES] {
+            for sequence in ORDINARY {
                 self.oracle.set_stale(host, sequence, true);
             }
         }

@@ -63,6 +63,7 @@ enum Event {
     Drop,
     Cutover,
     MigrationRolledBack,
+    DescendingBoundWidened,
     // These depend on timing, so they are reported but not required.
     RecoveryKilled,
     MoveKilled,

@@ -8,7 +8,7 @@ use super::advice::MAX_ROUNDS;
 use super::deployment::{Host, IS_CURRENT};
 use super::migration::HEADROOM;
 use super::oracle::Counter;
-use super::scenario::{INVOICES, KEYS, ORDERS, Operator, REFUNDS, TICKETS};
+use super::scenario::{KEYS, ORDINARY, Operator, TICKETS, is_bounded};
 
 /// The application's data lacks at most this many of a counter's last IDs.
 const MAX_UNSTORED: i64 = 40;
@@ -169,7 +169,7 @@ impl Operator {
     }
 
     fn note_recovered(&mut self, run: &Run) {
-        let is_other = [ORDERS, REFUNDS, INVOICES].iter().any(|name| run.has(name));
+        let is_other = ORDINARY.iter().any(|name| run.has(name));
         self.are_keys_stopped &= is_other && !run.is_answered;
     }
 
@@ -177,7 +177,7 @@ impl Operator {
         let mut words = vec!["--json recover".to_owned()];
         words.extend(run.arguments.iter().cloned());
         words.extend(run.backup.iter().map(|file| format!("--from {file}")));
-        let margin = self.sufficient_margin(&[ORDERS, REFUNDS, INVOICES]) + HEADROOM;
+        let margin = self.sufficient_margin(&ORDINARY) + HEADROOM;
         let key_margin = self.sufficient_margin(&KEYS);
         match (run.is_answered.then_some(run.answer), *IS_CURRENT) {
             (None, _) => {}
@@ -226,12 +226,13 @@ impl Operator {
                 let margin = self.sufficient_margin(&[sequence]) + HEADROOM;
                 ("--margin", Remedy::ByName(format!("--margin {margin}")))
             }
-            "out-of-bounds" | "exhausted" if *sequence == ORDERS => {
+            "out-of-bounds" | "exhausted" if is_bounded(sequence) => {
                 if message.contains("`lseq alter") {
-                    self.widen(run.host)?;
+                    self.widen(run.host, sequence)?;
                     ("alter", Remedy::Repeat)
                 } else {
-                    ("definition", Remedy::ByName(format!("--max {}", self.raise_max_order())))
+                    self.extend_bound(sequence);
+                    ("definition", Remedy::ByName(self.definition(sequence)))
                 }
             }
             "dropped-in-list" if self.live.contains(sequence) => {
@@ -289,7 +290,7 @@ fn blockers(output: &str) -> Result<Vec<Blocker>> {
     for line in output.lines() {
         let plan: Value = serde_json::from_str(line)?;
         for blocker in plan["blockers"].as_array().into_iter().flatten() {
-            let mut names = [ORDERS, REFUNDS, TICKETS, INVOICES].into_iter();
+            let mut names = ORDINARY.into_iter().chain([TICKETS]);
             let sequence = names.find(|name| plan["sequence"] == *name).context("unknown name")?;
             let text = |key: &str| blocker[key].as_str().map(str::to_owned).context("no text");
             blockers.push(Blocker { sequence, id: text("id")?, message: text("message")? });

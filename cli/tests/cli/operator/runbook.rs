@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::Event;
 use super::deployment::{Host, IS_CURRENT};
 use super::recover::{Answer, Run};
-use super::scenario::{KEYS, ORDERS, Operator, REFUNDS, TICKETS, counters};
+use super::scenario::{KEYS, Operator, TICKETS, counters};
 use crate::env::lock_schema;
 
 impl Operator {
@@ -183,13 +183,12 @@ impl Operator {
 
     /// Returns the options that restore a sequence that no source knows.
     pub(super) fn describe(&mut self, sequence: &'static str) -> String {
-        let definition = match sequence {
-            TICKETS => return format!("--per-key --increment 1 {}", self.list_keys()),
-            ORDERS => format!("--max {}", self.max_order),
-            REFUNDS => "--increment -2".to_owned(),
-            _ => "--increment 1".to_owned(),
-        };
-        format!("{definition} --above {}", self.stored_id(sequence))
+        let definition = self.definition(sequence);
+        if sequence == TICKETS {
+            format!("{definition} --increment 1 {}", self.list_keys())
+        } else {
+            format!("{definition} --above {}", self.stored_id(sequence))
+        }
     }
 
     /// Checks the final conditions of a procedure, and that every client works again.

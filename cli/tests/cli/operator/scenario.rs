@@ -13,20 +13,32 @@ use super::migration::Migration;
 use super::oracle::{Counter, Oracle, sequence_of};
 
 const STEPS: usize = 25;
-const FIRST_MAX_ORDER: i64 = 1000;
+const FIRST_BOUND: i64 = 1000;
 
 /// Bounded, so that it is exhausted and altered.
 pub(super) const ORDERS: &str = "orders";
+/// Bounded and descending.
+pub(super) const CREDITS: &str = "credits";
 /// Descending.
 pub(super) const REFUNDS: &str = "refunds";
 /// Per-key.
 pub(super) const TICKETS: &str = "tickets";
 /// Migrated from the source's table of that name.
 pub(super) const INVOICES: &str = "invoices";
+pub(super) const ORDINARY: [&str; 4] = [ORDERS, CREDITS, REFUNDS, INVOICES];
 pub(super) const KEYS: [Counter; 3] = ["tickets:acme", "tickets:globex", "tickets:initech"];
 
 pub(super) fn counters(sequence: &'static str) -> Vec<Counter> {
     if sequence == TICKETS { KEYS.to_vec() } else { vec![sequence] }
+}
+
+pub(super) fn is_bounded(sequence: &str) -> bool {
+    [ORDERS, CREDITS].contains(&sequence)
+}
+
+/// Returns -1 for a descending sequence, and 1 for an ascending one.
+fn direction(sequence: &str) -> i64 {
+    if [CREDITS, REFUNDS].contains(&sequence) { -1 } else { 1 }
 }
 
 pub(super) struct Operator {
@@ -41,8 +53,8 @@ pub(super) struct Operator {
     pub(super) damaged: BTreeSet<&'static str>,
     /// Whether a client has detected a rollback of `tickets` that is not yet recovered.
     pub(super) are_keys_stopped: bool,
-    /// The last maximum that `orders` was given.
-    pub(super) max_order: i64,
+    /// The distance from zero of the last bound that the bounded sequence was given.
+    bound: i64,
     pub(super) migration: Migration,
     pub(super) events: Vec<Event>,
     pub(super) history: History,
@@ -66,7 +78,7 @@ impl Operator {
             dropped: BTreeSet::new(),
             damaged: BTreeSet::new(),
             are_keys_stopped: false,
-            max_order: FIRST_MAX_ORDER,
+            bound: FIRST_BOUND,
             migration: Migration::default(),
             events: Vec::new(),
             history: History::default(),
@@ -76,10 +88,10 @@ impl Operator {
     pub(super) fn run(&mut self) -> Result<()> {
         self.deployment.install()?;
         // Two sequences collide with each failure more often than four would.
-        let other = self.rng.choice([ORDERS, ORDERS, REFUNDS, INVOICES, INVOICES]).unwrap();
-        if other == ORDERS {
-            self.deployment.succeed('a', &format!("create {ORDERS} --max {}", self.max_order))?;
-            self.live.insert(ORDERS);
+        let other = self.rng.choice([ORDERS, CREDITS, REFUNDS, INVOICES, INVOICES]).unwrap();
+        if is_bounded(other) {
+            self.deployment.succeed('a', &format!("create {other} {}", self.definition(other)))?;
+            self.live.insert(other);
         }
         if self.rng.u8(..4) > 0 {
             self.create(TICKETS)?;
@@ -122,14 +134,14 @@ impl Operator {
             _ if self.dropped.contains(sequence) => self.revive(sequence),
             _ if !is_live => self.create(sequence),
             27..30 => self.drop_sequence(sequence),
-            30..33 if sequence == ORDERS => self.alter(),
+            30..33 if is_bounded(sequence) => self.alter(sequence),
             30..33 => self.create(sequence),
             33..37 => self.advance(counter),
             37..41 if sequence == TICKETS => self.import(),
             55..59 => self.lose_row(counter),
             59..78 => self.allocate_from_server(counter),
             78..82 => self.inspect(counter),
-            82..86 if self.damaged.is_empty() && sequence != ORDERS => {
+            82..86 if self.damaged.is_empty() && !is_bounded(sequence) => {
                 self.allocate_everywhere(counter)
             }
             _ => self.allocate(counter),
@@ -142,38 +154,61 @@ impl Operator {
 
     /// Creates a sequence as a deployment script would, whether or not it exists.
     pub(super) fn create(&mut self, sequence: &'static str) -> Result<()> {
-        let definition = if sequence == TICKETS { "--per-key" } else { "--increment -2" };
+        let definition = self.definition(sequence);
         self.live.insert(sequence);
         let host = self.any_host();
         self.insist(host, sequence, &format!("create {sequence} {definition} --if-not-exists"))?;
         Ok(())
     }
 
-    fn alter(&mut self) -> Result<()> {
-        let (host, max) = (self.any_host(), self.raise_max_order());
-        self.attempt(host, ORDERS, &format!("alter {ORDERS} --max {max}")).map(drop)
+    /// Returns the options that define a sequence.
+    pub(super) fn definition(&self, sequence: &str) -> String {
+        match sequence {
+            TICKETS => "--per-key".to_owned(),
+            ORDERS => format!("--{}", self.bound(sequence)),
+            CREDITS => format!("--increment -1 --{}", self.bound(sequence)),
+            REFUNDS => "--increment -2".to_owned(),
+            _ => "--increment 1".to_owned(),
+        }
     }
 
-    /// Chooses a new maximum for `orders`, which leaves room for any margin.
-    pub(super) fn raise_max_order(&mut self) -> i64 {
-        self.max_order += 1000 + self.oracle.last_id(ORDERS);
-        self.max_order
+    /// Returns the last bound that a bounded sequence was given, such as `max 1000`.
+    pub(super) fn bound(&self, sequence: &str) -> String {
+        let name = if direction(sequence) < 0 { "min" } else { "max" };
+        format!("{name} {}", direction(sequence) * self.bound)
+    }
+
+    /// Chooses and returns a new bound, which leaves room for any margin.
+    pub(super) fn extend_bound(&mut self, sequence: &'static str) -> i64 {
+        self.events.extend((sequence == CREDITS).then_some(Event::DescendingBoundWidened));
+        self.bound += 1000 + self.oracle.last_id(sequence).abs();
+        direction(sequence) * self.bound
+    }
+
+    /// Returns a command that gives a bounded sequence a new bound.
+    pub(super) fn alter_command(&mut self, sequence: &'static str) -> String {
+        self.extend_bound(sequence);
+        format!("alter {sequence} --{}", self.bound(sequence))
+    }
+
+    fn alter(&mut self, sequence: &'static str) -> Result<()> {
+        let (host, command) = (self.any_host(), self.alter_command(sequence));
+        self.attempt(host, sequence, &command).map(drop)
     }
 
     fn advance(&mut self, counter: Counter) -> Result<()> {
         let (host, last) = (self.any_host(), self.oracle.last_id(counter));
-        let distance = self.rng.i64(1..200);
-        let above = if counter == REFUNDS { last - distance } else { last + distance };
+        let above = last + direction(counter) * self.rng.i64(1..200);
         // A loss may have undone a widening.
-        let max = if self.damaged.contains(ORDERS) { FIRST_MAX_ORDER } else { self.max_order };
-        if counter == ORDERS && above > max {
-            return self.alter();
+        let bound = if self.damaged.contains(counter) { FIRST_BOUND } else { self.bound };
+        if is_bounded(counter) && above.abs() > bound {
+            return self.alter(counter);
         }
         let command = format!("advance {counter} --above {above}");
         let is_advanced = self.attempt(host, sequence_of(counter), &command)?.is_some();
         // A server issues buffered IDs until it notices the change.
         if is_advanced && (KEYS.contains(&counter) || self.deployment.serving().is_empty()) {
-            let ids = if counter == REFUNDS { above..=last - 1 } else { last + 1..=above };
+            let ids = if above < last { above..=last - 1 } else { last + 1..=above };
             self.oracle.skip(counter, ids);
         }
         Ok(())
@@ -234,7 +269,7 @@ impl Operator {
     pub(super) fn start_servers(&mut self, hosts: &[Host]) {
         for &host in hosts {
             self.deployment.start_server(host);
-            for sequence in [ORDERS, REFUNDS, INVOICES] {
+            for sequence in ORDINARY {
                 self.oracle.set_stale(host, sequence, false);
             }
         }
