@@ -11,8 +11,8 @@ use super::oracle::{Client, Counter, sequence_of};
 use super::scenario::{Operator, REFUNDS, TICKETS, counters};
 
 /// The documented 5 s. Counting requests instead of time allows for a busy machine.
-const SERVER_POLLS: usize = 50;
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+pub(super) const SERVER_POLLS: usize = 50;
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 impl Operator {
     pub(super) fn allocate(&mut self, counter: Counter) -> Result<()> {
@@ -29,7 +29,9 @@ impl Operator {
     pub(super) fn allocate_everywhere(&mut self, counter: Counter) -> Result<()> {
         self.history.note_use(sequence_of(counter));
         let command = format!("alloc {counter} --range --count 20");
-        for (host, output) in self.deployment.run_everywhere(&command)? {
+        let hosts = self.deployment.hosts.clone();
+        let commands: Vec<_> = hosts.iter().map(|&host| (host, command.as_str())).collect();
+        for (host, output) in hosts.into_iter().zip(self.deployment.run_at_once(&commands)?) {
             ensure!(output.is_success, "false alarm: {counter} was refused on {host}");
             self.record_range(host, counter, &output.stdout)?;
         }
@@ -58,7 +60,7 @@ impl Operator {
         Ok(last)
     }
 
-    fn record(&mut self, client: Client, counter: Counter, id: i64) -> Result<()> {
+    pub(super) fn record(&mut self, client: Client, counter: Counter, id: i64) -> Result<()> {
         self.oracle.issue(client, counter, id)?;
         let is_stopped = self.are_keys_stopped && sequence_of(counter) == TICKETS;
         ensure!(!is_stopped, "{client:?} issued {counter} {id} after another client had stopped");
@@ -128,7 +130,7 @@ impl Operator {
         bail!("the server on {host} did not resume {counter}")
     }
 
-    fn request(&mut self, host: Host, counter: Counter) -> Result<i64, String> {
+    pub(super) fn request(&mut self, host: Host, counter: Counter) -> Result<i64, String> {
         self.history.note_served(sequence_of(counter));
         self.deployment.request(host, counter)
     }

@@ -154,16 +154,20 @@ impl Deployment {
         result
     }
 
-    /// Runs a command on every host at once.
-    pub(super) fn run_everywhere(&mut self, arguments: &str) -> Result<Vec<(Host, Output)>> {
-        let spawn = |&host| Ok((host, self.spawn(host, arguments)?));
-        let children: Vec<_> = self.hosts.iter().map(spawn).collect::<Result<_>>()?;
-        let mut outputs = Vec::new();
-        for (host, child) in children {
-            self.log(format!("{host} lseq {arguments}  # on all hosts at once"));
-            outputs.push((host, self.finish(child)?.1));
+    /// Runs commands at once. Fails unless each succeeds or refuses.
+    pub(super) fn run_at_once(&mut self, commands: &[(Host, &str)]) -> Result<Vec<Output>> {
+        let spawn = |&(host, arguments)| self.spawn(host, arguments);
+        let children: Vec<_> = commands.iter().map(spawn).collect::<Result<_>>()?;
+        let mut results = Vec::new();
+        for ((host, arguments), child) in commands.iter().zip(children) {
+            self.log(format!("{host} lseq {arguments} &"));
+            results.push(self.finish(child)?);
         }
-        Ok(outputs)
+        self.log(format!("wait $(jobs -p | tail -n {})", commands.len()));
+        for ((_, arguments), (exit, _)) in commands.iter().zip(&results) {
+            ensure!(matches!(exit.code(), Some(0 | 1)), "`lseq {arguments}` ended with {exit}");
+        }
+        Ok(results.into_iter().map(|(_, output)| output).collect())
     }
 
     /// Sends SIGKILL to a command after `delay`. Returns its result if it had already exited.
@@ -232,12 +236,13 @@ impl Deployment {
         self.servers.keys().copied().collect()
     }
 
-    pub(super) fn start_server(&mut self, host: Host) {
+    pub(super) fn start_server(&mut self, host: Host, options: &str) {
+        let arguments = format!("{SERVE} {options}");
         self.log(format!(
             "LSEQ_CONFIG={host}.toml lseq {} & pid[{host}]=$!; sleep 1",
-            SERVE.replacen(":0", &format!(":{}", transcript_port(host)), 1)
+            arguments.trim_end().replacen(":0", &format!(":{}", transcript_port(host)), 1)
         ));
-        let child = self.spawn(host, SERVE).unwrap();
+        let child = self.spawn(host, &arguments).unwrap();
         self.servers.insert(host, Served::attach(child));
     }
 

@@ -60,7 +60,8 @@ impl Deployment {
     }
 
     /// Attributes all watermarks to another store instance. On a cluster, new tables have that
-    /// effect, but the instance of a SQLite store never changes. No server may be running.
+    /// effect, but the instance of a SQLite store never changes. A journal entry has the instance
+    /// only in its scope. No server may be running.
     pub(super) fn relabel_watermarks(&mut self, number: u32) -> Result<()> {
         let old = format!("{number:08x}-1111-4111-8111-111111111111");
         self.log(format!("# Change the instance of all watermarks from nil to {old}"));
@@ -69,9 +70,23 @@ impl Deployment {
                 relabel_database(&store, "watermarks", &old)?;
             }
         }
+        let store = self.path(&self.store_file()).canonicalize()?;
         for host in &self.hosts {
+            for journal in ["journal/drops", "journal/departures"] {
+                let [from, to] = [NIL, &old].map(|instance| {
+                    let scope = format!("{journal}/{instance}/sqlite:{}", store.display());
+                    self.path(&format!("{host}/{}", directory_name(&scope)))
+                });
+                if from.try_exists()? {
+                    fs::rename(from, to)?;
+                }
+            }
             for scope in fs::read_dir(self.path(&host.to_string()))? {
-                for file in fs::read_dir(scope?.path())? {
+                let scope = scope?;
+                if scope.file_name().to_string_lossy().starts_with("journal_") {
+                    continue;
+                }
+                for file in fs::read_dir(scope.path())? {
                     let path = file?.path();
                     if path.ends_with("keys.db") {
                         relabel_database(&path, "scopes", &old)?;
@@ -91,21 +106,31 @@ fn relabel_database(path: &Path, scopes: &str, old: &str) -> Result<()> {
     if !database.table_exists(None, "watermarks")? {
         return Ok(());
     }
-    database.execute_batch(&format!(
-        "UPDATE watermarks SET watermark = replace(watermark, ' {NIL} ', ' {old} ');
+    let lineage = if database.column_exists(None, "watermarks", "lineage")? {
+        format!(", lineage = replace(lineage, '{NIL}/', '{old}/') WHERE scope NOT LIKE 'journal/%'")
+    } else {
+        String::new()
+    };
+    Ok(database.execute_batch(&format!(
+        "UPDATE watermarks SET watermark = replace(watermark, ' {NIL} ', ' {old} '){lineage};
          UPDATE {scopes} SET scope = replace(scope, '{NIL}', '{old}')"
-    ))?;
-    if database.column_exists(None, "watermarks", "lineage")? {
-        let lineage = format!("replace(lineage, '{NIL}/', '{old}/')");
-        database.execute(&format!("UPDATE watermarks SET lineage = {lineage}"), [])?;
-    }
-    Ok(())
+    ))?)
+}
+
+fn checksum(text: &str) -> String {
+    format!("{:016x}", Crc::<u64>::new(&CRC_64_XZ).checksum(text.as_bytes()))
+}
+
+/// Returns the name of a scope's directory on a host.
+fn directory_name(scope: &str) -> String {
+    let prefix = scope.chars().take(48).map(|c| if c.is_ascii_alphanumeric() { c } else { '_' });
+    format!("{}-{}", prefix.collect::<String>(), checksum(scope))
 }
 
 fn relabel_log(path: &Path, old: &str) -> Result<()> {
     let record = |(_, body): (&str, &str)| {
         let body = body.replace(&format!(" {NIL} "), &format!(" {old} "));
-        format!("\n{:016x}\t{body}\n", Crc::<u64>::new(&CRC_64_XZ).checksum(body.as_bytes()))
+        format!("\n{}\t{body}\n", checksum(&body))
     };
     let log = fs::read_to_string(path)?;
     let records = log.lines().filter_map(|line| line.split_once('\t')).map(record);

@@ -12,8 +12,8 @@ use super::scenario::{INVOICES, ORDINARY, Operator, TICKETS};
 
 /// A copy of the whole store.
 #[derive(Clone)]
-struct Snapshot {
-    file: String,
+pub(super) struct Snapshot {
+    pub(super) file: String,
     evidence: Evidence,
     /// The sequences that may have been written since.
     changed: BTreeSet<&'static str>,
@@ -29,6 +29,10 @@ pub(super) struct History {
     pub(super) backups: Vec<String>,
     /// Whether a host has lost its watermarks for the current store.
     pub(super) has_lost_host: bool,
+    /// The sequences that were revived in the current store.
+    pub(super) revived: BTreeSet<&'static str>,
+    /// Whether the current store has had its independent store registered.
+    pub(super) is_registered: bool,
     /// A counter that must continue without a gap, and its last ID.
     pub(super) gapless: Option<(Counter, i64)>,
     last_number: u32,
@@ -67,21 +71,23 @@ impl Operator {
     }
 
     /// Discards the snapshots of the previous store or tables, and takes a new one.
-    fn restart_snapshots(&mut self) -> Result<()> {
+    pub(super) fn restart_snapshots(&mut self) -> Result<()> {
         self.history.snapshots.clear();
         self.take_snapshot()
     }
 
-    fn any_snapshot(&mut self) -> Snapshot {
+    pub(super) fn any_snapshot(&mut self) -> Snapshot {
         self.rng.choice(&self.history.snapshots).unwrap().clone()
     }
 
     /// Records that the store has only `evidence` left, and may have lost writes to `changed`.
     pub(super) fn note_loss(&mut self, evidence: &Evidence, changed: &BTreeSet<&'static str>) {
         self.oracle.restore(evidence);
+        let is_drop_lost = self.dropped.iter().any(|name| self.oracle.is_drop_lost(name));
+        self.events.extend(is_drop_lost.then_some(Event::DropLost));
         for host in self.deployment.serving() {
             for sequence in ORDINARY {
-                self.oracle.set_stale(host, sequence, true);
+                self.oracle.set_stale(host, sequence);
             }
         }
         for sequence in changed {
@@ -142,6 +148,7 @@ impl Operator {
         self.expect_gapless_key()?;
         self.deployment.remove_store()?;
         self.deployment.initialize()?;
+        self.history.is_registered = false;
         self.recover_new_tables(&Evidence::default(), &hosts)
     }
 
@@ -150,13 +157,8 @@ impl Operator {
         self.deployment.relabel_watermarks(self.history.number())?;
         self.note_loss(evidence, &self.sequences());
         self.follow_procedure()?;
+        self.oracle.forget_drops();
         self.start_servers(hosts);
-        self.restart_snapshots()
-    }
-
-    pub(super) fn move_to_new_file(&mut self) -> Result<()> {
-        let target = format!("sqlite:ids{}.db", self.history.number());
-        self.move_store(target)?;
         self.restart_snapshots()
     }
 

@@ -94,8 +94,7 @@ impl Operator {
         let start: i64 = start.split(';').next().unwrap().parse()?;
         self.oracle.leave_to_source(host, INVOICES, start - HEADROOM..start);
         self.oracle.hand_over(INVOICES, Client::Source, Client::Command(host));
-        self.dropped.remove(INVOICES);
-        self.live.insert(INVOICES);
+        self.return_to_service(INVOICES);
         // `docs/guides/migration.md` says to restart the clients of a sequence that is seeded
         // again.
         if self.migration.plans > 1 {
@@ -131,8 +130,7 @@ impl Operator {
         self.events.push(Event::MigrationRolledBack);
         self.oracle.hand_over(INVOICES, Client::Command(host), Client::Source);
         self.migration.phase = Phase::NoPlan;
-        self.live.remove(INVOICES);
-        self.dropped.insert(INVOICES);
+        self.retire(host, INVOICES);
         Ok(())
     }
 }

@@ -6,6 +6,10 @@
 //!
 //! - No client issues an ID again after a finished recovery, or while evidence of it survives where
 //!   that client looks. Any other duplicate is excused, and counted.
+//! - No client issues an ID of a dropped or moved sequence while the journal entry of that drop
+//!   survives where it looks. The operator repeats a drop only if `lseq recover` cannot see it.
+//! - Of two simultaneous moves to different targets, exactly one succeeds.
+//! - Once the independent store is registered, a client with other watermark options is refused.
 //! - A move, and a recovery of keys from complete evidence, leave no gap.
 //! - Following the advice restores service in a bounded number of steps.
 //! - Nothing stops unless data was lost.
@@ -17,12 +21,15 @@
 mod advice;
 mod clients;
 mod deployment;
+mod drops;
 mod files;
 mod incidents;
 mod live;
 mod migration;
+mod moves;
 mod oracle;
 mod recover;
+mod registration;
 mod runbook;
 mod scenario;
 
@@ -64,6 +71,12 @@ enum Event {
     Cutover,
     MigrationRolledBack,
     DescendingBoundWidened,
+    DropLost,
+    LostDropRefused,
+    OldStoreRestored,
+    SimultaneousMoves,
+    SimultaneousRecoveries,
+    WrongSettingsRefused,
     // These depend on timing, so they are reported but not required.
     RecoveryKilled,
     MoveKilled,

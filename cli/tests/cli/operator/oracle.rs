@@ -1,4 +1,4 @@
-//! Tracks every issued ID and the places where evidence of it must survive.
+//! Tracks every issued ID and every drop, and the places where evidence of them must survive.
 //!
 //! The oracle follows `docs/reference/lost-writes.md`. It sees only what the operator did and what
 //! the clients answered, and never reads a row or a watermark.
@@ -45,9 +45,21 @@ pub(super) enum Excuse {
     BufferedBeforeRestore,
 }
 
-/// The IDs of which a snapshot of the store has evidence.
+/// The IDs and the drops of which a snapshot of the store has evidence.
 #[derive(Clone, Default)]
-pub(super) struct Evidence(BTreeSet<(Counter, i64)>);
+pub(super) struct Evidence {
+    ids: BTreeSet<(Counter, i64)>,
+    drops: BTreeSet<usize>,
+}
+
+/// The journal entry of a drop or a move.
+struct DropEntry {
+    /// Distinguishes it from earlier drops of the same sequence.
+    number: usize,
+    places: BTreeSet<Place>,
+    /// The hosts whose servers may still buffer IDs that they reserved before the drop.
+    buffering: BTreeSet<Host>,
+}
 
 pub(super) struct Oracle {
     has_independent_store: bool,
@@ -57,6 +69,9 @@ pub(super) struct Oracle {
     headroom: BTreeSet<(Counter, i64)>,
     /// Servers that may still buffer IDs of a sequence whose reservation the store has lost.
     stale_buffers: BTreeSet<(Host, &'static str)>,
+    /// The entry of each sequence that is dropped or moved.
+    drops: BTreeMap<&'static str, DropEntry>,
+    drop_count: usize,
     /// Whether the store has lost data since the last finished recovery.
     is_loss_unrecovered: bool,
     pub(super) excused: BTreeMap<Excuse, usize>,
@@ -70,6 +85,8 @@ impl Oracle {
             issued,
             headroom,
             stale_buffers,
+            drops: BTreeMap::new(),
+            drop_count: 0,
             is_loss_unrecovered,
             excused,
         }
@@ -87,7 +104,8 @@ impl Oracle {
         [Some(Place::Host(host)), store, independent].into_iter().flatten().collect()
     }
 
-    /// Records an ID. Fails if it is a duplicate without an excuse.
+    /// Records an ID. Fails if it is a duplicate without an excuse, or if the client can see that
+    /// its sequence was dropped.
     pub(super) fn issue(&mut self, client: Client, counter: Counter, id: i64) -> Result<()> {
         let places = self.places(client, counter);
         let is_headroom = client == Client::Source && self.headroom.remove(&(counter, id));
@@ -106,8 +124,80 @@ impl Oracle {
             };
             *self.excused.entry(excuse).or_default() += 1;
         }
+        if let Some(entry) = self.drops.get(sequence_of(counter)) {
+            let is_buffered = entry.buffering.iter().any(|host| client == Client::Server(*host));
+            ensure!(
+                is_buffered || entry.places.is_disjoint(&places),
+                "lost drop: {client:?} issued {counter} {id} despite the entry in {:?}",
+                entry.places
+            );
+        }
         self.issued.entry((counter, id)).or_default().extend(places);
         Ok(())
+    }
+
+    /// Records that `host` has dropped or moved a sequence, while the servers on `buffering` may
+    /// hold its IDs.
+    pub(super) fn record_drop(&mut self, host: Host, sequence: &'static str, buffering: &[Host]) {
+        self.drop_count += 1;
+        let entry = DropEntry {
+            number: self.drop_count,
+            places: self.places(Client::Command(host), sequence),
+            buffering: buffering.iter().copied().collect(),
+        };
+        self.drops.insert(sequence, entry);
+    }
+
+    /// Returns whether the entry of a sequence's drop survives where a client looks.
+    pub(super) fn sees_drop(&self, client: Client, sequence: &'static str) -> bool {
+        let places = self.places(client, sequence);
+        self.drops.get(sequence).is_some_and(|entry| !entry.places.is_disjoint(&places))
+    }
+
+    /// Returns whether a sequence was dropped, and the store has lost that entry.
+    pub(super) fn is_drop_lost(&self, sequence: &str) -> bool {
+        self.drops.get(sequence).is_some_and(|entry| !entry.places.contains(&Place::Store))
+    }
+
+    /// Records that a host has copied the entry of a drop to the store, if it can see one.
+    pub(super) fn publish_drop(&mut self, host: Host, sequence: &'static str) {
+        if self.sees_drop(Client::Command(host), sequence) {
+            self.drops.get_mut(sequence).unwrap().places.insert(Place::Store);
+        }
+    }
+
+    /// Records that a command has refused a dropped sequence, and has therefore copied the entry
+    /// to all its locations.
+    pub(super) fn spread_drop(&mut self, host: Host, sequence: &'static str) {
+        if self.sees_drop(Client::Command(host), sequence) {
+            let places = self.places(Client::Command(host), sequence);
+            self.drops.get_mut(sequence).unwrap().places.extend(places);
+        }
+    }
+
+    /// Records that the store has kept only the entries of drops that are in `snapshot`.
+    pub(super) fn restore_drops(&mut self, snapshot: &Evidence) {
+        for DropEntry { number, places, .. } in self.drops.values_mut() {
+            places.remove(&Place::Store);
+            places.extend(snapshot.drops.contains(number).then_some(Place::Store));
+        }
+    }
+
+    pub(super) fn revive(&mut self, sequence: &str) {
+        self.drops.remove(sequence);
+    }
+
+    /// Forgets the entries of all drops, since they belong to the previous store or tables.
+    pub(super) fn forget_drops(&mut self) {
+        self.drops.clear();
+    }
+
+    /// Records that a host's server has started with empty buffers.
+    pub(super) fn start_server(&mut self, host: Host) {
+        self.stale_buffers.retain(|(stale, _)| *stale != host);
+        for entry in self.drops.values_mut() {
+            entry.buffering.remove(&host);
+        }
     }
 
     /// Records IDs that another system has issued, after `advance` or `import` has skipped them.
@@ -175,7 +265,8 @@ impl Oracle {
     }
 
     pub(super) fn lose_host(&mut self, host: Host) {
-        for evidence in self.issued.values_mut() {
+        let drops = self.drops.values_mut().map(|entry| &mut entry.places);
+        for evidence in self.issued.values_mut().chain(drops) {
             evidence.remove(&Place::Host(host));
         }
     }
@@ -188,23 +279,24 @@ impl Oracle {
 
     pub(super) fn stored(&self) -> Evidence {
         let stored = self.issued.iter().filter(|(_, evidence)| evidence.contains(&Place::Store));
-        Evidence(stored.map(|(id, _)| *id).collect())
+        let drops = self.drops.values().filter(|entry| entry.places.contains(&Place::Store));
+        Evidence {
+            ids: stored.map(|(id, _)| *id).collect(),
+            drops: drops.map(|entry| entry.number).collect(),
+        }
     }
 
     pub(super) fn restore(&mut self, snapshot: &Evidence) {
         self.is_loss_unrecovered = true;
+        self.restore_drops(snapshot);
         for (id, evidence) in &mut self.issued {
             evidence.remove(&Place::Store);
-            evidence.extend(snapshot.0.contains(id).then_some(Place::Store));
+            evidence.extend(snapshot.ids.contains(id).then_some(Place::Store));
         }
     }
 
-    /// Records whether a server may hold IDs that it reserved before a restore.
-    pub(super) fn set_stale(&mut self, host: Host, sequence: &'static str, is_stale: bool) {
-        if is_stale {
-            self.stale_buffers.insert((host, sequence));
-        } else {
-            self.stale_buffers.remove(&(host, sequence));
-        }
+    /// Records that a server may hold IDs that it reserved before a restore.
+    pub(super) fn set_stale(&mut self, host: Host, sequence: &'static str) {
+        self.stale_buffers.insert((host, sequence));
     }
 }

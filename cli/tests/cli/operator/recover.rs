@@ -7,7 +7,7 @@ use super::Event;
 use super::advice::MAX_ROUNDS;
 use super::deployment::{Host, IS_CURRENT};
 use super::migration::HEADROOM;
-use super::oracle::Counter;
+use super::oracle::{Client, Counter};
 use super::scenario::{KEYS, ORDINARY, Operator, TICKETS, is_bounded};
 
 /// The application's data lacks at most this many of a counter's last IDs.
@@ -92,13 +92,7 @@ impl Operator {
             if !is_dry {
                 command.push_str(" --execute");
                 self.note_execution(run);
-                if self.wait() == "0s"
-                    && self.interrupt(
-                        run.host,
-                        &format!("{command} --wait 0s"),
-                        Event::RecoveryKilled,
-                    )?
-                {
+                if self.wait() == "0s" && self.disturb(run.host, &format!("{command} --wait 0s"))? {
                     self.note_recovered(run);
                     return Ok(());
                 }
@@ -137,6 +131,17 @@ impl Operator {
             }
         }
         bail!("dead end: the advice does not make `lseq {}` succeed", self.command(run))
+    }
+
+    /// Sometimes runs a recovery that is killed, or that a second operator runs at the same time.
+    /// Returns whether it has succeeded, for both operators if there are two.
+    fn disturb(&mut self, host: Host, command: &str) -> Result<bool> {
+        if self.rng.u8(..5) > 0 {
+            return self.interrupt(host, command, Event::RecoveryKilled);
+        }
+        self.events.push(Event::SimultaneousRecoveries);
+        let commands = [(host, command), (self.any_host(), command)];
+        Ok(self.deployment.run_at_once(&commands)?.iter().all(|output| output.is_success))
     }
 
     /// Sometimes starts a command and kills it at a random moment. Returns whether it succeeded
@@ -239,7 +244,10 @@ impl Operator {
                 ("--revive", Remedy::ByName("--revive".to_owned()))
             }
             "dropped-in-list" => {
+                let is_known = self.oracle.sees_drop(Client::Command(run.host), sequence);
+                ensure!(!is_known, "lost drop: the recovery ignores the entry of {sequence}");
                 self.deployment.succeed(run.host, &format!("drop {sequence} --yes"))?;
+                self.retire(run.host, sequence);
                 ("", Remedy::Repeat)
             }
             "no-definition" | "no-evidence" => ("--", Remedy::ByName(self.describe(sequence))),

@@ -7,9 +7,9 @@ use serde_json::Value;
 
 use super::Event;
 use super::deployment::{Host, IS_CURRENT};
+use super::oracle::Client;
 use super::recover::{Answer, Run};
 use super::scenario::{KEYS, Operator, TICKETS, counters};
-use crate::env::lock_schema;
 
 impl Operator {
     /// Writes a backup. That may be refused only after a loss.
@@ -30,12 +30,8 @@ impl Operator {
         self.deployment.log("# The recovery procedure".to_owned());
         let host = self.any_host();
         let servers = if self.rng.bool() { self.stop_servers() } else { Vec::new() };
+        self.publish_everywhere()?;
         self.drop_again(host)?;
-        if !self.deployment.has_independent_store {
-            for host in self.deployment.hosts.clone() {
-                self.publish(host)?;
-            }
-        }
         let mut run = Run::new(host, self.answer(true));
         if self.rng.u8(..4) > 0 {
             run.backup = self.rng.choice(&self.history.backups).cloned();
@@ -55,6 +51,7 @@ impl Operator {
         }
         let mut run = Run::new(self.any_host(), Answer::Complete);
         (run.backup, run.is_answered) = (self.history.backups.last().cloned(), true);
+        self.publish_old_drops()?;
         self.drop_again(run.host)?;
         self.recover(&mut run)?;
         self.conclude(&run)?;
@@ -72,9 +69,12 @@ impl Operator {
         let mut run = Run::new(host, self.answer(false));
         let arguments = command.split(' ').skip(1).filter(|word| *word != "--execute");
         run.arguments = arguments.map(str::to_owned).collect();
+        let is_whole = run.arguments.iter().all(|word| word.starts_with("--"));
+        if is_whole {
+            self.publish_old_drops()?;
+        }
         self.recover(&mut run)?;
         self.oracle.publish(host, sequence);
-        let is_whole = run.arguments.iter().all(|word| word.starts_with("--"));
         if is_whole && (run.is_answered || self.deployment.has_independent_store) {
             self.conclude(&run)?;
             self.resume(host)?;
@@ -112,41 +112,21 @@ impl Operator {
         Ok(())
     }
 
-    /// Moves all sequences to the store `target`.
-    pub(super) fn move_store(&mut self, target: String) -> Result<()> {
-        self.events.push(Event::Move);
-        let (servers, host) = (self.prepare_planned_change()?, self.any_host());
-        let sequence = *self.rng.choice(&self.live).unwrap();
-        let counter = self.rng.choice(counters(sequence)).unwrap();
-        self.history.gapless = Some((counter, self.probe(host, counter)?));
-        let command = format!("move --to {target}{}", self.deployment.creation_options());
-        let schema_lock = self.deployment.is_cluster().then(lock_schema);
-        self.deployment.succeed(host, &command)?;
-        let command = format!("{command} --execute --wait 0s");
-        if !self.interrupt(host, &command, Event::MoveKilled)? {
-            self.deployment.succeed(host, &command)?;
+    /// Publishes on every host if the store may have lost a revival. Otherwise a host that knows
+    /// only of the earlier drop would rightly stop the sequence after the recovery.
+    fn publish_old_drops(&mut self) -> Result<()> {
+        if (&self.history.revived & &self.live).is_disjoint(&self.damaged) {
+            return Ok(());
         }
-        drop(schema_lock);
-        let other = self.any_host();
-        let output = self.deployment.lseq(other, &format!("alloc {counter}"))?;
-        ensure!(!output.is_success, "the old store still issues {counter}");
-        self.deployment.configure(target);
-        self.history.has_lost_host = false;
-        self.migration.may_be_outdated = true;
-        // The other hosts' watermarks belong to the old store.
-        for other in self.deployment.hosts.clone().into_iter().filter(|other| *other != host) {
-            self.oracle.lose_host(other);
-        }
-        self.start_servers(&servers);
-        self.resume(host)
+        self.publish_everywhere()
     }
 
-    /// Repeats each drop. This is refused if the drop has survived or the row is missing.
-    fn drop_again(&mut self, host: Host) -> Result<()> {
-        for name in self.dropped.clone() {
-            self.deployment.lseq(host, &format!("drop {name} --yes"))?;
+    /// Publishes the evidence of every host, unless the independent store has it.
+    fn publish_everywhere(&mut self) -> Result<()> {
+        if self.deployment.has_independent_store {
+            return Ok(());
         }
-        Ok(())
+        self.deployment.hosts.clone().into_iter().try_for_each(|host| self.publish(host))
     }
 
     fn publish(&mut self, host: Host) -> Result<()> {
@@ -154,6 +134,9 @@ impl Operator {
         if !output.is_success {
             ensure!(output.text.contains("--all-watermarks"), "dead end: {host} cannot publish");
             self.deployment.succeed(host, "recover --publish --all-watermarks")?;
+        }
+        for name in &self.dropped {
+            self.oracle.publish_drop(host, name);
         }
         Ok(())
     }
@@ -175,7 +158,11 @@ impl Operator {
                 Some(true) if self.live.contains(name) => {
                     self.recover(&mut run.only(name, "--revive"))?;
                 }
-                Some(_) => {}
+                Some(false) => ensure!(
+                    !self.oracle.sees_drop(Client::Command(run.host), name),
+                    "lost drop: the recovery has left {name} in service"
+                ),
+                Some(true) => {}
             }
         }
         self.drop_again(run.host)
@@ -192,12 +179,12 @@ impl Operator {
     }
 
     /// Checks the final conditions of a procedure, and that every client works again.
-    fn resume(&mut self, host: Host) -> Result<()> {
+    pub(super) fn resume(&mut self, host: Host) -> Result<()> {
         self.deployment.has_missing_rows = false;
         self.deployment.succeed(host, "list")?;
         for name in self.dropped.clone() {
-            let output = self.deployment.lseq(host, &format!("alloc {}", counters(name)[0]))?;
-            ensure!(!output.is_success, "{name} is in service although it was dropped");
+            let is_issued = self.allocate_dropped(host, counters(name)[0])?;
+            ensure!(!is_issued, "{name} is in service although it was dropped");
         }
         // On a cluster, `doctor` also judges the servers' settings.
         if !self.deployment.is_cluster() {

@@ -117,10 +117,10 @@ impl Operator {
             0..6 if self.deployment.has_missing_rows => Ok(()),
             0..6 => self.take_snapshot(),
             6..15 => self.restore(),
-            15..21 | 100..109 if self.live.is_empty() => Ok(()),
+            15..21 | 98..109 if self.live.is_empty() => Ok(()),
             15..17 => self.restore_as_planned(),
-            17..21 if !*IS_CURRENT => Ok(()),
-            17..19 => self.move_to_new_file(),
+            17..21 | 98..100 if !*IS_CURRENT => Ok(()),
+            17..19 | 98..100 => self.move_to_new_file(),
             19..21 => self.replace_tables(),
             100..103 => self.lose_store(),
             103..109 => self.back_up(),
@@ -129,6 +129,7 @@ impl Operator {
                 self.restart_server();
                 Ok(())
             }
+            59..78 if self.dropped.contains(sequence) => self.use_dropped(sequence),
             27..55 if sequence == INVOICES => self.migrate(),
             _ if sequence == INVOICES && !is_live => self.migrate(),
             _ if self.dropped.contains(sequence) => self.revive(sequence),
@@ -138,12 +139,14 @@ impl Operator {
             30..33 => self.create(sequence),
             33..37 => self.advance(counter),
             37..41 if sequence == TICKETS => self.import(),
+            41..49 if self.deployment.has_independent_store => self.use_wrong_settings(counter),
             55..59 => self.lose_row(counter),
             59..78 => self.allocate_from_server(counter),
             78..82 => self.inspect(counter),
             82..86 if self.damaged.is_empty() && !is_bounded(sequence) => {
                 self.allocate_everywhere(counter)
             }
+            86..90 if sequence != INVOICES => self.lose_drop(sequence),
             _ => self.allocate(counter),
         }
     }
@@ -236,30 +239,6 @@ impl Operator {
         self.deployment.write(file, &keys.into_iter().map(line).collect::<String>());
     }
 
-    fn drop_sequence(&mut self, sequence: &'static str) -> Result<()> {
-        let host = self.any_host();
-        if self.attempt(host, sequence, &format!("drop {sequence} --yes"))?.is_some() {
-            self.events.push(Event::Drop);
-            self.live.remove(sequence);
-            self.dropped.insert(sequence);
-        }
-        Ok(())
-    }
-
-    /// Brings a dropped sequence back by following the message that refuses it.
-    fn revive(&mut self, sequence: &'static str) -> Result<()> {
-        let (host, counter) = (self.any_host(), counters(sequence)[0]);
-        if self.damaged.contains(sequence) {
-            // A server that saw the drop does not accept a restore as its revival.
-            self.deployment.lseq(host, &format!("drop {sequence} --yes"))?;
-        }
-        self.dropped.remove(sequence);
-        self.live.insert(sequence);
-        let was_damaged = !self.damaged.insert(sequence);
-        self.probe(host, counter)?;
-        if was_damaged { Ok(()) } else { self.confirm_service(sequence) }
-    }
-
     fn restart_server(&mut self) {
         let (host, signal) = (self.any_host(), self.rng.choice([Signal::TERM, Signal::KILL]));
         self.deployment.stop_server(host, signal.unwrap());
@@ -268,10 +247,8 @@ impl Operator {
 
     pub(super) fn start_servers(&mut self, hosts: &[Host]) {
         for &host in hosts {
-            self.deployment.start_server(host);
-            for sequence in ORDINARY {
-                self.oracle.set_stale(host, sequence, false);
-            }
+            self.deployment.start_server(host, "");
+            self.oracle.start_server(host);
         }
     }
 
