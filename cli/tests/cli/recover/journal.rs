@@ -1,8 +1,6 @@
 //! Drops, moves and the registration of an independent store hold after a restore, and when two
 //! commands run at once.
 
-use test_support::assert_contains;
-
 use super::hosts::on;
 use crate::env::{TestEnv, finish, wait_until};
 use crate::serve::Served;
@@ -73,14 +71,18 @@ fn assert_dropped(env: &TestEnv, host: &str) {
     }
 }
 
-/// Asserts that a server issues no ID, and refuses each of [`SEQUENCES`] as dropped.
+/// Waits until a starting server gives `reason`, and asserts that it issues no ID meanwhile.
+fn wait_for_refusal(server: &Served, name: &str, reason: &str) {
+    wait_until(reason, || {
+        let reply = server.client().request(&format!("INCR {name}"));
+        assert!(reply.starts_with('-'), "the server issued {name} {reply}");
+        reply.contains(reason)
+    });
+}
+
 fn assert_server_refuses(server: &Served) {
     for (_, name) in SEQUENCES {
-        wait_until("the server reports the drop", || {
-            let reply = server.client().request(&format!("INCR {name}"));
-            assert!(reply.starts_with('-'), "the server issued {name} {reply}");
-            reply.contains(DROPPED)
-        });
+        wait_for_refusal(server, name, DROPPED);
     }
 }
 
@@ -125,8 +127,11 @@ fn server_refuses_a_sequence_whose_drop_was_lost() {
 #[test]
 fn lost_drop_is_reported_until_a_recovery_repeats_it() {
     let env = lost_drops();
-    for command in ["status orders", "status tickets", "list", "backup ids.jsonl", "doctor"] {
-        env.fails(1, "drop", &on("a", command));
+    for command in ["status orders", "status tickets", "doctor"] {
+        env.fails(1, "was dropped, but its row does not show that", &on("a", command));
+    }
+    for command in ["list", "backup ids.jsonl"] {
+        env.fails(1, "lost", &on("a", command));
     }
     env.ok(&on("a", RECOVER));
     for (sequence, _) in SEQUENCES {
@@ -142,7 +147,7 @@ fn sequence_whose_drop_was_lost_can_be_revived() {
     let env = lost_drops();
     for (sequence, name) in SEQUENCES {
         env.fails(1, DROPPED, &on("a", &format!("alloc {name}")));
-        env.ok(&on("b", &format!("{RECOVER} {sequence} --revive")));
+        env.ok(&on("off", &format!("{RECOVER} {sequence} --revive")));
         let id: i64 = env.ok(&on("a", &format!("alloc {name}"))).trim().parse().unwrap();
         assert!(id > 1, "{name} {id}");
     }
@@ -184,7 +189,7 @@ fn host_that_made_a_move_refuses_the_restored_store() {
     restore(&env);
     env.fails(1, "moved to another store", &on("a", "create late"));
     assert_dropped(&env, "a");
-    env.fails(1, "was moved", &on("b", &format!("{RECOVER} orders --revive")));
+    env.fails(1, "was moved", &on("off", &format!("{RECOVER} orders --revive")));
 }
 
 #[test]
@@ -264,8 +269,8 @@ fn client_with_another_scope_is_refused() {
     for (_, name) in SEQUENCES {
         env.fails(1, "watermark scope", &["alloc", name, "--watermark-scope=other"]);
     }
-    let server = serve(&env, &["--auto-recover", "--watermark-scope=other"]);
-    assert_contains!(server.client().request("INCR orders"), "watermark scope");
+    let server = serve(&env, &["--watermark-scope=other"]);
+    wait_for_refusal(&server, "orders", "the same --watermark-scope");
 }
 
 #[test]
@@ -297,7 +302,7 @@ fn sequence_in_doubt_is_refused_until_a_recovery_finishes() {
     env.ok(&["alloc", "orders"]);
     env.fails(1, "few IDs remain", &["recover", "--execute", "--incomplete"]);
     env.fails(1, "lseq recover", &["alloc", "orders"]);
-    assert_contains!(serve(&env, &[]).client().request("INCR orders"), "lseq recover");
+    wait_for_refusal(&serve(&env, &[]), "orders", "lseq recover");
     env.ok(&["recover", "orders", "--execute", "--incomplete", "--margin=100"]);
     assert_eq!(env.ok(&["alloc", "orders"]), "102\n");
 }
