@@ -9,8 +9,9 @@ use super::scenario::{INVOICES, Operator, TICKETS, is_bounded};
 /// How often the operator follows advice before one command must succeed.
 pub(super) const MAX_ROUNDS: usize = 6;
 
-/// Returns the arguments of the `lseq` command that a message recommends.
-fn recommended_command(message: &str) -> Option<&str> {
+/// Returns the arguments of the `lseq` command that a message recommends, apart from a revival of a
+/// sequence that is meant to stay dropped.
+fn recommended_command(message: &str, stays_dropped: bool) -> Option<&str> {
     // Advice to create a sequence is for one that never existed. The operator knows better.
     const REMEDIES: [&str; 3] = ["recover", "alter", "migrate seed"];
     let pieces: Vec<_> = message.split('`').collect();
@@ -19,6 +20,7 @@ fn recommended_command(message: &str) -> Option<&str> {
         let is_imperative = pair[0].to_lowercase().ends_with("run ");
         REMEDIES.iter().any(|name| command.starts_with(name)).then_some((command, is_imperative))
     });
+    let commands = commands.filter(|(command, _)| !(stays_dropped && command.contains("--revive")));
     commands.min_by_key(|(_, is_imperative)| !is_imperative).map(|(command, _)| command)
 }
 
@@ -126,7 +128,7 @@ impl Operator {
         if message.contains("set `store = ") {
             self.update_plan(message)?;
         }
-        let Some(command) = recommended_command(message) else {
+        let Some(command) = recommended_command(message, self.dropped.contains(sequence)) else {
             ensure!(self.damaged.contains(sequence), "dead end: the message has no command");
             return self.follow_procedure();
         };
