@@ -198,7 +198,9 @@ async fn s25_a_refused_skip_stops_every_client_until_an_operator_recovers() {
         Sequence::open(&store.fresh(), orders()).await.unwrap_err();
 
         let recover = |options| Recovery::new(&Catalog::new(&other_host), options);
-        recover(RecoveryOptions::default()).execute().await.unwrap_err();
+        let mut unaided = recover(RecoveryOptions::default());
+        unaided.plan().await.unwrap();
+        assert_eq!(unaided.plans().next().unwrap().1.unwrap().blockers[0].id(), "small-margin");
         recover(options).execute().await.unwrap();
         let resumed = Sequence::open(&store.fresh(), orders()).await.unwrap();
         assert_eq!(resumed.next_id().await.unwrap(), next);

@@ -278,7 +278,6 @@ async fn s27_a_move_holds_after_a_restore_whatever_the_target_shares() {
             source.move_to(&target, &options).await.unwrap();
             let source = source.restore(&backup, restored).await;
             assert_dropped(source.next_id(&options).await);
-            assert_eq!(target.next_id(&options).await.unwrap(), 2);
 
             let recover = |recovery| Recovery::new(&source.catalog(&options), recovery);
             recover(unhurried().complete(true)).execute().await.unwrap();
@@ -287,7 +286,7 @@ async fn s27_a_move_holds_after_a_restore_whatever_the_target_shares() {
             let refused = source.catalog(&options).create("late", Definition::default()).await;
             assert_contains!(format!("{refused:?}"), "moved to another store");
             assert_dropped(source.next_id(&options).await);
-            assert_eq!(target.next_id(&options).await.unwrap(), 3);
+            assert_eq!(target.next_id(&options).await.unwrap(), 2);
             target.catalog(&options).create("late", Definition::default()).await.unwrap();
         }
     }

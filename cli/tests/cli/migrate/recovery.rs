@@ -134,7 +134,7 @@ fn sequence_revived_after_a_rollback_can_be_dropped_again() {
 #[test]
 fn rollback_continues_a_drop_that_was_interrupted_before_it_reached_the_row() {
     let env = migrating();
-    let trigger = "CREATE TRIGGER fail BEFORE UPDATE ON counters
+    let trigger = "CREATE TRIGGER fail BEFORE INSERT ON counters
         BEGIN SELECT RAISE(ABORT, 'injected failure'); END";
     env.execute(trigger);
     env.fails(1, "injected failure", &[&ROLLBACK[..], &["--timeout=2s"]].concat());
