@@ -58,7 +58,8 @@ impl Catalog {
         has_confirmed: bool,
     ) -> Result<bool, Error> {
         let catalog = Self { automatic: None, ..self.for_recovery() };
-        catalog.clone().run(name, |operation| async move {
+        let runner = catalog.clone();
+        let repeat = runner.run(name, |operation| async move {
             let (protocol, deadline) = (&operation.protocol, operation.deadline);
             let Position { row, mut evidence, .. } = protocol.position(deadline).await?;
             if !has_confirmed {
@@ -73,15 +74,14 @@ impl Catalog {
                 catalog.set_replaced(Some(target)).await?;
             }
             let Some(row) = row else { return Ok(true) };
-            let is_flagged = operation.flag(row).await?.is_some();
+            let (sequence, is_flagged) = (protocol.name(), operation.flag(row).await?.is_some());
             catalog.notify(protocol, deadline).await;
             if is_flagged && !has_confirmed {
-                let sequence = protocol.name();
-                tracing::warn!(%sequence, "dropped the sequence again, because its row had lost the drop");
+                tracing::warn!(%sequence, "dropped the sequence again, because its row lacked that");
             }
             Ok(is_flagged)
-        })
-        .await
+        });
+        repeat.await
     }
 
     /// Returns the entry of a move that keeps a dropped sequence out of service, because another

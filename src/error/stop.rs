@@ -32,6 +32,8 @@ pub struct Stop {
     pub(crate) definition: Option<Definition>,
     /// Whether this is a per-key sequence or one of its keys.
     pub(crate) is_per_key: bool,
+    /// Whether the sequence was dropped, but its row is known to lack that.
+    pub(crate) is_drop_lost: bool,
 }
 
 /// The inconsistency that caused a [`Stop`].
@@ -193,6 +195,9 @@ impl Stop {
         let sequence = if self.is_per_key { &parent_of(&self.sequence) } else { &self.sequence };
         let recover = Suggestion::Recover;
         match &self.cause {
+            StopCause::Retired if self.is_drop_lost => {
+                format!("its row does not show the drop, so run {recover} to review the repair")
+            }
             StopCause::Retired => format!(
                 "leave it dropped if it moved to another store or `lseq migrate rollback` \
                  dropped it, because another database issues its IDs until you migrate again. \
@@ -251,7 +256,16 @@ mod tests {
 
     fn hint(location: &str, cause: StopCause) -> String {
         let (sequence, location) = ("orders".parse().unwrap(), location.into());
-        Stop { sequence, location, cause, advice: None, definition: None, is_per_key: false }.hint()
+        Stop {
+            sequence,
+            location,
+            cause,
+            advice: None,
+            definition: None,
+            is_per_key: false,
+            is_drop_lost: false,
+        }
+        .hint()
     }
 
     #[test]

@@ -117,7 +117,10 @@ impl Locations {
         let mut directories = Vec::new();
         for location in &self.all {
             let Some(directory) = location.store.as_directory() else { continue };
-            let scope = self.identity(deadline).await?.scope;
+            let scope = match self.options().scope {
+                Some(scope) => scope,
+                None => self.identity(deadline).await?.scope,
+            };
             directories.push((location.origin.clone(), directory.directory(&scope)));
         }
         Ok(directories)

@@ -131,7 +131,7 @@ impl WatermarkReport {
         let related = applicable.map(|found| found.watermark.instance).chain([self.instance]);
         Instances {
             current: self.instance,
-            related: Vec::from_iter(BTreeSet::from_iter(related)),
+            related: related.collect::<BTreeSet<_>>().into_iter().collect(),
             ancestors: own.map(|found| found.watermark.instance).collect(),
         }
     }

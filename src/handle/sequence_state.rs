@@ -182,7 +182,15 @@ impl SequenceState {
         let (sequence, location) = (self.sequence.clone(), self.location.clone());
         let definition = self.row().map(|row| row.definition.unwrap_or_default());
         let is_per_key = self.is_per_key.load(Ordering::Relaxed);
-        Arc::new(Stop { sequence, location, cause, advice, definition, is_per_key })
+        Arc::new(Stop {
+            sequence,
+            location,
+            cause,
+            advice,
+            definition,
+            is_per_key,
+            is_drop_lost: false,
+        })
     }
 
     /// Permanently stops the sequence on this handle (S5). The first cause is kept.

@@ -15,7 +15,7 @@ use uuid::Uuid;
 use super::{Input, KeyAdvance, KeyValues, Plan, Recovery, RecoveryOptions};
 use crate::catalog::{Advance, Catalog, changed};
 use crate::error::Error;
-use crate::evidence::{Kind, WatermarkKind};
+use crate::evidence::{Entry, Kind, WatermarkKind};
 use crate::store::{Change, Row, StoreError, StoreErrorKind};
 use crate::values::SequenceName;
 
@@ -148,14 +148,14 @@ impl<I: Input> Transfer<I> {
             let mut sequence =
                 Transferred { name, row, keys: 0, is_live, is_done: false, creation };
             if let Some(target) = target {
-                sequence.is_done = self.is_done(target, &sequence).await?;
+                sequence.is_done = is_done(target, &sequence, evidence.moved).await?;
             }
             self.sequences.push(sequence);
         }
         // With a shared scope, the source appears to be behind the target's watermarks.
-        let is_done =
+        let is_exempt =
             |name: &SequenceName| self.sequences.iter().any(|it| it.is_done && it.name == *name);
-        self.recovery.check_healthy(is_done)?;
+        self.recovery.check_healthy(is_exempt)?;
         for (index, sequence) in self.sequences.clone().iter().enumerate() {
             let mut values = None;
             if sequence.row.is_per_key() {
@@ -192,50 +192,6 @@ impl<I: Input> Transfer<I> {
                 Ok(!protocol.read_decisions(deadline).await?.was_dropped_before_move())
             })
             .await
-    }
-
-    /// Returns whether the target needs nothing more for a sequence. Fails if it cannot take it.
-    async fn is_done(&self, target: &Catalog, sequence: &Transferred) -> Result<bool, Error> {
-        let Transferred { name, row, is_live, creation, .. } = sequence;
-        let evidence = target.evidence(name).await?;
-        let (tag, source) =
-            (target.tag().await?, self.recovery.plans().find(|(it, _)| *it == name));
-        let moved = source.and_then(|(_, plan)| plan.ok()?.evidence.moved);
-        let is_begun = moved.is_some_and(|entry| entry.is_open);
-        // The source may have lost its entry, so the target's counts too.
-        let is_finished = moved.is_some() && !is_begun && !target.is_moving(name, tag).await?;
-        let Some(found) = evidence.row else {
-            // The target may have issued IDs before it lost the row.
-            let mut watermarks = evidence.applicable.iter().map(|found| found.watermark.row);
-            let is_used = watermarks.any(|seen| {
-                !row.is_per_key()
-                    && row.definition().is_beyond(seen.timestamp.value, row.timestamp.value)
-            });
-            if is_finished || is_used {
-                return Err(blocked(name, "the target has lost it; recover the target instead"));
-            }
-            return Ok(false);
-        };
-        // Only step 5 replaces the identity that step 2 has copied.
-        let was_revived = found.created != Some(*creation)
-            && evidence.applicable.iter().any(|found| {
-                found.origin.kind == WatermarkKind::Store
-                    && found.watermark.row.created == Some(*creation)
-            });
-        if (row.retired || moved.is_some()) && (is_finished || was_revived || !found.retired) {
-            return Ok(true);
-        }
-        let is_copy = found.created == Some(*creation) || is_begun;
-        if found.retired && is_copy && found.is_per_key() == row.is_per_key() {
-            return Ok(false);
-        }
-        if found.retired && !is_live {
-            return Ok(true);
-        }
-        Err(Error::AlreadyExists {
-            sequence: name.clone(),
-            location: target.store.location().into(),
-        })
     }
 
     async fn read_keys(&mut self, sequence: &Transferred) -> Result<KeyValues, Error> {
@@ -282,6 +238,52 @@ impl<I: Input> Transfer<I> {
         }
         Ok(())
     }
+}
+
+/// Returns whether the target needs nothing more for a sequence. Fails if it cannot take it.
+/// `moved` is the source's entry of an earlier run.
+async fn is_done(
+    target: &Catalog,
+    sequence: &Transferred,
+    moved: Option<Entry>,
+) -> Result<bool, Error> {
+    let Transferred { name, row, is_live, creation, .. } = sequence;
+    let evidence = target.evidence(name).await?;
+    let is_begun = moved.is_some_and(|entry| entry.is_open);
+    // The source may have lost its entry, so the target's counts too.
+    let is_finished = match moved.filter(|_| !is_begun) {
+        Some(entry) => !target.is_moving(name, entry.tag).await?,
+        None => false,
+    };
+    let Some(found) = evidence.row else {
+        // The target may have issued IDs before it lost the row.
+        let mut watermarks = evidence.applicable.iter().map(|found| found.watermark.row);
+        let is_used = watermarks.any(|seen| {
+            !row.is_per_key()
+                && row.definition().is_beyond(seen.timestamp.value, row.timestamp.value)
+        });
+        if is_finished || is_used {
+            return Err(blocked(name, "the target has lost it; recover the target instead"));
+        }
+        return Ok(false);
+    };
+    // Only step 5 replaces the identity that step 2 has copied.
+    let was_revived = found.created != Some(*creation)
+        && evidence.applicable.iter().any(|found| {
+            found.origin.kind == WatermarkKind::Store
+                && found.watermark.row.created == Some(*creation)
+        });
+    if (row.retired || moved.is_some()) && (is_finished || was_revived || !found.retired) {
+        return Ok(true);
+    }
+    let is_copy = found.created == Some(*creation) || is_begun;
+    if found.retired && is_copy && found.is_per_key() == row.is_per_key() {
+        return Ok(false);
+    }
+    if found.retired && !is_live {
+        return Ok(true);
+    }
+    Err(Error::AlreadyExists { sequence: name.clone(), location: target.store.location().into() })
 }
 
 /// Fails if the target is behind the source, which a recovery may have advanced since the move.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
-use crate::error::{Error, Stop, StopCause, Suggestion};
+use crate::error::{Error, Stop, StopCause};
 use crate::evidence::{Urgency, Verdict, WatermarkReport};
 use crate::protocol::{Protocol, Retry};
 use crate::store::Row;
@@ -40,14 +40,7 @@ impl Protocol {
         let mut stop = self.compare(&evidence, row.as_ref());
         if evidence.verdict(row.as_ref()) == Verdict::DropLost {
             // A client also sees a drop that is in progress, so only an operator gets this advice.
-            let advice = format!(
-                "Its row does not show the drop; run {} to review the repair",
-                Suggestion::Recover
-            );
-            stop = stop.map(|stop| match stop.advice {
-                Some(_) => stop,
-                None => self.state.describe_with_hint(StopCause::Retired, Some(advice)),
-            });
+            stop = stop.map(|stop| Arc::new(Stop { is_drop_lost: true, ..Stop::clone(&stop) }));
         }
         if stop.is_none() && row.is_some_and(|row| row.is_per_key()) {
             self.state.set_per_key(true);

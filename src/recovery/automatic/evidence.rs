@@ -17,11 +17,11 @@ pub(super) async fn recover(
     let (catalog, options) = (catalog.on_fresh_handle(), RecoveryOptions::default().complete(true));
     let mut proposal = Proposal::gather(&catalog, name, &options, &mut ()).await??;
     let plan = proposal.plan();
-    let (verdict, objection) = (plan.evidence.verdict(), catalog.objection(plan)?);
-    if matches!(verdict, Verdict::Dropped(_)) || plan.action == Action::Skip {
+    if catalog.keep_dropped(plan).await? || plan.action == Action::Skip {
         return Ok(Outcome::Ignored);
     }
-    let refusal = match objection {
+    let verdict = plan.evidence.verdict();
+    let refusal = match catalog.objection(plan)? {
         Some(_) if verdict == Verdict::Continue && !plan.is_behind() => {
             return Ok(Outcome::Ignored);
         }

@@ -274,7 +274,7 @@ impl Automatic {
         let start = ClientRng::draw(self.entropy.clone()).map_or(0, |rng| rng.below(names.len()));
         names.rotate_left(start);
         let recoveries = stream::iter(names).map(|name| async move {
-            let outcome = self.recover_one(&name, recover).await?;
+            let outcome = with_retries(&name, recover).await?;
             if self.method == Method::Skip && matches!(outcome, Outcome::Refused(_)) {
                 self.catalog(0).stop(&name).await?;
             }
@@ -295,28 +295,6 @@ impl Automatic {
             }
         }
         (outcomes, failures.pop().map_or(Ok(()), Err))
-    }
-
-    /// Recovers a sequence unless it was dropped, since another system may issue its IDs (S27).
-    async fn recover_one<F: Future<Output = Result<Outcome, Error>>>(
-        &self,
-        name: &SequenceName,
-        recover: impl Fn(SequenceName, bool) -> F,
-    ) -> Result<Outcome, Error> {
-        let mut attempts = 1;
-        loop {
-            let outcome = match self.catalog(0).repeat_drop(name, false).await {
-                Ok(false) => recover(name.clone(), attempts == ATTEMPTS).await,
-                result => result.map(|_| Outcome::Ignored),
-            };
-            match outcome {
-                Err(error) if error.is_retryable() || error.is_unknown() => return Err(error),
-                Err(_) if attempts < ATTEMPTS => sleep(TICK * attempts).await,
-                Err(error) => return Ok(Outcome::Refused(reason_of(error))),
-                outcome => return outcome,
-            }
-            attempts += 1;
-        }
     }
 
     fn report(&self, sequence: &SequenceName, outcome: &Outcome) {
@@ -358,6 +336,23 @@ impl Automatic {
     }
 }
 
+/// Repeats the recovery of a sequence, and refuses it if that keeps failing.
+async fn with_retries<F: Future<Output = Result<Outcome, Error>>>(
+    name: &SequenceName,
+    recover: impl Fn(SequenceName, bool) -> F,
+) -> Result<Outcome, Error> {
+    let mut attempts = 1;
+    loop {
+        match recover(name.clone(), attempts == ATTEMPTS).await {
+            Err(error) if error.is_retryable() || error.is_unknown() => return Err(error),
+            Err(_) if attempts < ATTEMPTS => sleep(TICK * attempts).await,
+            Err(error) => return Ok(Outcome::Refused(reason_of(error))),
+            outcome => return outcome,
+        }
+        attempts += 1;
+    }
+}
+
 fn reason_of(error: Error) -> String {
     match error {
         Error::RecoveryBlocked { reason, .. } => reason,
@@ -385,6 +380,14 @@ impl Catalog {
             Verdict::DropLost => Some("a store with the same names has dropped it".to_owned()),
             _ => plan.blockers.first().map(ToString::to_string),
         })
+    }
+
+    /// Returns whether a sequence is dropped, and repeats a drop that its row has lost (S27).
+    async fn keep_dropped(&self, plan: &Plan) -> Result<bool, Error> {
+        match plan.evidence.verdict() {
+            Verdict::DropLost => self.repeat_drop(&plan.evidence.name, false).await,
+            verdict => Ok(matches!(verdict, Verdict::Dropped(_))),
+        }
     }
 
     /// Makes every client refuse a sequence until an operator has recovered it (S25).

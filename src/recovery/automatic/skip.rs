@@ -31,8 +31,11 @@ impl Automatic {
             // The row may have been read before that client's skip.
             plan = catalog.plan_recovery(name, &options.clone().complete(true)).await?;
         }
+        if catalog.keep_dropped(&plan).await? {
+            return Ok(Outcome::Ignored);
+        }
         // Keys and missing rows stop if a watermark shows a loss.
-        let Some(row) = plan.evidence.row.filter(|row| !row.is_per_key() && !row.retired) else {
+        let Some(row) = plan.evidence.row.filter(|row| !row.is_per_key()) else {
             return Ok(Outcome::Ignored);
         };
         let last_skip = Tag::of(row.timestamp.node).recovery_time();
@@ -66,6 +69,9 @@ impl Automatic {
     pub(super) async fn pass_lost_skip(&self, name: &SequenceName) -> Result<Outcome, Error> {
         let catalog = self.catalog(0).on_fresh_handle();
         let plan = catalog.plan_recovery(name, &RecoveryOptions::default().complete(true)).await?;
+        if catalog.keep_dropped(&plan).await? {
+            return Ok(Outcome::Ignored);
+        }
         let lost = plan.evidence.row.map(|row| lost_writes(&plan, &row)).unwrap_or_default();
         // A row that is a whole margin behind a skip was restored, and may have lost much more.
         let is_harmless = lost.iter().all(|write| write.is_skip && write.ids < MARGIN_IDS);
