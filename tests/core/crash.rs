@@ -175,7 +175,7 @@ async fn s25_a_refused_skip_stops_every_client_until_an_operator_recovers() {
     let (bounded, options) =
         (Definition::builder().max_value(99_999_999), RecoveryOptions::default());
     let descending =
-        Definition::builder().start_value(1).max_value(1).min_value(-99_999_999).increment_by(-1);
+        Definition::builder().start_value(1).max_value(1).min_value(-9_999_999).increment_by(-1);
     for (definition, options, next) in [
         (bounded.clone(), options.clone().margin(500), 502),
         (bounded, options.clone().complete(true), 2),

@@ -137,7 +137,11 @@ fn rollback_continues_a_drop_that_was_interrupted_before_it_reached_the_row() {
     let trigger = "CREATE TRIGGER fail BEFORE INSERT ON counters
         BEGIN SELECT RAISE(ABORT, 'injected failure'); END";
     env.execute(trigger);
-    env.fails(1, "injected failure", &[&ROLLBACK[..], &["--timeout=2s"]].concat());
+    env.fails(
+        3,
+        "outcome of the last write is unknown",
+        &[&ROLLBACK[..], &["--timeout=2s"]].concat(),
+    );
     env.execute("DROP TRIGGER fail");
     assert_rolls_back_beyond(&env, LAST);
     assert_eq!(env.json(&["status", "orders"])["retired"], true);
