@@ -100,6 +100,7 @@ fn state(object: &Value) -> Result<SavedSequence, String> {
     let definition = if flag("defined")? { definition } else { Definition::default() };
     let mut saved = SavedSequence::new(integer("value")?, definition, flag("retired")?);
     saved.created = object["created"].as_str().and_then(|id| id.parse().ok());
+    saved.is_moved = !object["moved"].is_null() && flag("moved")?;
     saved.is_per_key = if object["per_key"].is_null() {
         // An ordinary sequence cannot reach this value without a writer.
         definition.is_strict() && has_parent_value(&saved) && object["node"] == NIL_NODE

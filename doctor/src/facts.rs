@@ -99,6 +99,8 @@ pub(crate) struct Losses {
     pub(crate) keys: Vec<KeyLoss>,
     /// The sequences that clients refuse because of an entry in the journal.
     pub(crate) stopped: Vec<(SequenceName, StopCause)>,
+    /// The sequences whose move from or to this store is unfinished.
+    pub(crate) moving: Vec<SequenceName>,
     /// The failed reads, each with the sequences that it affects.
     pub(crate) unreadable: BTreeMap<Unreadable, Vec<SequenceName>>,
     pub(crate) unavailable: Vec<UnavailableLocation>,

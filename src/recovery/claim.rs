@@ -6,7 +6,6 @@
 
 use uuid::Uuid;
 
-use super::transfer::moved_elsewhere;
 use crate::catalog::Catalog;
 use crate::error::Error;
 use crate::evidence::{Kind, name_of};
@@ -14,21 +13,21 @@ use crate::runtime::Backoff;
 use crate::values::SequenceName;
 
 impl Catalog {
-    /// Claims this store for a move to `target`. An error names the sequence `first`.
-    pub(super) async fn claim(&self, first: &SequenceName, target: Uuid) -> Result<(), Error> {
+    /// Claims this store for a move to `target`. Returns `false` if another move has it.
+    pub(super) async fn claim(&self, target: Uuid) -> Result<bool, Error> {
         let (rng, deadline) = self.begin().await?;
         let (run, mut backoff) = (&name_of(rng.creation()?), Backoff::default());
         while !self.has_rival(target).await? {
             self.set_entry(Kind::Claim, run, true, target).await?;
             if !self.has_rival(target).await? {
-                return Ok(());
+                return Ok(true);
             }
             self.set_entry(Kind::Claim, run, false, target).await?;
             if !backoff.wait(&rng, deadline).await {
                 break;
             }
         }
-        Err(moved_elsewhere(first))
+        Ok(false)
     }
 
     async fn has_rival(&self, target: Uuid) -> Result<bool, Error> {

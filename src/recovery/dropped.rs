@@ -18,6 +18,17 @@ impl Catalog {
         Ok(())
     }
 
+    /// Gives every location the evidence of a dropped sequence. No reservation does that, so a new
+    /// independent store would otherwise never learn of it.
+    #[cfg(feature = "sqlite")]
+    pub(super) async fn spread_drop(&self, plan: &Plan) -> Result<(), Error> {
+        let (catalog, evidence) = (self.for_recovery(), &plan.evidence);
+        catalog.raise_to(&evidence.name, evidence.row).await?;
+        catalog.publish(plan).await?;
+        let name = &Kind::Replacement.name();
+        catalog.with_journal(|journal| journal.spread(Kind::Replacement, name)).await
+    }
+
     /// Gives the dropped `row` a later value and wider bounds.
     pub(super) async fn advance_dropped(
         &self,

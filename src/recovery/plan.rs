@@ -189,10 +189,15 @@ impl Plan {
         self.compare_definitions(definition, options)?;
         // Only the other store's final state shows which IDs it has issued.
         let is_final = |saved: &SavedSequence| {
-            saved.is_dropped && saved.created.is_some() && saved.created != creation
+            saved.is_dropped
+                && !saved.is_moved
+                && saved.created.is_some()
+                && saved.created != creation
         };
         let is_undone = options.saved.iter().any(is_final) || options.ignore_unreadable;
-        if options.revive && self.evidence.was_moved && !is_undone {
+        let has_left = |saved: &SavedSequence| saved.is_moved && saved.created == creation;
+        let was_moved = self.evidence.was_moved || options.saved.iter().any(has_left);
+        if options.revive && was_moved && !is_undone {
             return Err(self.move_state());
         }
         let stays_dropped = !options.revive && self.stays_dropped(definition, options)?;

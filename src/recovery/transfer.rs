@@ -78,7 +78,7 @@ impl<I: Input> Transfer<I> {
         self.check(Some(target)).await?;
         let tag = target.tag().await?;
         let mut sequences = self.sequences.clone();
-        let mut pending = sequences.iter().filter(|it| !it.is_done);
+        let pending = sequences.iter().filter(|it| !it.is_done);
         if self.needs_independent_store().await? {
             let id = target.begin().await?.0.attempt()?;
             let locations = target.store.locations();
@@ -89,8 +89,16 @@ impl<I: Input> Transfer<I> {
             reserve_name(target, sequence).await?;
         }
         let has_work = pending.clone().next().is_some();
-        if let Some(sequence) = pending.find(|it| it.is_live) {
-            self.source.claim(&sequence.name, tag).await?;
+        if let Some(first) = pending.clone().find(|it| it.is_live)
+            && !self.source.claim(tag).await?
+        {
+            // The copies stay dropped, like those of any sequence that another store has taken.
+            for sequence in pending {
+                target.set_entry(Kind::Move, &sequence.name, false, tag).await?;
+            }
+            let reason = "it is being moved to another store; nothing was moved to this target, \
+                which has only dropped copies and can be deleted";
+            return Err(blocked(&first.name, reason));
         }
         for sequence in sequences.iter_mut().filter(|it| it.is_live) {
             sequence.is_live = self.depart(sequence, tag).await?;
@@ -327,7 +335,7 @@ async fn reserve_name(target: &Catalog, sequence: &Transferred) -> Result<(), Er
     if insert.await? { Ok(()) } else { Err(changed(name)) }
 }
 
-pub(super) fn moved_elsewhere(name: &SequenceName) -> Error {
+fn moved_elsewhere(name: &SequenceName) -> Error {
     blocked(name, "it was moved, or is being moved, to another store")
 }
 

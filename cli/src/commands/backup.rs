@@ -58,8 +58,11 @@ impl Args {
     }
 }
 
+/// A sequence, and whether it was moved to another store.
+type Saved = (SequenceInfo, bool);
+
 /// Returns all sequences, unless the evidence shows one of them or one of their keys to be behind.
-fn healthy_sequences(client: &Client, console: Console) -> anyhow::Result<Vec<SequenceInfo>> {
+fn healthy_sequences(client: &Client, console: Console) -> anyhow::Result<Vec<Saved>> {
     let catalog = client.catalog().timeout(client.timeout());
     let options = RecoveryOptions::default().own_watermarks(true);
     let mut recovery = Recovery::with_input(&catalog, options, console);
@@ -73,7 +76,10 @@ fn healthy_sequences(client: &Client, console: Console) -> anyhow::Result<Vec<Se
     }
     let stored =
         plans.iter().filter(|plan| plan.evidence.row.is_some() || plan.action != Action::Skip);
-    let sequences = stored.map(|plan| client.wait(catalog.get(&plan.evidence.name)));
+    let sequences = stored.map(|plan| {
+        let info = client.wait(catalog.get(&plan.evidence.name))?;
+        Ok((info, plan.evidence.was_moved))
+    });
     let sequences: Vec<_> = sequences.collect::<Result<_, Error>>()?;
     if sequences.is_empty() {
         let message = format!("found no sequences in {}", client.store.location());
@@ -85,15 +91,16 @@ fn healthy_sequences(client: &Client, console: Console) -> anyhow::Result<Vec<Se
 /// Writes the backup, and returns the number of keys.
 fn write(
     client: &Client,
-    sequences: &[SequenceInfo],
+    sequences: &[Saved],
     context: &Context,
     output: &mut dyn Write,
 ) -> anyhow::Result<u64> {
     let mut writer = Writer::new(BufWriter::new(output), client.store.location())?;
     let (mut keys, mut progress) = (0, Console(context.printer).progress());
-    for sequence in sequences {
+    for (sequence, is_moved) in sequences {
         let identity = json!({ "created": sequence.created.map(|id| id.to_string()) });
-        writer.line(&definition::merge([status::object(sequence), identity]))?;
+        let moved = if *is_moved { json!({ "moved": true }) } else { json!({}) };
+        writer.line(&definition::merge([status::object(sequence), identity, moved]))?;
         if !sequence.per_key {
             continue;
         }

@@ -27,6 +27,10 @@ pub(super) fn lost_writes(facts: &Facts) -> CheckResult {
     let mut found: Vec<_> = losses.found.iter().filter(is_unreported).map(describe).collect();
     found.extend(losses.keys.iter().map(key_data::lost_writes));
     found.extend(losses.stopped.iter().map(describe_stop));
+    found.extend(losses.moving.iter().map(|name| {
+        let problem = format!("the move of {} is unfinished", visible_name(name.as_str()));
+        Draft::new(problem, Fix::manual("run the same `move` command again")).sequences(&[name])
+    }));
     for (cause, names) in &losses.unreadable {
         found.push(Draft::unreadable(cause).sequences(names));
     }

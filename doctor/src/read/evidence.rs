@@ -72,7 +72,10 @@ pub(super) async fn read(
     let instances = all.iter().flat_map(related_instances).collect();
     result.found = all.iter().filter_map(|evidence| loss(evidence, &instances)).collect();
     for evidence in all.iter().filter(|evidence| !evidence.is_awaiting_recovery()) {
-        if let Some(cause @ (StopCause::Retired | StopCause::AwaitingRecovery)) = evidence.problem()
+        if evidence.is_moving {
+            result.moving.push(evidence.name.clone());
+        } else if let Some(cause @ (StopCause::Retired | StopCause::AwaitingRecovery)) =
+            evidence.problem()
         {
             result.stopped.push((evidence.name.clone(), cause));
         }

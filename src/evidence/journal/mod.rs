@@ -190,6 +190,11 @@ impl<'a> Journal<'a> {
         }
     }
 
+    /// Reads an entry, and copies it to the locations that lack it.
+    pub(crate) async fn spread(self, kind: Kind, name: &SequenceName) -> Result<(), StoreError> {
+        self.publish(kind, name, self.find(kind, name).await?).await
+    }
+
     /// Reads an entry from every location, for each instance.
     async fn fetch(
         self,

@@ -90,6 +90,12 @@ impl<I: Input> Recovery<I> {
             Ok(Proposal::Keys(keys)) => keys.apply(self.input.progress()).await?,
             Err(_) => return Ok(()),
         }
+        if let Ok(plan) = candidate.plan()
+            && plan.action == Action::Skip
+            && plan.evidence.is_dropped()
+        {
+            self.catalog.spread_drop(plan).await?;
+        }
         // A closed entry also lets the same command recognize its repetition.
         let has_used_margin = candidate.options.margin > Some(0)
             && candidate.plan().is_ok_and(|plan| plan.action.is_change());

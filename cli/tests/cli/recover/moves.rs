@@ -143,7 +143,9 @@ fn partly_copied_sequence_cannot_be_revived_or_backed_up() {
     assert!(env.run(&on("a", &format!("{MOVE} --timeout 2s"))).contains("injected failure"));
     target.execute_batch("DROP TRIGGER fail").unwrap();
     for store in ["ids.db", "new.db"] {
-        for command in ["recover tickets --revive --without-keys --execute", "backup ids.jsonl"] {
+        for command in
+            ["recover tickets --revive --without-keys --execute", "backup ids.jsonl", "doctor"]
+        {
             env.fails(1, "is unfinished", &on("a", &format!("{command} --store sqlite:{store}")));
         }
     }
@@ -170,4 +172,33 @@ fn loss_that_is_found_after_a_move_must_reach_the_new_store() {
             env.ok(&["alloc", name, "--store=sqlite:new.db"]).trim().parse::<i64>().unwrap() > 10
         );
     }
+}
+
+#[test]
+fn backup_of_a_store_that_was_moved_on_brings_nothing_back() {
+    let env = TestEnv::with_sequence(&["orders"]);
+    env.ok(&on("off", MOVE));
+    env.ok(&on("off", "move --store sqlite:new.db --to sqlite:third.db --execute"));
+    env.ok(&["backup", "new.jsonl", "--store=sqlite:new.db"]);
+    let revive = "recover orders --revive --complete --execute --from";
+    env.fails(1, "was moved", &on("off", &format!("{revive} new.jsonl")));
+    let last = env.ok(&["alloc", "orders", "--store=sqlite:third.db"]);
+    env.ok(&["drop", "orders", "--yes", "--store=sqlite:third.db"]);
+    env.ok(&["backup", "third.jsonl", "--store=sqlite:third.db"]);
+    env.ok(&on("off", &format!("{revive} third.jsonl")));
+    let id = |text: &str| text.trim().parse::<i64>().unwrap();
+    assert!(id(&env.ok(&["alloc", "orders"])) > id(&last));
+}
+
+#[test]
+fn recovery_copies_a_move_to_a_new_independent_store() {
+    let env = TestEnv::with_sequence(&["orders"]);
+    env.copy("ids.db", "old.db");
+    env.ok(&on("off", MOVE));
+    env.ok(&["init", "--store=sqlite:independent.db"]);
+    let env = env.with("LSEQ_WATERMARK_STORE", "sqlite:independent.db");
+    env.ok(&on("off", "recover --execute"));
+    std::fs::copy(env.path("old.db"), env.path("ids.db")).unwrap();
+    env.fails(1, "it was dropped", &on("off", "alloc orders"));
+    env.fails(1, "moved to another store", &on("off", "create late"));
 }
