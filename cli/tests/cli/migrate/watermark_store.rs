@@ -328,10 +328,8 @@ fn sources_mysql_must_be_a_primary_that_flushes_commits() {
         let output = env.run(ALLOC);
         durable.database.run("SET GLOBAL autocommit = 1");
         assert_eq!(output, "1\n");
-        assert_eq!(
-            durable.database.session().ids("SELECT MAX(position) FROM lseq_watermarks"),
-            [1]
-        );
+        let positions = "SELECT position FROM lseq_watermarks WHERE name = 'orders'";
+        assert_eq!(durable.database.session().ids(positions), [1]);
     }
 }
 

@@ -192,7 +192,10 @@ fn stock_files_sequences_skip_ahead() {
         }
     });
     live.env.fails(1, "dropped", &["alloc", "dropped"]);
-    assert_eq!(live.env.ok(&["alloc", "bounded"]), "1\n");
+    // The margin does not fit, so the sequence waits for an operator to choose one.
+    live.env.fails(1, "has not been recovered", &["alloc", "bounded"]);
+    live.env.ok(&["recover", "bounded", "--margin", "5", "--execute", "--wait", "0s"]);
+    assert_eq!(live.env.ok(&["alloc", "bounded"]), "6\n");
     assert_contains!(live.env.ok(&["explain", "s1", "900000"]), "automatic recovery");
 }
 
