@@ -100,7 +100,15 @@ fn state(object: &Value) -> Result<SavedSequence, String> {
     let definition = if flag("defined")? { definition } else { Definition::default() };
     let mut saved = SavedSequence::new(integer("value")?, definition, flag("retired")?);
     saved.created = object["created"].as_str().and_then(|id| id.parse().ok());
-    saved.is_moved = !object["moved"].is_null() && flag("moved")?;
+    let tag = |key: &str| match &object[key] {
+        Value::Null => Ok(None),
+        tag => tag
+            .as_str()
+            .and_then(|tag| tag.parse().ok())
+            .map(Some)
+            .ok_or_else(|| format!("`{key}` must be a UUID")),
+    };
+    (saved.store_tag, saved.moved_to) = (tag("store_tag")?, tag("moved_to")?);
     saved.is_per_key = if object["per_key"].is_null() {
         // An ordinary sequence cannot reach this value without a writer.
         definition.is_strict() && has_parent_value(&saved) && object["node"] == NIL_NODE
@@ -140,6 +148,7 @@ mod tests {
             (line() + r#"{"error":"timed out"}"#, "may be incomplete"),
             (line().replace("42", "4.2e1"), "`value` must be"),
             (line().replace("775807", "776000"), "`max_value` must be"),
+            (line().replace('{', r#"{"moved_to":true,"#), "`moved_to` must be"),
             (line().replace("retired", "other"), "`retired` must be"),
             (line().replace("by\":1", "by\":0"), "must not be 0"),
         ] {

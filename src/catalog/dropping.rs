@@ -100,6 +100,12 @@ impl Catalog {
         Ok(entry.filter(|entry| !entry.tag.is_nil()).or(finished))
     }
 
+    /// Returns the UUID by which the journal names this store.
+    #[doc(hidden)]
+    pub async fn tag(&self) -> Result<Uuid, Error> {
+        self.retry(|until| Box::pin(self.store.locations().tag(until))).await
+    }
+
     async fn lacks_watermarks(&self) -> Result<bool, Error> {
         let Some(table) = self.store.store().watermarks() else { return Ok(true) };
         Ok(!self.retry(|until| table.exists(until)).await?)

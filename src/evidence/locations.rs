@@ -109,7 +109,6 @@ impl Locations {
     }
 
     /// Returns the UUID by which the journal names this store, however its URL is spelled.
-    #[cfg(feature = "sqlite")]
     pub(crate) async fn tag(&self, deadline: Instant) -> Result<Uuid, StoreError> {
         Ok(tag_of(&self.read_identity(deadline).await?))
     }

@@ -35,11 +35,6 @@ impl Catalog {
         Ok(claims.values().any(|claim| claim.is_open && claim.tag != target))
     }
 
-    /// Returns the UUID by which the journal names this store.
-    pub(super) async fn tag(&self) -> Result<Uuid, Error> {
-        self.retry(|until| Box::pin(self.store.locations().tag(until))).await
-    }
-
     /// Returns whether this store has an unfinished move of a sequence to `target`.
     pub(super) async fn is_moving(&self, name: &SequenceName, target: Uuid) -> Result<bool, Error> {
         let entry = self.read_entry(Kind::Move, name).await?;

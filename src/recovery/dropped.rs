@@ -10,8 +10,11 @@ use crate::store::{Change, Row};
 use crate::values::{Definition, LamportTimestamp, SequenceName};
 
 impl Catalog {
-    /// Repeats a drop that the plan's row has lost (S27).
+    /// Repeats a drop that the plan's row has lost (S27), and keeps a move that only a backup shows.
     pub(super) async fn repair(&self, plan: &Plan) -> Result<(), Error> {
+        if let Some(target) = plan.evidence.saved_move {
+            self.set_entry(Kind::Move, &plan.evidence.name, false, target).await?;
+        }
         if plan.evidence.verdict() == Verdict::DropLost {
             self.repeat_drop(&plan.evidence.name, true).await?;
         }

@@ -51,6 +51,8 @@ pub struct Evidence {
     pub is_moving: bool,
     /// The entry of that move.
     pub(super) moved: Option<Entry>,
+    /// The target of a move that only a backup shows.
+    pub(super) saved_move: Option<Uuid>,
     /// Whether the caller has supplied the last IDs of keys.
     pub(super) has_key_values: bool,
     /// Whether a backup has supplied the keys, as they were at that time.
@@ -115,6 +117,12 @@ impl Evidence {
     #[doc(hidden)]
     pub fn problem(&self) -> Option<StopCause> {
         self.verdict().problem(self.row.as_ref())
+    }
+
+    /// Returns the tag of the store that the sequence was moved to.
+    #[doc(hidden)]
+    pub fn moved_to(&self) -> Option<Uuid> {
+        self.moved.map(|entry| entry.tag)
     }
 
     pub(super) fn verdict(&self) -> Verdict<'_> {
@@ -201,6 +209,12 @@ impl Catalog {
         let is_dropped = row.is_some_and(|row| row.retired) || decisions.is_dropped();
         let moved =
             if is_dropped && is_readable { self.read_move(&name, &decisions).await? } else { None };
+        let saved_move = match moved {
+            None => self.find_saved_move(row.as_ref(), creation, options).await?,
+            Some(_) => None,
+        };
+        let finished = saved_move.map(|tag| Entry { tag, ..Entry::default() });
+        let moved = moved.or(finished.filter(|_| is_dropped || row.is_none()));
         let observations = applicable
             .iter()
             .map(|found| {
@@ -224,6 +238,7 @@ impl Catalog {
             was_moved: moved.is_some(),
             is_moving: moved.is_some_and(|entry| entry.is_open),
             moved,
+            saved_move,
             has_key_values: false,
             has_saved_keys: false,
             are_keys_independent: false,
@@ -234,6 +249,23 @@ impl Catalog {
             evidence.definition = evidence.lost_parent_definition(options);
         }
         Ok(evidence)
+    }
+
+    /// Returns the store that a backup shows the sequence to have been moved to, unless this store
+    /// is that one, takes its place, or has brought the sequence back since.
+    async fn find_saved_move(
+        &self,
+        row: Option<&Row>,
+        creation: Option<Uuid>,
+        options: &RecoveryOptions,
+    ) -> Result<Option<Uuid>, Error> {
+        let saved = options.saved.iter();
+        let is_replaced = |tag| row.is_none() && saved.clone().any(|it| it.store_tag == Some(tag));
+        let current = saved.clone().filter(|it| creation.is_none() || it.created == creation);
+        match current.filter_map(|it| it.moved_to).find(|tag| !is_replaced(*tag)) {
+            Some(target) if target != self.tag().await? => Ok(Some(target)),
+            _ => Ok(None),
+        }
     }
 
     /// Reads the row and the identity in the creation record. Either may be missing.

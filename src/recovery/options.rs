@@ -19,18 +19,23 @@ pub struct SavedSequence {
     pub definition: Definition,
     /// Whether the sequence was dropped.
     pub is_dropped: bool,
-    /// Whether it was dropped by a move, so that another store has issued its IDs since.
-    pub is_moved: bool,
     /// Whether this is a per-key sequence, whose `value` has no meaning.
     pub is_per_key: bool,
     /// The sequence's identity, if it was saved.
     pub created: Option<Uuid>,
+    /// The tag of the store that it was saved from.
+    #[doc(hidden)]
+    pub store_tag: Option<Uuid>,
+    /// The tag of the store that it had been moved to.
+    #[doc(hidden)]
+    pub moved_to: Option<Uuid>,
 }
 
 impl SavedSequence {
     /// Creates a saved state.
     pub fn new(value: i64, definition: Definition, is_dropped: bool) -> Self {
-        Self { value, definition, is_dropped, is_moved: false, is_per_key: false, created: None }
+        let (created, store_tag, moved_to) = (None, None, None);
+        Self { value, definition, is_dropped, is_per_key: false, created, store_tag, moved_to }
     }
 }
 

@@ -27,12 +27,12 @@ pub enum Action {
     Restore,
     /// Brings a dropped sequence back into service.
     Revive,
-    /// Repeats a drop or a move that the row has lost, and moves the row past the evidence.
-    Drop,
     /// Ignores a sequence that was dropped or belongs to another store.
     Skip,
     /// Changes nothing until the [blockers](Plan::blockers) are resolved.
     Blocked,
+    /// Repeats a drop or a move that the row has lost, and moves the row past the evidence.
+    Drop,
 }
 
 impl Action {
@@ -187,17 +187,7 @@ impl Plan {
             return Err(Concern::NoEvidence);
         }
         self.compare_definitions(definition, options)?;
-        // Only the other store's final state shows which IDs it has issued.
-        let is_final = |saved: &SavedSequence| {
-            saved.is_dropped
-                && !saved.is_moved
-                && saved.created.is_some()
-                && saved.created != creation
-        };
-        let is_undone = options.saved.iter().any(is_final) || options.ignore_unreadable;
-        let has_left = |saved: &SavedSequence| saved.is_moved && saved.created == creation;
-        let was_moved = self.evidence.was_moved || options.saved.iter().any(has_left);
-        if options.revive && was_moved && !is_undone {
+        if options.revive && self.is_in_service_elsewhere(options) {
             return Err(self.move_state());
         }
         let stays_dropped = !options.revive && self.stays_dropped(definition, options)?;
@@ -234,6 +224,20 @@ impl Plan {
             }
             Some(_) => Action::Advance,
         })
+    }
+
+    /// Returns whether the sequence was moved, and no backup shows that the target has dropped it.
+    /// Only that final state shows which IDs the target has issued.
+    fn is_in_service_elsewhere(&self, options: &RecoveryOptions) -> bool {
+        let Evidence { saved_move, creation, .. } = self.evidence;
+        let Some(target) = self.evidence.moved_to().or(saved_move) else { return false };
+        let is_from_target = |saved: &SavedSequence| match saved.store_tag {
+            Some(tag) => tag == target,
+            // Backups of release 0.1.4 have no tag.
+            None => saved.created.is_some() && saved.created != creation,
+        };
+        let mut dropped = options.saved.iter().filter(|it| it.is_dropped && it.moved_to.is_none());
+        !dropped.any(is_from_target) && !options.ignore_unreadable
     }
 
     /// Returns the action for a dropped sequence that has a row, and is not skipped.

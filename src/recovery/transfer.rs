@@ -13,7 +13,7 @@
 use uuid::Uuid;
 
 use super::{Input, KeyAdvance, KeyValues, Plan, Recovery, RecoveryOptions};
-use crate::catalog::{Advance, Catalog, changed};
+use crate::catalog::{Advance, Catalog, Operation, changed};
 use crate::error::Error;
 use crate::evidence::{Entry, Kind, WatermarkKind};
 use crate::store::{Change, Row, StoreError, StoreErrorKind};
@@ -42,6 +42,8 @@ pub struct Transferred {
     /// Whether the target already has it, so that it is left alone.
     pub is_done: bool,
     creation: Uuid,
+    /// The store that has kept it since an earlier move, which was undone for other sequences.
+    kept_by: Option<Uuid>,
 }
 
 impl<I: Input> Transfer<I> {
@@ -89,7 +91,7 @@ impl<I: Input> Transfer<I> {
             reserve_name(target, sequence).await?;
         }
         let has_work = pending.clone().next().is_some();
-        if let Some(first) = pending.clone().find(|it| it.is_live)
+        if let Some(first) = pending.clone().next()
             && !self.source.claim(tag).await?
         {
             // The copies stay dropped, like those of any sequence that another store has taken.
@@ -100,8 +102,12 @@ impl<I: Input> Transfer<I> {
                 which has only dropped copies and can be deleted";
             return Err(blocked(&first.name, reason));
         }
-        for sequence in sequences.iter_mut().filter(|it| it.is_live) {
-            sequence.is_live = self.depart(sequence, tag).await?;
+        for sequence in &mut sequences {
+            if sequence.is_live {
+                sequence.is_live = self.depart(sequence, tag).await?;
+            } else if !sequence.is_done && sequence.kept_by.is_none() {
+                self.depart_dropped(&sequence.name, tag).await?;
+            }
         }
         if has_work {
             self.source.set_replaced(Some(tag)).await?;
@@ -144,19 +150,27 @@ impl<I: Input> Transfer<I> {
                 .with_hint("nothing was moved; give the target the same watermark options");
             return Err(target.store.refused(error));
         }
+        let replacement =
+            self.source.read_entry(Kind::Replacement, &Kind::Replacement.name()).await?;
+        let is_other = |entry: &Entry| Some(entry.tag) != tag;
+        let is_taken = replacement.filter(is_other).is_some_and(|entry| entry.is_open);
         self.sequences.clear();
         for Plan { evidence, .. } in self.recovery.plans().flat_map(|(_, plan)| plan) {
             let (Some(row), Some(creation)) = (evidence.row, evidence.creation) else { continue };
             let name = evidence.name.clone();
-            let is_live = match evidence.moved {
-                Some(entry) if Some(entry.tag) != tag => return Err(moved_elsewhere(&name)),
-                Some(_) => !evidence.decisions().was_dropped_before_move(),
-                None => !row.retired,
+            let (is_live, kept_by) = match evidence.moved {
+                None => (!row.retired, None),
+                Some(entry) if !is_other(&entry) => {
+                    (!evidence.decisions().was_dropped_before_move(), None)
+                }
+                Some(entry) if entry.is_open || is_taken => return Err(moved_elsewhere(&name)),
+                Some(entry) => (false, Some(entry.tag)),
             };
             let mut sequence =
-                Transferred { name, row, keys: 0, is_live, is_done: false, creation };
+                Transferred { name, row, keys: 0, is_live, is_done: false, creation, kept_by };
             if let Some(target) = target {
-                sequence.is_done = is_done(target, &sequence, evidence.moved).await?;
+                let moved = evidence.moved.filter(|_| kept_by.is_none());
+                sequence.is_done = is_done(target, &sequence, moved).await?;
             }
             self.sequences.push(sequence);
         }
@@ -202,6 +216,16 @@ impl<I: Input> Transfer<I> {
             .await
     }
 
+    /// Hands over a dropped sequence too, so that only the target can revive it.
+    async fn depart_dropped(&self, name: &SequenceName, tag: Uuid) -> Result<(), Error> {
+        // Without this entry, a repeated move would take the drop to be its own.
+        self.source.add_drop_entry(name).await?;
+        let depart = self.source.run(name, |Operation { protocol, deadline, .. }| async move {
+            protocol.decide(Kind::Departure, true, tag, deadline).await
+        });
+        depart.await
+    }
+
     async fn read_keys(&mut self, sequence: &Transferred) -> Result<KeyValues, Error> {
         let definition = sequence.row.definition();
         let keys = self.source.keys_unchecked(&sequence.name, definition).await?;
@@ -234,7 +258,10 @@ impl<I: Input> Transfer<I> {
             }
             sequence.keys = report.total;
         }
-        target.forget_move(name).await?;
+        match sequence.kept_by {
+            Some(store) => target.set_entry(Kind::Move, name, false, store).await?,
+            None => target.forget_move(name).await?,
+        }
         if sequence.is_live && row.is_per_key() {
             target.keys_unchecked(name, definition).await?.restore().await?;
         } else if sequence.is_live {

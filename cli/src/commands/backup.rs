@@ -58,8 +58,8 @@ impl Args {
     }
 }
 
-/// A sequence, and whether it was moved to another store.
-type Saved = (SequenceInfo, bool);
+/// A sequence, and the tag of the store that it was moved to.
+type Saved = (SequenceInfo, Option<String>);
 
 /// Returns all sequences, unless the evidence shows one of them or one of their keys to be behind.
 fn healthy_sequences(client: &Client, console: Console) -> anyhow::Result<Vec<Saved>> {
@@ -78,7 +78,7 @@ fn healthy_sequences(client: &Client, console: Console) -> anyhow::Result<Vec<Sa
         plans.iter().filter(|plan| plan.evidence.row.is_some() || plan.action != Action::Skip);
     let sequences = stored.map(|plan| {
         let info = client.wait(catalog.get(&plan.evidence.name))?;
-        Ok((info, plan.evidence.was_moved))
+        Ok((info, plan.evidence.moved_to().map(|tag| tag.to_string())))
     });
     let sequences: Vec<_> = sequences.collect::<Result<_, Error>>()?;
     if sequences.is_empty() {
@@ -97,10 +97,11 @@ fn write(
 ) -> anyhow::Result<u64> {
     let mut writer = Writer::new(BufWriter::new(output), client.store.location())?;
     let (mut keys, mut progress) = (0, Console(context.printer).progress());
-    for (sequence, is_moved) in sequences {
-        let identity = json!({ "created": sequence.created.map(|id| id.to_string()) });
-        let moved = if *is_moved { json!({ "moved": true }) } else { json!({}) };
-        writer.line(&definition::merge([status::object(sequence), identity, moved]))?;
+    let store_tag = client.wait(client.catalog().tag())?.to_string();
+    for (sequence, moved_to) in sequences {
+        let created = sequence.created.map(|id| id.to_string());
+        let origin = json!({ "created": created, "store_tag": store_tag, "moved_to": moved_to });
+        writer.line(&definition::merge([status::object(sequence), origin]))?;
         if !sequence.per_key {
             continue;
         }

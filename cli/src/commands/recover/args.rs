@@ -24,7 +24,8 @@ use crate::scan::ScanArgs;
   "dry_run":..,"definition":..,"may_be_incomplete":..,"sources":[..],
   "evidence":[{"kind":..,"source":..,"value":..,"contradicts":..}],
   "blockers":[{"id":..,"message":..}],"warnings":[{"id":..,"message":..}]}.
-action is keep, advance, restore, revive, skip or blocked. A blocked sequence causes exit code 1.
+action is keep, advance, restore, revive, drop, skip or blocked. A blocked sequence causes exit
+code 1.
 A per-key sequence has no before, after, next or evidence, and adds "per_key":true and "keys":
 null, or the counts and lists of `lseq import` plus "unchecked".
 With --publish: {"sequence":..,"published":..,"sources":[..],"blockers":[..]}."#)]

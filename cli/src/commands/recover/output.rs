@@ -89,8 +89,12 @@ fn describe_row(plan: &Plan, sources: &[Source], add: &mut impl FnMut(&str, Stri
         if evidence.row.map(|row| row.definition()) != Some(target.definition) {
             add("definition", target.definition.to_string());
         }
-        let next =
-            target.next_id().map_or("no IDs remain".to_owned(), |id| format!("next ID {id}"));
+        let is_drop = |it: &Concern| matches!(it, Concern::Dropped | Concern::Moved);
+        let next = match target.next_id() {
+            _ if plan.warnings.iter().any(is_drop) => "stays dropped".to_owned(),
+            Some(id) => format!("next ID {id}"),
+            None => "no IDs remain".to_owned(),
+        };
         add("new value", format!("{} (margin {}, {next})", target.value, target.margin));
     }
 }

@@ -174,20 +174,91 @@ fn loss_that_is_found_after_a_move_must_reach_the_new_store() {
     }
 }
 
+const REVIVE: &str = "recover orders --revive --complete --execute";
+
+/// Drops `orders` in `store`, and backs that store up to `file`.
+fn drop_and_back_up(env: &TestEnv, store: &str, file: &str) {
+    env.ok(&on("off", &format!("drop orders --yes --store sqlite:{store}")));
+    env.ok(&on("off", &format!("backup {file} --store sqlite:{store}")));
+}
+
 #[test]
-fn backup_of_a_store_that_was_moved_on_brings_nothing_back() {
+fn sequence_that_was_moved_on_returns_one_store_at_a_time() {
     let env = TestEnv::with_sequence(&["orders"]);
     env.ok(&on("off", MOVE));
     env.ok(&on("off", "move --store sqlite:new.db --to sqlite:third.db --execute"));
-    env.ok(&["backup", "new.jsonl", "--store=sqlite:new.db"]);
-    let revive = "recover orders --revive --complete --execute --from";
-    env.fails(1, "was moved", &on("off", &format!("{revive} new.jsonl")));
+    env.ok(&["backup", "moved-on.jsonl", "--store=sqlite:new.db"]);
     let last = env.ok(&["alloc", "orders", "--store=sqlite:third.db"]);
-    env.ok(&["drop", "orders", "--yes", "--store=sqlite:third.db"]);
-    env.ok(&["backup", "third.jsonl", "--store=sqlite:third.db"]);
-    env.ok(&on("off", &format!("{revive} third.jsonl")));
+    drop_and_back_up(&env, "third.db", "third.jsonl");
+    for backup in ["moved-on.jsonl", "third.jsonl"] {
+        env.fails(1, "was moved", &on("off", &format!("{REVIVE} --from {backup}")));
+    }
+    env.ok(&on("off", &format!("{REVIVE} --from third.jsonl --store sqlite:new.db")));
+    drop_and_back_up(&env, "new.db", "new.jsonl");
+    env.ok(&on("off", &format!("{REVIVE} --from new.jsonl")));
     let id = |text: &str| text.trim().parse::<i64>().unwrap();
     assert!(id(&env.ok(&["alloc", "orders"])) > id(&last));
+}
+
+#[test]
+fn only_a_backup_of_the_target_undoes_a_move() {
+    let env = TestEnv::with_sequence(&["orders"]);
+    drop_and_back_up(&env, "ids.db", "before.jsonl");
+    env.ok(&on("off", REVIVE));
+    env.ok(&on("off", MOVE));
+    env.fails(1, "was moved", &on("off", &format!("{REVIVE} --from before.jsonl")));
+    drop_and_back_up(&env, "new.db", "new.jsonl");
+    env.ok(&on("off", &format!("{REVIVE} --from new.jsonl")));
+    env.ok(&on("off", "move --to sqlite:third.db --execute"));
+    env.fails(1, "was moved", &on("off", &format!("{REVIVE} --from new.jsonl")));
+}
+
+#[test]
+fn only_the_target_can_revive_a_sequence_that_was_dropped_before_the_move() {
+    let env = TestEnv::with_sequence(&["orders"]);
+    env.ok(&on("off", "drop orders --yes"));
+    for _ in 0..2 {
+        env.ok(&on("off", MOVE));
+        env.fails(1, "dropped", &on("off", "alloc orders --store sqlite:new.db"));
+    }
+    env.fails(1, "to another store", &on("off", "move --to sqlite:third.db --execute"));
+    for command in [REVIVE, "advance orders --recreate --above 1"] {
+        env.fails(1, "was moved", &on("off", command));
+    }
+    env.ok(&on("off", &format!("{REVIVE} --store sqlite:new.db")));
+}
+
+#[test]
+fn sequence_that_another_store_has_kept_moves_as_dropped() {
+    let env = TestEnv::with_sequence(&["orders"]);
+    env.ok(&on("off", "create kept"));
+    env.ok(&on("off", MOVE));
+    drop_and_back_up(&env, "new.db", "new.jsonl");
+    env.ok(&on("off", &format!("{REVIVE} --from new.jsonl")));
+    for _ in 0..2 {
+        env.ok(&on("off", "move --to sqlite:third.db --execute"));
+    }
+    let env = env.with("LSEQ_STORE", "sqlite:third.db");
+    env.ok(&on("off", "alloc orders"));
+    env.fails(1, "dropped", &on("off", "alloc kept --create"));
+    env.fails(1, "was moved", &on("off", "recover kept --revive --complete --execute"));
+}
+
+#[test]
+fn move_in_a_backup_holds_in_a_store_that_is_recovered_from_it() {
+    for create in ["alloc orders --create", "alloc orders --key k --create"] {
+        let env = TestEnv::embedded();
+        env.ok(&on("off", create));
+        env.ok(&on("off", MOVE));
+        env.ok(&["backup", "old.jsonl"]);
+        let env = env.with("LSEQ_STORE", "sqlite:third.db");
+        env.ok(&["init"]);
+        env.fails(1, "was moved", &on("off", &format!("{REVIVE} --from old.jsonl")));
+        env.ok(&on("off", "recover --from old.jsonl --complete --execute"));
+        env.fails(1, "was moved", &on("off", REVIVE));
+        drop_and_back_up(&env, "new.db", "new.jsonl");
+        env.ok(&on("off", &format!("{REVIVE} --from new.jsonl")));
+    }
 }
 
 #[test]
