@@ -96,6 +96,8 @@ impl Catalog {
             Err(Error::Refused { .. }) if self.lacks_watermarks().await? => None,
             result => result?,
         };
+        // A restore can bring back the entry of an earlier move, so the departure names the target.
+        let entry = entry.filter(|entry| decisions.target().is_none_or(|tag| tag == entry.tag));
         let finished = decisions.target().map(|tag| Entry { tag, ..Entry::default() });
         Ok(entry.filter(|entry| !entry.tag.is_nil()).or(finished))
     }

@@ -231,13 +231,15 @@ impl Plan {
     fn is_in_service_elsewhere(&self, options: &RecoveryOptions) -> bool {
         let Evidence { saved_move, creation, .. } = self.evidence;
         let Some(target) = self.evidence.moved_to().or(saved_move) else { return false };
-        let is_from_target = |saved: &SavedSequence| match saved.store_tag {
-            Some(tag) => tag == target,
-            // Backups of release 0.1.4 have no tag.
-            None => saved.created.is_some() && saved.created != creation,
+        let is_final = |saved: &SavedSequence| {
+            saved.is_dropped
+                && saved.moved_to.is_none()
+                // Backups of release 0.1.4 have no tag.
+                && saved.store_tag.is_none_or(|tag| tag == target)
+                // A copy that the target has yet to revive keeps this store's identity.
+                && saved.created.is_some_and(|created| Some(created) != creation)
         };
-        let mut dropped = options.saved.iter().filter(|it| it.is_dropped && it.moved_to.is_none());
-        !dropped.any(is_from_target) && !options.ignore_unreadable
+        !options.saved.iter().any(is_final) && !options.ignore_unreadable
     }
 
     /// Returns the action for a dropped sequence that has a row, and is not skipped.

@@ -205,12 +205,17 @@ fn only_a_backup_of_the_target_undoes_a_move() {
     let env = TestEnv::with_sequence(&["orders"]);
     drop_and_back_up(&env, "ids.db", "before.jsonl");
     env.ok(&on("off", REVIVE));
-    env.ok(&on("off", MOVE));
-    env.fails(1, "was moved", &on("off", &format!("{REVIVE} --from before.jsonl")));
+    env.ok(&on("a", MOVE));
+    env.fails(1, "was moved", &on("a", &format!("{REVIVE} --from before.jsonl")));
+    std::fs::copy(env.path("ids.db"), env.path("old.db")).unwrap();
     drop_and_back_up(&env, "new.db", "new.jsonl");
-    env.ok(&on("off", &format!("{REVIVE} --from new.jsonl")));
-    env.ok(&on("off", "move --to sqlite:third.db --execute"));
-    env.fails(1, "was moved", &on("off", &format!("{REVIVE} --from new.jsonl")));
+    let undo = format!("{REVIVE} --from new.jsonl");
+    env.ok(&on("a", &undo));
+    env.ok(&on("a", "move --to sqlite:third.db --execute"));
+    env.fails(1, "was moved", &on("a", &undo));
+    // The restored store knows only of the first move.
+    std::fs::copy(env.path("old.db"), env.path("ids.db")).unwrap();
+    env.fails(1, "was moved", &on("a", &undo));
 }
 
 #[test]
@@ -222,10 +227,12 @@ fn only_the_target_can_revive_a_sequence_that_was_dropped_before_the_move() {
         env.fails(1, "dropped", &on("off", "alloc orders --store sqlite:new.db"));
     }
     env.fails(1, "to another store", &on("off", "move --to sqlite:third.db --execute"));
-    for command in [REVIVE, "advance orders --recreate --above 1"] {
+    env.ok(&["backup", "new.jsonl", "--store=sqlite:new.db"]);
+    env.ok(&on("off", &format!("{REVIVE} --store sqlite:new.db")));
+    let undo = format!("{REVIVE} --from new.jsonl");
+    for command in [REVIVE, &undo, "advance orders --recreate --above 1"] {
         env.fails(1, "was moved", &on("off", command));
     }
-    env.ok(&on("off", &format!("{REVIVE} --store sqlite:new.db")));
 }
 
 #[test]
