@@ -73,6 +73,7 @@ impl Decisions {
     }
 
     /// Returns the latest entry of a recovery that the sequence needed a margin in.
+    #[cfg(feature = "sqlite")]
     pub(crate) fn margin(&self) -> Option<Entry> {
         self.margin.map(|found| found.entry)
     }

@@ -25,7 +25,9 @@ pub(crate) use self::guard::{Losses, Method};
 #[cfg(feature = "sqlite")]
 pub(crate) use self::inspect::KeySource;
 pub(crate) use self::instances::Instances;
-pub(crate) use self::journal::{Entry, Journal, Kind, name_of};
+#[cfg(feature = "sqlite")]
+pub(crate) use self::journal::name_of;
+pub(crate) use self::journal::{Entry, Journal, Kind};
 pub(crate) use self::locations::{Locations, Urgency};
 pub use self::options::WatermarkOptions;
 pub use self::report::{
