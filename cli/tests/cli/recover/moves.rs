@@ -205,6 +205,7 @@ fn only_a_backup_of_the_target_undoes_a_move() {
     let env = TestEnv::with_sequence(&["orders"]);
     drop_and_back_up(&env, "ids.db", "before.jsonl");
     env.ok(&on("off", REVIVE));
+    env.ok(&on("a", "alloc orders"));
     env.ok(&on("a", MOVE));
     env.fails(1, "was moved", &on("a", &format!("{REVIVE} --from before.jsonl")));
     std::fs::copy(env.path("ids.db"), env.path("old.db")).unwrap();
