@@ -220,6 +220,26 @@ fn only_a_backup_of_the_target_undoes_a_move() {
 }
 
 #[test]
+fn move_is_undone_only_with_the_sequences_that_the_target_has_created() {
+    for (create, name) in
+        [("alloc late --create", "late"), ("alloc late --key k --create", "late:k")]
+    {
+        let env = TestEnv::with_sequence(&["orders"]);
+        env.ok(&on("off", MOVE));
+        assert_eq!(env.ok(&on("off", &format!("{create} --store sqlite:new.db"))), "1\n");
+        drop_and_back_up(&env, "new.db", "early.jsonl");
+        env.ok(&on("off", "drop late --yes --store sqlite:new.db"));
+        env.ok(&on("off", "backup new.jsonl --store sqlite:new.db"));
+        for rest in ["--from early.jsonl", "late --from early.jsonl", "--from new.jsonl"] {
+            env.fails(1, "only the new store has it", &on("off", &format!("{REVIVE} {rest}")));
+        }
+        env.fails(1, "moved to another store", &on("off", create));
+        env.ok(&on("off", &format!("{REVIVE} late --from new.jsonl")));
+        assert_eq!(env.ok(&["alloc", name]), "2\n");
+    }
+}
+
+#[test]
 fn only_the_target_can_revive_a_sequence_that_was_dropped_before_the_move() {
     let env = TestEnv::with_sequence(&["orders"]);
     env.ok(&on("off", "drop orders --yes"));
