@@ -3,11 +3,11 @@
 use super::{Automatic, Outcome};
 use crate::catalog::Catalog;
 use crate::error::Error;
-use crate::evidence::Losses;
+use crate::evidence::{FoundWatermark, Losses};
 use crate::recovery::plan::{MARGIN_IDS, margin_for, max_margin};
 use crate::recovery::{Action, Plan, RecoveryOptions};
 use crate::runtime::Tag;
-use crate::store::Row;
+use crate::store::{DurableWatermark, Row};
 use crate::values::{LamportTimestamp, SequenceName};
 
 /// How many of the latest records are searched for the largest block, on each of two days.
@@ -65,10 +65,20 @@ impl Automatic {
     }
 
     /// Moves a stopped sequence past a skip that a crash has lost, and that another client has since
-    /// repeated with a slightly different result.
+    /// repeated with the same or a slightly different result.
     pub(super) async fn pass_lost_skip(&self, name: &SequenceName) -> Result<Outcome, Error> {
         let catalog = self.catalog(0).on_fresh_handle();
-        let plan = catalog.plan_recovery(name, &RecoveryOptions::default().complete(true)).await?;
+        // S17: take what this handle has seen before reading the row.
+        let state = self.store.tracked(name);
+        let seen = state.iter().flat_map(|state| {
+            state.watermarks.evidence().into_iter().map(|it| it.row).chain(state.row())
+        });
+        let (seen, options) = (seen.collect::<Vec<_>>(), RecoveryOptions::default().complete(true));
+        let mut plan = catalog.plan_recovery(name, &options).await?;
+        if let Some(rival) = seen.into_iter().find_map(|row| unpublished_rival(&plan, row)) {
+            plan.evidence.applicable.push(rival);
+            plan = Plan::new(plan.evidence, None, &options);
+        }
         if catalog.keep_dropped(&plan).await? {
             return Ok(Outcome::Ignored);
         }
@@ -85,6 +95,17 @@ impl Automatic {
 async fn apply(catalog: &Catalog, plan: &Plan) -> Result<Outcome, Error> {
     catalog.recover(plan).await?;
     Ok(Outcome::Moved(plan.target.map_or(0, |target| target.margin)))
+}
+
+/// Returns `seen` as a watermark if a location has the same value from another attempt. A location
+/// keeps only the first of the two, so `seen` cannot be published there.
+fn unpublished_rival(plan: &Plan, seen: Row) -> Option<FoundWatermark> {
+    plan.evidence.applicable.iter().find_map(|found| {
+        let watermark = DurableWatermark::new(seen, found.watermark.instance);
+        let is_rival = watermark.position() == found.watermark.position()
+            && watermark.contradicts(Some(&found.watermark.row));
+        is_rival.then(|| FoundWatermark { watermark, ..found.clone() })
+    })
 }
 
 /// A write that a watermark shows the row to have lost.
