@@ -68,9 +68,15 @@ impl<I: Input> Recovery<I> {
             candidate.keep_error(stopped);
             outage.inspect_err(|_| candidates.clear())?;
         }
-        candidates.sort_by_key(|it| it.plan().is_ok_and(|plan| plan.evidence.is_per_key));
+        // Undoing a move lets clients create sequences again, so it comes last.
+        candidates.sort_by_key(|it| {
+            (it.undoes_move(), it.plan().is_ok_and(|plan| plan.evidence.is_per_key))
+        });
+        let first_undo = candidates.partition_point(|it| !it.undoes_move());
         for index in 0..candidates.len() {
+            let allowed = candidates[index].check_after(&candidates[..first_undo]);
             let candidate = &mut candidates[index];
+            candidate.keep_error(allowed);
             let recovered = self.recover(candidate).await;
             let outage = timeouts.check(recovered.as_ref().err());
             candidate.keep_error(recovered);

@@ -39,7 +39,7 @@ impl<I: Input> Recovery<I> {
         let unfinished = inventory.names.iter().filter(|name| self.margins.is_open(name));
         let first: BTreeSet<_> = unfinished.chain(&selected).cloned().collect();
         self.examine(&first, &selected, &inventory).await?;
-        self.check_none_left_in_target(&inventory)?;
+        self.check_new_sequences(&inventory).await?;
 
         let others: BTreeSet<_> = inventory.names.difference(&first).cloned().collect();
         if self.has_new_loss && !others.is_empty() {
@@ -50,27 +50,6 @@ impl<I: Input> Recovery<I> {
             self.candidates.sort_by(|a, b| a.name.cmp(&b.name));
         }
         Ok(())
-    }
-
-    /// Fails if undoing a move would leave out a sequence that only the target has. Clients could
-    /// then create it here, from its start.
-    fn check_none_left_in_target(&self, inventory: &Inventory) -> Result<(), Error> {
-        let returns = |it: &Candidate| {
-            it.options.revive && it.plan().is_ok_and(|plan| plan.evidence.was_moved)
-        };
-        if !self.candidates.iter().any(returns) {
-            return Ok(());
-        }
-        let is_handed_over = |name: &SequenceName| {
-            let candidate = self.candidates.iter().find(|it| it.name == *name);
-            candidate.is_some_and(|it| it.options.saved.iter().any(|saved| saved.is_dropped))
-        };
-        let is_left =
-            |name: &SequenceName| !inventory.names.contains(name) && !is_handed_over(name);
-        let Some(sequence) = self.input.names().into_iter().find(is_left) else { return Ok(()) };
-        let reason = "only the new store has it, so the move was not undone; drop it there, write \
-            a new backup, and recover it together with the other sequences";
-        Err(Error::RecoveryBlocked { sequence, reason: reason.to_owned() })
     }
 
     /// Reads which sequences an earlier run has left unfinished. Fails if a location that may know

@@ -7,6 +7,7 @@ mod gather;
 mod hosts;
 mod input;
 mod margins;
+mod undo;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

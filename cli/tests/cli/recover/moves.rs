@@ -233,9 +233,42 @@ fn move_is_undone_only_with_the_sequences_that_the_target_has_created() {
         for rest in ["--from early.jsonl", "late --from early.jsonl", "--from new.jsonl"] {
             env.fails(1, "only the new store has it", &on("off", &format!("{REVIVE} {rest}")));
         }
+        for command in ["recover", "recover late --revive"] {
+            let command = format!("{command} --from early.jsonl --complete --execute");
+            env.fails(1, "only the new store has it", &on("off", &command));
+        }
         env.fails(1, "moved to another store", &on("off", create));
         env.ok(&on("off", &format!("{REVIVE} late --from new.jsonl")));
         assert_eq!(env.ok(&["alloc", name]), "2\n");
+    }
+}
+
+#[test]
+fn old_store_creates_nothing_until_it_has_the_sequences_of_the_target() {
+    // The name sorts after `orders`.
+    for (create, name) in
+        [("alloc zones --create", "zones"), ("alloc zones --key k --create", "zones:k")]
+    {
+        let env = TestEnv::with_sequence(&["orders"]);
+        env.ok(&on("off", MOVE));
+        env.ok(&on("off", &format!("{create} --store sqlite:new.db")));
+        env.ok(&on("off", "drop zones --yes --store sqlite:new.db"));
+        drop_and_back_up(&env, "new.db", "new.jsonl");
+        let file = rusqlite::Connection::open(env.path("ids.db")).unwrap();
+        file.execute_batch(
+            "CREATE TRIGGER fail BEFORE INSERT ON counters BEGIN
+             SELECT RAISE(ABORT, 'injected failure'); END",
+        )
+        .unwrap();
+        let undo = format!("{REVIVE} zones --from new.jsonl");
+        let output = env.run(&on("off", &format!("{undo} --timeout 2s")));
+        assert!(output.contains("injected failure"), "{output}");
+        file.execute_batch("DROP TRIGGER fail").unwrap();
+        env.fails(1, "moved to another store", &on("off", "create other"));
+        assert!(!env.output(&on("off", create)).status.success());
+        env.ok(&on("off", &undo));
+        assert_eq!(env.ok(&["alloc", name]), "2\n");
+        env.ok(&on("off", "create other"));
     }
 }
 

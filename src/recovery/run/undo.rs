@@ -1,0 +1,64 @@
+//! Protects the sequences that were created in the target of a move, which its source has never had.
+//!
+//! The source creates no sequences until the first moved one returns. By then, it must have taken
+//! over these sequences, or its clients could create them again from their start.
+
+use super::candidate::Candidate;
+use super::{Input, Recovery};
+use crate::error::Error;
+use crate::evidence::Kind;
+use crate::recovery::{Action, Inventory, RecoveryOptions};
+
+impl<I: Input> Recovery<I> {
+    /// Fails if the run would leave out such a sequence while it undoes the move, or would recover
+    /// one that the target has not dropped.
+    pub(super) async fn check_new_sequences(&self, inventory: &Inventory) -> Result<(), Error> {
+        let is_undo = self.candidates.iter().any(Candidate::undoes_move);
+        for sequence in self.input.names().into_iter().filter(|it| !inventory.names.contains(it)) {
+            let is_named = self.candidates.iter().any(|it| it.name == sequence);
+            let saved = self.input.saved(&sequence, RecoveryOptions::default()).saved;
+            // As for a moved sequence, the operator can declare that the target is lost.
+            let is_final = saved.iter().any(|it| it.is_dropped) || self.options.ignore_unreadable;
+            let remedy = if is_undo && is_final && !is_named {
+                "name it together with the other sequences"
+            } else if !is_final && (is_undo || (is_named && self.is_replaced().await?)) {
+                "keep using that store or, to undo the move, drop the sequence there, write a new \
+                 backup, and recover it together with the other sequences"
+            } else {
+                continue;
+            };
+            let reason = format!("only the new store has it, so nothing was changed; {remedy}");
+            return Err(Error::RecoveryBlocked { sequence, reason });
+        }
+        Ok(())
+    }
+
+    async fn is_replaced(&self) -> Result<bool, Error> {
+        let entry = self.catalog.read_entry(Kind::Replacement, &Kind::Replacement.name()).await?;
+        Ok(entry.is_some_and(|entry| entry.is_open))
+    }
+}
+
+impl Candidate {
+    /// Returns whether the run brings this sequence back from the store that it was moved to.
+    pub(super) fn undoes_move(&self) -> bool {
+        self.options.revive && self.plan().is_ok_and(|plan| plan.evidence.was_moved)
+    }
+
+    /// Fails if this sequence would undo a move although one of `others` was not recovered.
+    pub(super) fn check_after(&self, others: &[Self]) -> Result<(), Error> {
+        let has_failed = |it: &&Self| {
+            it.is_selected && it.plan().map_or(true, |plan| plan.action == Action::Blocked)
+        };
+        match others.iter().find(has_failed).filter(|_| self.undoes_move()) {
+            Some(Self { name, .. }) => Err(Error::RecoveryBlocked {
+                sequence: self.name.clone(),
+                reason: format!(
+                    "its move was not undone, because `{name}` was not recovered; resolve that, and \
+                     run the command again"
+                ),
+            }),
+            None => Ok(()),
+        }
+    }
+}
