@@ -27,9 +27,7 @@ impl Catalog {
     pub(super) async fn spread_drop(&self, plan: &Plan) -> Result<(), Error> {
         let (catalog, evidence) = (self.for_recovery(), &plan.evidence);
         catalog.raise_to(&evidence.name, evidence.row).await?;
-        catalog.publish(plan).await?;
-        let name = &Kind::Replacement.name();
-        catalog.with_journal(|journal| journal.spread(Kind::Replacement, name)).await
+        catalog.publish(plan).await
     }
 
     /// Gives the dropped `row` a later value and wider bounds.

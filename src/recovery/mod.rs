@@ -45,6 +45,7 @@ pub use self::source::{Observation, Source, Unreadable};
 pub use self::transfer::{Transfer, Transferred};
 use crate::catalog::{Advance, Catalog};
 use crate::error::Error;
+use crate::evidence::Kind;
 use crate::store::{NoticeKind, Row};
 use crate::values::{InvalidName, SequenceName};
 
@@ -167,6 +168,10 @@ impl Catalog {
         let (catalog, decisions) = (self.for_recovery(), plan.evidence.decisions());
         let instances = &plan.evidence.instances();
         catalog.with_journal(|journal| decisions.publish(journal.of(instances), name)).await?;
+        if decisions.target().is_some() {
+            let name = &Kind::Replacement.name();
+            catalog.with_journal(|journal| journal.spread(Kind::Replacement, name)).await?;
+        }
         if rows.is_empty() && !decisions.show_loss() {
             return Ok(());
         }

@@ -334,3 +334,14 @@ fn recovery_copies_a_move_to_a_new_independent_store() {
     env.fails(1, "it was dropped", &on("off", "alloc orders"));
     env.fails(1, "moved to another store", &on("off", "create late"));
 }
+
+#[test]
+fn restored_store_creates_nothing_once_a_host_has_published_its_move() {
+    let env = TestEnv::with_sequence(&["orders"]);
+    env.ok(&on("a", "alloc orders"));
+    env.copy("ids.db", "old.db");
+    env.ok(&on("a", MOVE));
+    std::fs::copy(env.path("old.db"), env.path("ids.db")).unwrap();
+    env.ok(&on("a", "recover --publish"));
+    env.fails(1, "moved to another store", &on("off", "create late"));
+}
