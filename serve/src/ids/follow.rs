@@ -61,7 +61,21 @@ impl Ids {
         let AllocError::Ids(Error::Stopped(stop)) = &error else { return error };
         let parent = Key::split(stop.sequence.as_str()).and_then(|(name, _)| name.parse().ok());
         let mut names = parent.into_iter().chain([stop.sequence.clone()]);
-        names.find(|name| self.is_recovering(name)).map_or(error, AllocError::Recovering)
+        let recovering = names.find(|name| self.is_recovering(name));
+        let name = recovering.or_else(|| self.is_outdated(stop).then(|| stop.sequence.clone()));
+        name.map_or(error, AllocError::Recovering)
+    }
+
+    /// Returns whether the sequence has been recovered since this stop. A request publishes the
+    /// lost writes before it fails, and the recovery can finish first.
+    fn is_outdated(&self, stop: &Stop) -> bool {
+        use StopCause::{Corrupt, Gone, PlainWrite, Retired};
+        let name = stop.sequence.as_str();
+        let ordinary = self.open.get(name).map(|open| open.state());
+        let state = ordinary.or_else(|| self.per_key.get(name).map(|open| open.state()));
+        self.auto_recover
+            && !matches!(stop.cause, Retired | PlainWrite(_) | Corrupt(_) | Gone(_))
+            && state.is_some_and(|state| !matches!(state, State::Stopped { .. }))
     }
 
     /// Returns the sequences that have no generator because opening them found a stop.

@@ -470,6 +470,25 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn stop_that_a_recovery_has_overtaken_is_retryable() {
+        // Another store supplies the error of a request that started before the recovery.
+        let (memory, name) = (MemoryStore::new(), "orders".parse().unwrap());
+        let lost = StoreHandle::new(memory.clone());
+        Catalog::new(&lost).create("orders", Definition::default()).await.unwrap();
+        let orders = Sequence::open(&lost, "orders").await.unwrap();
+        memory.tamper(&name, None);
+        let stop = orders.next_id().await.unwrap_err();
+        for (auto_recover, is_retryable) in [(false, false), (true, true)] {
+            let store = ids(Options::default()).await.store.clone();
+            let ids = Ids::new(store, &Config::new(Options::default()).auto_recover(auto_recover));
+            let _follower = ids.check_store().await.unwrap();
+            ids.sequence("orders").await.unwrap();
+            let error = ids.classify(stop.clone());
+            assert_eq!(matches!(error, AllocError::Recovering(_)), is_retryable, "{error}");
+        }
+    }
+
+    #[tokio::test]
     async fn unknown_names_fail_and_are_not_cached() {
         let ids = ids(Options::default()).await;
         for name in ["ordres", "", "a\u{200b}", &"x".repeat(10_000)] {
