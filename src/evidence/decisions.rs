@@ -78,6 +78,12 @@ impl Decisions {
         self.margin.map(|found| found.entry)
     }
 
+    /// Returns whether a recovery has finished, but the store lacks the entry that says so.
+    #[cfg(feature = "sqlite")]
+    pub(crate) fn has_unpublished_recovery(&self) -> bool {
+        self.margin.is_some_and(|found| !found.entry.is_open && !found.is_in_store)
+    }
+
     pub(crate) fn is_in_doubt(&self) -> bool {
         open(self.margin).is_some()
     }

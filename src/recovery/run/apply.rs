@@ -149,7 +149,10 @@ async fn stop(catalog: &Catalog, candidate: &Candidate) -> Result<(), Error> {
     let Ok(plan) = candidate.plan() else { return Ok(()) };
     catalog.repair(plan).await?;
     let is_left = !candidate.is_included() || plan.action == Action::Blocked;
-    if is_left {
+    // A run that was killed may have closed the sequence's entry only on this host.
+    let is_finished =
+        plan.action == Action::Keep && plan.evidence.decisions().has_unpublished_recovery();
+    if is_left || is_finished {
         catalog.publish(plan).await?;
     }
     if plan.is_in_doubt || (is_left && has_unsafe_keys(plan)) {

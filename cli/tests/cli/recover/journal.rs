@@ -306,3 +306,19 @@ fn sequence_in_doubt_is_refused_until_a_recovery_finishes() {
     env.ok(&["recover", "orders", "--execute", "--incomplete", "--margin=100"]);
     assert_eq!(env.ok(&["alloc", "orders"]), "102\n");
 }
+
+#[test]
+fn repeated_recovery_closes_an_entry_that_was_closed_only_on_its_host() {
+    let env = TestEnv::with_sequence(&["orders"]);
+    env.ok(&on("a", "alloc orders"));
+    env.ok(&on("a", "recover --incomplete --execute"));
+    // The store's entry is open again, as if the run had been killed between its two writes.
+    env.execute(
+        "UPDATE watermarks SET position = position - 1,
+         watermark = replace(watermark, position || '@', (position - 1) || '@')
+         WHERE scope = 'journal/margins'",
+    );
+    env.fails(1, "has not been recovered yet", &on("off", "alloc orders"));
+    env.ok(&on("a", "recover --execute"));
+    env.ok(&on("off", "alloc orders"));
+}
