@@ -352,6 +352,6 @@ fn shows(found: &Row, row: &Row, change: Change) -> bool {
 
 /// Returns the error for a row that no longer matches its recovery plan.
 pub(crate) fn changed(name: &SequenceName) -> Error {
-    let reason = "the sequence changed during the recovery".to_owned();
+    let reason = "the sequence changed in the meantime; run the same command again".to_owned();
     Error::RecoveryBlocked { sequence: name.clone(), reason }
 }

@@ -79,9 +79,14 @@ impl Operator {
         let (winner, loser) = match (outputs[0].is_success, outputs[1].is_success) {
             (false, false) => bail!("dead end: neither of two simultaneous moves has succeeded"),
             (true, true) if !is_same_target => bail!("duplicate: two moves have succeeded"),
+            // A run that has found its work done leaves no evidence on its host.
+            (true, true) if outputs[0].stdout.contains("already in the target") => (second, first),
             (true, _) => (first, second),
             (false, true) => (second, first),
         };
+        if is_same_target && outputs.iter().any(|it| it.text.contains("same command again")) {
+            self.deployment.succeed(loser.host, commands[0].1)?;
+        }
         if !is_same_target {
             self.events.push(Event::SimultaneousMoves);
             let command = format!("alloc {counter} --store {}", loser.target);
