@@ -129,12 +129,16 @@ impl Catalog {
         self.set_replaced(None).await
     }
 
+    /// Returns the tag of the store that has replaced this one, if any.
+    pub(crate) async fn replacement(&self) -> Result<Option<Uuid>, Error> {
+        let entry = self.read_entry(Kind::Replacement, &Kind::Replacement.name()).await?;
+        Ok(entry.filter(|entry| entry.is_open).map(|entry| entry.tag))
+    }
+
     /// Declares which store has replaced this one, if any. Clients then create no sequences here.
     pub(crate) async fn set_replaced(&self, target: Option<Uuid>) -> Result<(), Error> {
         let name = &Kind::Replacement.name();
-        let is_replaced =
-            self.read_entry(Kind::Replacement, name).await?.is_some_and(|it| it.is_open);
-        if is_replaced || target.is_some() {
+        if self.replacement().await?.is_some() || target.is_some() {
             self.set_entry(Kind::Replacement, name, target.is_some(), target.unwrap_or_default())
                 .await?;
         }

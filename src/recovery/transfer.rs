@@ -150,10 +150,8 @@ impl<I: Input> Transfer<I> {
                 .with_hint("nothing was moved; give the target the same watermark options");
             return Err(target.store.refused(error));
         }
-        let replacement =
-            self.source.read_entry(Kind::Replacement, &Kind::Replacement.name()).await?;
         let is_other = |entry: &Entry| Some(entry.tag) != tag;
-        let is_taken = replacement.filter(is_other).is_some_and(|entry| entry.is_open);
+        let is_taken = self.source.replacement().await?.is_some_and(|other| Some(other) != tag);
         self.sequences.clear();
         for Plan { evidence, .. } in self.recovery.plans().flat_map(|(_, plan)| plan) {
             let (Some(row), Some(creation)) = (evidence.row, evidence.creation) else { continue };

@@ -70,9 +70,7 @@ impl Ids {
     /// lost writes before it fails, and the recovery can finish first.
     fn is_outdated(&self, stop: &Stop) -> bool {
         use StopCause::{Corrupt, Gone, PlainWrite, Retired};
-        let name = stop.sequence.as_str();
-        let ordinary = self.open.get(name).map(|open| open.state());
-        let state = ordinary.or_else(|| self.per_key.get(name).map(|open| open.state()));
+        let state = self.state(stop.sequence.as_str());
         self.auto_recover
             && !matches!(stop.cause, Retired | PlainWrite(_) | Corrupt(_) | Gone(_))
             && state.is_some_and(|state| !matches!(state, State::Stopped { .. }))

@@ -174,6 +174,12 @@ impl Ids {
         self.open.get(name).filter(|sequence| !sequence.can_reopen())
     }
 
+    /// Returns the state of a sequence of either kind if it is open and does not need reopening.
+    fn state(&self, name: &str) -> Option<State> {
+        let ordinary = self.get_open(name).map(|open| open.state());
+        ordinary.or_else(|| self.per_key.get(name).map(|open| open.state()))
+    }
+
     /// Returns the block view with this name, if any.
     pub(crate) async fn view(&self, name: &str) -> Result<Option<&View>, AllocError> {
         let Some((view, is_free)) = self.view_named(name) else { return Ok(None) };
@@ -299,9 +305,7 @@ impl Ids {
     pub(crate) async fn lookup(&self, name: &str) -> Result<SequenceInfo, AllocError> {
         let ordinary = Box::pin(async {
             let sequence = self.allowed(name)?;
-            let ordinary = self.get_open(name).map(|open| open.state());
-            let state = ordinary.or_else(|| self.per_key.get(name).map(|open| open.state()));
-            state.map_or(Ok(()), check_position)?;
+            self.state(name).map_or(Ok(()), check_position)?;
             Ok(self.catalog().get(sequence).await?)
         });
         let found = match self.split(name) {

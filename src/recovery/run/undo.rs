@@ -6,7 +6,6 @@
 use super::candidate::Candidate;
 use super::{Input, Recovery};
 use crate::error::Error;
-use crate::evidence::Kind;
 use crate::recovery::{Action, Inventory, RecoveryOptions};
 
 impl<I: Input> Recovery<I> {
@@ -21,7 +20,9 @@ impl<I: Input> Recovery<I> {
             let is_final = saved.iter().any(|it| it.is_dropped) || self.options.ignore_unreadable;
             let remedy = if is_undo && is_final && !is_named {
                 "name it together with the other sequences"
-            } else if !is_final && (is_undo || (is_named && self.is_replaced().await?)) {
+            } else if !is_final
+                && (is_undo || (is_named && self.catalog.replacement().await?.is_some()))
+            {
                 "keep using that store or, to undo the move, drop the sequence there, write a new \
                  backup, and recover it together with the other sequences"
             } else {
@@ -31,11 +32,6 @@ impl<I: Input> Recovery<I> {
             return Err(Error::RecoveryBlocked { sequence, reason });
         }
         Ok(())
-    }
-
-    async fn is_replaced(&self) -> Result<bool, Error> {
-        let entry = self.catalog.read_entry(Kind::Replacement, &Kind::Replacement.name()).await?;
-        Ok(entry.is_some_and(|entry| entry.is_open))
     }
 }
 
