@@ -78,7 +78,11 @@ fn process_info(pid: i32) -> Option<ProcessInfo> {
     // The parenthesized name can itself contain spaces and parentheses.
     let (_, fields) = stat.rsplit_once(')')?;
     let fields: Vec<&str> = fields.split_whitespace().collect();
-    let command = std::fs::read(format!("/proc/{pid}/cmdline")).ok()?;
+    // A single read, because a process that exits between two would leave a part of its command.
+    let mut command = vec![0; 1 << 17];
+    let mut file = std::fs::File::open(format!("/proc/{pid}/cmdline")).ok()?;
+    let length = std::io::Read::read(&mut file, &mut command).ok()?;
+    command.truncate(length);
     let state = fields.first()?.chars().next()?;
     let threads: u32 = fields.get(17)?.parse().ok()?;
     Some(ProcessInfo {
