@@ -209,6 +209,8 @@ impl Operation {
     /// would otherwise count as a lost drop.
     pub(super) async fn end_drop(&self) -> Result<(), Error> {
         let Position { evidence, .. } = self.protocol.position(self.deadline).await?;
+        // A run that was killed may have closed an entry only on this host.
+        self.protocol.publish_decisions(evidence.decisions.without_clones(), self.deadline).await?;
         if evidence.decisions.drop().is_some() {
             self.protocol.decide(Kind::Drop, false, Uuid::nil(), self.deadline).await?;
         }
