@@ -123,6 +123,7 @@ pub mod __private {
     pub use crate::error::Suggestion;
     pub use crate::error::exhausted::widening_hint;
     pub use crate::error::missing::KnownNames;
+    pub use crate::evidence::Declaration;
     pub use crate::handle::{AutoRecovered, Space, Volume};
     pub use crate::runtime::clock::{monotonic, since_boot};
     pub use crate::runtime::{BoxFuture, lock};
@@ -131,6 +132,7 @@ pub mod __private {
     pub use crate::store::address;
     #[cfg(feature = "cassandra")]
     pub use crate::store::cql::{Login, missing_keyspace_hint};
+    pub use crate::store::watermark::{Claim, Claimed, Claims};
     pub use crate::text;
     #[cfg(feature = "__spelling")]
     pub use crate::values::spelling;

@@ -1,5 +1,6 @@
 //! Sequence administration: create, inspect, list, advance, widen and drop.
 
+mod declare;
 mod dropping;
 mod explain;
 mod info;

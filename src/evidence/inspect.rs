@@ -74,7 +74,7 @@ impl Locations {
         if failures.iter().any(|failure| failure.origin.kind != WatermarkKind::Host) {
             return Ok(());
         }
-        self.check_registration(self.journal(deadline).except(failures)).await
+        self.check_settings(self.journal(deadline).except(failures), false).await
     }
 
     /// Fails if a configured location does not exist.

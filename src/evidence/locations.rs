@@ -1,6 +1,5 @@
 //! Reads and raises all watermark locations of a store handle concurrently.
 
-use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 
 use futures_util::future::{join, join_all};
@@ -8,6 +7,7 @@ use tokio::time::{Instant, sleep_until};
 use uuid::Uuid;
 
 use super::Instances;
+use super::declaration::Declared;
 use super::location::Location;
 use super::options::WatermarkOptions;
 use super::report::{WatermarkKind, WatermarkOrigin, WatermarkReport};
@@ -34,8 +34,7 @@ pub(crate) struct Locations {
     scope: Option<String>,
     /// The store's identity when it was last read, with its default scope.
     identity: Mutex<Option<StoreIdentity>>,
-    pub(super) is_registration_checked: AtomicBool,
-    pub(super) has_joined: AtomicBool,
+    pub(super) declared: Mutex<Declared>,
     last_raised: Mutex<Option<SequenceName>>,
     /// The sequences and keys with a scheduled background write.
     scheduled: Mutex<Vec<Arc<WatermarkState>>>,
@@ -45,19 +44,9 @@ impl Locations {
     pub(crate) fn new(store: Arc<dyn Store>, options: WatermarkOptions) -> Self {
         let own = store.watermarks().map(|own| Location::optional(WatermarkKind::Store, own));
         let all = own.map(Arc::new).into_iter().chain(options.locations).collect();
-        let (identity, is_registration_checked, has_joined, last_raised, scheduled) =
-            Default::default();
+        let (identity, declared, last_raised, scheduled) = Default::default();
         let scope = options.scope;
-        Self {
-            store,
-            all,
-            scope,
-            identity,
-            is_registration_checked,
-            has_joined,
-            last_raised,
-            scheduled,
-        }
+        Self { store, all, scope, identity, declared, last_raised, scheduled }
     }
 
     pub(crate) fn options(&self) -> WatermarkOptions {
@@ -68,6 +57,10 @@ impl Locations {
     /// Returns the store's own table.
     pub(super) fn own(&self) -> Option<&Location> {
         self.all.iter().map(AsRef::as_ref).find(|location| location.is_own())
+    }
+
+    pub(super) fn independent(&self) -> Option<&Location> {
+        self.all.iter().map(AsRef::as_ref).find(|it| it.origin.kind == WatermarkKind::Independent)
     }
 
     pub(crate) fn origins(&self) -> Vec<WatermarkOrigin> {
@@ -179,13 +172,8 @@ impl Locations {
         });
         let (instance, ancestors) = (identity.instance, instances.ancestors.clone());
         let mut report = WatermarkReport { instance, ancestors, ..Default::default() };
-        let registration = async {
-            match urgency {
-                Urgency::Reservation => self.join_registration(deadline).await,
-                Urgency::Immediate => self.check_registration(self.journal(deadline)).await,
-            }
-        };
-        let (checked, reads) = join(Box::pin(registration), join_all(reads)).await;
+        let settings = self.check_settings(self.journal(deadline), urgency == Urgency::Reservation);
+        let (checked, reads) = join(Box::pin(settings), join_all(reads)).await;
         checked?;
         for (location, read) in self.all.iter().zip(reads) {
             report.found.extend(location.found(read?));

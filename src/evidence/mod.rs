@@ -5,6 +5,7 @@
 //! whether the cluster may have lost writes that neither shows (S24).
 
 mod decisions;
+mod declaration;
 mod guard;
 mod inspect;
 mod instances;
@@ -19,6 +20,8 @@ mod state;
 mod verdict;
 
 pub(crate) use self::decisions::Decisions;
+pub(crate) use self::declaration::DECLARATION_LIFETIME;
+pub use self::declaration::Declaration;
 pub(crate) use self::guard::{Guard, Ticket};
 #[cfg(feature = "sqlite")]
 pub(crate) use self::guard::{Losses, Method};

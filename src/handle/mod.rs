@@ -31,8 +31,8 @@ pub(crate) use self::sequence_state::SequenceState;
 pub use self::volume::{Space, Volume};
 use crate::error::Error;
 use crate::evidence::{
-    Guard, Locations, Urgency, WatermarkFailure, WatermarkKind, WatermarkOptions, WatermarkOrigin,
-    WatermarkReport,
+    Declaration, Guard, Locations, Urgency, WatermarkFailure, WatermarkKind, WatermarkOptions,
+    WatermarkOrigin, WatermarkReport,
 };
 use crate::runtime::{Backoff, ClientRng, Clock, OsClock, OsEntropy, deadline, lock};
 use crate::store::{Row, Store, StoreError, StoreFuture};
@@ -174,7 +174,13 @@ impl StoreHandle {
     /// Fails if the store requires an independent store or a scope that this handle does not use.
     #[doc(hidden)]
     pub async fn check_independent_store(&self, deadline: Instant) -> Result<(), StoreError> {
-        self.0.locations.check_registration(self.0.locations.journal(deadline)).await
+        self.0.locations.check_settings(self.0.locations.journal(deadline), false).await
+    }
+
+    /// Returns the store's protection, as of this handle's last check or use of a sequence.
+    #[doc(hidden)]
+    pub fn declaration(&self) -> Declaration {
+        self.0.locations.declaration()
     }
 
     /// Makes clients that start from now on use this handle's independent store, and fails if the

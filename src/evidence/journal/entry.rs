@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
-use crate::evidence::WatermarkKind;
+use crate::evidence::{Declaration, WatermarkKind};
 use crate::runtime::{Clock as _, OsClock};
 use crate::store::{DurableWatermark, NodeStatus, Row, StoreIdentity};
 use crate::values::{LamportTimestamp, SequenceName};
@@ -38,6 +38,11 @@ pub(crate) enum Kind {
     Registered,
     /// Named likewise. The tag identifies the scope that all clients must use.
     Scope,
+    /// [Single](Self::name). Open once an operator has chosen a protection. See
+    /// [`Entry::to_declaration`].
+    Protection,
+    /// [Single](Self::name). Servers keep raising its time, so that they notice a restore.
+    Heartbeat,
 }
 
 /// The locations that keep a kind of entry.
@@ -49,6 +54,10 @@ enum Place {
     Everywhere,
     /// The store's own scope names the instance too.
     EverywhereByInstance,
+    /// In the independent store, the scope names no instance, so the entry outlasts the tables.
+    EverywhereForAllInstances,
+    /// Likewise, but not on the host.
+    BothStores,
 }
 
 impl Kind {
@@ -66,6 +75,8 @@ impl Kind {
             Self::Registration => ("journal/independent", Place::Everywhere),
             Self::Registered => ("journal/independent", Place::Independent),
             Self::Scope => ("journal/scopes", Place::Independent),
+            Self::Protection => ("journal/protection", Place::EverywhereForAllInstances),
+            Self::Heartbeat => ("journal/heartbeat", Place::BothStores),
         }
     }
 
@@ -73,10 +84,18 @@ impl Kind {
     pub(super) fn scope(self, location: WatermarkKind, store: &StoreIdentity) -> Option<String> {
         let ((prefix, place), StoreIdentity { scope, instance }) = (self.layout(), store);
         match (place, location) {
-            (Place::Store | Place::Everywhere, WatermarkKind::Store)
+            (Place::Store, WatermarkKind::Store)
             | (Place::Independent, WatermarkKind::Independent) => Some(prefix.to_owned()),
-            (Place::Store | Place::Independent, _) => None,
-            (_, WatermarkKind::Store) => Some(format!("{prefix}/{instance}/")),
+            (Place::Store | Place::Independent, _) | (Place::BothStores, WatermarkKind::Host) => {
+                None
+            }
+            (Place::EverywhereByInstance, WatermarkKind::Store) => {
+                Some(format!("{prefix}/{instance}/"))
+            }
+            (_, WatermarkKind::Store) => Some(prefix.to_owned()),
+            (Place::EverywhereForAllInstances | Place::BothStores, WatermarkKind::Independent) => {
+                Some(format!("{prefix}/{scope}"))
+            }
             _ => Some(format!("{prefix}/{instance}/{scope}")),
         }
     }
@@ -114,7 +133,7 @@ pub(crate) struct Entry {
 
 impl Entry {
     /// Returns an entry that replaces `previous`, whose writer's clock may have been ahead.
-    pub(super) fn after(previous: Option<Self>, is_open: bool, tag: Uuid) -> Self {
+    pub(in crate::evidence) fn after(previous: Option<Self>, is_open: bool, tag: Uuid) -> Self {
         let next = previous.map_or(0, |previous| previous.time.saturating_add(1));
         Self { time: now().max(next), is_open, tag }
     }
@@ -130,6 +149,21 @@ impl Entry {
         let sync_period =
             if self.is_open { Duration::ZERO } else { NodeStatus::DEFAULT_SYNC_PERIOD };
         NodeStatus { started: self.time, seen: self.time, sync_period }
+    }
+
+    /// Returns the tag that declares [`Declaration::Skip`].
+    pub(in crate::evidence) fn skip_tag(allows_keys: bool) -> Uuid {
+        Uuid::from_u128(1 + u128::from(allows_keys))
+    }
+
+    /// Returns the protection that this entry declares. Any tag but those of
+    /// [`skip_tag`](Self::skip_tag) names a registration, so an unknown one refuses the client.
+    pub(in crate::evidence) fn to_declaration(self) -> Declaration {
+        match self.tag.as_u128() {
+            _ if !self.is_open => Declaration::None,
+            tag @ (1 | 2) => Declaration::Skip { allows_keys: tag == 2 },
+            _ => Declaration::Independent,
+        }
     }
 
     /// Returns the time since the entry last changed.

@@ -39,7 +39,7 @@ pub(crate) struct Found {
     /// Whether it may come from a clone of this store rather than from its past.
     pub(crate) may_be_from_clone: bool,
     pub(super) is_in_store: bool,
-    is_everywhere: bool,
+    pub(super) is_everywhere: bool,
 }
 
 /// What one location has for one store instance.
@@ -89,7 +89,15 @@ impl<'a> Journal<'a> {
         }
         let latest = |is_clone| {
             let group = stored.iter().filter(|it| instances.may_be_clone(it.instance) == is_clone);
-            group.filter_map(|it| it.entry).max()
+            // Clients with different independent stores must agree on which one is required.
+            let wins_tie = |it: &Stored| {
+                it.location == WatermarkKind::Store
+                    && matches!(kind, Kind::Registration | Kind::Protection)
+            };
+            let ranked = group.filter_map(|it| {
+                it.entry.map(|entry| (entry.time, entry.is_open, wins_tie(it), entry))
+            });
+            ranked.max().map(|(.., entry)| entry)
         };
         let (own, foreign) = (latest(false), latest(true));
         let stops = |entry: &Entry| entry.is_open && own.is_none_or(|own| !own.is_open);

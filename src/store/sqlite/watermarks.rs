@@ -8,8 +8,8 @@ use uuid::Uuid;
 use super::SqliteStore;
 use super::failure::Failure;
 use super::tables::{self, has_table};
-use crate::store::watermark::OWN_SCOPE;
 use crate::store::watermark::key_scope::{SCAN_PAGE, key_scope, stored_name};
+use crate::store::watermark::{Claim, Claimed, Claims, OWN_SCOPE};
 use crate::store::{
     Change, DurableWatermark, Row, Store, StoreFuture, Swapped, Upkeep, WatermarkStore,
 };
@@ -87,6 +87,15 @@ fn select(connection: &Connection, sql: &str, values: impl Params) -> Result<Vec
     Ok(statement.query_map(values, |row| row.get(0))?.collect::<Result<_, _>>()?)
 }
 
+fn read(
+    connection: &Connection,
+    scope: &str,
+    name: &SequenceName,
+) -> Result<Vec<DurableWatermark>, Failure> {
+    let sql = "SELECT watermark FROM watermarks WHERE scope = ?1 AND name = ?2";
+    select(connection, sql, (scope, name.as_str()))?.iter().map(|text| Ok(text.parse()?)).collect()
+}
+
 fn scan(
     connection: &Connection,
     scope: &str,
@@ -117,10 +126,7 @@ impl WatermarkStore for SqliteStore {
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<DurableWatermark>> {
         let (scope, name) = (scope.to_owned(), name.clone());
-        self.read_transaction(deadline, move |db| {
-            let sql = "SELECT watermark FROM watermarks WHERE scope = ?1 AND name = ?2";
-            select(db, sql, (&scope, name.as_str()))?.iter().map(|text| Ok(text.parse()?)).collect()
-        })
+        self.read_transaction(deadline, move |db| read(db, &scope, &name))
     }
 
     fn raise_watermark<'a>(
@@ -132,6 +138,10 @@ impl WatermarkStore for SqliteStore {
     ) -> StoreFuture<'a, ()> {
         let (scope, name) = (scope.to_owned(), name.clone());
         self.write_transaction(deadline, move |db| raise(db, &scope, &name, &watermark))
+    }
+
+    fn claims(&self) -> Option<&dyn Claims> {
+        Some(self)
     }
 
     fn list_watermarks<'a>(
@@ -158,5 +168,25 @@ impl WatermarkStore for SqliteStore {
 
     fn upkeep(&self) -> Upkeep {
         Upkeep::Transactional
+    }
+}
+
+impl Claims for SqliteStore {
+    fn claim<'a>(&'a self, claim: &'a Claim<'a>, deadline: Instant) -> StoreFuture<'a, Claimed> {
+        let &Claim { scope, name, from, watermark, ref reads } = claim;
+        let (scope, name) = (scope.to_owned(), name.clone());
+        let reads: Vec<_> =
+            reads.iter().map(|(scope, name)| (scope.clone(), (*name).clone())).collect();
+        // SQLite has one writer at a time, so the reads need not wait for the commit.
+        self.write_transaction(deadline, move |db| {
+            let has_passed = |old: &DurableWatermark| {
+                old.lineage() == watermark.lineage() && old.position() > from
+            };
+            if read(db, &scope, &name)?.iter().any(has_passed) {
+                return Ok(None);
+            }
+            raise(db, &scope, &name, &watermark)?;
+            reads.iter().map(|(scope, name)| read(db, scope, name).map(Some)).collect()
+        })
     }
 }

@@ -1,5 +1,6 @@
 //! The storage of durable watermarks: their trait, their stored form, and the host directory.
 
+mod claim;
 mod directory;
 pub(crate) mod key_scope;
 mod log;
@@ -8,6 +9,7 @@ mod value;
 use tokio::time::Instant;
 use uuid::Uuid;
 
+pub use self::claim::{Claim, Claimed, Claims};
 pub use self::directory::WatermarkDirectory;
 #[cfg(fuzzing)]
 pub use self::log::check_compaction;
@@ -96,6 +98,12 @@ pub trait WatermarkStore: Send + Sync {
     /// and independent locations are always [`Upkeep::Immediate`].
     fn upkeep(&self) -> Upkeep {
         Upkeep::Immediate
+    }
+
+    /// Returns this location if it has a conditional write.
+    #[doc(hidden)]
+    fn claims(&self) -> Option<&dyn Claims> {
+        None
     }
 
     /// Returns this location if it is a directory, whose volume can be monitored.
