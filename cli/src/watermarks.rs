@@ -31,8 +31,8 @@ pub(crate) struct WatermarkFlags {
 }
 
 impl WatermarkFlags {
-    /// Makes [`apply`](Self::apply) ignore every location but a SQL database, whose table
-    /// `lseq init` creates. The others may not exist yet.
+    /// Makes [`apply`](Self::apply) ignore the host directory, and accept `off` as the independent
+    /// store.
     pub(crate) fn for_init(self) -> Self {
         Self { is_for_init: true, ..self }
     }
@@ -44,14 +44,25 @@ impl WatermarkFlags {
         mut settings: Settings,
     ) -> Result<Settings, Failure> {
         let url = resolve("store", self.watermark_store.as_ref(), config.watermark_store.as_ref());
+        let scope =
+            resolve("scope", self.watermark_scope.as_ref(), config.watermark_scope.as_ref())?;
+        let mut options = WatermarkOptions::default().scope(scope.unwrap_or_default());
         if self.is_for_init {
-            if let Ok(Some(url)) = url {
-                settings.watermarks.is_independent_off = url.eq_ignore_ascii_case("off");
-                settings.watermarks.independent = sql_database(&url, settings.timeout())?;
+            settings.watermarks.options = options;
+            match url {
+                Ok(Some(url)) if url.eq_ignore_ascii_case("off") => {
+                    settings.watermarks.is_independent_off = true
+                }
+                Ok(Some(url)) => {
+                    let store = Settings::other(&url, "watermark", settings.timeout).ok();
+                    let store = store.map(|store| Independent::Store(Box::new(store)));
+                    settings.watermarks.independent =
+                        sql_database(&url, settings.timeout())?.or(store);
+                }
+                _ => {}
             }
             return Ok(settings);
         }
-        let mut options = WatermarkOptions::default();
         let directory = |path| Arc::new(WatermarkDirectory::new(path));
         match resolve("dir", self.watermark_dir.as_ref(), config.watermark_dir.as_ref())? {
             Some(off) if off.eq_ignore_ascii_case("off") => {}
@@ -66,9 +77,7 @@ impl WatermarkFlags {
                 None => settings.watermarks.lacks_state_dir = true,
             },
         }
-        let scope =
-            resolve("scope", self.watermark_scope.as_ref(), config.watermark_scope.as_ref())?;
-        settings.watermarks.options = options.scope(scope.unwrap_or_default());
+        settings.watermarks.options = options;
         if let Some(url) = url? {
             let independent = if let Some(database) = sql_database(&url, settings.timeout())? {
                 database

@@ -152,7 +152,8 @@ impl Operation {
         let (protocol, deadline, mut retry) =
             (&self.protocol, self.deadline, Retry::until(self.deadline));
         loop {
-            let Position { row: found, evidence, stop } = protocol.position(deadline).await?;
+            let Position { row: found, evidence, stop } =
+                protocol.repaired_position(deadline).await?;
             let row = self.existing().await?;
             // The watermark links the entry to the sequence after a restore into new tables.
             protocol.raise_unmoved(&row, deadline).await?;
@@ -180,6 +181,12 @@ impl Operation {
             }
             let found = found.map(|row| row.changed(Change::Retire));
             let rollback = match stop.map(|stop| stop.cause.clone()) {
+                // S29: only watermarks that are read after the entry was written are final.
+                None if protocol.locations.claims() => {
+                    let position =
+                        protocol.position(deadline).await.map_err(Error::after_change)?;
+                    position.evidence.verdict(Some(&last)).problem(Some(&last))
+                }
                 Some(StopCause::Retired) => {
                     evidence.verdict(found.as_ref()).problem(found.as_ref())
                 }

@@ -169,7 +169,15 @@ impl Catalog {
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
         self.run(name, |operation| async move {
-            let (info, stop) = operation.info().await?;
+            let mut read = operation.info().await;
+            let is_lost = matches!(
+                read,
+                Ok((_, Some(_))) | Err(Error::Stopped(_) | Error::NotAdopted { .. })
+            );
+            if is_lost && operation.protocol.repair(operation.deadline).await?.is_some() {
+                read = operation.info().await;
+            }
+            let (info, stop) = read?;
             stop.map_or(Ok(info), |stop| Err(stop.into()))
         })
         .await
@@ -256,8 +264,12 @@ impl Catalog {
     /// Fails unless clients would accept the sequence after `advance`. Repeats a drop that the row
     /// has lost, so that a recreation gives the sequence a new identity.
     async fn prepare_advance(&self, operation: &Operation, advance: Advance) -> Result<(), Error> {
-        let (name, position) =
-            (operation.protocol.name(), operation.protocol.position(operation.deadline).await?);
+        let (protocol, name) = (&operation.protocol, operation.protocol.name());
+        let position = if advance.dry_run {
+            protocol.position(operation.deadline).await?
+        } else {
+            protocol.repaired_position(operation.deadline).await?
+        };
         operation.check_passes_evidence(&position, advance)?;
         let verdict = position.evidence.verdict(position.row.as_ref());
         if advance.recreate.is_none() || !matches!(verdict, Verdict::Dropped(_) | Verdict::DropLost)

@@ -49,8 +49,8 @@ impl Operation {
         {
             return Ok((row, true));
         }
+        let Position { evidence, .. } = self.protocol.repaired_position(self.deadline).await?;
         let row = self.existing().await?;
-        let Position { evidence, .. } = self.protocol.position(self.deadline).await?;
         if evidence.verdict(Some(&row)) == Verdict::DropLost {
             return Err(self.stopped(StopCause::Retired));
         }

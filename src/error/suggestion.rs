@@ -17,6 +17,8 @@ use crate::values::Definition;
 #[expect(missing_docs, reason = "`line` shows the command of each variant")]
 pub enum Suggestion<'a> {
     Init,
+    Protect,
+    AllowUnsafeKeys,
     // Holds the number of nodes in each datacenter.
     CreateKeyspace(&'a BTreeMap<String, u32>),
     Adopt,
@@ -70,6 +72,8 @@ impl Suggestion<'_> {
         let arguments = match *self {
             Self::Init => "init".to_owned(),
             Self::CreateKeyspace(nodes) => format!("init {}", replication(nodes)),
+            Self::Protect => "init --protection skip".to_owned(),
+            Self::AllowUnsafeKeys => "init --protection skip --allow-unsafe-keys".to_owned(),
             Self::Adopt => "init --adopt".to_owned(),
 
             Self::Create(name) => on("create", name),

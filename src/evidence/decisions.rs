@@ -51,6 +51,17 @@ impl Decisions {
         all.any(|found| found.entry.is_open && !found.is_in_store)
     }
 
+    /// Returns whether `entry` shows a drop or a revival since these decisions were read.
+    pub(super) fn precede_drop(&self, entry: Entry) -> bool {
+        self.drop.is_none_or(|found| found.latest < entry)
+    }
+
+    /// Returns whether the journal shows neither a drop nor a revival.
+    #[cfg(feature = "sqlite")]
+    pub(crate) fn was_never_dropped(&self) -> bool {
+        self.drop.is_none()
+    }
+
     /// Returns the entry of a drop that no revival has followed.
     pub(crate) fn drop(&self) -> Option<Entry> {
         open(self.drop)

@@ -68,6 +68,11 @@ impl Locations {
         lock(&self.declared).entry.map(Entry::to_declaration).unwrap_or_default()
     }
 
+    /// Returns whether the declared independent store was at `url`.
+    pub(crate) fn is_declared_at(&self, url: &str) -> bool {
+        lock(&self.declared).entry.is_some_and(|entry| entry.tag.as_u64_pair().0 == crc(url))
+    }
+
     /// Returns whether ranges must be claimed in the independent store (S29).
     pub(crate) fn claims(&self) -> bool {
         self.declaration() == Declaration::Independent

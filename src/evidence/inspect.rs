@@ -40,6 +40,7 @@ impl Locations {
             }
         }
         self.check_complete(&report.failures, deadline).await?;
+        report.is_claimed = self.claims();
         Ok(report)
     }
 

@@ -8,7 +8,7 @@ pub(crate) struct Instances {
     /// The instance in which the sequence was opened.
     pub(super) current: Uuid,
     /// `current`, and every instance that is linked to it.
-    pub(super) related: Vec<Uuid>,
+    pub(crate) related: Vec<Uuid>,
     /// Those that the store descends from, as its own watermarks show.
     pub(super) ancestors: Vec<Uuid>,
 }

@@ -10,8 +10,8 @@ use tokio::time::Instant;
 
 use super::report::{FoundWatermark, WatermarkFailure, WatermarkKind, WatermarkOrigin};
 use crate::runtime::lock;
-use crate::store::watermark::OWN_SCOPE;
 use crate::store::watermark::key_scope::key_scope;
+use crate::store::watermark::{Claim, Claimed, OWN_SCOPE};
 use crate::store::{
     DurableWatermark, StoreError, StoreErrorKind, StoreIdentity, Upkeep, WatermarkStore,
 };
@@ -104,6 +104,15 @@ impl Location {
     ) -> Result<(), StoreError> {
         let raise = self.store.raise_watermark(scope, name, watermark, deadline);
         self.request("write", &self.writes_resume, raise).await
+    }
+
+    pub(super) async fn claim(
+        &self,
+        claim: &Claim<'_>,
+        deadline: Instant,
+    ) -> Result<Claimed, StoreError> {
+        let claims = self.store.claims().ok_or_else(super::registration::wrong_store)?;
+        self.request("write", &self.writes_resume, claims.claim(claim, deadline)).await
     }
 
     /// Fails if this location is required but has not been created. An empty response would

@@ -22,6 +22,8 @@ use crate::values::SequenceName;
 pub(crate) enum Urgency {
     /// Follows the [`Upkeep`] of each location.
     Reservation,
+    /// Like `Reservation`, for a range that the independent store already has.
+    Claimed,
     /// Contacts every location.
     Immediate,
 }
@@ -175,6 +177,7 @@ impl Locations {
         let settings = self.check_settings(self.journal(deadline), urgency == Urgency::Reservation);
         let (checked, reads) = join(Box::pin(settings), join_all(reads)).await;
         checked?;
+        report.is_claimed = self.claims();
         for (location, read) in self.all.iter().zip(reads) {
             report.found.extend(location.found(read?));
         }
@@ -249,17 +252,27 @@ impl Locations {
         let identity = &self.identity_of(state, deadline).await?;
         let (name, watermark) = (&state.name, DurableWatermark::new(*row, identity.instance));
         *lock(&self.last_raised) = Some(state.parent_name().unwrap_or(name).clone());
+        let is_claimed = urgency == Urgency::Claimed;
+        let is_ordered = is_claimed || self.claims();
+        if is_ordered && !is_claimed {
+            // S30: a watermark that is ahead of the independent store must prove a loss there.
+            self.raise_independent(state, row, parent_row, deadline).await?;
+        }
+        let is_done = |it: &Location| {
+            is_ordered && self.independent().is_some_and(|done| done.origin == it.origin)
+        };
         // One failure does not cancel the other writes.
-        let writes = join_all(self.all.iter().map(|location| async move {
-            match (urgency, location.upkeep()) {
-                (Urgency::Reservation, Upkeep::Transactional) => Ok(()),
-                (Urgency::Reservation, Upkeep::Coalesced) if self.defer(state, watermark) => Ok(()),
-                _ => {
-                    let scope = location.scope(identity, state.parent_name());
-                    location.raise(&scope, name, watermark, deadline).await
+        let writes =
+            join_all(self.all.iter().filter(|it| !is_done(it)).map(|location| async move {
+                match (urgency == Urgency::Immediate, location.upkeep()) {
+                    (false, Upkeep::Transactional) => Ok(()),
+                    (false, Upkeep::Coalesced) if self.defer(state, watermark) => Ok(()),
+                    _ => {
+                        let scope = location.scope(identity, state.parent_name());
+                        location.raise(&scope, name, watermark, deadline).await
+                    }
                 }
-            }
-        }));
+            }));
         let Some(parent) = &state.parent else { return writes.await.into_iter().collect() };
         parent.set_last_key(KeyWatermark { name: name.clone(), watermark });
         let (own, parent) =
@@ -269,7 +282,7 @@ impl Locations {
 
     /// Gives every location the watermark of a parent row. After a restore, it tells which
     /// sequences have keys there, and which store instances those belong to.
-    async fn raise_parent(
+    pub(super) async fn raise_parent(
         &self,
         identity: &StoreIdentity,
         parent: &WatermarkState,

@@ -4,6 +4,7 @@
 //! other decisions beside them (S27). `verdict.rs` compares a row with both. `guard.rs` knows
 //! whether the cluster may have lost writes that neither shows (S24).
 
+mod claims;
 mod decisions;
 mod declaration;
 mod guard;
@@ -19,6 +20,7 @@ mod restarts;
 mod state;
 mod verdict;
 
+pub(crate) use self::claims::CLAIM_WAIT;
 pub(crate) use self::decisions::Decisions;
 pub(crate) use self::declaration::DECLARATION_LIFETIME;
 pub use self::declaration::Declaration;

@@ -31,8 +31,8 @@ impl Locations {
             return Ok(());
         }
         if journal.read(Kind::Registered, name).await?.is_none() {
-            let url = self.independent().map(|it| crc(&it.origin.location));
-            let is_lost = url == Some(registration.tag.as_u64_pair().0);
+            let is_lost =
+                self.independent().is_some_and(|it| self.is_declared_at(&it.origin.location));
             return Err(if is_lost { lost_store() } else { wrong_store() });
         }
         if reserves {

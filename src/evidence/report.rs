@@ -94,6 +94,8 @@ pub struct WatermarkReport {
     pub instance: Uuid,
     /// Earlier instances that the store's own watermarks show, and which it therefore descends from.
     pub(super) ancestors: Vec<Uuid>,
+    /// Whether ranges are claimed, so that everything in the independent store applies (S29).
+    pub(super) is_claimed: bool,
     /// The journal's entries for the sequence, if they were read.
     pub(crate) decisions: Decisions,
 }
@@ -156,7 +158,12 @@ impl WatermarkReport {
     /// Returns the current instance, and those that share an identity with `row` or with each
     /// other. A recovery gives a sequence a new identity, so the link may be indirect.
     fn related_instances(&self, row: Option<&Row>) -> Vec<Uuid> {
-        let mut instances = vec![self.instance];
+        let claimed = self
+            .found
+            .iter()
+            .filter(|it| self.is_claimed && it.origin.kind == WatermarkKind::Independent);
+        let mut instances: Vec<_> =
+            claimed.map(|it| it.watermark.instance).chain([self.instance]).collect();
         let mut identities = Vec::from_iter(row.and_then(|row| row.created));
         loop {
             let known = (instances.len(), identities.len());

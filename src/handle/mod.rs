@@ -198,6 +198,12 @@ impl StoreHandle {
         self.retry_read(&rng, deadline, || Box::pin(locations.register(tag, deadline))).await
     }
 
+    /// Returns whether the [declaration](Self::declaration) names an independent store at `url`.
+    #[doc(hidden)]
+    pub fn is_declared_at(&self, url: &str) -> bool {
+        self.0.locations.is_declared_at(url)
+    }
+
     pub(crate) fn has_independent_store(&self) -> bool {
         self.watermark_origins().iter().any(|origin| origin.kind == WatermarkKind::Independent)
     }

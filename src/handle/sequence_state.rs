@@ -296,6 +296,25 @@ impl SequenceState {
         }
     }
 
+    /// Continues from a repaired `row`, whose node and identity may be new (S30).
+    pub(crate) fn continue_from(&self, row: Row) {
+        let mut progress = self.lock();
+        let known = progress.known;
+        progress.known = Some(known.map_or(row, |known| most_advanced(row, known)));
+        drop(progress);
+        self.set_per_key(row.is_per_key() || row.is_key());
+        // S14: the sequence may have been recreated beyond IDs that another system has taken.
+        if known.is_some_and(|known| known.created != row.created) && !row.definition().is_strict()
+        {
+            self.raise_floor(row.timestamp.value, &row);
+        }
+    }
+
+    /// Returns whether [`check_read`](Self::check_read) would find that the store has lost writes.
+    pub(crate) fn shows_loss(sent: Option<&Row>, found: Option<&Row>) -> bool {
+        sent.is_some_and(|seen| found.is_none_or(|found| contradiction(seen, found).is_some()))
+    }
+
     /// Raises the last known position to `row`, which must come from a SERIAL read or an applied write (S4).
     pub(crate) fn raise(&self, row: Row) {
         self.lock().raise(row);

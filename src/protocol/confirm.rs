@@ -28,6 +28,15 @@ impl Protocol {
         retry.add_doubt("the write was applied, but the confirming read failed");
         let sent = self.state.row();
         let found = self.read_unchecked(retry).await?;
+        if self
+            .repair_if_lost(sent.as_ref(), found.as_ref(), retry.deadline)
+            .await
+            .map_err(Error::after_change)?
+            .is_some()
+        {
+            // S29: the claim decides who owns the range.
+            return Ok(());
+        }
         let found = self.state.check_confirmation(target, sent.as_ref(), found)?;
         Ok(self.check_write_times(&found)?)
     }

@@ -149,8 +149,8 @@ impl Protocol {
         self.check_stop()?;
         let evidence = self.read_evidence(Urgency::Immediate, &mut Retry::until(deadline)).await?;
         let row = self.read_key_unchecked(deadline).await?;
-        self.propagate_stop(self.check_evidence(&evidence, Some(&row)), deadline).await?;
-        Ok((row, evidence))
+        let checked = self.repair_or_stop(&evidence, row, deadline).await;
+        Ok((self.propagate_stop(checked, deadline).await?, evidence))
     }
 
     /// Fails if this sequence, or the per-key sequence that it belongs to, has stopped (S5).

@@ -14,6 +14,8 @@
 //!    be applied, and retry from the row just read.
 //!
 //! If the row is ever missing or behind what the client has seen, the client stops permanently.
+//! If the store has declared an independent store, the client repairs the row instead, and owns IDs
+//! only once it has also claimed them there.
 //!
 //! Uniqueness depends on the rules below. `docs/design.md` explains why each is needed, and code
 //! cites the rules it relies on.
@@ -48,6 +50,10 @@
 //! | S26 | With an independent store, a sequence continues from its watermarks | `recovery/automatic/`, `evidence/registration.rs` |
 //! | S27 | A drop, a move or an unfinished recovery in the journal stops a sequence, whatever its row shows | `evidence/journal/`, `protection/decisions.rs`, `catalog/dropping.rs` |
 //! | S28 | Of several simultaneous moves, one proceeds | `recovery/claim.rs` |
+//! | S29 | With a declared independent store, IDs are used only after a conditional write there | `protection/claim.rs`, `evidence/claims.rs` |
+//! | S30 | A client then repairs a row that has lost writes, unless both databases have | `protection/repair.rs` |
+//! | S31 | Servers refill an independent store that has lost writes | `recovery/reconcile.rs`, `recovery/heartbeat.rs` |
+//! | S32 | Every client obeys the protection that the store declares | `evidence/declaration.rs` |
 
 mod await_turn;
 mod confirm;
@@ -144,7 +150,15 @@ impl Protocol {
             let attempt = match self.attempt(&old.row, new, &mut retry, &mut pending).await {
                 Ok(Attempt::Ours) => {
                     let confirmed = Row { timestamp: new, ..old.row };
-                    protection.before_issue(&confirmed, deadline).await.map(|()| Attempt::Ours)
+                    let owned = protection.before_issue(&old.row, &confirmed, deadline).await;
+                    owned.map(|is_owned| {
+                        if is_owned {
+                            return Attempt::Ours;
+                        }
+                        retry
+                            .add_doubt("the write was applied, but its range could not be claimed");
+                        Attempt::ReadAgain
+                    })
                 }
                 other => other,
             };
@@ -190,7 +204,9 @@ impl Protocol {
             Ok(Swapped::Applied) => {
                 self.outage.succeeded(&self.state);
                 // S1: the first proof of ownership. S4: an applied write raises the position.
-                if !self.state.check_write(row, moved)? {
+                if self.repairs() {
+                    self.state.raise(moved);
+                } else if !self.state.check_write(row, moved)? {
                     retry.add_doubt(
                         "the write was applied, but a later value was observed before its \
                          response arrived",
@@ -217,7 +233,7 @@ impl Protocol {
                 self.counts.conflicts.fetch_add(1, Ordering::Relaxed);
                 self.turns.lost(began.elapsed(), &self.rng);
                 let found = found.inspect(|found| self.turns.saw(found.node, &self.rng));
-                // S1: never claim a write that was reported as not applied.
+                // S1: never use a write that was reported as not applied.
                 Ok(match found.and_then(|found| hinted(row, found)) {
                     Some(row) => Attempt::NotOurs { row },
                     None => Attempt::ReadAgain,
@@ -244,7 +260,7 @@ impl Protocol {
             return Ok(Attempt::ReadAgain);
         }
         self.counts.unknown.fetch_add(1, Ordering::Relaxed);
-        // S3: the write may have been applied. Read the row, and claim the range only under S1.
+        // S3: the write may have been applied. Read the row, and use the range only under S1.
         let found = self.read_row(retry).await?;
         if found.timestamp == target {
             // S1: the second proof of ownership, a serial read of this attempt's UUID and value.
@@ -252,7 +268,7 @@ impl Protocol {
             self.confirm_parent(retry.deadline).await?;
             return Ok(Attempt::Ours);
         }
-        // S3: the write may still be applied later, so this attempt is never claimed.
+        // S3: the write may still be applied later, so this attempt is never used.
         Ok(Attempt::NotOurs { row: found })
     }
 
@@ -260,12 +276,24 @@ impl Protocol {
     async fn read_row(&self, retry: &mut Retry) -> Result<Row, Error> {
         let sent = self.state.row();
         let found = self.read_unchecked(retry).await?;
-        let row = self.state.check_read(sent.as_ref(), found)?;
+        let row = self.check_read(sent.as_ref(), found, retry.deadline).await?;
         // The writer of the first row that a client reads may be long gone.
         if sent.is_some_and(|sent| sent.timestamp != row.timestamp) {
             self.turns.saw(row.timestamp.node, &self.rng);
         }
         Ok(row)
+    }
+
+    async fn check_read(
+        &self,
+        sent: Option<&Row>,
+        found: Option<Row>,
+        deadline: Instant,
+    ) -> Result<Row, Error> {
+        match self.repair_if_lost(sent, found.as_ref(), deadline).await? {
+            Some(repaired) => Ok(repaired),
+            None => Ok(self.state.check_read(sent, found)?),
+        }
     }
 
     /// Reads the row without checking it against the known row.
@@ -318,7 +346,7 @@ impl Protocol {
         let sent = self.state.row();
         match self.read_unchecked(&mut retry).await? {
             None if sent.is_none() => Ok(None),
-            found => Ok(Some(self.state.check_read(sent.as_ref(), found)?)),
+            found => Ok(Some(self.check_read(sent.as_ref(), found, deadline).await?)),
         }
     }
 }

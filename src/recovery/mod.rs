@@ -11,6 +11,8 @@ mod claim;
 mod concern;
 mod dropped;
 mod evidence;
+#[cfg(feature = "sqlite")]
+mod heartbeat;
 mod inventory;
 mod key_report;
 #[cfg(feature = "sqlite")]
@@ -18,6 +20,8 @@ mod keys;
 mod options;
 mod parent;
 mod plan;
+#[cfg(feature = "sqlite")]
+mod reconcile;
 mod records;
 #[cfg(feature = "sqlite")]
 mod run;

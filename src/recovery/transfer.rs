@@ -2,7 +2,7 @@
 //!
 //! A sequence is never in service in both stores. Each step can be repeated:
 //!
-//! 1. Register the source's independent store in the target.
+//! 1. Give the target the source's protection and independent store.
 //! 2. Create each sequence in the target as dropped, so that no client creates it from its start,
 //!    and record there that it must not be revived yet.
 //! 3. Claim the source for this target, so that no move to another one proceeds.
@@ -15,7 +15,7 @@ use uuid::Uuid;
 use super::{Input, KeyAdvance, KeyValues, Plan, Recovery, RecoveryOptions};
 use crate::catalog::{Advance, Catalog, Operation, changed};
 use crate::error::Error;
-use crate::evidence::{Entry, Kind, WatermarkKind};
+use crate::evidence::{Declaration, Entry, Kind, WatermarkKind};
 use crate::store::{Change, Row, StoreError, StoreErrorKind};
 use crate::values::SequenceName;
 
@@ -81,6 +81,10 @@ impl<I: Input> Transfer<I> {
         let tag = target.tag().await?;
         let mut sequences = self.sequences.clone();
         let pending = sequences.iter().filter(|it| !it.is_done);
+        let declaration = self.source.store.declaration();
+        if declaration != Declaration::None && !target.store.locations().claims() {
+            target.declare(declaration).await?;
+        }
         if self.needs_independent_store().await? {
             let id = target.begin().await?.0.attempt()?;
             let locations = target.store.locations();
@@ -138,6 +142,9 @@ impl<I: Input> Transfer<I> {
     }
 
     async fn check(&mut self, target: Option<&Catalog>) -> Result<(), Error> {
+        self.source
+            .with_journal(|it| self.source.store.locations().check_settings(it, false))
+            .await?;
         let tag = match target {
             Some(target) => Some(target.tag().await?),
             None => None,
@@ -179,7 +186,8 @@ impl<I: Input> Transfer<I> {
         for (index, sequence) in self.sequences.clone().iter().enumerate() {
             let mut values = None;
             if sequence.row.is_per_key() {
-                self.sequences[index].keys = values.insert(self.read_keys(sequence).await?).total();
+                self.sequences[index].keys =
+                    values.insert(self.read_keys(sequence, None).await?).total();
             }
             if let Some(target) = target.filter(|_| sequence.is_done) {
                 check_caught_up(target, sequence, values).await?;
@@ -190,7 +198,7 @@ impl<I: Input> Transfer<I> {
 
     async fn needs_independent_store(&self) -> Result<bool, Error> {
         let entry = self.source.read_entry(Kind::Registration, &Kind::Registration.name()).await?;
-        Ok(entry.is_some_and(|entry| entry.is_open))
+        Ok(entry.is_some_and(|entry| entry.is_open) || self.source.store.locations().claims())
     }
 
     /// Drops a sequence in the source. Returns `false` if an operator has dropped it first.
@@ -224,10 +232,37 @@ impl<I: Input> Transfer<I> {
         depart.await
     }
 
-    async fn read_keys(&mut self, sequence: &Transferred) -> Result<KeyValues, Error> {
+    /// Returns the final value of a dropped sequence, and the watermarks of its keys. S29: the store
+    /// may have lost a claimed range since the move began.
+    async fn read_claims(
+        &mut self,
+        sequence: &Transferred,
+    ) -> Result<(i64, Option<KeyValues>), Error> {
+        let (row, definition) = (sequence.row, sequence.row.definition());
+        if !self.source.store.locations().claims() {
+            return Ok((row.timestamp.value, None));
+        }
+        let (mut evidence, mut keys) = (self.source.evidence(&sequence.name).await?, None);
+        if row.is_per_key() {
+            let keys = keys.insert(KeyValues::new(definition)?);
+            self.source.read_key_watermarks(&mut evidence, keys, |_, _| ()).await?;
+        }
+        if let Some(unreadable) = evidence.unreadable.first() {
+            return Err(blocked(&sequence.name, &format!("{unreadable}; run the move again")));
+        }
+        let claimed = evidence.applicable.iter().map(|found| found.watermark.row.timestamp.value);
+        Ok((claimed.fold(row.timestamp.value, |a, b| definition.furthest(a, b)), keys))
+    }
+
+    /// Adds the stored keys to those that are `known`.
+    async fn read_keys(
+        &mut self,
+        sequence: &Transferred,
+        known: Option<KeyValues>,
+    ) -> Result<KeyValues, Error> {
         let definition = sequence.row.definition();
         let keys = self.source.keys_unchecked(&sequence.name, definition).await?;
-        let mut values = KeyValues::new(definition)?;
+        let mut values = known.map_or_else(|| KeyValues::new(definition), Ok)?;
         match values.add_stored(&keys, self.recovery.input().progress()).await? {
             Some(problem) => Err(blocked(&sequence.name, &problem)),
             None => Ok(values),
@@ -244,10 +279,11 @@ impl<I: Input> Transfer<I> {
         };
         sequence.row = row;
         let definition = super::evidence::widen(copy.definition(), row.definition());
-        let value = definition.furthest(copy.timestamp.value, row.timestamp.value);
+        let (claimed, values) = self.read_claims(sequence).await?;
+        let value = definition.furthest(copy.timestamp.value, claimed);
         target.advance_dropped(name, copy, value, definition).await?;
         if row.is_per_key() {
-            let mut values = self.read_keys(sequence).await?;
+            let mut values = self.read_keys(sequence, values).await?;
             let keys = target.keys_unchecked(name, definition).await?;
             let advance = KeyAdvance::default().max_jump(u64::MAX);
             let report = values.advance(&keys, advance, self.recovery.input().progress()).await?;

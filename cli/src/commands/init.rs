@@ -1,17 +1,19 @@
 //! `lseq init`
 
+mod protection;
 #[cfg(feature = "migrate")]
 mod watermarks;
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
-use lamport_seq::__private::Suggestion;
+use lamport_seq::__private::{Declaration, Suggestion};
 use lamport_seq::Error;
 use lamport_seq::store::cql::{CqlStore, Replication, Schema, SchemaPlan};
 use lamport_seq_doctor::before_use;
 use serde_json::json;
 
+use self::protection::ProtectionArgs;
 use crate::client::{self, Runner};
 use crate::context::Context;
 use crate::exit::Exit;
@@ -35,9 +37,9 @@ const FIRST_SEQUENCE_NOTE: &str = if cfg!(feature = "migrate") {
 /// unchanged. A step that times out is retried until --timeout, which is two minutes by default.
 ///
 /// If --watermark-store names a PostgreSQL, MySQL or MariaDB database, also creates the table
-/// `lseq_watermarks` there, and reports that on standard error. Clients that start without that
-/// database are then refused. `--watermark-store off` lifts this requirement: stop every client
-/// first, and see docs/reference/lost-writes.md.
+/// `lseq_watermarks` there, fills it from the store, and reports that on standard error. Clients
+/// without that database are then refused. `--watermark-store off` lifts this requirement: stop
+/// every client first, and see docs/reference/lost-writes.md.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"With --json:
   {"statement":"CQL","dry_run":..} for each statement.
@@ -45,6 +47,8 @@ For SQLite: {"file":..,"created":..}."#)]
 pub(crate) struct Args {
     #[command(flatten)]
     replication: ReplicationArgs,
+    #[command(flatten)]
+    protection: ProtectionArgs,
     /// Write missing creation records, and adopt an existing `counters` table with the columns
     /// (name text, node uuid, value bigint)
     #[arg(long)]
@@ -85,41 +89,33 @@ impl ReplicationArgs {
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let mut settings = context.settings()?;
-        // The store is initialized without its watermark store, which may not be ready yet.
-        #[cfg_attr(not(feature = "migrate"), expect(unused_variables, reason = "never SQL"))]
+        let wanted = self.protection.resolve(&settings)?;
+        // The store is initialized without its independent store, which may not be ready yet.
         let independent = settings.watermarks.independent.take();
+        // Checked first, so that an unsuitable database is refused before anything changes.
         #[cfg(feature = "migrate")]
-        if let Some(crate::settings::Independent::Sql(database)) = independent {
-            let runner = context.runner(settings.timeout.unwrap_or(TIMEOUT))?;
-            // Checked first, so that an unsuitable database is refused before anything changes.
-            let table = watermarks::Table::inspect(database, runner)?;
-            self.store(context, settings.clone(), true)?;
-            if self.dry_run {
-                table.create(context.printer, true)?;
-            } else {
-                table.register(&context.connect_with(settings, false)?, context.printer)?;
+        let table = match &independent {
+            Some(crate::settings::Independent::Sql(database)) => {
+                let runner = context.runner(settings.timeout.unwrap_or(TIMEOUT))?;
+                Some(watermarks::Table::inspect(database.clone(), runner)?)
             }
-            return Ok(Exit::Done);
+            _ => None,
+        };
+        match settings.url.strip_prefix("sqlite:") {
+            Some(path) => self.file(context, settings.clone(), Path::new(path))?,
+            None => self.tables(context, &settings, wanted)?,
         }
-        let unregisters = settings.watermarks.is_independent_off && !self.dry_run;
-        self.store(context, settings.clone(), unregisters)?;
-        if unregisters {
-            let client = context.connect_with(settings, false)?;
-            client.wait(client.store.register_independent_store(client.timeout()))?;
-            context.printer.note("clients no longer need an independent store");
+        #[cfg(feature = "migrate")]
+        if let Some(table) = table {
+            if !self.dry_run {
+                table.check_allowed(&context.connect_with(settings.clone(), false)?)?;
+            }
+            table.create(context.printer, self.dry_run)?;
+        }
+        if !self.dry_run {
+            protection::apply(context, settings, independent, wanted)?;
         }
         Ok(Exit::Done)
-    }
-
-    /// Initializes the store. `has_more` says that a change concerning the watermark store may follow.
-    fn store(&self, context: &Context, settings: Settings, has_more: bool) -> anyhow::Result<()> {
-        match settings.url.strip_prefix("sqlite:") {
-            Some(path) => {
-                let path = PathBuf::from(path);
-                self.file(context, settings, &path)
-            }
-            None => self.tables(context, &settings, has_more),
-        }
     }
 
     fn file(&self, context: &Context, settings: Settings, path: &Path) -> anyhow::Result<()> {
@@ -149,7 +145,12 @@ impl Args {
         Ok(())
     }
 
-    fn tables(&self, context: &Context, settings: &Settings, has_more: bool) -> anyhow::Result<()> {
+    fn tables(
+        &self,
+        context: &Context,
+        settings: &Settings,
+        wanted: Option<Declaration>,
+    ) -> anyhow::Result<()> {
         let runner = context.runner(settings.timeout.unwrap_or(TIMEOUT))?;
         let store = client::cluster(&runner, settings)?;
         let schema = runner.wait(Schema::inspect(&store, runner.remaining()))?;
@@ -164,9 +165,10 @@ impl Args {
             }
             error => anyhow::Error::from(error),
         })?;
-        for warning in warnings(&runner, &store, replication, &plan)? {
+        for warning in warnings(&runner, &store, replication, &plan, wanted)? {
             context.printer.warning(&on_the_same_store(&warning, context));
         }
+        let has_more = wanted.is_some() || settings.watermarks.is_independent_off;
         self.apply(context, &runner, &schema, &plan, has_more)
     }
 
@@ -271,13 +273,20 @@ fn warnings(
     store: &CqlStore,
     replication: Option<&Replication>,
     plan: &SchemaPlan,
+    protection: Option<Declaration>,
 ) -> Result<Vec<String>, Error> {
     // Replication may be omitted only on a single-node cluster.
     let planned = replication.unwrap_or(&Replication::Everywhere(1));
     let planned = makes_keyspace(plan).then_some(planned);
     let findings = runner.wait(before_use(store, planned, runner.remaining()))?;
+    let covered: &[_] = match protection.unwrap_or_default() {
+        Declaration::Independent => &["commitlog-periodic", "paxos-v1", "vnode-topology"],
+        Declaration::Skip { .. } => &["commitlog-periodic"],
+        Declaration::None => &[],
+    };
     let mut warnings: Vec<_> = findings
         .into_iter()
+        .filter(|finding| !covered.contains(&finding.id))
         .map(|finding| one_line(&format!("{}\n{}", finding.problem, finding.how)))
         .collect();
     // One unreadable table produces the same finding for several checks.

@@ -41,7 +41,7 @@ pub(crate) enum Kind {
     /// [Single](Self::name). Open once an operator has chosen a protection. See
     /// [`Entry::to_declaration`].
     Protection,
-    /// [Single](Self::name). Servers keep raising its time, so that they notice a restore.
+    /// Named after a small number. Servers keep raising its time, so that they notice a restore.
     Heartbeat,
 }
 
@@ -81,7 +81,11 @@ impl Kind {
     }
 
     /// Returns the scope of these entries in a location, or `None` if it keeps none.
-    pub(super) fn scope(self, location: WatermarkKind, store: &StoreIdentity) -> Option<String> {
+    pub(in crate::evidence) fn scope(
+        self,
+        location: WatermarkKind,
+        store: &StoreIdentity,
+    ) -> Option<String> {
         let ((prefix, place), StoreIdentity { scope, instance }) = (self.layout(), store);
         match (place, location) {
             (Place::Store, WatermarkKind::Store)
@@ -182,7 +186,7 @@ impl Entry {
         DurableWatermark::new(row, Uuid::nil())
     }
 
-    pub(super) fn decode(kind: Kind, watermark: &DurableWatermark) -> Self {
+    pub(in crate::evidence) fn decode(kind: Kind, watermark: &DurableWatermark) -> Self {
         let LamportTimestamp { value, node: tag } = watermark.row.timestamp;
         match kind {
             Kind::Skip => Self { time: value, is_open: false, tag },

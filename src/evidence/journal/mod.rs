@@ -38,6 +38,8 @@ pub(crate) struct Found {
     pub(crate) entry: Entry,
     /// Whether it may come from a clone of this store rather than from its past.
     pub(crate) may_be_from_clone: bool,
+    /// The latest entry that was read, even if it does not count.
+    pub(super) latest: Entry,
     pub(super) is_in_store: bool,
     pub(super) is_everywhere: bool,
 }
@@ -109,6 +111,7 @@ impl<'a> Journal<'a> {
         });
         Ok(Some(Found {
             entry,
+            latest: stored.iter().filter_map(|it| it.entry).fold(entry, Entry::max),
             may_be_from_clone: foreign.is_some(),
             is_in_store: lacking.clone().all(|it| it.location != WatermarkKind::Store),
             is_everywhere: lacking.next().is_none(),
@@ -125,6 +128,16 @@ impl<'a> Journal<'a> {
             Ok::<_, StoreError>(entry.map(|entry| (*id, entry.to_node())))
         });
         Ok(try_join_all(reads).await?.into_iter().flatten().collect())
+    }
+
+    /// Returns whether every location has `entry` or a later one.
+    pub(crate) async fn has_kept(
+        self,
+        kind: Kind,
+        name: &SequenceName,
+        entry: Entry,
+    ) -> Result<bool, StoreError> {
+        Ok(self.fetch(kind, name).await?.1.iter().all(|it| it.entry >= Some(entry)))
     }
 
     /// Returns the entries of one kind in the store's own table.

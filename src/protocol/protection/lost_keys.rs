@@ -72,6 +72,10 @@ impl Protocol {
         &self,
         deadline: Instant,
     ) -> Result<Option<(KeyWatermark, Arc<Stop>)>, Error> {
+        // S30: each key is repaired when it is used.
+        if self.repairs() {
+            return Ok(None);
+        }
         let read = || Box::pin(self.locations.recent_keys(&self.state.watermarks, deadline)) as _;
         let keys: Vec<(KeyWatermark, bool)> =
             self.retry_locations(&mut Retry::until(deadline), read).await?;

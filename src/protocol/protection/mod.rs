@@ -2,14 +2,17 @@
 //!
 //! This file checks (S17) and raises (S18) the watermarks around a reservation. `position.rs`
 //! applies the verdict, `decisions.rs` uses the journal (S27), `publish.rs` tells other clients
-//! of a loss (S19), and `follow/` listens to them (S20).
+//! of a loss (S19), and `follow/` listens to them (S20). If the store has declared an independent
+//! store, `claim.rs` claims each range there (S29), and `repair.rs` repairs lost writes (S30).
 
+mod claim;
 mod decisions;
 mod flush;
 mod follow;
 mod lost_keys;
 mod position;
 mod publish;
+mod repair;
 
 use futures_util::future::try_join;
 use tokio::time::Instant;
@@ -40,11 +43,21 @@ pub(super) struct Protection<'a> {
     evidence: WatermarkReport,
     /// The state of the cluster before the latest attempt, if the client watches it (S24).
     ticket: Option<Ticket>,
+    /// When the latest attempt began.
+    began: Instant,
+    wait: Option<claim::Wait>,
 }
 
 impl<'a> Protection<'a> {
     pub(super) fn new(protocol: &'a Protocol, purpose: Purpose) -> Self {
-        Self { protocol, purpose, evidence: WatermarkReport::default(), ticket: None }
+        Self {
+            protocol,
+            purpose,
+            evidence: WatermarkReport::default(),
+            ticket: None,
+            began: Instant::now(),
+            wait: None,
+        }
     }
 
     /// Returns the row to write from, which is behind neither the last known position (S4) nor,
@@ -64,6 +77,11 @@ impl<'a> Protection<'a> {
             // S17: read before every attempt, because the retries can span a crash.
             self.refresh_evidence(&start.row, retry).await?;
             start = self.compare(start, retry).await?;
+            if self.yields_to_claim(&start.row, retry.deadline).await {
+                start.is_fresh = false;
+                continue;
+            }
+            self.began = Instant::now();
             // S24: a write on top of a skip would make other clients skip again.
             if self.is_undisturbed(retry).await? {
                 return Ok(start);
@@ -87,12 +105,24 @@ impl<'a> Protection<'a> {
             return Ok(Start { row, ..start });
         }
         let row = protocol.read_row(retry).await?;
-        protocol.check_evidence(&self.evidence, Some(&row))?;
-        Ok(Start::fresh(row))
+        Ok(Start::fresh(protocol.repair_or_stop(&self.evidence, row, retry.deadline).await?))
+    }
+
+    /// Records a confirmed write from `old` to `row`, and returns whether the client owns its IDs.
+    pub(super) async fn before_issue(
+        &self,
+        old: &Row,
+        row: &Row,
+        deadline: Instant,
+    ) -> Result<bool, Error> {
+        if self.purpose == Purpose::Reserve && self.protocol.locations.claims() {
+            return Box::pin(self.claim(old, row, deadline)).await.map_err(Error::after_change);
+        }
+        self.raise(row, deadline).await.map(|()| true)
     }
 
     /// Raises the durable watermarks to a confirmed row. S18: if that fails, the range is burned.
-    pub(super) async fn before_issue(&self, row: &Row, deadline: Instant) -> Result<(), Error> {
+    async fn raise(&self, row: &Row, deadline: Instant) -> Result<(), Error> {
         let urgency = match self.purpose {
             Purpose::Reserve => Urgency::Reservation,
             Purpose::Operator => Urgency::Immediate,
@@ -153,6 +183,9 @@ impl Protocol {
         let is_open = self.state.row().is_some();
         // S17: read the watermarks first, or a concurrent reservation would look like a loss.
         let evidence = self.read_evidence(Urgency::Immediate, &mut Retry::until(deadline)).await?;
+        if let Some(row) = self.repair(deadline).await? {
+            return Ok(Some(row));
+        }
         let found = self.find(deadline).await;
         let known = self.state.row();
         let evidence = self.attribute(evidence, known.as_ref(), is_open, deadline).await;

@@ -29,14 +29,7 @@ impl Protocol {
     /// Reads the row and compares it with the evidence. Writes nothing, and stops no generator
     /// because of lost writes.
     pub(crate) async fn position(&self, deadline: Instant) -> Result<Position, Error> {
-        let (is_open, mut retry) = (self.state.row().is_some(), Retry::until(deadline));
-        // S17: read the watermarks first, or a concurrent reservation would look like lost writes.
-        let mut evidence = self.read_evidence(Urgency::Immediate, &mut retry).await?;
-        let row = self.read_unchecked(&mut retry).await?;
-        if self.parent.is_none() {
-            evidence = self.attribute(evidence, row.as_ref(), is_open, deadline).await?;
-            evidence.decisions = self.read_decisions(deadline).await?;
-        }
+        let (row, evidence) = self.read_position(deadline).await?;
         let mut stop = self.compare(&evidence, row.as_ref());
         if evidence.verdict(row.as_ref()) == Verdict::DropLost {
             // A client also sees a drop that is in progress, so only an operator gets this advice.
@@ -47,6 +40,30 @@ impl Protocol {
             stop = self.lost_recent_key(deadline).await?.map(|(_, stop)| stop);
         }
         Ok(Position { row, evidence, stop })
+    }
+
+    /// Like [`position`](Self::position), but first repairs the row if that is possible (S30).
+    pub(crate) async fn repaired_position(&self, deadline: Instant) -> Result<Position, Error> {
+        let position = self.position(deadline).await?;
+        if position.stop.is_some() && self.repair(deadline).await?.is_some() {
+            return self.position(deadline).await;
+        }
+        Ok(position)
+    }
+
+    pub(super) async fn read_position(
+        &self,
+        deadline: Instant,
+    ) -> Result<(Option<Row>, WatermarkReport), Error> {
+        let (is_open, mut retry) = (self.state.row().is_some(), Retry::until(deadline));
+        // S17: read the watermarks first, or a concurrent reservation would look like lost writes.
+        let mut evidence = self.read_evidence(Urgency::Immediate, &mut retry).await?;
+        let row = self.read_unchecked(&mut retry).await?;
+        if self.parent.is_none() {
+            evidence = self.attribute(evidence, row.as_ref(), is_open, deadline).await?;
+            evidence.decisions = self.read_decisions(deadline).await?;
+        }
+        Ok((row, evidence))
     }
 
     /// Returns the loss that a listed row shows. A listing may be stale, so a contradiction is

@@ -11,7 +11,7 @@ use crate::values::{Key, SequenceName};
 
 impl Catalog {
     /// Adds the keys' watermarks to `values`, and notes in `evidence` what each location held.
-    pub(super) async fn read_key_watermarks(
+    pub(in crate::recovery) async fn read_key_watermarks(
         &self,
         evidence: &mut Evidence,
         values: &mut KeyValues,

@@ -47,6 +47,17 @@ impl DurableWatermark {
         is_behind && is_ascending(&self.row) == is_ascending(row)
     }
 
+    /// Returns whether this watermark covers IDs that `row` has yet to reserve.
+    pub(crate) fn is_beyond(&self, row: &Row) -> bool {
+        self.has_reached(row) && self.row.timestamp.value != row.timestamp.value
+    }
+
+    /// Returns whether this watermark covers every ID that `row` has reserved.
+    pub(crate) fn has_reached(&self, row: &Row) -> bool {
+        is_ascending(&self.row) == is_ascending(row)
+            && !row.definition().is_beyond(row.timestamp.value, self.row.timestamp.value)
+    }
+
     /// Adds this watermark to those of a sequence, keeping only the furthest one for each store
     /// instance and sequence identity. Returns whether `stored` changed.
     pub fn merge_into(self, stored: &mut Vec<Self>) -> bool {

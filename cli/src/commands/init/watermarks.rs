@@ -1,8 +1,8 @@
-//! Creates and registers the table of a watermark store in PostgreSQL, MySQL or MariaDB.
+//! Creates the table of a watermark store in PostgreSQL, MySQL or MariaDB.
 
 use std::sync::Arc;
 
-use lamport_seq::store::{StoreError, StoreErrorKind, WatermarkOptions, WatermarkStore as _};
+use lamport_seq::store::{StoreError, StoreErrorKind, WatermarkStore as _};
 use lamport_seq_migrate::__private::SqlWatermarks;
 use tokio::time::Instant;
 
@@ -27,19 +27,16 @@ impl Table {
         Ok(Self { exists, database, runner })
     }
 
-    /// Creates the table if it is missing, and makes the clients of the store use it. Fails if they
-    /// use another one.
-    pub(super) fn register(&self, client: &Client, printer: Printer) -> anyhow::Result<()> {
-        if !self.exists {
-            let deadline = Instant::now() + self.runner.timeout;
-            let message = format!("cannot use {}", self.database.watermark_location());
-            let checked = client.wait(client.store.check_independent_store(deadline));
-            checked.map_err(|error| failure(message, Exit::Unavailable, error))?;
+    /// Fails if the table is missing because the store's clients use another database.
+    pub(super) fn check_allowed(&self, client: &Client) -> Result<(), Failure> {
+        let (url, deadline) =
+            (self.database.watermark_location(), Instant::now() + self.runner.timeout);
+        match client.wait(client.store.check_independent_store(deadline)) {
+            Err(error) if !self.exists && !client.store.is_declared_at(&url) => {
+                Err(failure(format!("cannot use {url}"), Exit::Unavailable, error))
+            }
+            _ => Ok(()),
         }
-        self.create(printer, false)?;
-        let options = WatermarkOptions::default().independent(self.database.clone());
-        let store = client.store.with_watermarks(options);
-        Ok(client.wait(store.register_independent_store(self.runner.timeout))?)
     }
 
     /// Creates the table if it is missing. Standard output is reserved for the store itself.

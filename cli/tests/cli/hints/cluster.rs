@@ -137,3 +137,27 @@ pub(super) fn live_skipped_sequences(case: &Case) {
     let (_, report) = shell(&live.env, &command);
     assert!(report.contains("1001 sequences") && !report.contains("random batch"), "{report}");
 }
+
+/// Returns an initialized keyspace on nodes that can lose writes.
+fn default_cluster() -> Live {
+    let live = Live::new();
+    let _schema_lock = lock_schema();
+    succeed(&live.env, "lseq init --rf 1");
+    live
+}
+
+pub(super) fn stock_unprotected_cluster(case: &Case) {
+    let (env, danger) = (&default_cluster().env, "danger  commitlog-periodic");
+    let report = fail(env, "lseq doctor");
+    assert_contains!(report, danger);
+    case.follow(env, &report, Suggestion::Protect, &[]);
+    let (_, report) = shell(env, "lseq doctor");
+    assert!(!report.contains(danger), "{report}");
+}
+
+pub(super) fn stock_unsafe_keys(case: &Case) {
+    let env = &default_cluster().env;
+    succeed(env, "lseq create tickets --per-key && lseq init --protection skip");
+    case.follow(env, &fail(env, "lseq alloc tickets:acme"), Suggestion::AllowUnsafeKeys, &[]);
+    assert_eq!(next(env, "tickets:acme"), 1);
+}

@@ -41,6 +41,8 @@ cases! {
         #[ignore = "sources: needs PostgreSQL"] recovery::sources_missing_watermark_table;
     CreateKeyspace => cluster::too_many_replicas,
         #[ignore = "live: needs a Cassandra cluster"] cluster::live_missing_keyspace;
+    Protect => #[ignore = "stock: needs a default Cassandra node"] cluster::stock_unprotected_cluster;
+    AllowUnsafeKeys => #[ignore = "stock: needs a default Cassandra node"] cluster::stock_unsafe_keys;
     Adopt => recovery::lost_creation_record;
 
     Create => sequences::missing_sequence;

@@ -1,0 +1,108 @@
+//! Declares how a store is protected against lost writes, and fills its independent store.
+
+use lamport_seq::__private::Declaration;
+use lamport_seq::Error;
+use tokio::time::Instant;
+
+use crate::context::Context;
+use crate::exit::Exit;
+use crate::failure::Failure;
+use crate::key_report::counted;
+use crate::progress::Progress;
+use crate::settings::{Independent, Settings};
+
+#[derive(Debug, clap::Args)]
+pub(super) struct ProtectionArgs {
+    /// How every client must deal with lost writes; see docs/guarantee.md [default: `independent`
+    /// if --watermark-store names a SQL server, otherwise unchanged]
+    #[arg(long, value_name = "KIND", value_enum)]
+    protection: Option<Protection>,
+    /// With `--protection skip`, accept that a crash can repeat the numbers of keys
+    #[arg(long, requires = "protection")]
+    allow_unsafe_keys: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+enum Protection {
+    /// Claim every range in the independent store
+    Independent,
+    /// Skip ahead after a crash of the cluster
+    Skip,
+    /// Leave it to the settings of each client
+    Off,
+}
+
+impl ProtectionArgs {
+    /// Returns the protection that the operator has chosen, if any.
+    pub(super) fn resolve(&self, settings: &Settings) -> Result<Option<Declaration>, Failure> {
+        let (is_sql, is_file) = match &settings.watermarks.independent {
+            Some(Independent::Store(store)) => (false, store.url.starts_with("sqlite:")),
+            independent => (independent.is_some(), false),
+        };
+        match self.protection {
+            Some(Protection::Skip) => Ok(Some(Declaration::Skip { allows_keys: self.allow_unsafe_keys })),
+            _ if self.allow_unsafe_keys => Err(Failure::usage("--allow-unsafe-keys applies only to `--protection skip`").hint("nothing was changed; omit that option")),
+            Some(Protection::Independent) if !is_sql && !is_file => Err(Failure::usage("this protection needs an independent store in PostgreSQL, MySQL, MariaDB or SQLite").hint("nothing was changed; set LSEQ_WATERMARK_STORE to the URL of one")),
+            Some(Protection::Independent) => Ok(Some(Declaration::Independent)),
+            Some(Protection::Off) => Ok(Some(Declaration::None)),
+            None => Ok(is_sql.then_some(Declaration::Independent)),
+        }
+    }
+}
+
+/// Declares the `wanted` protection in an initialized store, whose `settings` lack `independent`.
+pub(super) fn apply(
+    context: &Context,
+    mut settings: Settings,
+    independent: Option<Independent>,
+    mut wanted: Option<Declaration>,
+) -> anyhow::Result<()> {
+    if settings.watermarks.is_independent_off {
+        let client = context.connect_with(settings.clone(), false)?;
+        client.wait(client.store.register_independent_store(client.timeout()))?;
+        context.printer.note("clients no longer need an independent store");
+    }
+    if let Some(Independent::Store(file)) = &independent {
+        if wanted.is_none() {
+            // A file that was declared earlier is filled again. The check only reads the declaration.
+            let client = context.connect_with(settings.clone(), false)?;
+            drop(
+                client
+                    .wait(client.store.check_independent_store(Instant::now() + client.timeout())),
+            );
+            wanted = Some(client.store.declaration()).filter(|it| *it == Declaration::Independent);
+        }
+        if wanted == Some(Declaration::Independent) {
+            context.connect_with(Settings::clone(file), true)?;
+        }
+    }
+    let Some(wanted) = wanted else { return Ok(()) };
+    settings.watermarks.independent = independent;
+    let timeout = settings.timeout.unwrap_or(super::TIMEOUT);
+    let client = context.connect_with(settings, false)?;
+    let catalog = client.catalog().timeout(timeout);
+    client.wait(catalog.declare(wanted)).map_err(unfinished)?;
+    if wanted == Declaration::Independent {
+        let mut progress = Progress::new(context.printer, "{spinner} {human_pos} {msg}, {per_sec}");
+        let fill = catalog.reconcile(move |rows| progress.update(rows, rows, "rows compared"));
+        let filled = client.wait(fill).map_err(unfinished)?;
+        if !filled.is_empty() {
+            let sequences = counted(filled.len() as u64, "sequence");
+            context.printer.note(&format!("copied {sequences} to the independent store"));
+        }
+    }
+    context.printer.note(match wanted {
+        Declaration::Independent => "every client must claim its IDs in the independent store",
+        Declaration::Skip { .. } => "every client must skip ahead after a crash",
+        Declaration::None => "each client follows its own settings after lost writes",
+    });
+    Ok(())
+}
+
+fn unfinished(error: Error) -> anyhow::Error {
+    if !error.is_retryable() && !error.is_unknown() {
+        return error.into();
+    }
+    let message = "the store is initialized, but its protection may be incomplete";
+    Failure::new(Exit::Unknown, message).source(error).hint("run the same command again").into()
+}
