@@ -2,7 +2,7 @@
 
 use crate::checker::explore::Counterexample;
 use crate::checker::suite::{Case, Outcome, Scenario, Section};
-use crate::{crash, keys, lease, moves, rollback, sequence};
+use crate::{claims, crash, keys, lease, moves, rollback, sequence};
 
 /// Renders the page. Fails with the name of a case whose expected violation was not found.
 pub fn render() -> Result<String, &'static str> {
@@ -16,6 +16,8 @@ pub fn render() -> Result<String, &'static str> {
     sections(crash::SUITE.sections, &mut parts)?;
     parts.push(include_str!("moves/preface.md").to_owned());
     sections(moves::SUITE.sections, &mut parts)?;
+    parts.push(include_str!("claims/preface.md").to_owned());
+    sections(claims::SUITE.sections, &mut parts)?;
     parts.push(include_str!("lease/preface.md").to_owned());
     sections(lease::SUITE.sections, &mut parts)?;
     sections(lease::quorum::SUITE.sections, &mut parts)?;

@@ -1,10 +1,10 @@
 //! Model checking for the `lamport-seq` protocols.
 //!
-//! The [`sequence`], [`rollback`], [`keys`], [`crash`], [`moves`] and [`lease`] models are explored
-//! exhaustively. The [`checker`] verifies their invariants under the rules of `docs/design.md`,
-//! then breaks each rule in turn and finds the shortest counterexample. The [`document`] module
-//! renders the counterexamples as `verification/counterexamples.md`, which also states the models'
-//! limits.
+//! The [`sequence`], [`rollback`], [`keys`], [`crash`], [`moves`], [`claims`] and [`lease`] models
+//! are explored exhaustively. The [`checker`] verifies their invariants under the rules of
+//! `docs/design.md`, then breaks each rule in turn and finds the shortest counterexample. The
+//! [`document`] module renders the counterexamples as `verification/counterexamples.md`, which also
+//! states the models' limits.
 //!
 //! The models share a structure, although only the sequence and lease models need reduction:
 //!
@@ -19,6 +19,7 @@
 //! | `trace` | The text of counterexamples |
 
 pub mod checker;
+pub mod claims;
 pub mod crash;
 pub mod document;
 pub mod keys;

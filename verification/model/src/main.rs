@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use clap::Parser;
 use lamport_seq_model::checker::report::{check_case, check_setup};
 use lamport_seq_model::checker::suite::{Case, Scenario, Suite};
-use lamport_seq_model::{crash, document, keys, lease, moves, rollback, sequence};
+use lamport_seq_model::{claims, crash, document, keys, lease, moves, rollback, sequence};
 
 /// Model-check the protocol under its rules, then with each rule broken in turn
 #[derive(Parser)]
@@ -26,6 +26,9 @@ struct Args {
     /// Check only automatic recovery
     #[arg(long, conflicts_with_all = ["leases", "keys"])]
     crashes: bool,
+    /// Check only claims in an independent store
+    #[arg(long, conflicts_with_all = ["leases", "keys", "crashes"])]
+    claims: bool,
     /// Use smaller setups that finish in under a minute
     #[arg(long, group = "mode")]
     quick: bool,
@@ -48,6 +51,8 @@ fn main() -> ExitCode {
         run(&keys::SUITE, &args)
     } else if args.crashes {
         run(&crash::SUITE, &args)
+    } else if args.claims {
+        run(&claims::SUITE, &args)
     } else if args.leases {
         [run(&lease::SUITE, &args), run(&lease::quorum::SUITE, &args)].concat()
     } else {
@@ -57,6 +62,7 @@ fn main() -> ExitCode {
             run(&keys::SUITE, &args),
             run(&crash::SUITE, &args),
             run(&moves::SUITE, &args),
+            run(&claims::SUITE, &args),
         ]
         .concat()
     };

@@ -7,7 +7,7 @@ use lamport_seq_model::checker::report::{check_case, check_setup};
 use lamport_seq_model::checker::suite::{Case, Outcome, Scenario, Suite};
 use lamport_seq_model::lease::{self, quorum};
 use lamport_seq_model::sequence::setup::Setup;
-use lamport_seq_model::{crash, document, keys, moves, rollback, sequence};
+use lamport_seq_model::{claims, crash, document, keys, moves, rollback, sequence};
 
 fn assert_passes((report, passed): (String, bool)) {
     assert!(passed, "{report}");
@@ -91,6 +91,19 @@ fn move_properties_hold() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
+fn claim_properties_hold() {
+    assert_holds(&claims::SUITE);
+}
+
+#[test]
+fn claim_counterexamples_disappear_under_the_unmodified_rules() {
+    for case in claims::SUITE.cases().filter(|case| case.rules.is_some()) {
+        assert!(case.setup.exhaust(None).violations.is_empty(), "{}", case.name);
+    }
+}
+
+#[test]
 fn a_vacuous_setup_fails() {
     let (report, passed) = check_setup(&Setup::processes(1, 1));
     assert!(!passed, "{report}");
@@ -138,6 +151,7 @@ fn case_names_are_unique_and_only_known_limitations_use_unmodified_rules() {
         names(&keys::SUITE),
         names(&crash::SUITE),
         names(&moves::SUITE),
+        names(&claims::SUITE),
     ]
     .into_iter()
     .unzip();
@@ -163,7 +177,12 @@ fn case_names_are_unique_and_only_known_limitations_use_unmodified_rules() {
             "key-name-reused",
             "loss-exceeds-margin",
             "first-record-lost",
-            "drop-lost"
+            "drop-lost",
+            "both-databases-lose",
+            "reservation-spans-losses",
+            "declaration-lost",
+            "legacy-client-restored",
+            "legacy-client-overtakes"
         ]
     );
 }
@@ -177,6 +196,7 @@ fn the_design_links_to_every_case() {
         names(&keys::SUITE).0,
         names(&crash::SUITE).0,
         names(&moves::SUITE).0,
+        names(&claims::SUITE).0,
     ]
     .concat()
     {

@@ -1,0 +1,196 @@
+//! A client's attempt to reserve, claim and issue a range (S29, S30, S32).
+
+use super::model::ClaimModel;
+use super::setup::{Feature, Flaw, Losses};
+use super::state::{Client, End, Independent, Range, State, Step, bits};
+
+/// What a client has done in one step.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Event {
+    Began,
+    Repaired,
+    Stopped,
+    Reserved,
+    Claimed,
+    FoundUuid,
+    Checked,
+    Raised,
+    Issued,
+    GaveUp,
+}
+
+impl ClaimModel {
+    pub(super) fn step_client(
+        &self,
+        state: &mut State,
+        index: usize,
+        copy: usize,
+    ) -> Option<Event> {
+        let client @ Client { range, .. } = state.clients[index];
+        let is_unrivaled = self.is_unrivaled(&client, state.independent(copy));
+        let reads_first = self.has(Flaw::ReadBeforeCommit);
+        let waits = !self.has(Flaw::PredecessorOvertaken) && self.awaits_claims(state, range.old);
+        let (event, step) = match client.step {
+            Step::Idle => (Event::Began, self.begin(state, index, copy)?),
+            Step::Reserving(watermark) => self.reserve(state, index, copy, watermark),
+            Step::Claiming if waits => return None,
+            Step::Claiming if reads_first && is_unrivaled => (Event::Checked, Step::Committing),
+            Step::Claiming if reads_first => (Event::GaveUp, Step::Idle),
+            Step::Claiming | Step::Committing => self.claim(state, index, copy),
+            Step::Checking if !is_unrivaled && !reads_first => (Event::GaveUp, Step::Idle),
+            Step::Checking if client.spans_crash && !self.has(Flaw::SlowClaimUnchecked) => {
+                (Event::Checked, Step::Rereading)
+            }
+            Step::Rereading if state.row(copy).writer != Some(index) => (Event::GaveUp, Step::Idle),
+            Step::Raising => {
+                state.independent(copy).raise(range.lineage, range.new, None);
+                (Event::Raised, Step::Issuing)
+            }
+            // S24: release 0.1.4 notices a restart of the nodes.
+            Step::Issuing if client.spans_crash => (Event::GaveUp, Step::Idle),
+            Step::Checking | Step::Rereading | Step::Issuing => {
+                self.raise_host(state, index);
+                state.issue(bits(range.old, range.new), client.is_warned);
+                (Event::Issued, Step::Idle)
+            }
+        };
+        if matches!(event, Event::GaveUp) && range.new > 0 && self.setup.losses == Losses::None {
+            state.end = Some(End::Gap);
+        }
+        state.clients[index].step = step;
+        if step == Step::Idle {
+            state.finish(index);
+        }
+        Some(event)
+    }
+
+    fn is_unconfigured(&self, index: usize) -> bool {
+        index == 1 && self.with(Feature::Unconfigured)
+    }
+
+    /// Reads the declaration, the watermarks and the journal.
+    fn begin(&self, state: &mut State, index: usize, copy: usize) -> Option<Step> {
+        let row = *state.row(copy);
+        if self.is_unconfigured(index) {
+            let ignores = self.has(Flaw::DeclarationIgnored) || self.has(Flaw::DeclarationReadOnce);
+            return (!row.is_declared || ignores).then_some(Step::Reserving(0));
+        }
+        state.independent(copy).listed[row.lineage] = true;
+        let found = *state.independent(copy);
+        let is_declared = if self.has(Flaw::DeclarationOnlyInStore) {
+            row.is_declared
+        } else {
+            state.is_declared
+        };
+        let is_legacy = index == 1 && self.with(Feature::Legacy);
+        state.clients[index] = Client {
+            range: Range { lineage: row.lineage, ..Range::default() },
+            claims: is_declared && !is_legacy && !self.has(Flaw::RangeUnclaimed),
+            knows_other_lineage: found.listed[1 - row.lineage],
+            knows_drop: found.is_dropped,
+            ..Client::default()
+        };
+        (!found.is_dropped || self.has(Flaw::DropRepaired))
+            .then(|| Step::Reserving(found.furthest()))
+    }
+
+    /// Repairs the row if it is behind, and otherwise moves it over a new range.
+    fn reserve(
+        &self,
+        state: &mut State,
+        index: usize,
+        copy: usize,
+        watermark: u8,
+    ) -> (Event, Step) {
+        let (row, host) = (*state.row(copy), if index == 0 { state.host } else { 0 });
+        if row.value < watermark.max(host) && !row.is_dropped {
+            let is_warned = host > watermark;
+            if is_warned && !self.has(Flaw::DoubleLossRepaired) || self.has(Flaw::RowUnrepaired) {
+                state.end = Some(End::Stop);
+                return (Event::Stopped, Step::Idle);
+            }
+            state.clients[index].is_warned = is_warned;
+            self.repair(state, copy, watermark.max(host));
+            return (Event::Repaired, Step::Reserving(watermark));
+        }
+        let new = row.value + if index == 0 && !self.with(Feature::Key) { 2 } else { 1 };
+        if row.is_dropped || new > self.setup.ids {
+            return (Event::GaveUp, Step::Idle);
+        }
+        (state.row(copy).value, state.row(copy).writer) = (new, self.uuid(index));
+        let client = &mut state.clients[index];
+        client.range = Range { old: row.value, new, ..client.range };
+        let step = if client.claims {
+            // The time limit of a claim starts with the write.
+            client.spans_crash = false;
+            Step::Claiming
+        } else if self.is_unconfigured(index) {
+            Step::Issuing
+        } else {
+            Step::Raising
+        };
+        if self.has(Flaw::HostRaisedFirst) {
+            self.raise_host(state, index);
+        }
+        (Event::Reserved, step)
+    }
+
+    /// Returns the UUID of a client's attempt, unless no step compares it, which saves states.
+    fn uuid(&self, index: usize) -> Option<usize> {
+        (self.setup.losses == Losses::Crashes || self.has(Flaw::UuidProvesClaim)).then_some(index)
+    }
+
+    pub(super) fn repair(&self, state: &mut State, copy: usize, watermark: u8) {
+        let writer = state.independent(copy).writer.filter(|_| self.has(Flaw::RepairCopiesUuid));
+        let value = watermark + u8::from(self.has(Flaw::RepairSkips));
+        (state.row(copy).value, state.row(copy).writer) = (value, writer);
+        if value > watermark {
+            state.end = Some(End::Gap);
+        }
+    }
+
+    fn claim(&self, state: &mut State, index: usize, copy: usize) -> (Event, Step) {
+        let range = state.clients[index].range;
+        let independent = state.independent(copy);
+        if self.store_claim(independent, range, self.uuid(index)) {
+            (Event::Claimed, Step::Checking)
+        } else if self.has(Flaw::UuidProvesClaim) && independent.writer == Some(index) {
+            (Event::FoundUuid, Step::Checking)
+        } else {
+            (Event::GaveUp, Step::Idle)
+        }
+    }
+
+    pub(super) fn store_claim(
+        &self,
+        independent: &mut Independent,
+        range: Range,
+        writer: Option<usize>,
+    ) -> bool {
+        let limit = if self.has(Flaw::RangeEndCompared) { range.new - 1 } else { range.old };
+        let is_free = independent.values[range.lineage] <= limit;
+        if is_free {
+            independent.raise(range.lineage, range.new, writer);
+        }
+        is_free
+    }
+
+    /// Judges the read that follows a claim.
+    fn is_unrivaled(&self, client: &Client, found: &Independent) -> bool {
+        let (own, other) = (client.range.lineage, 1 - client.range.lineage);
+        let is_free = if client.knows_other_lineage {
+            found.values[other] <= client.range.old || self.has(Flaw::LineagesUnread)
+        } else {
+            !found.listed[other] || self.has(Flaw::NewInstanceIgnored)
+        };
+        is_free
+            && (found.listed[own] || self.has(Flaw::OwnInstanceUnchecked))
+            && (!found.is_dropped || client.knows_drop || self.has(Flaw::DropUnreadAfterClaim))
+    }
+
+    fn raise_host(&self, state: &mut State, index: usize) {
+        if index == 0 && self.with(Feature::Host) {
+            state.host = state.host.max(state.clients[index].range.new);
+        }
+    }
+}
