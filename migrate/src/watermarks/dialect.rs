@@ -6,6 +6,7 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
+use lamport_seq::__private::Claim;
 use lamport_seq::SequenceName;
 use lamport_seq::store::DurableWatermark;
 use sha2::{Digest as _, Sha256};
@@ -53,61 +54,94 @@ impl Dialect {
         }
     }
 
-    /// Wraps `statement` in a transaction that does not depend on the session's defaults and leaves
-    /// them unchanged. The first row of the result holds the state of the server.
-    pub(super) fn transaction(self, statement: &str, timeout: Duration) -> String {
+    /// Wraps `statement` in a transaction. The first row of the result holds the server's state.
+    pub(super) fn checked(self, statement: &str, timeout: Duration) -> String {
+        let state = match self {
+            Self::Postgres => POSTGRES_STATE,
+            Self::MySql => MYSQL_STATE,
+        };
+        self.transaction(&format!("{state}; {statement}"), timeout)
+    }
+
+    /// Wraps `statements` in a transaction that leaves the session's settings unchanged.
+    fn transaction(self, statements: &str, timeout: Duration) -> String {
         match self {
-            // The statements of one query form a transaction. With `row_security` off, a query
-            // fails instead of hiding rows.
+            // With `row_security` off, a query fails instead of hiding rows.
             Self::Postgres => format!(
-                "SET TRANSACTION ISOLATION LEVEL READ COMMITTED; \
+                "BEGIN ISOLATION LEVEL READ COMMITTED; \
                  SET LOCAL synchronous_commit = on; SET LOCAL row_security = off; \
                  SET LOCAL bytea_output = hex; SET LOCAL statement_timeout = {}; \
-                 {POSTGRES_STATE}; {statement}",
+                 {statements}; COMMIT",
                 timeout.as_millis().clamp(1, i32::MAX.unsigned_abs().into())
             ),
-            Self::MySql => format!(
-                "START TRANSACTION; {MYSQL_STATE}; {statement}; COMMIT AND NO CHAIN NO RELEASE"
-            ),
+            Self::MySql => {
+                format!("START TRANSACTION; {statements}; COMMIT AND NO CHAIN NO RELEASE")
+            }
         }
     }
 
-    /// Selects the watermarks of `scope` whose name compares to `name` with `operator`.
-    pub(super) fn select(self, scope: &str, operator: char, name: &str) -> String {
+    /// Commits a claim and then runs its reads. The result has the server's state, the row `stored`
+    /// if the claim was stored, and the watermarks, with the index of their read as the name.
+    pub(super) fn claim(self, claim: &Claim<'_>, timeout: Duration) -> String {
+        let upsert = self.upsert(claim.scope, claim.name.as_str(), &claim.watermark, claim.from);
+        let write = match self {
+            Self::Postgres => format!("{upsert} RETURNING NULL, 'stored'"),
+            Self::MySql => format!("{upsert}; SELECT NULL, IF(LAST_INSERT_ID(), 'stored', '')"),
+        };
+        let write = self.checked(&write, timeout);
+        if claim.reads.is_empty() {
+            return write;
+        }
+        let reads = claim.reads.iter().enumerate().map(|(index, (scope, name))| {
+            self.select(&self.bytes(index.to_be_bytes()), scope, '=', name.as_str())
+        });
+        let reads = reads.collect::<Vec<_>>().join(" UNION ALL ");
+        format!("{write}; {}", self.transaction(&reads, timeout))
+    }
+
+    /// Selects `label` and each watermark of `scope` whose name compares to `name` with `operator`.
+    pub(super) fn select(self, label: &str, scope: &str, operator: char, name: &str) -> String {
         let (hash, name) = (self.bytes(Sha256::digest(scope)), self.bytes(name));
         format!(
-            "SELECT name, watermark FROM lseq_watermarks \
+            "SELECT {label}, watermark FROM lseq_watermarks \
              WHERE scope_hash = {hash} AND name {operator} {name}"
         )
     }
 
     /// Selects the page of `scope` that follows the name `after`.
     pub(super) fn page(self, scope: &str, after: Option<&SequenceName>) -> String {
-        let select = self.select(scope, '>', after.map_or("", SequenceName::as_str));
+        let select = self.select("name", scope, '>', after.map_or("", SequenceName::as_str));
         format!("{select} ORDER BY name LIMIT {PAGE}")
     }
 
     /// Inserts `watermark`, or moves the stored one forward to it.
     pub(super) fn raise(self, scope: &str, name: &str, watermark: &DurableWatermark) -> String {
+        self.upsert(scope, name, watermark, i64::MAX)
+    }
+
+    /// Like [`raise`](Self::raise), but keeps a watermark that has passed the position `from`.
+    fn upsert(self, scope: &str, name: &str, watermark: &DurableWatermark, from: i64) -> String {
         let (hash, name) = (self.bytes(Sha256::digest(scope)), self.bytes(name));
         // The lineage and the watermark consist of numbers, UUIDs and fixed words.
         let (lineage, position) = (watermark.lineage(), watermark.position());
-        let update = match self {
+        let moves = format!("lseq_watermarks.position < {}", position.min(from.saturating_add(1)));
+        let rest = match self {
             Self::Postgres => format!(
-                "ON CONFLICT (scope_hash, name, lineage) DO UPDATE \
-                 SET watermark = '{watermark}', position = {position} \
-                 WHERE lseq_watermarks.position < {position}"
+                "{position}) ON CONFLICT (scope_hash, name, lineage) DO UPDATE \
+                 SET watermark = '{watermark}', position = {position} WHERE {moves}"
             ),
-            // Assignments take effect from left to right, so `position` must be the last.
+            // The row count is the same for an inserted and an unchanged row, so `LAST_INSERT_ID`
+            // records whether the row was written. Assignments take effect from left to right, so
+            // `position` must be the last.
             Self::MySql => format!(
-                "ON DUPLICATE KEY UPDATE \
-                 watermark = IF(position < {position}, '{watermark}', watermark), \
-                 position = GREATEST(position, {position})"
+                "IF(LAST_INSERT_ID(1), {position}, NULL)) ON DUPLICATE KEY UPDATE \
+                 watermark = IF(LAST_INSERT_ID({moves}), '{watermark}', watermark), \
+                 position = IF({moves}, {position}, position)"
             ),
         };
         format!(
-            "INSERT INTO lseq_watermarks (scope_hash, name, lineage, scope, position, watermark) \
-             VALUES ({hash}, {name}, '{lineage}', {}, {position}, '{watermark}') {update}",
+            "INSERT INTO lseq_watermarks (scope_hash, name, lineage, scope, watermark, position) \
+             VALUES ({hash}, {name}, '{lineage}', {}, '{watermark}', {rest}",
             self.bytes(scope)
         )
     }

@@ -7,6 +7,7 @@ mod pool;
 use std::fmt;
 use std::path::PathBuf;
 
+use lamport_seq::__private::{Claim, Claimed, Claims};
 use lamport_seq::SequenceName;
 use lamport_seq::store::{
     DurableWatermark, StoreError, StoreErrorKind, StoreFuture, WatermarkStore,
@@ -89,8 +90,12 @@ impl SqlWatermarks {
         deadline: Instant,
     ) -> Result<(String, Vec<Row>), StoreError> {
         let timeout = deadline.saturating_duration_since(Instant::now());
-        let sql = self.dialect.transaction(sql, timeout);
-        let mut rows = self.pool.run(&sql, deadline).await?.into_iter();
+        self.send(&self.dialect.checked(sql, timeout), deadline).await
+    }
+
+    /// Sends SQL whose first row holds the state of the server.
+    async fn send(&self, sql: &str, deadline: Instant) -> Result<(String, Vec<Row>), StoreError> {
+        let mut rows = self.pool.run(sql, deadline).await?.into_iter();
         let state = rows.next().map(|(_, state)| state).unwrap_or_default();
         if state == "replica" {
             // After a failover, a new connection may reach the new primary.
@@ -118,7 +123,8 @@ impl WatermarkStore for SqlWatermarks {
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<DurableWatermark>> {
         Box::pin(async move {
-            let rows = self.run(&self.dialect.select(scope, '=', name.as_str()), deadline).await?;
+            let sql = self.dialect.select("name", scope, '=', name.as_str());
+            let rows = self.run(&sql, deadline).await?;
             rows.iter().map(|(_, watermark)| watermark.parse()).collect()
         })
     }
@@ -164,6 +170,29 @@ impl WatermarkStore for SqlWatermarks {
         Box::pin(async move {
             let page = self.run(&self.dialect.page(scope, after), deadline).await?;
             page.iter().map(|(name, text)| Ok((stored_name(name)?, text.parse()?))).collect()
+        })
+    }
+
+    fn claims(&self) -> Option<&dyn Claims> {
+        Some(self)
+    }
+}
+
+impl Claims for SqlWatermarks {
+    fn claim<'a>(&'a self, claim: &'a Claim<'a>, deadline: Instant) -> StoreFuture<'a, Claimed> {
+        Box::pin(async move {
+            let timeout = deadline.saturating_duration_since(Instant::now());
+            // If the pool repeats a claim that was stored, the result is `None`, which is safe.
+            let (state, rows) = self.send(&self.dialect.claim(claim, timeout), deadline).await?;
+            failure::check_state(&state)?;
+            if !rows.first().is_some_and(|(label, text)| label.is_empty() && text == "stored") {
+                return Ok(None);
+            }
+            let read = |index: usize| {
+                let found = rows.iter().filter(|(label, _)| *label == index.to_be_bytes());
+                found.map(|(_, watermark)| watermark.parse()).collect()
+            };
+            (0..claim.reads.len()).map(read).collect::<Result<_, _>>().map(Some)
         })
     }
 }

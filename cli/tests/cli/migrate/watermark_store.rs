@@ -3,6 +3,7 @@
 use std::fs;
 use std::time::Duration;
 
+use lamport_seq::__private::Claim;
 use lamport_seq::SequenceName;
 use lamport_seq::store::{StoreErrorKind, WatermarkStore as _};
 use lamport_seq_migrate::__private::SqlWatermarks;
@@ -126,6 +127,35 @@ fn after(millis: u64) -> Instant {
     Instant::now() + Duration::from_millis(millis)
 }
 
+async fn assert_claims(store: &SqlWatermarks) {
+    let (claims, name) = (store.claims().unwrap(), &SequenceName::new("claimed").unwrap());
+    let claim = async |scope: &str, from, watermark, reads: &[&str]| {
+        let reads = reads.iter().map(|&scope| (scope.to_owned(), name)).collect();
+        claims.claim(&Claim { scope, name, from, watermark, reads }, after(60_000)).await.unwrap()
+    };
+    let up = |value| watermark(value, 1);
+    assert_eq!(claim("a", 0, up(10), &[]).await, Some(vec![]));
+    for (from, to) in [(0, 10), (9, 20), (0, 5), (10, 10)] {
+        assert_eq!(claim("a", from, up(to), &["a"]).await, None, "{from} to {to}");
+    }
+    let found = claim("b", 0, up(1), &["a", "none", "b"]).await;
+    assert_eq!(found, Some(vec![vec![up(10)], vec![], vec![up(1)]]));
+    assert!(claim("a", 15, up(i64::MAX), &[]).await.is_some());
+    let down = claim("a", 0, watermark(i64::MIN, -1), &["a"]).await;
+    assert_eq!(down.unwrap()[0].len(), 2);
+
+    for round in 0..20 {
+        // Even rounds race to insert the row, and odd rounds to update it.
+        let (scope, end) = (format!("race {}", round / 2), up(round + 1));
+        let race = || claim(&scope, round, end, &[]);
+        let results: [_; 4] = tokio::join!(race(), race(), race(), race()).into();
+        assert_eq!(results.iter().flatten().count(), 1);
+        // Of two claims on different rows, at least one sees the other.
+        let (x, y) = tokio::join!(claim("x", round, end, &["y"]), claim("y", round, end, &["x"]));
+        assert!([x.unwrap(), y.unwrap()].contains(&vec![vec![end]]));
+    }
+}
+
 fn assert_conforms(url: &str) {
     Runtime::new().unwrap().block_on(async {
         let (store, deadline) = (SqlWatermarks::new(url, None, None).unwrap(), after(120_000));
@@ -134,6 +164,7 @@ fn assert_conforms(url: &str) {
         first.and(second).unwrap();
         assert_forward_only(&store).await;
         assert_keeps_keys(&store, 1005).await;
+        assert_claims(&store).await;
 
         // Scopes and names are compared byte by byte, and are never interpreted.
         let long: String = std::iter::repeat_with(fastrand::alphanumeric).take(9000).collect();
