@@ -484,8 +484,8 @@ async fn s18_rapid_reservations_share_requests_to_the_cluster() {
     take(&sequence, 500).await;
     sleep(SECOND).await;
     assert_eq!(cluster.table.value("").await, 500);
-    // One write at once and one in the background, and one read of the registration.
-    assert_eq!(cluster.table.requests.load(Ordering::Relaxed), 3);
+    // One write at once and one in the background, and reads of the registration and declaration.
+    assert_eq!(cluster.table.requests.load(Ordering::Relaxed), 4);
     take(&sequence, 500).await;
     assert!(store.flush_records(SECOND).await);
     assert_eq!(cluster.table.value("").await, 1000);

@@ -34,9 +34,13 @@ fn used(env: TestEnv, host: &str) -> TestEnv {
 
 /// Replaces the store with `backup.db`, which is safe while a server runs.
 fn restore(env: &TestEnv) {
-    let mut store = rusqlite::Connection::open(env.path("ids.db")).unwrap();
+    restore_from(env, "backup.db", "ids.db");
+}
+
+pub(super) fn restore_from(env: &TestEnv, backup: &str, file: &str) {
+    let mut store = rusqlite::Connection::open(env.path(file)).unwrap();
     let progress = None::<fn(rusqlite::backup::Progress)>;
-    store.restore(rusqlite::MAIN_DB, env.path("backup.db"), progress).unwrap();
+    store.restore(rusqlite::MAIN_DB, env.path(backup), progress).unwrap();
 }
 
 /// Returns a store that has lost the drops of [`SEQUENCES`]. Only host `a` knows of them.
@@ -50,7 +54,7 @@ fn lost_drops() -> TestEnv {
 }
 
 /// Starts a server that creates no sequence.
-fn serve(env: &TestEnv, options: &[&str]) -> Served {
+pub(super) fn serve(env: &TestEnv, options: &[&str]) -> Served {
     let addresses = ["--redis=127.0.0.1:0", "--postgres=127.0.0.1:0", "--http=127.0.0.1:0"];
     Served::attach(env.spawn(&[&["serve", "--json"], &addresses[..], options].concat()))
 }
@@ -321,4 +325,21 @@ fn repeated_recovery_closes_an_entry_that_was_closed_only_on_its_host() {
     env.fails(1, "has not been recovered yet", &on("off", "alloc orders"));
     env.ok(&on("a", "recover --execute"));
     env.ok(&on("off", "alloc orders"));
+}
+
+/// A run that is killed while it closes the drop leaves the same state as this restore.
+#[test]
+fn repeated_revival_reaches_other_hosts() {
+    let env = used(TestEnv::embedded(), "a");
+    for (sequence, _) in SEQUENCES {
+        env.ok(&on("a", &format!("drop {sequence} --yes")));
+    }
+    env.copy("ids.db", "dropped.db");
+    let revive = format!("{RECOVER} --revive orders tickets");
+    env.ok(&on("a", &revive));
+    restore_from(&env, "dropped.db", "ids.db");
+    env.ok(&on("a", &revive));
+    for (_, name) in SEQUENCES {
+        assert_eq!(env.ok(&["alloc", name]), "2\n");
+    }
 }

@@ -1,6 +1,7 @@
 //! End-to-end tests of `lseq recover`.
 
 mod backups;
+mod claims;
 mod commands;
 pub(crate) mod docs;
 mod doubt;

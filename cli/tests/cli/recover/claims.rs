@@ -1,0 +1,179 @@
+//! A store that has declared its independent store: either of the two may lose data.
+
+use std::collections::BTreeSet;
+
+use super::hosts::on;
+use super::journal::{restore_from, serve};
+use crate::env::{TestEnv, finish, ids, wait_until};
+
+const VARIABLE: &str = "LSEQ_WATERMARK_STORE";
+const URL: &str = "sqlite:independent.db";
+const DECLARE: [&str; 2] = ["init", "--protection=independent"];
+const REQUIRED: &str = "requires an independent store";
+const EMPTY: &str = "DELETE FROM counters; DELETE FROM sequences; DELETE FROM watermarks";
+
+/// Returns a store that has issued the IDs 1 to 5 of a sequence and of a key on the host `a`. Both
+/// databases have a backup from just after the first ID.
+fn used() -> TestEnv {
+    let env = TestEnv::embedded().with(VARIABLE, URL);
+    env.ok(&DECLARE);
+    env.ok(&on("a", "alloc orders --create"));
+    env.ok(&on("a", "alloc tickets --key acme --create"));
+    env.copy("ids.db", "ids.old");
+    env.copy("independent.db", "independent.old");
+    for name in ["orders", "tickets:acme"] {
+        env.ok(&on("a", &format!("alloc {name} --count 4")));
+    }
+    env
+}
+
+fn restore(env: &TestEnv, database: &str) {
+    restore_from(env, &format!("{database}.old"), &format!("{database}.db"));
+}
+
+/// Asserts that a host without evidence continues after 5. Only the key has no gap.
+#[track_caller]
+fn assert_continues(env: &TestEnv) {
+    assert_eq!(env.ok(&["alloc", "orders"]), "7\n");
+    assert_eq!(env.ok(&["alloc", "tickets:acme"]), "6\n");
+}
+
+/// Returns how many of the two counters have reached 5 in a table.
+fn caught_up(env: &TestEnv, file: &str, table: &str, column: &str) -> i64 {
+    let sql = format!(
+        "SELECT count(*) FROM {table} WHERE name IN ('orders', 'tickets:acme') AND {column} >= 5"
+    );
+    rusqlite::Connection::open(env.path(file))
+        .unwrap()
+        .query_row(&sql, [], |row| row.get(0))
+        .unwrap()
+}
+
+#[test]
+fn command_repairs_a_restored_store() {
+    let env = used();
+    restore(&env, "ids");
+    assert_continues(&env);
+    env.ok(&["doctor"]);
+}
+
+#[test]
+fn command_repairs_an_emptied_store() {
+    for statement in ["DELETE FROM counters", EMPTY] {
+        let env = used();
+        env.execute(statement);
+        env.fails(1, "already exists", &["create", "orders"]);
+        assert_continues(&env);
+        env.without(VARIABLE).fails(1, REQUIRED, &["alloc", "orders"]);
+    }
+}
+
+#[test]
+fn simultaneous_commands_repair_a_key_without_a_gap() {
+    let env = used();
+    env.execute(EMPTY);
+    let runs =
+        [(); 4].map(|()| env.spawn(&["alloc", "tickets", "--key=acme", "--count=5", "--block=1"]));
+    let mut issued = runs.map(|run| ids(&finish(run).stdout)).concat();
+    issued.sort_unstable();
+    assert_eq!(issued, Vec::from_iter(6..26));
+}
+
+#[test]
+fn two_copies_of_a_store_issue_different_ids() {
+    let env = TestEnv::embedded().with(VARIABLE, URL).with("LSEQ_WATERMARK_SCOPE", "shared");
+    env.ok(&DECLARE);
+    env.ok(&["create", "tickets", "--per-key"]);
+    env.copy("ids.db", "copy.db");
+    let runs = ["sqlite:ids.db", "sqlite:copy.db"].map(|store| {
+        env.spawn(&["--store", store, "alloc", "tickets:acme", "--count=50", "--block=1", "-q"])
+    });
+    let issued = runs.map(|run| ids(&finish(run).stdout)).concat();
+    assert_eq!(BTreeSet::from_iter(issued).len(), 100);
+}
+
+#[test]
+fn init_fills_a_new_independent_store() {
+    let env = TestEnv::embedded();
+    env.ok(&["alloc", "orders", "--create", "--count=5"]);
+    env.ok(&["alloc", "tickets", "--key=acme", "--create", "--count=5"]);
+    env.ok(&["create", "old"]);
+    env.ok(&["drop", "old", "--yes"]);
+    let env = env.with(VARIABLE, URL);
+    env.ok(&DECLARE);
+    env.execute(EMPTY);
+    assert_continues(&env);
+    env.fails(1, "it was dropped", &["alloc", "old", "--create"]);
+}
+
+#[test]
+fn init_fills_a_lost_independent_store_but_not_another() {
+    let env = used();
+    let independent = rusqlite::Connection::open(env.path("independent.db")).unwrap();
+    independent.execute("DELETE FROM watermarks", []).unwrap();
+    env.fails(1, "run `lseq init`", &["alloc", "orders"]);
+    env.fails(1, REQUIRED, &["init", "--watermark-store=sqlite:other.db"]);
+    env.ok(&["init"]);
+    restore(&env, "ids");
+    assert_continues(&env);
+}
+
+#[test]
+fn idle_server_repairs_each_database_from_the_other() {
+    let env = used();
+    let _server = serve(&env, &[]);
+    // The second loss comes after the comparison that every server starts with.
+    for _ in 0..2 {
+        restore(&env, "independent");
+        wait_until("the refill", || {
+            caught_up(&env, "independent.db", "watermarks", "position") == 2
+        });
+    }
+    restore(&env, "ids");
+    wait_until("the repair", || caught_up(&env, "ids.db", "counters", "value") == 2);
+    assert_continues(&env);
+}
+
+#[test]
+fn evidence_that_both_databases_lack_stops_every_host() {
+    let env = used();
+    restore(&env, "ids");
+    restore(&env, "independent");
+    for name in ["orders", "tickets:acme"] {
+        env.fails(1, "recover` to review", &on("a", &format!("alloc {name}")));
+        env.fails(1, "recover` to review", &["alloc", name]);
+    }
+    env.ok(&on("a", "recover --execute --complete"));
+    assert_continues(&env);
+}
+
+#[test]
+fn running_server_obeys_a_new_declaration() {
+    let env = TestEnv::with_sequence(&["orders", "--strict"]);
+    let server = serve(&env, &[]);
+    assert_eq!(server.client().id(), 1);
+    let env = env.with(VARIABLE, URL);
+    env.ok(&DECLARE);
+    test_support::assert_contains!(server.client().request("INCR orders"), VARIABLE);
+}
+
+#[test]
+fn target_of_a_move_inherits_the_declaration() {
+    let env = used();
+    env.ok(&["move", "--to=sqlite:new.db", "--execute"]);
+    restore(&env, "ids");
+    env.fails(1, "it was dropped", &["alloc", "orders"]);
+    rusqlite::Connection::open(env.path("new.db")).unwrap().execute_batch(EMPTY).unwrap();
+    assert_continues(&env.with("LSEQ_STORE", "sqlite:new.db"));
+}
+
+#[test]
+fn protection_is_lifted_only_on_request() {
+    let env = used().without(VARIABLE);
+    env.fails(2, "needs an independent store", &DECLARE);
+    env.fails(1, REQUIRED, &["init", "--protection=skip"]);
+    env.ok(&["init"]);
+    env.fails(1, REQUIRED, &["alloc", "orders"]);
+    env.ok(&["init", "--protection=skip", "--watermark-store=off"]);
+    assert_eq!(env.ok(&on("a", "alloc orders")), "6\n");
+}
