@@ -19,6 +19,8 @@ spec:
           image: lseq:0.1.4
           args:
             - init
+            # Remove this line if you set LSEQ_WATERMARK_STORE.
+            - --protection=skip
             # Three replicas in every datacenter. To choose datacenters, use --replication=dc1=3.
             - --rf=3
           env:
