@@ -79,12 +79,21 @@ pub(crate) struct Client {
     pub(crate) store: StoreHandle,
     settings: Settings,
     runner: Arc<Runner>,
+    /// Whether the command has waited for a skip, which must not use up its timeout.
+    was_delayed: bool,
 }
 
 impl Client {
     /// Connects on `runner`. With `create`, a missing SQLite file is created.
     pub(crate) fn on(runner: Runner, settings: Settings, create: bool) -> anyhow::Result<Self> {
-        Ok(Self { store: store(&runner, &settings, create)?, settings, runner: runner.into() })
+        let store = store(&runner, &settings, create)?;
+        Ok(Self { store, settings, runner: runner.into(), was_delayed: false })
+    }
+
+    /// Waits until the store's sequences have skipped ahead, if a crash has made that necessary.
+    pub(crate) fn after_skip(mut self) -> Result<Self, Error> {
+        self.was_delayed = !self.wait(self.catalog().await_skip())?.is_zero();
+        Ok(self)
     }
 
     /// Returns a connection that outlives this client.
@@ -99,7 +108,7 @@ impl Client {
 
     /// Returns the time left for the first request after connecting.
     pub(crate) fn remaining(&self) -> Duration {
-        self.runner.remaining()
+        if self.was_delayed { self.timeout() } else { self.runner.remaining() }
     }
 
     pub(crate) fn wait<F: IntoFuture>(&self, future: F) -> F::Output {

@@ -1,6 +1,6 @@
 //! Chooses how a store is protected against lost writes (S32).
 
-use super::Catalog;
+use super::{Catalog, PAGE_SIZE};
 use crate::error::Error;
 use crate::evidence::{DECLARATION_LIFETIME, Declaration};
 
@@ -9,12 +9,30 @@ impl Catalog {
     #[doc(hidden)]
     pub async fn declare(&self, declaration: Declaration) -> Result<bool, Error> {
         let (locations, random) = (self.store.locations(), self.begin().await?.0.attempt()?);
+        if matches!(declaration, Declaration::Skip { .. }) {
+            self.retry(|until| Box::pin(self.store.check_nodes(until))).await?;
+        }
         let is_new =
             self.retry(|until| Box::pin(locations.declare(declaration, random, until))).await?;
         if is_new && !self.retry(|until| self.store.store().list(None, 1, until)).await?.is_empty()
         {
             // Clients that are running notice the change within this time.
             tokio::time::sleep(DECLARATION_LIFETIME).await;
+        }
+        // S24: a crash must not lose the declaration, or the first record of the nodes.
+        if let Some((ticket, _)) = self.enter().await.map_err(Error::after_change)? {
+            let mut names = Vec::new();
+            loop {
+                let page =
+                    self.list_rows(names.last(), PAGE_SIZE).await.map_err(Error::after_change)?;
+                if page.is_empty() {
+                    break;
+                }
+                names.extend(page.into_iter().map(|listed| listed.name));
+            }
+            // A crash before the ticket was taken may have lost the declaration.
+            self.retry(|until| Box::pin(locations.declare(declaration, random, until))).await?;
+            self.await_disk(ticket, names).await.map_err(Error::after_change)?;
         }
         Ok(is_new)
     }

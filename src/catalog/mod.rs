@@ -11,6 +11,7 @@ mod leases;
 mod missing;
 mod operation;
 mod per_key;
+mod skipping;
 mod unrecorded;
 
 use std::fmt;
@@ -238,8 +239,10 @@ impl Catalog {
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
-        let catalog = self.clone();
-        self.run(name, |mut operation| async move {
+        let (catalog, name) = (self.clone(), name.try_into().map_err(Into::into)?);
+        let entered =
+            if advance.is_recovery || advance.dry_run { None } else { self.enter().await? };
+        let run = self.run(&name, |mut operation| async move {
             if !advance.is_recovery {
                 catalog.prepare_advance(&operation, advance).await?;
             }
@@ -257,8 +260,12 @@ impl Catalog {
                 catalog.notify(&operation.protocol, operation.deadline).await;
             }
             Ok(advanced)
-        })
-        .await
+        });
+        let advanced = run.await?;
+        if let Some((ticket, _)) = entered {
+            self.cover(ticket, &name).await?;
+        }
+        Ok(advanced)
     }
 
     /// Fails unless clients would accept the sequence after `advance`. Repeats a drop that the row
@@ -323,7 +330,9 @@ impl Catalog {
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
-        let catalog = self.clone();
+        let (catalog, name) = (self.clone(), name.try_into().map_err(Into::into)?);
+        // S25: the final value must cover the IDs that a crash has lost.
+        self.await_skip().await?;
         self.run(name, |operation| async move { catalog.retire(&operation, Uuid::nil()).await })
             .await
     }

@@ -10,20 +10,25 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep};
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep, timeout};
 use uuid::Uuid;
 
-use super::Locations;
+use super::declaration::refused;
 use super::restarts::Restarts;
+use super::{Declaration, Locations};
+use crate::error::Suggestion;
 use crate::runtime::{Clock, TIMEOUT, lock};
 use crate::store::{NodeStatus, Nodes, StoreError, StoreErrorKind};
 use crate::values::SequenceName;
 
 /// S24: no node crashes and serves again within this time, so a view of the nodes lasts that long.
 const MIN_RESTART: Duration = Duration::from_secs(3);
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// A request gets half of this, so a hung node does not make the view of the others too old.
-const POLL_TIMEOUT: Duration = Duration::from_secs(2);
+pub(super) const POLL_TIMEOUT: Duration = Duration::from_secs(2);
+/// The longest pause between two looks at the guard.
+pub(crate) const TICK: Duration = Duration::from_millis(200);
 
 /// How a handle recovers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,12 +37,15 @@ pub(crate) enum Method {
     Skip,
     /// Whatever is behind the independent store moves up to it (S26).
     Evidence,
+    /// Ranges are claimed in the independent store, so the nodes do not matter (S29).
+    Claims,
 }
 
 /// The possible losses that a handle has seen so far.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Losses {
     pub(crate) count: u64,
+    pub(crate) ticket: Ticket,
     /// When the latest one ended, on a node's clock.
     pub(crate) at: i64,
     /// The nodes since then.
@@ -60,24 +68,55 @@ impl Losses {
     }
 }
 
-/// The number of possible losses before an attempt began.
-#[derive(Clone, Copy, Debug)]
+/// Identifies the time between two possible losses, or changes of the method.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Ticket(u64);
+
+/// A conclusive view of the nodes.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct View {
+    /// When it was requested, on the client's clock.
+    requested: Duration,
+    /// When it was taken, on the nodes' clocks.
+    pub(super) time: i64,
+    /// The time of the latest restart or possible loss, on the same clocks.
+    pub(super) disturbed: i64,
+    /// How long an acknowledged write may take to reach the disks.
+    pub(super) sync_time: Duration,
+}
+
+impl View {
+    /// Returns whether the nodes were seen running after they had synced what was `written` then.
+    pub(super) fn is_synced(&self, written: Duration) -> bool {
+        self.requested >= written + self.sync_time
+    }
+}
 
 /// A store handle's view of the nodes.
 #[derive(Debug)]
 pub(crate) struct Guard {
-    clock: Arc<dyn Clock>,
-    /// The method, and whether the store has nodes to watch. Unset unless the handle has opted in.
-    setup: OnceLock<(Method, bool)>,
+    pub(super) clock: Arc<dyn Clock>,
+    pub(super) locations: Arc<Locations>,
+    has_nodes: OnceLock<bool>,
+    /// The method for a store that declares none. Unset unless the handle has opted in.
+    fallback: OnceLock<Method>,
+    /// Each follower that recovers holds a clone.
+    followers: Arc<()>,
+    changes: Notify,
     state: Mutex<State>,
 }
 
 #[derive(Debug, Default)]
 struct State {
+    /// The method that the other fields belong to.
+    method: Option<Method>,
+    ticket: Ticket,
     restarts: Restarts,
-    /// When the latest conclusive view of the nodes was requested.
-    viewed: Option<Duration>,
+    view: Option<View>,
+    /// Why the nodes cannot be watched.
+    refusal: Option<StoreError>,
+    /// A value of each sequence that is on disk (S33).
+    synced: BTreeMap<SequenceName, i64>,
     losses: u64,
     loss_time: i64,
     /// The number of losses after which all sequences were dealt with.
@@ -87,65 +126,163 @@ struct State {
 }
 
 impl Guard {
-    pub(crate) fn new(clock: Arc<dyn Clock>) -> Self {
-        Self { clock, setup: OnceLock::new(), state: Mutex::default() }
+    pub(crate) fn new(clock: Arc<dyn Clock>, locations: Arc<Locations>) -> Self {
+        let (has_nodes, fallback, followers, changes, state) = Default::default();
+        Self { clock, locations, has_nodes, fallback, followers, changes, state }
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
         lock(&self.state)
     }
 
-    /// Opts in. Returns `false` if the handle already has.
-    pub(crate) fn enable(&self, method: Method, has_nodes: bool) -> bool {
-        self.setup.set((method, has_nodes)).is_ok()
+    /// Chooses the method for as long as the store declares none.
+    pub(crate) fn opt_in(&self, method: Method) {
+        self.fallback.get_or_init(|| method);
     }
 
-    /// Lets an attempt to reserve begin, or fails until it may (S25). Returns `None` if the attempt
-    /// needs no [confirmation](Self::confirm).
-    pub(crate) fn admit(
-        &self,
-        name: &SequenceName,
-        is_key: bool,
-    ) -> Result<Option<Ticket>, StoreError> {
-        let Some((method, true)) = self.setup.get().copied() else { return Ok(None) };
-        if method == Method::Skip && is_key {
+    /// Asks for automatic recovery until the result is dropped.
+    pub(crate) fn add_follower(&self) -> Arc<()> {
+        self.followers.clone()
+    }
+
+    pub(crate) fn has_nodes(&self) -> bool {
+        let store = &self.locations.store;
+        *self.has_nodes.get_or_init(|| store.nodes(&Nodes::default(), Instant::now()).is_some())
+    }
+
+    /// Returns whether the store makes all of its clients skip (S32).
+    pub(crate) fn is_declared(&self) -> bool {
+        matches!(self.locations.declaration(), Declaration::Skip { .. }) && self.has_nodes()
+    }
+
+    fn method(&self) -> Option<Method> {
+        let method = match self.locations.declaration() {
+            Declaration::None => *self.fallback.get()?,
+            Declaration::Independent => Method::Claims,
+            Declaration::Skip { .. } => Method::Skip,
+        };
+        (method != Method::Skip || self.has_nodes()).then_some(method)
+    }
+
+    /// Returns the method that automatic recovery must run now.
+    pub(crate) fn due_method(&self) -> Option<Method> {
+        self.method().filter(|_| self.is_declared() || Arc::strong_count(&self.followers) > 1)
+    }
+
+    /// Returns whether reservations need a view of the nodes.
+    pub(crate) fn watches(&self) -> bool {
+        matches!(self.method(), Some(Method::Skip | Method::Evidence)) && self.has_nodes()
+    }
+
+    /// Forgets the nodes, because automatic recovery starts over with `method`.
+    pub(crate) fn reset(&self, method: Option<Method>) {
+        let mut state = self.lock();
+        *state = State { method, ticket: Ticket(state.ticket.0 + 1), ..State::default() };
+    }
+
+    /// Waits for a new view or a release, but no longer than a [`TICK`].
+    pub(crate) async fn changed(&self) {
+        let _ = timeout(TICK, self.changes.notified()).await;
+    }
+
+    /// Lets an attempt on this sequence, or on any, begin, or fails until it may (S25). Returns
+    /// `None` if the attempt needs no [confirmation](Self::confirm).
+    pub(crate) fn admit(&self, name: Option<&SequenceName>) -> Result<Option<Ticket>, StoreError> {
+        if !self.watches() {
             return Ok(None);
         }
         let state = self.lock();
         self.check_view(&state)?;
         let is_settled = state.settled == Some(state.losses);
-        if method == Method::Skip && !is_settled && !state.released.contains(name) {
+        let is_released = name.is_some_and(|name| state.released.contains(name));
+        if state.method == Some(Method::Skip) && !is_settled && !is_released {
             return Err(waiting("the cluster may have lost writes, and is being recovered"));
         }
-        Ok(Some(Ticket(state.losses)))
+        Ok(Some(state.ticket))
+    }
+
+    /// Like [`admit`](Self::admit), but for a key, which cannot skip.
+    pub(crate) fn admit_key(&self) -> Result<Option<Ticket>, StoreError> {
+        if self.method() != Some(Method::Skip) {
+            return self.admit(None);
+        }
+        let needs_consent =
+            self.locations.declaration() == Declaration::Skip { allows_keys: false };
+        if needs_consent && !self.check_view(&self.lock())?.sync_time.is_zero() {
+            return Err(refused(
+                "a crash of this cluster could repeat the numbers of keys, so none was reserved",
+                format!(
+                    "use an independent store, set `commitlog_sync: batch` on every node, or accept \
+                     the risk with {}",
+                    Suggestion::AllowUnsafeKeys
+                ),
+            ));
+        }
+        Ok(None)
     }
 
     /// S24: returns whether no loss has overlapped an attempt, or fails until that is known.
     pub(crate) fn confirm(&self, ticket: Ticket) -> Result<bool, StoreError> {
         let state = self.lock();
-        self.check_view(&state).map(|()| state.losses == ticket.0)
+        if state.ticket == ticket { self.check_view(&state).map(|_| true) } else { Ok(false) }
     }
 
-    fn check_view(&self, state: &State) -> Result<(), StoreError> {
-        match state.viewed {
-            Some(viewed) if self.clock.elapsed().saturating_sub(viewed) < MIN_RESTART => Ok(()),
+    pub(crate) fn is_outdated(&self, ticket: Ticket) -> bool {
+        self.lock().ticket != ticket
+    }
+
+    /// Returns the current view, if it confirms `ticket`.
+    pub(super) fn view(&self, ticket: Ticket) -> Option<View> {
+        let state = self.lock();
+        self.check_view(&state).ok().filter(|_| state.ticket == ticket)
+    }
+
+    fn check_view(&self, state: &State) -> Result<View, StoreError> {
+        if cfg!(not(feature = "sqlite")) {
+            return Err(refused(
+                "the store requires its clients to skip ahead after a crash, and this build cannot",
+                "enable the `sqlite` feature of the lamport-seq crate",
+            ));
+        }
+        let is_recent =
+            |view: &View| self.clock.elapsed().saturating_sub(view.requested) < MIN_RESTART;
+        match (&state.refusal, state.view.filter(is_recent)) {
+            (Some(refusal), _) => Err(refusal.clone()),
+            (None, Some(view)) if state.method == self.method() => Ok(view),
             _ => Err(waiting("too few nodes respond to tell whether the cluster has crashed")),
         }
     }
 
+    /// Returns how long to wait for a view which shows that a write is on disk.
+    pub(super) fn sync_timeout(&self) -> Duration {
+        self.lock().view.map_or(Duration::ZERO, |view| view.sync_time) + TIMEOUT
+    }
+
+    /// Returns how long a reservation may wait for the disk, in addition to its timeout (S33).
+    pub(crate) fn max_wait(&self) -> Duration {
+        let may_wait =
+            self.is_declared() && self.lock().view.is_none_or(|it| !it.sync_time.is_zero());
+        if may_wait { self.sync_timeout() } else { Duration::ZERO }
+    }
+
+    pub(super) fn synced(&self, name: &SequenceName) -> Option<i64> {
+        self.lock().synced.get(name).copied()
+    }
+
+    pub(super) fn set_synced(&self, name: &SequenceName, value: i64) {
+        self.lock().synced.insert(name.clone(), value);
+    }
+
     /// Returns whether rows may be behind because a skip is still due.
     pub(crate) fn may_skip_soon(&self) -> bool {
-        self.setup.get() == Some(&(Method::Skip, true)) && {
-            let state = self.lock();
-            self.check_view(&state).is_err() || state.settled != Some(state.losses)
-        }
+        self.method() == Some(Method::Skip) && self.admit(None).is_err()
     }
 
     /// Polls the nodes until the future is dropped, unless the store has none.
-    pub(crate) async fn watch(&self, locations: &Locations) {
-        let mut nodes = Nodes::default();
+    pub(crate) async fn watch(&self) {
+        let (locations, mut nodes) = (&self.locations, Nodes::default());
         // S26: the independent store shows any loss before this process started.
-        let mut is_loaded = matches!(self.setup.get(), Some((Method::Evidence, _)));
+        let mut is_loaded = self.lock().method == Some(Method::Evidence);
         loop {
             let (requested, deadline) = (self.clock.elapsed(), Instant::now() + POLL_TIMEOUT);
             let Some(poll) = locations.store.nodes(&nodes, deadline) else { return };
@@ -172,21 +309,33 @@ impl Guard {
         let finding = state.restarts.observe(nodes, requested);
         if let Some(time) = finding.loss {
             (state.losses, state.loss_time) = (state.losses + 1, time);
+            state.ticket.0 += 1;
             state.released.clear();
         }
         if finding.is_conclusive {
-            state.viewed = Some(requested);
+            let known = || state.restarts.known.values();
+            let period = known().map(|node| node.sync_period).max().unwrap_or_default();
+            let time = known().map(|node| node.seen).fold(0, i64::max);
+            let disturbed = known().map(|node| node.started).fold(state.loss_time, i64::max);
+            // Cassandra stops acknowledging writes if a sync is late by half of its period.
+            state.view = Some(View { requested, time, disturbed, sync_time: period * 3 / 2 });
         }
+        state.refusal.clone_from(&nodes.refusal);
+        self.changes.notify_waiters();
         finding.loss.is_some()
     }
 
     /// Returns the losses so far, or `None` while a further one cannot be ruled out.
     pub(crate) fn losses(&self) -> Option<Losses> {
         let state = self.lock();
-        let is_known =
-            !matches!(self.setup.get(), Some((_, true))) || self.check_view(&state).is_ok();
+        let is_known = if self.watches() {
+            self.check_view(&state).is_ok()
+        } else {
+            state.method == self.method()
+        };
         is_known.then(|| Losses {
             count: state.losses,
+            ticket: state.ticket,
             at: state.loss_time,
             nodes: state.restarts.known.clone(),
         })
@@ -211,6 +360,7 @@ impl Guard {
         if is_all {
             state.settled = Some(losses.count);
         }
+        self.changes.notify_waiters();
         true
     }
 }

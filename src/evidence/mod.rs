@@ -4,6 +4,7 @@
 //! other decisions beside them (S27). `verdict.rs` compares a row with both. `guard.rs` knows
 //! whether the cluster may have lost writes that neither shows (S24).
 
+mod checkpoint;
 mod claims;
 mod decisions;
 mod declaration;
@@ -20,13 +21,14 @@ mod restarts;
 mod state;
 mod verdict;
 
+pub(crate) use self::checkpoint::MARGIN_IDS;
 pub(crate) use self::claims::CLAIM_WAIT;
 pub(crate) use self::decisions::Decisions;
 pub(crate) use self::declaration::DECLARATION_LIFETIME;
 pub use self::declaration::Declaration;
 pub(crate) use self::guard::{Guard, Ticket};
 #[cfg(feature = "sqlite")]
-pub(crate) use self::guard::{Losses, Method};
+pub(crate) use self::guard::{Losses, Method, TICK};
 #[cfg(feature = "sqlite")]
 pub(crate) use self::inspect::KeySource;
 pub(crate) use self::instances::Instances;

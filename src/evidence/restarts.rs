@@ -36,15 +36,16 @@ impl Restarts {
     /// Adds a view of the nodes that was requested at `now`.
     pub(super) fn observe(&mut self, nodes: &Nodes, now: Duration) -> Finding {
         self.known.retain(|id, _| nodes.all.contains_key(id));
-        let may_lose = self.known.values().any(|node| !node.sync_period.is_zero());
-        let loss = self.find_overlap(nodes).filter(|_| may_lose);
+        let could_lose = self.may_lose();
+        let loss = self.find_overlap(nodes).filter(|_| could_lose);
         let is_silent = |id: &Uuid| nodes.all.get(id).is_some_and(Option::is_none);
         self.presumed_down.retain(is_silent);
-        let silent: Vec<_> = self.known.keys().copied().filter(is_silent).collect();
+        let silent: Vec<_> = nodes.all.keys().copied().filter(is_silent).collect();
         // Silent nodes may have crashed and already be serving other coordinators again.
-        let hide_loss = may_lose
-            && silent.len() >= nodes.replicas.clamp(1, 2)
-            && silent.len() > self.presumed_down.len();
+        let hide_loss = self.may_lose()
+            && silent.iter().filter(|id| !self.presumed_down.contains(id)).any(|id| {
+                nodes.replicas < 2 || silent.iter().any(|other| nodes.share_rows(*id, *other))
+            });
         let Some(latest) = nodes.all.values().flatten().map(|node| node.seen).max() else {
             self.partial_since = None;
             return Finding { loss, is_conclusive: !self.known.is_empty() && !hide_loss };
@@ -60,22 +61,30 @@ impl Restarts {
         Finding { loss: Some(latest), is_conclusive: true }
     }
 
-    /// Updates the known nodes, and returns the latest restart during which another node may have
-    /// been down. Otherwise the other replicas have every write that the restarted node has lost.
+    fn may_lose(&self) -> bool {
+        self.known.values().any(|node| !node.sync_period.is_zero())
+    }
+
+    /// Updates the known nodes, and returns the latest restart during which another replica may
+    /// have been down. Otherwise the others have every write that the restarted node has lost.
     fn find_overlap(&mut self, nodes: &Nodes) -> Option<i64> {
         let responses = nodes.all.iter().filter_map(|(id, status)| Some((*id, (*status)?)));
         let mut responses: Vec<_> = responses.collect();
-        let has_restarted = |old: Option<&NodeStatus>, new: &NodeStatus| {
-            old.is_some_and(|old| old.started != new.started)
-        };
-        responses.sort_by_key(|(id, new)| (has_restarted(self.known.get(id), new), new.started));
+        let is_unchanged =
+            |id: &Uuid, started| self.known.get(id).is_some_and(|old| old.started == started);
+        responses.sort_by_key(|(id, new)| (!is_unchanged(id, new.started), new.started));
         let mut overlap = None;
         for (id, new) in responses {
-            if has_restarted(self.known.insert(id, new).as_ref(), &new) {
-                let was_up = |other| self.known.get(other).is_some_and(|it| it.seen >= new.started);
-                if nodes.replicas < 2 || !nodes.all.keys().all(was_up) {
-                    overlap = Some(new.started);
-                }
+            let old = self.known.insert(id, new);
+            // Of nodes that are seen for the first time, none counts against another.
+            let was_up =
+                |other| self.known.get(other).map_or(old.is_none(), |it| it.seen >= new.started);
+            let mut others = nodes.all.keys().filter(|other| nodes.share_rows(id, **other));
+            let was_alone = nodes.replicas < 2 && old.is_some();
+            if old.is_none_or(|old| old.started != new.started)
+                && (was_alone || !others.all(was_up))
+            {
+                overlap = Some(new.started);
             }
         }
         overlap
@@ -95,13 +104,45 @@ mod tests {
             let status =
                 |started| (started > 0).then_some(NodeStatus { started, seen, sync_period });
             let all = (0..).map(Uuid::from_u128).zip(starts.map(status)).collect();
-            restarts.observe(&Nodes { replicas, all }, Duration::from_secs(seen.unsigned_abs()))
+            restarts.observe(
+                &Nodes { replicas, all, ..Nodes::default() },
+                Duration::from_secs(seen.unsigned_abs()),
+            )
         });
         findings.skip(1).collect()
     }
 
     fn losses(replicas: usize, period: u64, views: &[(i64, [i64; 3])]) -> Vec<i64> {
         findings(replicas, period, views).iter().filter_map(|finding| finding.loss).collect()
+    }
+
+    /// Returns a view of four nodes, of which the first two and the last two share rows.
+    fn two_pairs(seen: i64, starts: [i64; 4]) -> Nodes {
+        let sync_period = NodeStatus::DEFAULT_SYNC_PERIOD;
+        let status = |started| (started > 0).then_some(NodeStatus { started, seen, sync_period });
+        let all = (0..).map(Uuid::from_u128).zip(starts.map(status)).collect();
+        let replica_sets = [[0, 1], [2, 3]].map(|set| set.map(Uuid::from_u128).into()).into();
+        Nodes { replicas: 2, all, replica_sets, refusal: None }
+    }
+
+    #[test]
+    fn s24_a_dead_node_counts_only_for_the_nodes_that_share_its_rows() {
+        let mut restarts = Restarts::default();
+        let mut observe = |seen, starts| restarts.observe(&two_pairs(seen, starts), Duration::ZERO);
+        for (seen, starts) in [(100, [1; 4]), (110, [0, 1, 1, 0]), (130, [120, 1, 1, 0])] {
+            assert_eq!(observe(seen, starts), Finding { loss: None, is_conclusive: true });
+        }
+        assert!(!observe(140, [120, 1, 0, 0]).is_conclusive);
+        assert_eq!(observe(160, [120, 1, 150, 0]).loss, Some(150));
+    }
+
+    #[test]
+    fn s24_a_node_that_was_never_reached_counts_as_unseen() {
+        let mut restarts = Restarts::default();
+        let mut observe = |seen, starts| restarts.observe(&two_pairs(seen, starts), Duration::ZERO);
+        assert!(!observe(100, [1, 1, 0, 0]).is_conclusive);
+        assert_eq!(observe(110, [1, 1, 1, 0]), Finding { loss: None, is_conclusive: true });
+        assert_eq!(observe(140, [1, 1, 131, 130]).loss, Some(130));
     }
 
     #[test]

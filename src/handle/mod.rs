@@ -7,6 +7,7 @@ mod record_queue;
 mod record_writer;
 mod recoveries;
 mod sequence_state;
+mod task;
 mod volume;
 
 use std::any::Any;
@@ -28,6 +29,7 @@ pub(crate) use self::record_writer::{RecordFields, RecordWriter};
 pub use self::recoveries::AutoRecovered;
 pub(crate) use self::recoveries::Recoveries;
 pub(crate) use self::sequence_state::SequenceState;
+use self::task::Task;
 pub use self::volume::{Space, Volume};
 use crate::error::Error;
 use crate::evidence::{
@@ -35,7 +37,7 @@ use crate::evidence::{
     WatermarkOrigin, WatermarkReport,
 };
 use crate::runtime::{Backoff, ClientRng, Clock, OsClock, OsEntropy, deadline, lock};
-use crate::store::{Row, Store, StoreError, StoreFuture};
+use crate::store::{Nodes, Row, Store, StoreError, StoreFuture};
 use crate::values::SequenceName;
 
 /// A connection to a store, shared by every sequence that is opened through it. Cheap to clone.
@@ -45,7 +47,7 @@ use crate::values::SequenceName;
 /// Use one handle per store in a process: separate handles are safe, but share no state and so
 /// detect fewer problems.
 #[derive(Clone)]
-pub struct StoreHandle(Arc<Inner>);
+pub struct StoreHandle(Arc<Inner>, Task);
 
 struct Inner {
     store: Arc<dyn Store>,
@@ -57,7 +59,7 @@ struct Inner {
     watches: sync::Mutex<NameMap<Watch>>,
     records: Arc<RecordQueue>,
     locations: Arc<Locations>,
-    guard: Arc<Guard>,
+    guard: Guard,
     recoveries: Arc<Recoveries>,
     clock: Arc<dyn Clock>,
 }
@@ -114,19 +116,22 @@ impl StoreHandle {
         let locations = Arc::new(Locations::new(store.clone(), options));
         let location = store.location().into();
         let records = Arc::new(RecordQueue::new(store.clone(), clock.clone()));
-        Self(Arc::new(Inner {
-            store,
-            location,
-            is_checked: AtomicBool::new(false),
-            checking: Mutex::default(),
-            states: sync::Mutex::default(),
-            watches: sync::Mutex::default(),
-            records,
-            locations,
-            guard: Arc::new(Guard::new(clock.clone())),
-            recoveries: Arc::new(Recoveries::new(clock.clone())),
-            clock,
-        }))
+        Self(
+            Arc::new(Inner {
+                store,
+                location,
+                is_checked: AtomicBool::new(false),
+                checking: Mutex::default(),
+                states: sync::Mutex::default(),
+                watches: sync::Mutex::default(),
+                records,
+                guard: Guard::new(clock.clone(), locations.clone()),
+                locations,
+                recoveries: Arc::new(Recoveries::new(clock.clone())),
+                clock,
+            }),
+            Task::new(),
+        )
     }
 
     /// Returns the store's URL without credentials.
@@ -175,6 +180,15 @@ impl StoreHandle {
     #[doc(hidden)]
     pub async fn check_independent_store(&self, deadline: Instant) -> Result<(), StoreError> {
         self.0.locations.check_settings(self.0.locations.journal(deadline), false).await
+    }
+
+    /// Fails if the store has nodes whose restarts cannot be seen.
+    #[doc(hidden)]
+    pub async fn check_nodes(&self, deadline: Instant) -> Result<(), StoreError> {
+        match self.store().nodes(&Nodes::default(), deadline) {
+            Some(poll) => poll.await.refusal.map_or(Ok(()), Err),
+            None => Ok(()),
+        }
     }
 
     /// Returns the store's protection, as of this handle's last check or use of a sequence.
@@ -270,7 +284,7 @@ impl StoreHandle {
         &self.0.locations
     }
 
-    pub(crate) fn guard(&self) -> &Arc<Guard> {
+    pub(crate) fn guard(&self) -> &Guard {
         &self.0.guard
     }
 

@@ -48,9 +48,9 @@ impl Recoveries {
         Self { clock, state: Mutex::default() }
     }
 
-    /// Accepts requests from now on.
-    pub(crate) fn enable(&self) {
-        lock(&self.state).is_enabled = true;
+    /// Sets whether requests are accepted.
+    pub(crate) fn set_enabled(&self, is_enabled: bool) {
+        lock(&self.state).is_enabled = is_enabled;
     }
 
     /// Asks for the recovery of a sequence that has stopped because of lost writes.

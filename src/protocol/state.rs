@@ -7,7 +7,7 @@ use super::keys::Parent;
 use super::outage::OutageTracker;
 use super::turns::Turns;
 use crate::error::Error;
-use crate::evidence::{Guard, Locations};
+use crate::evidence::Locations;
 use crate::handle::{RecordWriter, Recoveries, SequenceState, StoreHandle};
 use crate::recording::{MaybeRecorder, Recording};
 use crate::runtime::ClientRng;
@@ -20,7 +20,7 @@ pub(crate) struct Protocol {
     pub(crate) store: Arc<dyn Store>,
     pub(crate) state: Arc<SequenceState>,
     pub(crate) locations: Arc<Locations>,
-    pub(super) guard: Arc<Guard>,
+    pub(crate) handle: StoreHandle,
     pub(super) recoveries: Arc<Recoveries>,
     pub(crate) rng: ClientRng,
     pub(super) verify: Verify,
@@ -65,7 +65,7 @@ impl Protocol {
             store: store.store().clone(),
             state,
             locations: store.locations().clone(),
-            guard: store.guard().clone(),
+            handle: store.clone(),
             recoveries: store.recoveries().clone(),
             rng,
             verify,
@@ -90,7 +90,7 @@ impl Protocol {
             records: RecordWriter::disabled(state.clone()),
             state,
             locations: shared.locations.clone(),
-            guard: shared.guard.clone(),
+            handle: shared.handle.clone(),
             recoveries: shared.recoveries.clone(),
             rng: shared.rng.clone(),
             verify: Verify::Always,

@@ -6,11 +6,10 @@ use super::key_report::KeyReport;
 use super::options::{RecoveryOptions, SavedSequence};
 use super::source::{Observation, Source};
 use crate::error::Error;
-use crate::evidence::{Verdict, WatermarkKind};
+use crate::evidence::{MARGIN_IDS, Verdict, WatermarkKind};
 use crate::store::{Record, RecordKind, Row};
 use crate::values::Definition;
 
-pub(super) const MARGIN_IDS: u64 = 1_000_000;
 const MARGIN_BLOCKS: u64 = 10;
 
 /// The change that a recovery makes to a sequence.

@@ -76,6 +76,7 @@ impl<I: Input> Transfer<I> {
     ///
     /// See [`plan`](Self::plan). After any other error, calling again continues the move.
     pub async fn execute(&mut self, target: &Catalog) -> Result<(), Error> {
+        self.source.await_skip().await?;
         self.recovery.plan_with(true).await?;
         self.check(Some(target)).await?;
         let tag = target.tag().await?;

@@ -81,6 +81,10 @@ impl ClientRng {
         Self { tag: Tag(tag), entropy }
     }
 
+    pub(crate) fn entropy(&self) -> &Arc<dyn Entropy> {
+        &self.entropy
+    }
+
     pub(crate) fn tag(&self) -> Tag {
         self.tag
     }

@@ -11,6 +11,7 @@ use tokio::time::Instant;
 use super::Sequence;
 use super::block_size::{Adaptive, BlockPolicy, Fixed, LookaheadPolicy, MIN_LOOKAHEAD};
 use super::generator::{Generator, Policy};
+use crate::catalog::Catalog;
 use crate::error::{Error, invalid};
 use crate::handle::StoreHandle;
 use crate::protocol::{Protocol, Verify};
@@ -353,6 +354,9 @@ impl IntoFuture for SequenceBuilder {
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async {
             let (location, deadline) = (self.store.location_arc().clone(), deadline(self.timeout)?);
+            // S25: until a skip is done, the row may be behind its watermarks.
+            let catalog = Catalog { entropy: self.entropy.clone(), ..Catalog::new(&self.store) };
+            let deadline = deadline + catalog.timeout(self.timeout).await_skip().await?;
             runtime::detached(&location, deadline, self.open(deadline)).await
         })
     }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
 
 use tokio::sync::{broadcast, oneshot};
 use tokio::time::{Instant, timeout_at};
@@ -181,6 +182,14 @@ impl Permit {
     pub(crate) fn is_current(&self) -> bool {
         let state = self.in_flight.lock();
         state.current.as_ref().is_some_and(|current| current.number == self.number)
+    }
+
+    /// Gives the reservation more time before it is abandoned.
+    pub(crate) fn extend(&self, time: Duration) {
+        let mut state = self.in_flight.lock();
+        if let Some(own) = state.current.as_mut().filter(|current| current.number == self.number) {
+            own.expires += time;
+        }
     }
 
     /// Yields until no more callers join, at most [`MAX_YIELDS`] times, so that those just served

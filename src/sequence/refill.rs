@@ -135,6 +135,7 @@ impl Generator {
     /// Reserves a block and notifies the waiting callers.
     async fn refill(&self, permit: Permit, deadline: Instant) {
         let began = Instant::now();
+        permit.extend(self.protocol.handle.guard().max_wait());
         let outcome = self.reserve_block(&permit, deadline).await;
         // Read these before waking the callers: locking the buffer can burn an ID that is being
         // taken concurrently.
@@ -203,7 +204,9 @@ impl Generator {
             runtime::spawn(async move {
                 generator.reserve_in_turn(count, deadline, began, reply).await;
             });
-            match timeout_at(deadline + GRACE, reserved).await {
+            // S33: a range that has been reserved in time may still wait for the disk.
+            let end = deadline + self.protocol.handle.guard().max_wait();
+            match timeout_at(end + GRACE, reserved).await {
                 Ok(Ok(reserved)) => return reserved,
                 // The task panicked, which is safe to retry, or timed out waiting for a permit.
                 Ok(Err(_)) => timeout.pause().await?,
@@ -223,6 +226,7 @@ impl Generator {
     ) {
         let Some(permit) = self.in_flight.acquire(deadline).await else { return };
         if !reply.is_closed() {
+            permit.extend(self.protocol.handle.guard().max_wait());
             let reserved = self.reserve_range(count, deadline, began).await;
             if let Err(Ok(range)) = reply.send(reserved) {
                 self.peek().lose(range.len());

@@ -14,6 +14,9 @@ pub const COMMIT_LOG: &str = "commitlog_sync";
 /// How long a periodic commit log stays unsynced.
 pub const SYNC_PERIOD: &str = "commitlog_sync_period";
 
+/// How old the last sync may be before writes wait for the next. The default is 1.5 periods.
+pub const SYNC_LAG: &str = "periodic_commitlog_sync_lag_block";
+
 /// Added in Cassandra 4.1, together with Paxos v2.
 pub const PAXOS: &str = "paxos_variant";
 

@@ -1,17 +1,19 @@
-//! Automatic recovery (S24, S25) at moments that the simulation rarely reaches.
+//! Automatic recovery (S24, S25, S32, S33) at moments that the simulation rarely reaches.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::Relaxed};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use lamport_seq::__private::BoxFuture;
+use lamport_seq::__private::{BoxFuture, Declaration};
 use lamport_seq::recovery::{Recovery, RecoveryOptions};
 use lamport_seq::store::{
-    DurableWatermark, NodeStatus, Nodes, Row, Store, StoreFuture, WatermarkOptions, WatermarkStore,
+    DurableWatermark, NodeStatus, Nodes, Row, Store, StoreError, StoreErrorKind, StoreFuture,
+    WatermarkOptions, WatermarkStore,
 };
 use lamport_seq::testing::{MemoryStore, SimulatedClock};
 use lamport_seq::{
-    Advance, Catalog, Definition, Follower, Sequence, SequenceName, StopCause, StoreHandle,
+    Advance, Catalog, Definition, Follower, PerKeySequence, Sequence, SequenceName, StopCause,
+    StoreHandle,
 };
 use test_support::faulty::orders;
 use test_support::{Intercepted, Interceptor};
@@ -27,13 +29,21 @@ struct Site {
     table: MemoryStore,
     directory: MemoryStore,
     started: AtomicI64,
+    epoch: OnceLock<Instant>,
+    polls: AtomicI64,
+    syncs_every_write: AtomicBool,
+    is_proxy: AtomicBool,
     restarts_on_read: AtomicBool,
     restarts_on_write: AtomicBool,
 }
 
 impl Site {
+    fn now(&self) -> i64 {
+        100 + self.epoch.get_or_init(Instant::now).elapsed().as_secs().cast_signed()
+    }
+
     fn restart(&self) {
-        self.started.fetch_add(100, Relaxed);
+        self.started.store(self.now(), Relaxed);
     }
 
     async fn restart_if(&self, is_due: &AtomicBool) {
@@ -64,11 +74,24 @@ impl Interceptor for Node {
     }
 
     fn nodes(&self) -> Option<BoxFuture<'_, Nodes>> {
-        let started = self.0.started.load(Relaxed);
-        let status = NodeStatus { started, seen: started, sync_period: Duration::from_secs(10) };
-        Some(Box::pin(
-            async move { Nodes { replicas: 1, all: [(Uuid::nil(), Some(status))].into() } },
-        ))
+        let site = &self.0;
+        Some(Box::pin(async {
+            site.polls.fetch_add(1, Relaxed);
+            let sync_period =
+                Duration::from_secs(if site.syncs_every_write.load(Relaxed) { 0 } else { 10 });
+            let status =
+                NodeStatus { started: site.started.load(Relaxed), seen: site.now(), sync_period };
+            let refusal = site
+                .is_proxy
+                .load(Relaxed)
+                .then(|| StoreError::new(StoreErrorKind::Refused, "proxy"));
+            Nodes {
+                replicas: 1,
+                all: [(Uuid::nil(), Some(status))].into(),
+                refusal,
+                ..Nodes::default()
+            }
+        }))
     }
 }
 
@@ -205,4 +228,172 @@ async fn s25_a_refused_skip_stops_every_client_until_an_operator_recovers() {
         let resumed = Sequence::open(&store.fresh(), orders()).await.unwrap();
         assert_eq!(resumed.next_id().await.unwrap(), next);
     }
+}
+
+const SKIP: Declaration = Declaration::Skip { allows_keys: false };
+const SYNC_TIME: Duration = Duration::from_secs(15);
+
+/// Returns a handle on a new host, with no follower and no settings.
+fn connect(site: &Arc<Site>) -> StoreHandle {
+    StoreHandle::with_clock(Intercepted(Node(site.clone())), Arc::new(SimulatedClock::new()))
+}
+
+async fn undeclared() -> Arc<Site> {
+    let site = Arc::default();
+    Catalog::new(&connect(&site)).create(orders(), Definition::default()).await.unwrap();
+    site
+}
+
+async fn declared() -> Arc<Site> {
+    let site = undeclared().await;
+    Catalog::new(&connect(&site)).declare(SKIP).await.unwrap();
+    site
+}
+
+/// Reserves like a command. Returns the first ID, and how often that has waited for the disk.
+async fn alloc(site: &Arc<Site>, count: u64) -> (i64, u64) {
+    let began = Instant::now();
+    let sequence = Sequence::open(&connect(site), orders()).await.unwrap();
+    let first = sequence.reserve(count).await.unwrap().first();
+    let waits = began.elapsed().as_secs() / SYNC_TIME.as_secs();
+    assert!(waits > 0 || began.elapsed().is_zero(), "took {:?}", began.elapsed());
+    (first, waits)
+}
+
+#[tokio::test(start_paused = true)]
+async fn s32_a_command_skips_once_and_leaves_no_task_behind() {
+    let site = declared().await;
+    let old = site.row().await;
+    assert_eq!(alloc(&site, 1000).await, (1, 0));
+    site.set_back(old);
+    site.restart();
+    assert_eq!(alloc(&site, 1).await, (1_001_001, 1));
+    assert_eq!(alloc(&site, 1).await, (1_001_002, 0));
+    sleep(MINUTE).await;
+    assert_eq!(Arc::strong_count(&site), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s32_a_running_client_obeys_each_new_declaration() {
+    let site = undeclared().await;
+    let sequence = Sequence::open(&connect(&site), orders()).timeout(MINUTE).await.unwrap();
+    sequence.reserve(5_000_000).await.unwrap();
+    assert_eq!(site.polls.load(Relaxed), 0);
+    let began = Instant::now();
+    Catalog::new(&connect(&site)).declare(SKIP).await.unwrap();
+    assert!(began.elapsed() >= SYNC_TIME);
+    assert_eq!(alloc(&site, 1).await, (5_000_001, 0));
+    site.restart();
+    assert!(sequence.reserve(1).await.unwrap().first() > 6_000_001);
+
+    Catalog::new(&connect(&site)).declare(Declaration::None).await.unwrap();
+    site.polls.store(0, Relaxed);
+    sleep(MINUTE).await;
+    sequence.reserve(1).await.unwrap();
+    assert_eq!(site.polls.load(Relaxed), 0);
+}
+
+#[tokio::test]
+async fn s32_no_client_polls_the_nodes_of_a_store_that_claims() {
+    let (site, directory) = (Arc::default(), tempfile::tempdir().unwrap());
+    let url = format!("sqlite:{}", directory.path().join("independent.db").display());
+    let independent = StoreHandle::connect(&url).create(true).await.unwrap();
+    let options =
+        WatermarkOptions::default().independent(independent.store().watermarks().unwrap());
+    let store = connect(&site).with_watermarks(options);
+    let catalog = Catalog::new(&store.fresh());
+    catalog.declare(Declaration::Independent).await.unwrap();
+    catalog.create(orders(), Definition::default()).await.unwrap();
+    let _follower = Follower::new(&store).await.auto_recover();
+    assert_eq!(Sequence::open(&store, orders()).await.unwrap().next_id().await.unwrap(), 1);
+    assert_eq!(site.polls.load(Relaxed), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s32_a_drop_reports_the_value_after_the_skip() {
+    let site = declared().await;
+    site.restart();
+    let dropped = Catalog::new(&connect(&site)).drop(orders()).await.unwrap();
+    assert_eq!(dropped.timestamp.value, 1_000_000);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s32_keys_need_consent_unless_every_write_is_synced() {
+    for is_synced in [false, true] {
+        let site = Arc::new(Site { syncs_every_write: is_synced.into(), ..Site::default() });
+        let catalog = Catalog::new(&connect(&site));
+        catalog.create_per_key("tickets", Definition::default()).await.unwrap();
+        catalog.declare(SKIP).await.unwrap();
+        let tickets = PerKeySequence::open(&connect(&site), "tickets").await.unwrap();
+        if !is_synced {
+            let error = tickets.next_id("a").await.unwrap_err();
+            assert!(format!("{:?}", error.hint()).contains("--allow-unsafe-keys"), "{error:?}");
+            catalog.declare(Declaration::Skip { allows_keys: true }).await.unwrap();
+        }
+        assert_eq!(tickets.next_id("a").await.unwrap(), 1);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn s24_nodes_that_hide_their_restarts_are_refused_with_the_cause() {
+    let (new, old) = (undeclared().await, declared().await);
+    new.is_proxy.store(true, Relaxed);
+    old.is_proxy.store(true, Relaxed);
+    for error in [
+        Catalog::new(&connect(&new)).declare(SKIP).await.unwrap_err(),
+        Sequence::open(&connect(&old), orders()).await.unwrap_err(),
+    ] {
+        assert!(!error.is_retryable() && format!("{error:?}").contains("proxy"), "{error:?}");
+    }
+    assert_eq!(alloc(&new, 1).await, (1, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn s33_only_a_range_or_a_burst_beyond_the_margin_waits() {
+    let site = declared().await;
+    for (count, waits) in [(2_000_000, 1), (600_000, 0), (400_000, 0), (1, 1), (1, 0)] {
+        assert_eq!(alloc(&site, count).await.1, waits, "{count}");
+    }
+    for _ in 0..30 {
+        assert_eq!(alloc(&site, 100_000).await.1, 0);
+        sleep(Duration::from_secs(5)).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn s33_a_large_advance_returns_once_it_is_on_disk() {
+    let (site, began) = (declared().await, Instant::now());
+    Catalog::new(&connect(&site)).advance(orders(), Advance::above(5_000_000)).await.unwrap();
+    assert!(began.elapsed() >= SYNC_TIME);
+    assert_eq!(alloc(&site, 1).await, (5_000_001, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn s33_a_large_block_outlasts_the_timeout_of_its_first_caller() {
+    let open = Sequence::open(&connect(&declared().await), orders()).block_size(2_000_000);
+    let sequence = open.await.unwrap();
+    assert!(sequence.next_id().await.unwrap_err().is_retryable());
+    assert_eq!(sequence.next_id().await.unwrap(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s33_a_range_that_is_lost_during_the_wait_is_neither_issued_nor_trusted() {
+    let site = declared().await;
+    sleep(MINUTE).await;
+    let old = site.row().await;
+    let sequence = Sequence::open(&connect(&site), orders()).await.unwrap();
+    let reserving = tokio::spawn(async move { sequence.reserve(2_000_000).await });
+    sleep(Duration::from_secs(14)).await;
+    site.set_back(old);
+    site.restart();
+    assert!(reserving.await.unwrap().unwrap_err().is_unknown());
+    // A skip that leaves the checkpoint as it is, like that of an earlier release.
+    let (scope, name) = ("journal/checkpoints", orders());
+    let lost = site.table.read_watermarks(scope, &name, Instant::now() + MINUTE).await.unwrap()[0];
+    let sequence = Sequence::open(&connect(&site), orders()).await.unwrap();
+    site.table.clear_watermarks();
+    site.table.raise_watermark(scope, &name, lost, Instant::now() + MINUTE).await.unwrap();
+    let began = Instant::now();
+    sequence.reserve(1_500_000).await.unwrap();
+    assert!(began.elapsed() >= SYNC_TIME);
 }

@@ -115,6 +115,12 @@ mod crashes {
     }
 
     #[test]
+    fn s33_commands_and_large_ranges_survive_power_losses_in_a_declared_store() {
+        let events = ["power loss", "command", "large range", "recovered automatically"];
+        assert_clean(Deployment::Declared, 6, &events);
+    }
+
+    #[test]
     fn s26_sequences_and_keys_continue_from_an_independent_store() {
         let events = ["power loss", "drop", "recovered automatically", "resumed after a stop"];
         assert_clean(Deployment::Independent, 10, &events);

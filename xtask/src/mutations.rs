@@ -36,12 +36,18 @@ enum CaughtBy {
 }
 
 /// Each mutation is the patch `xtask/mutations/NAME.patch`.
-const MUTATIONS: [(&str, CaughtBy); 76] = [
+const MUTATIONS: [(&str, CaughtBy); 82] = [
     ("advance-moves-backward", CaughtBy::Simulation),
     ("canceled-block-reused", CaughtBy::Simulation),
     ("conflict-claimed", CaughtBy::Simulation),
+    ("crash-checkpoint-unsynced", CaughtBy::RuleTests),
+    ("crash-declaration-ignored", CaughtBy::RuleTests),
+    ("crash-declaration-unsynced", CaughtBy::RuleTests),
     ("crash-drop-record-ignored", CaughtBy::CrashSimulation),
+    ("crash-keys-without-consent", CaughtBy::RuleTests),
+    ("crash-lost-checkpoint-trusted", CaughtBy::RuleTests),
     ("crash-old-skip-accepted", CaughtBy::CrashSimulation),
+    ("crash-range-unsynced", CaughtBy::RuleTests),
     ("crash-recorded-before-skip", CaughtBy::CrashSimulation),
     ("crash-refused-skip-resumed", CaughtBy::CrashSimulation),
     ("crash-reserved-before-skip", CaughtBy::CrashSimulation),

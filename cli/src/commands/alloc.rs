@@ -71,6 +71,7 @@ impl Args {
                  earlier reservations; check its path and its volume unless this is its first use",
             );
         }
+        let client = client.after_skip()?;
         let job = Job {
             args: &self,
             target: client.wait(target.resolve(&client.catalog()))?,

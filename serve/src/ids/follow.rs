@@ -43,7 +43,7 @@ impl Ids {
     /// Returns whether a stopped sequence is expected to continue without an operator.
     pub(crate) fn is_recovering(&self, name: &SequenceName) -> bool {
         // A sequence that has resumed still looks stopped until it is opened again.
-        self.auto_recover
+        self.recovers()
             && (self.store.is_recovering(name)
                 || lock(&self.postponed).contains(name)
                 || self.open.get(name.as_str()).is_some_and(|old| old.can_reopen()))
@@ -71,7 +71,7 @@ impl Ids {
     fn is_outdated(&self, stop: &Stop) -> bool {
         use StopCause::{Corrupt, Gone, PlainWrite, Retired};
         let state = self.state(stop.sequence.as_str());
-        self.auto_recover
+        self.recovers()
             && !matches!(stop.cause, Retired | PlainWrite(_) | Corrupt(_) | Gone(_))
             && state.is_some_and(|state| !matches!(state, State::Stopped { .. }))
     }

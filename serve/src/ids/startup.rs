@@ -3,6 +3,7 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use lamport_seq::__private::Declaration;
 use lamport_seq::Follower;
 use lamport_seq::store::{StoreError, StoreErrorKind};
 use tokio::time::{Instant, sleep, timeout_at};
@@ -21,16 +22,27 @@ impl Ids {
         let deadline = Instant::now() + CHECK_TIMEOUT;
         let check = async {
             self.store.store().check(deadline).await?;
-            self.store.check_independent_store(deadline).await
+            self.store.check_independent_store(deadline).await?;
+            if self.recovers() && self.store.declaration() != Declaration::Independent {
+                self.store.check_nodes(deadline).await?;
+            }
+            Ok::<_, StoreError>(())
         };
         let checked = timeout_at(deadline, check).await;
         checked.map_err(|_| StoreError::new(StoreErrorKind::Unknown, "it did not respond"))??;
-        let mut follower = Follower::new(&self.store).await;
-        if self.auto_recover {
-            follower = follower.auto_recover();
-            self.awaits_follower.store(false, Ordering::Release);
-        }
+        let follower = Follower::new(&self.store).await;
+        let follower = if self.auto_recover {
+            follower.auto_recover()
+        } else {
+            follower.recover_if_declared()
+        };
+        self.awaits_follower.store(false, Ordering::Release);
         Ok(follower)
+    }
+
+    /// Returns whether the server's options or the store ask for automatic recovery.
+    pub(super) fn recovers(&self) -> bool {
+        self.auto_recover || self.store.declaration() != Declaration::None
     }
 
     /// Repeats a [check](Self::check_store) that failed with `error` until it succeeds. Logs the

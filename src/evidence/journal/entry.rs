@@ -24,6 +24,8 @@ pub(crate) enum Kind {
     Move,
     /// The time of the sequence's latest skip that is on disk.
     Skip,
+    /// The tag holds two values of the row, of which the first is on disk. See `checkpoint.rs`.
+    Checkpoint,
     /// Named after one run of a move. Open if it has claimed this store for the target in the tag.
     Claim,
     /// Named after a host. Open if it has published since the last recovery.
@@ -68,6 +70,7 @@ impl Kind {
             Self::Margin => ("journal/margins", Place::Everywhere),
             Self::Move => ("journal/moves", Place::Store),
             Self::Skip => ("journal/skips", Place::EverywhereByInstance),
+            Self::Checkpoint => ("journal/checkpoints", Place::Store),
             Self::Claim => ("journal/claims", Place::Store),
             Self::Host => ("journal/hosts", Place::Store),
             Self::Node => ("journal/nodes", Place::EverywhereByInstance),

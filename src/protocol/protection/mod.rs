@@ -71,11 +71,23 @@ impl<'a> Protection<'a> {
         if self.purpose == Purpose::Operator {
             return self.compare(start, retry).await;
         }
-        let admit = || protocol.guard.admit(protocol.name(), protocol.parent.is_some());
+        let admit = || {
+            let guard = protocol.handle.active_guard(protocol.rng.entropy());
+            if protocol.parent.is_some() {
+                guard.admit_key()
+            } else {
+                guard.admit(Some(protocol.name()))
+            }
+        };
         loop {
+            let declared = protocol.locations.declaration();
             self.ticket = protocol.ask_guard(retry, admit).await?;
             // S17: read before every attempt, because the retries can span a crash.
             self.refresh_evidence(&start.row, retry).await?;
+            // S32: that has also read the declaration, on which the ticket depends.
+            if protocol.locations.declaration() != declared {
+                continue;
+            }
             start = self.compare(start, retry).await?;
             if self.yields_to_claim(&start.row, retry.deadline).await {
                 start.is_fresh = false;
@@ -92,7 +104,7 @@ impl<'a> Protection<'a> {
     /// Returns whether no possible loss has occurred since the attempt began (S24).
     async fn is_undisturbed(&self, retry: &mut Retry) -> Result<bool, Error> {
         let Some(ticket) = self.ticket else { return Ok(true) };
-        self.protocol.ask_guard(retry, || self.protocol.guard.confirm(ticket)).await
+        self.protocol.ask_guard(retry, || self.protocol.handle.guard().confirm(ticket)).await
     }
 
     /// Compares the row to write from with the watermarks, and reads it again if it is behind.
@@ -118,7 +130,14 @@ impl<'a> Protection<'a> {
         if self.purpose == Purpose::Reserve && self.protocol.locations.claims() {
             return Box::pin(self.claim(old, row, deadline)).await.map_err(Error::after_change);
         }
-        self.raise(row, deadline).await.map(|()| true)
+        // S33: wait first, because the watermark of a lost range this large would prevent the skip.
+        let (guard, began) = (self.protocol.handle.guard(), Instant::now());
+        if let Some(ticket) = self.ticket
+            && !Box::pin(guard.cover(ticket, self.protocol.name(), row)).await
+        {
+            return Err(self.burned());
+        }
+        self.raise(row, deadline + began.elapsed()).await.map(|()| true)
     }
 
     /// Raises the durable watermarks to a confirmed row. S18: if that fails, the range is burned.
@@ -133,9 +152,13 @@ impl<'a> Protection<'a> {
         if matches!(self.is_undisturbed(&mut Retry::until(deadline)).await, Ok(true)) {
             return Ok(());
         }
+        Err(self.burned())
+    }
+
+    fn burned(&self) -> Error {
         let reason = "the cluster may have crashed during the reservation, so its IDs were burned";
         let source = StoreError::new(StoreErrorKind::Unknown, reason);
-        Err(Error::Unknown { location: protocol.state.location.clone(), source })
+        Error::Unknown { location: self.protocol.state.location.clone(), source }
     }
 
     /// Reads the evidence again. An earlier watermark that contradicts `row` is kept, because its

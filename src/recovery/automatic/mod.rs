@@ -6,29 +6,26 @@
 mod evidence;
 mod progress;
 mod skip;
+mod task;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
 
-use futures_util::future::{join, select};
+use futures_util::future::join;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use tokio::sync::oneshot;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 use uuid::Uuid;
 
 use super::Plan;
 use crate::catalog::Catalog;
 use crate::error::{Error, Suggestion};
-use crate::evidence::{Entry, Guard, Kind, Losses, Method, Verdict};
+use crate::evidence::{Entry, Guard, Kind, Losses, Method, TICK, Verdict};
 use crate::handle::{Recoveries, StoreHandle};
-use crate::protocol::{Follower, resume_recovered};
-use crate::runtime::{self, ClientRng, Entropy, Tag};
-use crate::store::{NodeStatus, Nodes, NoticeKind};
+use crate::protocol::resume_recovered;
+use crate::runtime::{ClientRng, Entropy, Tag};
+use crate::store::NoticeKind;
 use crate::values::SequenceName;
 
-/// The pause between two looks at the guard.
-const TICK: Duration = Duration::from_millis(200);
 /// How many sequences are recovered at a time.
 const CONCURRENCY: usize = 8;
 /// How often a recovery is tried, since that of another client can interfere with it.
@@ -53,39 +50,6 @@ struct Automatic {
     method: Method,
 }
 
-impl Follower {
-    /// Also recovers the handle's sequences after a crash, as `lseq serve --auto-recover` does.
-    ///
-    /// With an [independent store](crate::store::WatermarkOptions::independent), sequences and keys
-    /// continue from its watermarks, and clients that start without it are refused. Without one,
-    /// every ordinary sequence of the store skips at least a million IDs whenever the cluster may
-    /// have lost writes. A generator that has stopped in the meantime
-    /// [can be reopened](crate::Sequence::can_reopen). See `docs/guides/production.md` for the
-    /// conditions.
-    ///
-    /// Call this before opening sequences. The recovery runs in a task of its own until the
-    /// follower is dropped, and reservations through this handle can fail after that. Requires the
-    /// `sqlite` feature.
-    pub fn auto_recover(mut self) -> Self {
-        let (store, entropy) = (self.store.clone(), self.entropy.clone());
-        let method = if store.has_independent_store() { Method::Evidence } else { Method::Skip };
-        let has_nodes = store.store().nodes(&Nodes::default(), Instant::now()).is_some();
-        if store.guard().enable(method, has_nodes) {
-            let (sender, dropped) = oneshot::channel();
-            self.recovery = Some(sender);
-            if has_nodes || method == Method::Evidence {
-                store.recoveries().enable();
-            }
-            runtime::spawn(async move {
-                let recovery = Automatic { store, entropy, method };
-                let watch = recovery.guard().watch(recovery.store.locations());
-                select(Box::pin(join(watch, recovery.work())), dropped).await;
-            });
-        }
-        self
-    }
-}
-
 impl Automatic {
     fn guard(&self) -> &Guard {
         self.store.guard()
@@ -101,6 +65,7 @@ impl Automatic {
             if let Some(losses) = self.guard().losses() {
                 let result = match self.method {
                     Method::Skip => self.skip_if_due(&losses, &mut saved).await,
+                    Method::Claims => self.continue_if_due(&losses).await,
                     Method::Evidence => {
                         let continued = self.continue_if_due(&losses).await;
                         continued.and(self.register_if_due(&losses, &mut registered).await)
@@ -111,7 +76,7 @@ impl Automatic {
                     sleep(5 * TICK).await;
                 }
             }
-            sleep(TICK).await;
+            self.guard().changed().await;
         }
     }
 
@@ -160,7 +125,7 @@ impl Automatic {
         let pass = |name, _| async move { self.pass_lost_skip(&name).await };
         let (outcomes, result) = self.recover_each(self.queue().due(), pass).await;
         if outcomes.values().any(|outcome| matches!(outcome, Outcome::Moved(_))) {
-            self.wait_for_sync(losses).await;
+            self.wait_for_sync(losses, &[]).await;
         }
         self.conclude(outcomes, false).await;
         result
@@ -199,9 +164,9 @@ impl Automatic {
         let unsynced = outcomes.iter().filter(|(_, outcome)| may_be_unsynced(outcome));
         let unsynced: Vec<_> = unsynced.map(|(name, _)| name.clone()).collect();
         if !unsynced.is_empty() {
-            self.wait_for_sync(losses).await;
+            self.wait_for_sync(losses, &unsynced).await;
         }
-        if self.guard().losses().is_some_and(|latest| latest.count != losses.count) {
+        if self.guard().is_outdated(losses.ticket) {
             return Ok(());
         }
         // S25: the next reservation hides the skip, so other clients must find it recorded.
@@ -214,14 +179,10 @@ impl Automatic {
         Ok(())
     }
 
-    /// Waits until a skip is on disk, or a further loss has made that pointless. Cassandra stops
-    /// acknowledging writes if a sync is late by half of its period.
-    async fn wait_for_sync(&self, losses: &Losses) {
-        let period = losses.nodes.values().map(|node| node.sync_period).max();
-        let period = period.unwrap_or(NodeStatus::DEFAULT_SYNC_PERIOD);
-        let end = Instant::now() + period * 3 / 2;
-        while Instant::now() < end
-            && self.guard().losses().is_none_or(|latest| latest.count == losses.count)
+    /// Waits until the skips of `names` are on disk, or a further loss has made that pointless.
+    async fn wait_for_sync(&self, losses: &Losses, names: &[SequenceName]) {
+        while self.catalog(0).await_disk(losses.ticket, names.to_vec()).await.is_err()
+            && !self.guard().is_outdated(losses.ticket)
         {
             sleep(TICK).await;
         }
@@ -237,7 +198,8 @@ impl Automatic {
         let has_loss = outcomes.values().any(|outcome| matches!(outcome, Outcome::Moved(_)))
             || (losses.count > 0 && !self.guard().is_settled(losses));
         self.conclude(outcomes, true).await;
-        if !has_loss {
+        // S31: with claims, reconciliation examines the others.
+        if !has_loss || self.method == Method::Claims {
             return result;
         }
         let (names, listed) = self.names().await;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use futures_util::future::try_join_all;
 use uuid::Uuid;
 
 use super::Automatic;
@@ -42,15 +43,14 @@ impl Automatic {
         losses: &Losses,
         saved: &mut BTreeMap<Uuid, Entry>,
     ) -> Result<(), Error> {
-        for (id, node) in &losses.nodes {
-            let (name, entry) = (&name_of(*id), Entry::of_node(node));
-            if saved.get(id) != Some(&entry) {
-                self.catalog(0)
-                    .with_journal(|journal| journal.write(Kind::Node, name, entry))
-                    .await?;
-                saved.insert(*id, entry);
-            }
-        }
+        let entries = losses.nodes.iter().map(|(id, node)| (*id, Entry::of_node(node)));
+        let new: Vec<_> = entries.filter(|(id, entry)| saved.get(id) != Some(entry)).collect();
+        let writes = new.iter().map(|&(id, entry)| async move {
+            let name = &name_of(id);
+            self.catalog(0).with_journal(|journal| journal.write(Kind::Node, name, entry)).await
+        });
+        try_join_all(writes).await?;
+        saved.extend(new);
         Ok(())
     }
 

@@ -3,8 +3,8 @@
 use super::{Automatic, Outcome};
 use crate::catalog::Catalog;
 use crate::error::Error;
-use crate::evidence::{FoundWatermark, Losses};
-use crate::recovery::plan::{MARGIN_IDS, margin_for, max_margin};
+use crate::evidence::{FoundWatermark, Losses, MARGIN_IDS};
+use crate::recovery::plan::{margin_for, max_margin};
 use crate::recovery::{Action, Plan, RecoveryOptions};
 use crate::runtime::Tag;
 use crate::store::{DurableWatermark, Row};

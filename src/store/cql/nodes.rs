@@ -1,18 +1,18 @@
 //! Asks each node when it started, and how long it keeps writes in memory (S24).
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use scylla::cluster::Node;
-use scylla::routing::Token;
 use tokio::time::Instant;
 
 use super::schema::query::Query;
 use super::{CqlStore, identify};
 use crate::server::Product;
-use crate::server::settings::{self, COMMIT_LOG, SYNC_PERIOD, Settings};
-use crate::store::{NodeStatus, Nodes, StoreError};
+use crate::server::settings::{self, COMMIT_LOG, SYNC_LAG, SYNC_PERIOD, Settings};
+use crate::store::{NodeStatus, Nodes, StoreError, StoreErrorKind};
 
 /// A role needs no grant for this. The generation is the node's start time in seconds.
 const STATUS: &str =
@@ -21,13 +21,32 @@ const STATUS: &str =
 impl CqlStore {
     pub(super) async fn read_nodes(&self, previous: &Nodes, deadline: Instant) -> Nodes {
         let (cluster, tables) = (self.session().get_cluster_state(), &self.client.tables);
-        let statuses = cluster.get_nodes_info().iter().map(|node| async move {
-            let previous = previous.all.get(&node.host_id).copied().flatten();
-            (node.host_id, self.read_node(node, previous, deadline).await)
-        });
         let (keyspace, table) = (&tables.keyspace, tables.name("counters"));
-        let replicas = cluster.get_token_endpoints(keyspace, &table, Token::new(0)).len();
-        Nodes { replicas, all: join_all(statuses).await.into_iter().collect() }
+        let mut nodes = Nodes::default();
+        for (token, _) in cluster.replica_locator().ring().iter() {
+            let replicas = cluster.get_token_endpoints(keyspace, &table, *token);
+            nodes.replica_sets.insert(replicas.iter().map(|(node, _)| node.host_id).collect());
+        }
+        nodes.replicas = nodes.replica_sets.iter().map(BTreeSet::len).min().unwrap_or(0);
+        if nodes.replicas == 0 {
+            // The driver does not know every replica, so all nodes count.
+            nodes.replica_sets.clear();
+        }
+        let holders: BTreeSet<_> = nodes.replica_sets.iter().flatten().copied().collect();
+        let mut watched = cluster.get_nodes_info().to_vec();
+        watched.retain(|node| holders.is_empty() || holders.contains(&node.host_id));
+        let statuses = watched.into_iter().map(|node| async move {
+            let previous = previous.all.get(&node.host_id).copied().flatten();
+            (node.host_id, self.read_node(&node, previous, deadline).await)
+        });
+        let statuses = join_all(statuses).await;
+        nodes.all = statuses.iter().map(|(id, it)| (*id, it.as_ref().ok().copied())).collect();
+        // Beside a node that reports its status, one that refuses only counts as silent.
+        if nodes.all.values().all(Option::is_none) {
+            let mut errors = statuses.into_iter().filter_map(|(_, status)| status.err());
+            nodes.refusal = errors.find(|error| !error.is_transient()).map(|it| unwatchable(&it));
+        }
+        nodes
     }
 
     async fn read_node(
@@ -35,20 +54,35 @@ impl CqlStore {
         node: &Arc<Node>,
         previous: Option<NodeStatus>,
         deadline: Instant,
-    ) -> Option<NodeStatus> {
+    ) -> Result<NodeStatus, StoreError> {
         let query = || Query::new(&self.client, deadline).on_node(node);
-        let rows: Vec<(i32, i64)> = query().rows(STATUS).await.ok()?;
-        let (started, millis) = rows.first().map(|(start, now)| (i64::from(*start), now))?;
+        let (started, seen) = times(&query().rows(STATUS).await?)?;
         let sync_period = match previous.filter(|previous| previous.started == started) {
             Some(previous) => previous.sync_period,
             None => match sync_period(query).await {
-                Err(error) if error.is_transient() => return None,
+                Err(error) if error.is_transient() => return Err(error),
                 // Settings that cannot be read count as the defaults.
                 period => period.ok().flatten().unwrap_or(NodeStatus::DEFAULT_SYNC_PERIOD),
             },
         };
-        Some(NodeStatus { started, seen: millis / 1000, sync_period })
+        Ok(NodeStatus { started, seen, sync_period })
     }
+}
+
+/// Returns when a node started and when it responded, given its response to [`STATUS`].
+fn times(rows: &[(Option<i32>, i64)]) -> Result<(i64, i64), StoreError> {
+    match *rows {
+        [(Some(started @ 1..), millis)] => Ok((started.into(), millis / 1000)),
+        _ => Err(StoreError::new(StoreErrorKind::Refused, "`gossip_generation` is 0 or missing")),
+    }
+}
+
+fn unwatchable(cause: &StoreError) -> StoreError {
+    let message =
+        format!("crashes cannot be detected, because no node reports its start time: {cause}");
+    StoreError::new(StoreErrorKind::Refused, message).with_hint(
+        "connect to Cassandra's nodes without a proxy, or protect the store with an independent store",
+    )
 }
 
 async fn sync_period(query: impl Fn() -> Query) -> Result<Option<Duration>, StoreError> {
@@ -58,7 +92,9 @@ async fn sync_period(query: impl Fn() -> Query) -> Result<Option<Duration>, Stor
         return Ok(Some(Duration::ZERO));
     }
     let Some(table) = server.settings_table() else { return Ok(None) };
-    let names = format!("'{COMMIT_LOG}', '{SYNC_PERIOD}', '{SYNC_PERIOD}_in_ms'");
+    let names = format!(
+        "'{COMMIT_LOG}', '{SYNC_PERIOD}', '{SYNC_PERIOD}_in_ms', '{SYNC_LAG}', '{SYNC_LAG}_in_ms'"
+    );
     let cql = format!("SELECT name, value FROM {table} WHERE name IN ({names})");
     let rows: Vec<(String, Option<String>)> = query().rows(&cql).await?;
     let found: Settings =
@@ -66,5 +102,31 @@ async fn sync_period(query: impl Fn() -> Query) -> Result<Option<Duration>, Stor
     if found.contains_key(COMMIT_LOG) && !settings::has_periodic_commit_log(&found) {
         return Ok(Some(Duration::ZERO));
     }
-    Ok(settings::duration(&found, SYNC_PERIOD).filter(|period| !period.is_zero()))
+    Ok(Some(longest_period(&found)))
+}
+
+/// Returns the period of a periodic commit log, lengthened so that 1.5 periods cover its lag.
+fn longest_period(found: &Settings) -> Duration {
+    let period = settings::duration(found, SYNC_PERIOD).filter(|period| !period.is_zero());
+    let lag = settings::duration(found, SYNC_LAG).unwrap_or_default();
+    period.unwrap_or(NodeStatus::DEFAULT_SYNC_PERIOD).max(lag * 2 / 3)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn s24_a_generation_of_zero_is_no_start_time() {
+        assert_eq!(times(&[(Some(7), 9_500)]).unwrap(), (7, 9));
+        assert!(!times(&[(Some(0), 9_500)]).unwrap_err().is_transient());
+    }
+
+    #[test]
+    fn s25_a_longer_lag_lengthens_the_period() {
+        for (lag, seconds) in [("null", 4), ("1s", 4), ("60000ms", 40)] {
+            let found = [(SYNC_PERIOD.into(), "4s".into()), (SYNC_LAG.into(), lag.into())];
+            assert_eq!(longest_period(&found.into()), Duration::from_secs(seconds));
+        }
+    }
 }

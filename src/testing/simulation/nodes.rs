@@ -114,7 +114,8 @@ impl Cluster {
                 sync_period,
             })
         });
-        Nodes { replicas: NODES, all: (1..).map(Uuid::from_u128).zip(statuses).collect() }
+        let all = (1..).map(Uuid::from_u128).zip(statuses).collect();
+        Nodes { replicas: NODES, all, ..Nodes::default() }
     }
 }
 

@@ -80,7 +80,7 @@ impl PlanArgs {
     /// Reads the plan, and connects to its source and to the store.
     fn open_both(self, context: &Context) -> anyhow::Result<(Plan, Source, Client)> {
         let (plan, source, runner) = self.open(context)?;
-        Ok((plan, source, Client::on(runner, context.existing_settings()?, false)?))
+        Ok((plan, source, Client::on(runner, context.existing_settings()?, false)?.after_skip()?))
     }
 }
 

@@ -13,7 +13,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
-use tokio::sync::oneshot;
 use tokio::time::sleep;
 
 use self::audit::Audit;
@@ -67,7 +66,7 @@ pub struct Follower {
     pending: BTreeMap<SequenceName, Reason>,
     /// Dropping this ends the automatic recovery.
     #[cfg_attr(not(feature = "sqlite"), expect(dead_code, reason = "no recovery sets it"))]
-    pub(crate) recovery: Option<oneshot::Sender<()>>,
+    pub(crate) recovery: Option<Arc<()>>,
 }
 
 impl Follower {

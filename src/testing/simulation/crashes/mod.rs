@@ -8,6 +8,7 @@
 //! - no sequence skips ahead, unless the cluster can lose writes and there is no independent store;
 //! - a sequence whose drop was lost issues no further ID, and no recovery moves it.
 
+mod commands;
 mod monitor;
 mod nemesis;
 mod server;
@@ -15,14 +16,16 @@ mod server;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::sleep;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
 
 use self::monitor::Monitor;
 use self::nemesis::Nemesis;
 pub use super::leases::Run;
-use super::{Chance, SimulatedStore, in_virtual_time};
+use super::{Chance, SimulatedStore, finish, in_virtual_time};
 use crate::catalog::Catalog;
 use crate::error::Error;
+use crate::evidence::Declaration;
 use crate::runtime::Tag;
 use crate::store::NodeStatus;
 use crate::testing::MemoryStore;
@@ -39,6 +42,8 @@ const PER_KEY: &str = "tickets";
 const BOUNDED: &str = "seats";
 /// Is dropped just before the first power loss, if there is an independent store.
 const DROPPED: &str = "retired";
+/// Issues large ranges to commands, if the store declares skipping.
+const BULK: &str = "imports";
 
 /// The cluster's settings and the faults that it suffers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,6 +54,8 @@ pub enum Deployment {
     Synced,
     /// Default settings and power losses.
     Unsynced,
+    /// Likewise, but the store declares skipping. No client opts in, and some are commands.
+    Declared,
     /// Default settings and power losses, with an independent store.
     Independent,
 }
@@ -75,6 +82,7 @@ pub fn run(seed: u64) -> Run {
         0 => Deployment::Undamaged,
         1 => Deployment::Synced,
         2 | 3 => Deployment::Independent,
+        4 | 5 => Deployment::Declared,
         _ => Deployment::Unsynced,
     };
     run_on(deployment, seed)
@@ -96,10 +104,26 @@ async fn simulate(deployment: Deployment, seed: u64) -> Run {
         monitor.report(format!("cannot create the sequences: {error}"));
     }
     let mut nemesis = Nemesis::new(&scenario);
-    // The sequences and the first record of the start times must reach the disks.
-    sleep(NodeStatus::DEFAULT_SYNC_PERIOD + Duration::from_secs(2)).await;
+    let mut jobs = JoinSet::new();
+    if deployment == Deployment::Declared {
+        sleep(scenario.rng.millis(0..=2_000)).await;
+        if let Err(error) =
+            scenario.catalog().declare(Declaration::Skip { allows_keys: false }).await
+        {
+            monitor.report(format!("cannot declare the protection: {error}"));
+        }
+        for name in [BUFFERED, BULK, BULK] {
+            jobs.spawn(commands::repeat(scenario.clone(), name));
+        }
+        sleep(scenario.rng.millis(0..=20_000)).await;
+    } else {
+        // The sequences and the first record of the start times must reach the disks.
+        sleep(NodeStatus::DEFAULT_SYNC_PERIOD + Duration::from_secs(2)).await;
+    }
     nemesis.inject_faults().await;
     nemesis.await_progress().await;
+    finish(jobs, Instant::now() + 2 * server::RECOVERY_TIME, |message| monitor.report(message))
+        .await;
     scenario.check_rows();
     Run { seed, violations: monitor.violations(), happened: scenario.store.happened() }
 }
@@ -140,7 +164,8 @@ impl Scenario {
     }
 
     async fn create(&self) -> Result<(), Error> {
-        for name in self.sequences().iter().copied() {
+        let bulk = (self.deployment == Deployment::Declared).then_some(BULK);
+        for name in self.sequences().iter().copied().chain(bulk) {
             let increment = self.rng.choose(&[1, 1, 3, -1, -2]).copied().unwrap_or(1);
             let definition = Definition::builder().increment_by(increment).strict(name == STRICT);
             let definition = match name {

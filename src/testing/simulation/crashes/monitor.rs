@@ -1,30 +1,44 @@
 //! Judges a run by the IDs that callers receive.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::sync::Mutex;
 
 use crate::runtime::lock;
+use crate::values::IdRange;
 
 #[derive(Default)]
 pub(super) struct Monitor(Mutex<State>);
 
 #[derive(Default)]
 struct State {
-    /// Each ID with its sequence and key.
-    issued: BTreeSet<(&'static str, u64, i64)>,
+    /// The highest ID of each range, by its sequence, key and lowest ID.
+    issued: BTreeMap<(&'static str, u64, i64), i64>,
     /// A dropped sequence, and the magnitude of its final value.
     dropped: Option<(&'static str, u64)>,
     is_healed: bool,
     violations: Vec<String>,
 }
 
+impl State {
+    fn add(&mut self, name: &'static str, key: u64, low: i64, high: i64) {
+        let previous = self.issued.range((name, key, i64::MIN)..=(name, key, high)).next_back();
+        if let Some((_, end)) = previous.filter(|(_, end)| **end >= low) {
+            self.violations.push(format!("ID {} of {name} was issued twice", high.min(*end)));
+        }
+        self.issued.insert((name, key, low), high);
+    }
+}
+
 impl Monitor {
+    pub(super) fn issued_range(&self, name: &'static str, range: IdRange) {
+        let (first, last) = (range.first(), range.last());
+        lock(&self.0).add(name, 0, first.min(last), first.max(last));
+    }
+
     /// Checks an ID. An ordinary sequence is treated as key 0.
     pub(super) fn issued(&self, name: &'static str, key: u64, id: i64) {
         let mut state = lock(&self.0);
-        if !state.issued.insert((name, key, id)) {
-            state.violations.push(format!("ID {id} of {name} was issued twice"));
-        }
+        state.add(name, key, id, id);
         if state.dropped.is_some_and(|(dropped, last)| dropped == name && id.unsigned_abs() > last)
         {
             state.violations.push(format!("ID {id} of {name} was reserved after its drop"));

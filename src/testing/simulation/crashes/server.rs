@@ -7,7 +7,7 @@ use futures_util::future::{join_all, select};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use super::{BOUNDED, BUFFERED, DROPPED, PER_KEY, STRICT, Scenario};
+use super::{BOUNDED, BUFFERED, DROPPED, Deployment, PER_KEY, STRICT, Scenario};
 use crate::error::Error;
 use crate::evidence::WatermarkOptions;
 use crate::handle::StoreHandle;
@@ -19,7 +19,7 @@ use crate::testing::simulation::{SimulatedConnection, finish};
 use crate::testing::{MemoryStore, SimulatedClock};
 
 /// How long a caller may go without an ID once the faults have ended.
-const RECOVERY_TIME: Duration = Duration::from_secs(120);
+pub(super) const RECOVERY_TIME: Duration = Duration::from_secs(120);
 /// How long a caller keeps calling once the faults have ended, so that it sees a late stop.
 const OBSERVATION_TIME: Duration = Duration::from_secs(5);
 const KEYS: u64 = 3;
@@ -87,7 +87,12 @@ impl Drop for Process {
 
 async fn serve(scenario: Arc<Scenario>, handle: StoreHandle) {
     let rng = &scenario.rng;
-    let follower = Follower::with_entropy(&handle, Arc::new(rng.clone())).await.auto_recover();
+    let follower = Follower::with_entropy(&handle, Arc::new(rng.clone())).await;
+    let follower = match scenario.deployment {
+        Deployment::Declared if rng.happens(500) => follower,
+        Deployment::Declared => follower.recover_if_declared(),
+        _ => follower.auto_recover(),
+    };
     // The servers have very different loads.
     let longest_pause = rng.choose(&[500, 2_000, 8_000]).copied().unwrap_or_default();
     let callers = scenario.sequences().iter().map(|name| {

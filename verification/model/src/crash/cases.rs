@@ -1,4 +1,4 @@
-//! Counterexamples for S24 to S26, and the windows that those rules leave open.
+//! Counterexamples for S24 to S26, S32 and S33, and the windows that those rules leave open.
 
 use super::property::{NO_LASTING_STOP, NO_NEEDLESS_SKIP, NO_REVIVAL, UNIQUE};
 use super::setup::{Flaw, MARGIN, Setup};
@@ -12,7 +12,7 @@ pub(super) const SECTIONS: [Section<Setup>; 2] = [
 const TWO_CRASHES: Setup = Setup { crashes: 2, ..Setup::BASE };
 const INDEPENDENT: Setup = Setup { independent: true, ..Setup::BASE };
 
-const REQUIRED: [Case<Setup>; 15] = [
+const REQUIRED: [Case<Setup>; 19] = [
     Case {
         name: "unchecked-after-write",
         rule: "S24",
@@ -132,6 +132,38 @@ const REQUIRED: [Case<Setup>; 15] = [
         rules: Some(Flaw::DropRecordIgnored),
         setup: Setup { drop: true, ..INDEPENDENT },
         outcome: Outcome::Violates(NO_REVIVAL),
+    },
+    Case {
+        name: "declaration-unsynced",
+        rule: "S24, S32",
+        description: "a store is used before the first record of the start times is on disk",
+        rules: Some(Flaw::DeclarationUnsynced),
+        setup: Setup::DECLARED,
+        outcome: Outcome::Violates(UNIQUE),
+    },
+    Case {
+        name: "command-without-skip",
+        rule: "S25, S32",
+        description: "one client of a declared store does not wait for the skip",
+        rules: Some(Flaw::DeclarationIgnored),
+        setup: Setup::DECLARED,
+        outcome: Outcome::Violates(UNIQUE),
+    },
+    Case {
+        name: "burst-uncounted",
+        rule: "S33",
+        description: "a client compares only its own range with the margin",
+        rules: Some(Flaw::BurstUncounted),
+        setup: Setup::DECLARED,
+        outcome: Outcome::Violates(UNIQUE),
+    },
+    Case {
+        name: "checkpoint-unsynced",
+        rule: "S33",
+        description: "a value counts as on disk as soon as it is confirmed",
+        rules: Some(Flaw::CheckpointUnsynced),
+        setup: Setup::DECLARED,
+        outcome: Outcome::Violates(UNIQUE),
     },
 ];
 

@@ -1,4 +1,4 @@
-//! The crash model: automatic recovery after the store loses its latest writes (S24 to S26).
+//! The crash model: automatic recovery after the store loses its latest writes (S24 to S26, S33).
 
 mod cases;
 mod model;
@@ -18,12 +18,20 @@ use crate::checker::trace::Trace;
 pub const SUITE: Suite<Setup> =
     Suite { exhaustive: &setups(3, 2), quick: &setups(2, 1), sections: &cases::SECTIONS };
 
-const fn setups(reservations: u8, restarts: u8) -> [Setup; 5] {
+const fn setups(reservations: u8, restarts: u8) -> [Setup; 6] {
     let base = Setup { reservations, restarts, ..Setup::BASE };
     let twice = Setup { crashes: 2, restarts: restarts - 1, ..base };
     let independent = Setup { independent: true, lost_ids: reservations, ..base };
     let bounded = Setup { bounded: true, ..twice };
-    [base, twice, bounded, Setup { crashes: 2, ..independent }, Setup { drop: true, ..independent }]
+    let declared = Setup { crashes: reservations - 1, ..Setup::DECLARED };
+    [
+        base,
+        twice,
+        bounded,
+        Setup { crashes: 2, ..independent },
+        Setup { drop: true, ..independent },
+        declared,
+    ]
 }
 
 impl Scenario for Setup {

@@ -44,7 +44,10 @@ impl CrashModel {
     /// Returns whether every ID has been reserved, and then issued or burned.
     fn is_finished(&self, state: &State) -> bool {
         let owns_id = |server: &Server| {
-            matches!(server.phase, Phase::Confirmed(_) | Phase::Raised(_) | Phase::Checked(_))
+            matches!(
+                server.phase,
+                Phase::Syncing(_) | Phase::Confirmed(_) | Phase::Raised(_) | Phase::Checked(_)
+            )
         };
         state.reservations == self.setup.reservations && !state.servers.iter().any(owns_id)
     }
@@ -97,7 +100,12 @@ impl Model for CrashModel {
 
     fn init_states(&self) -> Vec<State> {
         let mut state = State::default();
-        if !self.setup.first_use {
+        if self.setup.declared {
+            state.write(|store| store.recorded = Some(0));
+            if !self.has(Flaw::DeclarationUnsynced) {
+                state.unsynced.clear();
+            }
+        } else if !self.setup.first_use {
             state.store.recorded = Some(0);
             state.hosts = [Directory { recorded: Some(0), ..Directory::default() }; SERVERS];
             state.servers = [Server { phase: Phase::Idle, ..Server::default() }; SERVERS];

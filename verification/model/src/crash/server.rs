@@ -26,10 +26,15 @@ impl CrashModel {
                     state.reservations += 1;
                     state.store.reserved += 1;
                     state.servers[index].memory.raise(new);
-                    Phase::Confirmed(new)
+                    self.cover(state, new)
                 }
                 None => Phase::Idle,
             },
+            Phase::Syncing(new) if is_current => {
+                state.unsynced.clear();
+                state.checkpoint = new.value;
+                Phase::Confirmed(new)
+            }
             Phase::Confirmed(new) if self.has(Flaw::CheckedBeforeRaising) => {
                 if is_current {
                     Phase::Checked(new)
@@ -48,7 +53,7 @@ impl CrashModel {
             Phase::Raised(id) if is_current || self.has(Flaw::UncheckedAfterWrite) => {
                 self.issue(state, id)
             }
-            Phase::Raised(_) => {
+            Phase::Raised(_) | Phase::Syncing(_) => {
                 self.coverage.record(Event::Burned);
                 Phase::Idle
             }
@@ -69,8 +74,22 @@ impl CrashModel {
         Phase::Idle
     }
 
+    /// Decides whether a reservation must wait for the disk (S33).
+    fn cover(&self, state: &mut State, new: Position) -> Phase {
+        let synced = if self.has(Flaw::BurstUncounted) { new.value - 1 } else { state.checkpoint };
+        if self.has(Flaw::CheckpointUnsynced) {
+            state.checkpoint = new.value;
+        }
+        if self.setup.declared && new.value > synced + MARGIN {
+            Phase::Syncing(new)
+        } else {
+            Phase::Confirmed(new)
+        }
+    }
+
     fn must_wait(&self, state: &State, index: usize) -> bool {
-        self.is_skip_due(state, index) && !self.has(Flaw::ReservedBeforeSkip)
+        let takes_part = index == 0 || !self.has(Flaw::DeclarationIgnored);
+        takes_part && self.is_skip_due(state, index) && !self.has(Flaw::ReservedBeforeSkip)
     }
 
     /// Reads the row and compares it with the watermarks (S17).

@@ -38,6 +38,14 @@ pub enum Flaw {
     RefusedSkipResumed,
     /// S26: automatic recovery ignores the record of a drop.
     DropRecordIgnored,
+    /// S32: the declaration returns before the first record of the start times is on disk.
+    DeclarationUnsynced,
+    /// S32: the second client does not take part in the skip.
+    DeclarationIgnored,
+    /// S33: a client compares only its own range with the margin.
+    BurstUncounted,
+    /// S33: a value counts as on disk as soon as it is confirmed.
+    CheckpointUnsynced,
 }
 
 /// Bounds of an exploration with two servers.
@@ -60,6 +68,8 @@ pub struct Setup {
     pub bounded: bool,
     /// Whether no start times are recorded yet.
     pub first_use: bool,
+    /// Whether the store declares skipping, so that IDs beyond the margin wait for the disk.
+    pub declared: bool,
 }
 
 impl Setup {
@@ -72,7 +82,12 @@ impl Setup {
         drop: false,
         bounded: false,
         first_use: false,
+        declared: false,
     };
+
+    /// A declared store, in which a crash can lose every reservation.
+    pub(super) const DECLARED: Self =
+        Self { declared: true, reservations: MARGIN + 2, lost_ids: MARGIN + 2, ..Self::BASE };
 
     /// Returns whether the servers must recover from every crash without an operator.
     pub(super) fn is_within_bound(self) -> bool {
@@ -97,6 +112,7 @@ impl fmt::Display for Setup {
             write!(f, "; a margin of {MARGIN}")?;
         }
         let options = [
+            (self.declared, "; the store declares skipping"),
             (self.drop, "; the operator drops the sequence"),
             (self.bounded, "; too few IDs remain for a skip"),
             (self.first_use, "; no start times are recorded yet"),

@@ -64,6 +64,8 @@ pub(super) enum Phase {
     Writing(Position),
     /// Owns this position, and is about to raise the watermarks.
     Confirmed(Position),
+    /// Owns this position, and waits until it is on disk.
+    Syncing(Position),
     /// About to check the nodes and issue this ID.
     Raised(u8),
     /// Has checked the nodes too early. Occurs only with `Flaw::CheckedBeforeRaising`.
@@ -119,6 +121,8 @@ pub(super) struct State {
     /// The store before each write that is not yet on disk. A crash returns to any of these.
     pub(super) unsynced: Vec<Store>,
     pub(super) start: Start,
+    /// The latest value that is recorded as on disk. Losing this record only causes a wait.
+    pub(super) checkpoint: u8,
     pub(super) independent: Watermark,
     pub(super) hosts: [Directory; SERVERS],
     pub(super) servers: [Server; SERVERS],

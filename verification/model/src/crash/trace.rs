@@ -91,13 +91,16 @@ fn server_step(before: &State, after: &State, server: usize) -> String {
         (Phase::Writing(old), _) => {
             return format!("reserves ID {} and confirms the write", old.value + 1);
         }
+        (Phase::Syncing(_), Phase::Confirmed(_)) => "waits for the disk and records a checkpoint",
         (Phase::Confirmed(_), Phase::Raised(_)) => "raises the watermarks",
         (Phase::Confirmed(_), Phase::Checked(_)) => "checks the nodes and sees no restart",
         (Phase::Checked(new), _) => {
             return format!("raises the watermarks and ISSUES ID {}", new.value);
         }
         (Phase::Raised(id), _) if has_issued => return format!("ISSUES ID {id}"),
-        (Phase::Confirmed(_) | Phase::Raised(_), _) => "notices the restart and burns the ID",
+        (Phase::Syncing(_) | Phase::Confirmed(_) | Phase::Raised(_), _) => {
+            "notices the restart and burns the ID"
+        }
         (Phase::Planning(_), Phase::Idle) => "finds the restart recorded and RESUMES",
         (Phase::Planning(_), Phase::Skipping(..)) if before.store != after.store => {
             "records the restart and decides to skip"

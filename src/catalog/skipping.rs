@@ -1,0 +1,94 @@
+//! Makes every client of a store that declares skipping take part in it (S25, S32).
+
+use std::time::Duration;
+
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use tokio::time::Instant;
+
+use super::{CONCURRENT_READS, Catalog};
+use crate::error::Error;
+use crate::evidence::Ticket;
+use crate::store::{StoreError, StoreErrorKind};
+use crate::values::SequenceName;
+
+impl Catalog {
+    /// Waits until no skip is due, if the store declares skipping. Returns how long a skip has
+    /// delayed the call, which does not count toward the timeout.
+    #[doc(hidden)]
+    pub async fn await_skip(&self) -> Result<Duration, Error> {
+        Ok(self.enter().await?.map_or(Duration::ZERO, |(_, delay)| delay))
+    }
+
+    /// Like [`await_skip`](Self::await_skip), but also returns a ticket if the store skips.
+    pub(super) async fn enter(&self) -> Result<Option<(Ticket, Duration)>, Error> {
+        let (store, guard, began) = (&self.store, self.store.guard(), Instant::now());
+        if guard.has_nodes() {
+            self.retry(|until| Box::pin(store.check_independent_store(until))).await?;
+        }
+        let mut skip_began = None::<Instant>;
+        while guard.is_declared() {
+            let error = match store.active_guard(&self.entropy).admit(None) {
+                Ok(ticket) => {
+                    return Ok(
+                        ticket.zip(Some(skip_began.map_or(Duration::ZERO, |it| it.elapsed())))
+                    );
+                }
+                Err(error) => error,
+            };
+            if skip_began.is_none() && guard.losses().is_some_and(|losses| losses.count > 0) {
+                skip_began = Some(Instant::now());
+                tracing::warn!(
+                    target: "lamport_seq::watermarks",
+                    "the cluster may have lost writes in a restart; waiting until its sequences \
+                     have skipped ahead, and that is on disk"
+                );
+            }
+            let limit = self.timeout + skip_began.map_or(Duration::ZERO, |_| 2 * guard.max_wait());
+            if !error.is_transient() || began.elapsed() >= limit {
+                return Err(Error::from_read_error(store.location_arc().clone(), limit, error));
+            }
+            guard.changed().await;
+        }
+        Ok(None)
+    }
+
+    /// S33: waits until a skip would pass the value that an operator has given to a sequence.
+    pub(super) async fn cover(&self, ticket: Ticket, name: &SequenceName) -> Result<(), Error> {
+        let row = self.retry(|until| self.store.store().read(name, until)).await;
+        let guard = self.store.guard();
+        match row.map_err(Error::after_change)? {
+            Some(row) if guard.cover(ticket, name, &row).await && !guard.is_outdated(ticket) => {
+                Ok(())
+            }
+            _ => Err(self.not_on_disk()),
+        }
+    }
+
+    /// Waits until the writes so far are on disk, and records that for these sequences (S33).
+    pub(crate) async fn await_disk(
+        &self,
+        ticket: Ticket,
+        mut names: Vec<SequenceName>,
+    ) -> Result<(), Error> {
+        let guard = self.store.guard();
+        if guard.max_wait().is_zero() {
+            names.clear();
+        }
+        let reads = stream::iter(names).map(|name| async move {
+            match self.retry(|until| self.store.store().read(&name, until)).await {
+                Err(error) if error.is_retryable() => Err(error),
+                // A row that cannot be used needs no checkpoint.
+                row => Ok(row.ok().flatten().map(|row| (name, row.timestamp.value))),
+            }
+        });
+        let rows: Vec<_> = reads.buffered(CONCURRENT_READS).try_collect().await?;
+        let rows: Vec<_> = rows.into_iter().flatten().collect();
+        if guard.await_disk(ticket, &rows).await { Ok(()) } else { Err(self.not_on_disk()) }
+    }
+
+    fn not_on_disk(&self) -> Error {
+        let reason = "the cluster may have crashed before the change reached its disks";
+        let source = StoreError::new(StoreErrorKind::Unknown, reason);
+        Error::Unknown { location: self.store.location_arc().clone(), source }
+    }
+}

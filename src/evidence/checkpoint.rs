@@ -1,0 +1,129 @@
+//! Holds back the IDs that a skip would not pass, until their reservation is on disk (S33).
+//!
+//! A crash never sets a row back behind a value that is on disk, so the skip passes every ID within
+//! the margin of that value. Clients share such values in the journal.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+use uuid::Uuid;
+
+use super::guard::{Guard, POLL_INTERVAL, POLL_TIMEOUT, Ticket, View};
+use super::{Entry, Kind};
+use crate::store::Row;
+use crate::values::SequenceName;
+
+/// The fewest IDs that a skip leaves out.
+pub(crate) const MARGIN_IDS: u64 = 1_000_000;
+/// How far a row may move before its checkpoint is renewed, so that steady use never waits.
+const RENEWAL_IDS: u64 = MARGIN_IDS / 10;
+/// How many seconds a view may be behind the nodes' clocks, given its age and its rounding.
+const VIEW_AGE: i64 = 4;
+
+/// Two values that a sequence's row has had.
+#[derive(Clone, Copy)]
+struct Checkpoint {
+    /// A value that is on disk.
+    synced: i64,
+    /// A value that was confirmed at `time`, on the nodes' clocks.
+    pending: i64,
+    time: i64,
+}
+
+impl Checkpoint {
+    fn decode(Entry { time, tag, .. }: Entry) -> Self {
+        let (synced, pending) = tag.as_u64_pair();
+        Self { synced: synced.cast_signed(), pending: pending.cast_signed(), time }
+    }
+
+    /// Of two entries with the same time, the one that has nothing pending counts.
+    fn encode(self) -> Entry {
+        let tag = Uuid::from_u64_pair(self.synced.cast_unsigned(), self.pending.cast_unsigned());
+        Entry { time: self.time, is_open: self.synced == self.pending, tag }
+    }
+
+    /// Returns the latest value that is on disk, and whether a later one is on its way there.
+    fn on_disk(self, view: &View) -> (i64, bool) {
+        let age = u64::try_from(view.time - VIEW_AGE - self.time).unwrap_or(0);
+        // A crash may have lost the pending value, and kept this entry.
+        if self.time <= view.disturbed + VIEW_AGE {
+            (self.synced, false)
+        } else if Duration::from_secs(age) >= view.sync_time {
+            (self.pending, false)
+        } else {
+            (self.synced, self.pending != self.synced)
+        }
+    }
+}
+
+impl Guard {
+    /// Waits until a skip would pass the confirmed `row`. Returns `false` if a crash may have lost
+    /// the row before that, or if the nodes do not show otherwise in time.
+    pub(crate) async fn cover(&self, ticket: Ticket, name: &SequenceName, row: &Row) -> bool {
+        let (definition, value) = (row.definition(), row.timestamp.value);
+        let beyond = |from| definition.remaining(from).saturating_sub(definition.remaining(value));
+        // A checkpoint beyond the row may be from before a restore.
+        let is_behind = |synced: &i64| !definition.is_beyond(*synced, value);
+        let mut synced = self.synced(name).filter(is_behind).unwrap_or(definition.initial_value());
+        if self.max_wait().is_zero() || beyond(synced) <= RENEWAL_IDS {
+            return true;
+        }
+        let (confirmed, end) = (self.clock.elapsed(), Instant::now() + self.max_wait());
+        let mut is_logged = false;
+        while Instant::now() < end && !self.is_outdated(ticket) {
+            // Without the entry, the client only waits longer.
+            let journal = self.locations.journal(Instant::now() + POLL_TIMEOUT);
+            let entry = journal.read(Kind::Checkpoint, name).await.ok().flatten();
+            if let Some(view) = self.view(ticket) {
+                let (found, is_renewed) =
+                    entry.map_or((synced, false), |it| Checkpoint::decode(it).on_disk(&view));
+                if view.is_synced(confirmed) {
+                    synced = value;
+                    self.save_checkpoint(name, synced, value, &view).await;
+                } else if is_behind(&found) {
+                    synced = definition.furthest(synced, found);
+                }
+                if !is_renewed && beyond(synced) > RENEWAL_IDS {
+                    self.save_checkpoint(name, synced, value, &view).await;
+                }
+                self.set_synced(name, synced);
+            }
+            if beyond(synced) <= MARGIN_IDS {
+                return true;
+            }
+            if !std::mem::replace(&mut is_logged, true) {
+                tracing::warn!(
+                    target: "lamport_seq::watermarks", sequence = %name,
+                    "waiting for the cluster's disks, because a crash could lose over a million IDs"
+                );
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+        false
+    }
+
+    /// Waits until the writes so far are on disk, and records that for the values in `rows`.
+    /// Returns `false` after a possible loss, or if the nodes do not rule one out in time.
+    pub(crate) async fn await_disk(&self, ticket: Ticket, rows: &[(SequenceName, i64)]) -> bool {
+        let written = self.clock.elapsed();
+        let end = Instant::now() + self.sync_timeout();
+        while Instant::now() < end && !self.is_outdated(ticket) {
+            if let Some(view) = self.view(ticket).filter(|view| view.is_synced(written)) {
+                for (name, value) in rows {
+                    self.save_checkpoint(name, *value, *value, &view).await;
+                }
+                return !self.is_outdated(ticket);
+            }
+            self.changed().await;
+        }
+        false
+    }
+
+    async fn save_checkpoint(&self, name: &SequenceName, synced: i64, pending: i64, view: &View) {
+        let entry = Checkpoint { synced, pending, time: view.time }.encode();
+        let journal = self.locations.journal(Instant::now() + POLL_TIMEOUT);
+        if let Err(error) = journal.write(Kind::Checkpoint, name, entry).await {
+            tracing::debug!(%error, sequence = %name, "cannot record what is on disk");
+        }
+    }
+}

@@ -1,0 +1,44 @@
+//! The task that recovers for a store handle, and ends with the handle's last clone.
+
+// Without this feature, nothing recovers automatically.
+#![cfg_attr(not(feature = "sqlite"), allow(dead_code, unused_variables))]
+
+use std::sync::{Arc, Mutex};
+
+use futures_util::future::select;
+use tokio::sync::oneshot;
+
+use super::StoreHandle;
+use crate::evidence::Guard;
+use crate::runtime::{self, BoxFuture, Entropy, lock};
+
+/// Dropping the sender ends the task. It is absent from the task's own clones of the handle.
+#[derive(Clone)]
+pub(super) struct Task(Option<Arc<Mutex<oneshot::Sender<()>>>>);
+
+impl Task {
+    pub(super) fn new() -> Self {
+        Self(Some(Arc::new(Mutex::new(oneshot::channel().0))))
+    }
+}
+
+impl StoreHandle {
+    /// Returns the guard, and makes it watch the nodes if the store requires that (S32).
+    pub(crate) fn active_guard(&self, entropy: &Arc<dyn Entropy>) -> &Guard {
+        #[cfg(feature = "sqlite")]
+        if self.guard().is_declared() {
+            self.start_recovery(entropy);
+        }
+        self.guard()
+    }
+
+    /// Starts the task, unless it is running. One that has lost its runtime is started again.
+    pub(crate) fn start_task(&self, task: impl FnOnce(Self) -> BoxFuture<'static, ()>) {
+        let sender = self.1.0.as_deref().map(lock);
+        let Some(mut sender) = sender.filter(|sender| sender.is_closed()) else { return };
+        let task = task(Self(self.0.clone(), Task(None)));
+        let (new, dropped) = oneshot::channel();
+        *sender = new;
+        runtime::spawn(async move { drop(select(dropped, task).await) });
+    }
+}

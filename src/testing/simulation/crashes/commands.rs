@@ -1,0 +1,41 @@
+//! Commands such as `lseq alloc --range`, each of which runs on a new host and reserves once.
+
+use std::sync::Arc;
+
+use tokio::time::{Instant, sleep};
+
+use super::server::{RECOVERY_TIME, connect};
+use super::{BULK, Scenario};
+use crate::error::Error;
+use crate::sequence::Sequence;
+
+/// Runs commands until the faults have ended, and then until one succeeds.
+pub(super) async fn repeat(scenario: Arc<Scenario>, name: &'static str) {
+    let Scenario { rng, monitor, .. } = &*scenario;
+    while !monitor.is_healed() {
+        drop(allocate(&scenario, name).await);
+        sleep(rng.millis(0..=8_000)).await;
+    }
+    let healed = Instant::now();
+    loop {
+        match allocate(&scenario, name).await {
+            Ok(()) => return,
+            // A client that has seen a lost range beyond the margin cannot rule out a restore.
+            Err(Error::Stopped(_)) if name == BULK => return scenario.count("large loss reported"),
+            Err(error) if healed.elapsed() > RECOVERY_TIME => {
+                return monitor.report(format!("no command can use {name}: {error}"));
+            }
+            Err(_) => sleep(rng.millis(500..=1_500)).await,
+        }
+    }
+}
+
+async fn allocate(scenario: &Scenario, name: &'static str) -> Result<(), Error> {
+    let Scenario { rng, monitor, .. } = scenario;
+    let sizes: &[u64] = if name == BULK { &[1, 300_000, 600_000, 2_000_000] } else { &[1, 100] };
+    let count = rng.choose(sizes).copied().unwrap_or(1);
+    let open = Sequence::open(&connect(scenario, None).0, name).entropy(Arc::new(rng.clone()));
+    monitor.issued_range(name, open.await?.reserve(count).await?);
+    scenario.count(if count > 1_000_000 { "large range" } else { "command" });
+    Ok(())
+}
