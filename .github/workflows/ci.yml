@@ -35,7 +35,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        suite: [features, optimized-all, secured, crashes, compat, long]
+        suite: [features, optimized-all, secured, crashes, data-loss, compat, long]
     # The `crashes` suite drops packets with nftables.
     container:
       image: rust:1.95.0-bookworm

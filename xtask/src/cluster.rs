@@ -6,6 +6,7 @@ mod clock;
 mod compose;
 mod cql;
 mod guard;
+mod join;
 mod local;
 mod node_files;
 mod ready;
@@ -62,6 +63,10 @@ pub(crate) enum Command {
     Resume(Node),
     /// Restart a killed node with its data and wait until it is ready
     Start(Node),
+    /// Add a fourth node, which streams its data from the others
+    Add,
+    /// Replace one of three nodes by an empty one at the same address
+    Replace(Node),
     /// Run nodetool on a node, for example `nodetool 2 repair --full shop`
     Nodetool(Nodetool),
 }
@@ -149,6 +154,8 @@ pub(crate) fn run(command: Command) -> anyhow::Result<()> {
         Command::Pause(Node { node }) => fault(node, Fault::Pause),
         Command::Resume(Node { node }) => fault(node, Fault::Resume),
         Command::Start(Node { node }) => start(node),
+        Command::Add => join::add(),
+        Command::Replace(Node { node }) => join::replace(node),
         Command::Nodetool(Nodetool { node: Node { node }, arguments }) => {
             running(node)?.nodetool(&current()?.0, node, &arguments)
         }

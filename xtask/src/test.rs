@@ -33,7 +33,8 @@ pub(crate) struct Options {
     /// Skip the suites that need Cassandra or a SQL server
     #[arg(long)]
     no_cluster: bool,
-    /// Also run the `features`, `optimized-all`, `secured`, `crashes`, `compat` and `long` suites
+    /// Also run the `features`, `optimized-all`, `secured`, `crashes`, `data-loss`, `compat` and
+    /// `long` suites
     #[arg(long, conflicts_with = "no_cluster")]
     long: bool,
     /// Leave the last cluster running for debugging
@@ -77,6 +78,8 @@ enum Suite {
     PowerLoss,
     /// Pauses, restarts, crashes and power losses of three such nodes
     Crashes,
+    /// Restores and node changes of three such nodes, with an independent store in SQL
+    DataLoss,
     /// Basic tests on one Cassandra 4.1 node with default durability settings
     Compat,
     /// Tests that kill and pause nodes
@@ -92,11 +95,12 @@ enum Suite {
 }
 
 /// The suites that are too slow for the gate. The `long` job of .github/workflows/ci.yml runs them.
-const LONG: [Suite; 6] = [
+const LONG: [Suite; 7] = [
     Suite::Features,
     Suite::OptimizedAll,
     Suite::Secured,
     Suite::Crashes,
+    Suite::DataLoss,
     Suite::Compat,
     Suite::Long,
 ];
@@ -190,6 +194,7 @@ fn run_suite(
             let filters = ["_s13_quorum_reads", "::stock_files_crash", "::power_loss::"];
             live::stock(cluster, 3, &filters, &cargo::tested_lseq())
         }
+        Suite::DataLoss => live::data_loss(cluster),
         Suite::Compat => matrix::single_node(cluster),
         Suite::Nodes => live::with_node_faults(cluster, "live_nodes", skipped),
         Suite::Long => live::with_node_faults(cluster, "live_long", skipped),

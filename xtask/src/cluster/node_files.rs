@@ -67,6 +67,23 @@ pub(super) fn create(
     configure(spec, node, installation)
 }
 
+/// Like [`create`], for a node that streams its data from the others, which a seed would not do.
+pub(super) fn create_joining(
+    spec: &ClusterSpec,
+    node: u8,
+    java_option: Option<String>,
+) -> anyhow::Result<()> {
+    create(spec, node, &spec.version.install()?)?;
+    let [yaml, args] = ["cassandra.yaml", "jvm.args"].map(|name| paths::node_dir(node).join(name));
+    let seed = spec.address(node % spec.nodes + 1).to_string();
+    std::fs::write(&yaml, std::fs::read_to_string(&yaml)?.replace(&spec.contact_points(), &seed))?;
+    // The node must learn the ring within this time. The last value of a property counts.
+    let options = java_option.into_iter().chain(["-Dcassandra.ring_delay_ms=10000".to_owned()]);
+    let mut text = std::fs::read_to_string(&args)?;
+    text.extend(options.map(quote));
+    Ok(std::fs::write(&args, text)?)
+}
+
 /// Writes a node's configuration, keeping its data.
 pub(super) fn configure(
     spec: &ClusterSpec,
@@ -174,6 +191,9 @@ fn jvm_args(spec: &ClusterSpec, node: u8, dir: &Path, jars: &Path) -> String {
     options.extend(settings::java_options(spec, node, &tls_dir.display().to_string()));
     options.push("-cp".to_owned());
     options.push(format!("{}/*", jars.display()));
-    let quote = |option| format!("{}\n", serde_json::Value::String(option));
     options.into_iter().map(quote).collect()
+}
+
+fn quote(option: String) -> String {
+    format!("{}\n", serde_json::Value::String(option))
 }

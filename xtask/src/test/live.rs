@@ -77,6 +77,16 @@ pub(super) fn stock(
     Ok(passed)
 }
 
+/// Runs the test in which the cluster and the independent store lose data in turn.
+pub(super) fn data_loss(cluster: &mut Guard) -> anyhow::Result<usize> {
+    let databases = Databases::find()?;
+    let spec = ClusterSpec { kind: BackendKind::Maven, stock: true, ..cluster.plain };
+    cluster.up(&spec)?;
+    let mut command = cargo::ignored_tests("::data_loss::", 1);
+    command.env(XTASK, std::env::current_exe()?).envs(databases.variables.clone());
+    step::run_tests(command.arg("--nocapture").env(CONTACT_POINTS, spec.contact_points()))
+}
+
 pub(super) fn soak(cluster: &mut Guard) -> anyhow::Result<()> {
     let lseq = cargo::build_optimized("lseq")?;
     let spec = cluster.plain.clone();

@@ -40,7 +40,7 @@ mod timeouts;
 mod triggers;
 mod walkthrough;
 mod watch;
-mod watermark_store;
+pub(crate) mod watermark_store;
 
 use std::collections::BTreeMap;
 

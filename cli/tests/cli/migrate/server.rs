@@ -117,13 +117,13 @@ impl Database {
     }
 
     /// Returns the database URL, including the password.
-    pub(super) fn url(&self) -> String {
+    pub(crate) fn url(&self) -> String {
         let (server, _) = self.server.rsplit_once('/').unwrap();
         format!("{server}/{}", self.name)
     }
 
     /// Returns the user, password, host, port and database name.
-    pub(super) fn parts(&self) -> [String; 5] {
+    pub(crate) fn parts(&self) -> [String; 5] {
         let url = self.url();
         let (_, rest) = url.split_once("://").unwrap();
         let parts: Vec<String> = rest.split([':', '@', '/']).map(str::to_owned).collect();

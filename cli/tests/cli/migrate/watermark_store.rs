@@ -20,14 +20,14 @@ use crate::env::TestEnv;
 const ALLOC: &[&str] = &["alloc", "orders", "--create"];
 
 /// A database whose server flushes each commit until this is dropped.
-struct Durable {
-    database: Database,
+pub(crate) struct Durable {
+    pub(crate) database: Database,
     /// The statement that restores the settings of a MySQL or MariaDB server.
     restore: Option<String>,
 }
 
 impl Durable {
-    fn postgres() -> Self {
+    pub(crate) fn postgres() -> Self {
         Self { database: Database::postgres(), restore: None }
     }
 
@@ -41,6 +41,10 @@ impl Durable {
             database.run("SET GLOBAL innodb_flush_log_at_trx_commit = 1, GLOBAL sync_binlog = 1");
             Self { database, restore: Some(restore) }
         })
+    }
+
+    pub(crate) fn mysql() -> Self {
+        Self::mariadb_and_mysql().nth(1).unwrap()
     }
 
     fn all() -> impl Iterator<Item = Self> {

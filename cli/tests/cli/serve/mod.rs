@@ -1,6 +1,8 @@
 //! End-to-end tests of `lseq serve`.
 
 mod auto_recover;
+#[cfg(feature = "migrate")]
+mod data_loss;
 mod deployment;
 mod docs;
 mod follow;

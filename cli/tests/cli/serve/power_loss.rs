@@ -38,7 +38,7 @@ struct Deployment {
 }
 
 /// Ends the load, even after a panic.
-struct Done<'a>(&'a AtomicBool);
+pub(super) struct Done<'a>(pub(super) &'a AtomicBool);
 
 impl Drop for Done<'_> {
     fn drop(&mut self) {
