@@ -48,8 +48,31 @@ pub(crate) fn build_tests() -> anyhow::Result<()> {
 /// Builds `lseq`, the simulator and [`optimized_tests`] together, so that each dependency is
 /// compiled once. Returns the path of the binary `name`.
 pub(crate) fn build_optimized(name: &str) -> anyhow::Result<PathBuf> {
+    exec::run(&mut optimized_build(), BUILD_TIMEOUT).map(|()| program(OPTIMIZED, name))
+}
+
+fn optimized_build() -> Command {
     let mut build = command(&["build", "--bin=lseq", "--bin=lamport-seq-simulate"]);
-    exec::run(build.args(OPTIMIZED_BUILD), BUILD_TIMEOUT).map(|()| program(OPTIMIZED, name))
+    build.args(OPTIMIZED_BUILD);
+    build
+}
+
+/// Returns a command that runs the model checker on optimized code.
+pub(crate) fn model_tests() -> Command {
+    // The model does not depend on the library. In the shared build, selecting its unit tests would
+    // also select those of the library and the CLI.
+    command(&["test", "--locked", "--tests", "--profile", OPTIMIZED, "--package=lamport-seq-model"])
+}
+
+/// Builds all optimized code with the processor time that other programs leave unused.
+pub(crate) fn prebuild() -> anyhow::Result<()> {
+    // Linux may divide the time between sessions first, and each test server has its own.
+    if rustix::process::setsid().is_ok() {
+        let _ = std::fs::write("/proc/self/autogroup", "19");
+    }
+    rustix::process::setpriority_process(None, 19)?;
+    exec::run(optimized_build().arg("--quiet"), 3 * BUILD_TIMEOUT)?;
+    exec::run(model_tests().args(["--quiet", "--no-run"]), 3 * BUILD_TIMEOUT)
 }
 
 /// Returns a command that runs the library's tests of the safety rules and of the history checker

@@ -70,6 +70,9 @@ enum Command {
     /// Run the job that a `soak ids --leases` client executes under its lease
     #[command(hide = true)]
     SoakWork(soak::work::Work),
+    /// Build the optimized code of the test suites at the lowest priority
+    #[command(hide = true)]
+    Prebuild,
     /// Detach, write a PID file and execute a server
     #[command(hide = true)]
     ExecDaemon(daemon::Exec),
@@ -132,6 +135,7 @@ fn main() -> ExitCode {
         Command::Mutations(options) => check(Check::Mutations(options)),
         Command::Containers => check(Check::Containers),
         Command::SoakWork(work) => return soak::work::exit_code(&work),
+        Command::Prebuild => interrupt::install().and_then(|()| cargo::prebuild()),
         Command::ExecDaemon(command) => daemon::exec(&command),
     };
     match result {

@@ -4,7 +4,7 @@ mod lints;
 mod live;
 
 use std::process::Command;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 use clap::ValueEnum;
 
@@ -51,7 +51,7 @@ impl Options {
     }
 }
 
-/// The suites in execution order. `Sources` and all later suites need servers.
+/// The suites. `Sources` and all later suites need servers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 enum Suite {
     /// Clippy, rustdoc and a search for rule numbers in the API documentation
@@ -111,6 +111,13 @@ impl Suite {
         self.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
     }
 
+    /// Returns whether the suite runs after the others, during which the gate builds optimized code.
+    /// `Nodes` shares its cluster with `Soak`.
+    fn is_late(self) -> bool {
+        (Self::Optimized..=Self::Simulation).contains(&self)
+            || matches!(self, Self::PowerLoss | Self::Nodes | Self::Long | Self::Soak)
+    }
+
     /// Returns why the suite cannot or should not run.
     fn skip_reason(self, options: &Options) -> Option<&'static str> {
         match self {
@@ -133,21 +140,31 @@ struct Report {
 
 pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     interrupt::install()?;
-    let suites = if options.suites.is_empty() { Suite::value_variants() } else { &options.suites };
+    let mut suites = options.suites.clone();
+    if suites.is_empty() {
+        suites.extend(Suite::value_variants());
+        suites.sort_by_key(|suite| suite.is_late());
+    }
     if suites.iter().any(|suite| *suite >= Suite::Optimized) {
         cargo::build_tests()?;
     }
     let mut cluster = cluster::Guard::new(&options.cluster, options.keep)?;
     let mut report = Report::default();
-    for &suite in suites {
+    for suite in suites {
         let name = suite.name();
         if let Some(reason) = suite.skip_reason(options) {
             report.skipped.push(format!("{name} ({reason})"));
             continue;
         }
+        if suite <= Suite::Sources {
+            cluster.release();
+        }
+        let started = Instant::now();
         let count = run_suite(suite, &mut cluster, &mut report.skipped)
             .map_err(|error| error.context(format!("`cargo xtask test {name}` failed")))?;
-        report.passed.push(format!("{name} ({count})"));
+        let passed = format!("{name} ({count} in {} s)", started.elapsed().as_secs());
+        out::result(format_args!("\nsuite passed: {passed}"));
+        report.passed.push(passed);
     }
     drop(cluster);
     out::result(format_args!("\n{}", report.line()));
@@ -221,10 +238,7 @@ fn optimized() -> anyhow::Result<usize> {
 /// Checks the model, and simulates fixed seeds and seeds that differ on every run. Returns the
 /// number of seeds.
 fn simulate() -> anyhow::Result<usize> {
-    // The model does not depend on the library. In the shared build, selecting its unit tests would
-    // also select those of the library and the CLI.
-    let mut model = cargo::command(&["test", "--locked", "--tests", "--profile", cargo::OPTIMIZED]);
-    step::run_tests(model.arg("--package=lamport-seq-model"))?;
+    step::run_tests(&mut cargo::model_tests())?;
     let simulator = cargo::build_optimized("lamport-seq-simulate")?;
     let fresh = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs() * 1_000_000;
     let mut total = 0;

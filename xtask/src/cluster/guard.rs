@@ -38,11 +38,10 @@ impl Guard {
         let spec = ClusterSpec { skip_schema_flush: true, ..self.plain };
         self.up(&spec).map(|()| spec)
     }
-}
 
-impl Drop for Guard {
-    fn drop(&mut self) {
-        if !self.started {
+    /// Stops the cluster that this guard has started, unless it is to be kept.
+    pub(crate) fn release(&mut self) {
+        if !std::mem::take(&mut self.started) {
             return;
         }
         if self.keep {
@@ -50,5 +49,11 @@ impl Drop for Guard {
         } else if let Err(error) = super::down() {
             out::note(format_args!("error: cannot stop the cluster: {error:#}"));
         }
+    }
+}
+
+impl Drop for Guard {
+    fn drop(&mut self) {
+        self.release();
     }
 }
