@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::time::Duration;
 
-use lamport_seq::__private::Space;
 use lamport_seq::__private::server::{Distribution, Product, Server, Version};
+use lamport_seq::__private::{Declaration, Space};
 use lamport_seq::recovery::{KeyReport, Source};
 use lamport_seq::store::cql::scan::{Column, ScanSummary};
 use lamport_seq::store::{Listed, Row, WatermarkOrigin};
@@ -66,6 +66,9 @@ pub(crate) struct Facts {
     /// Whether the operator says that the servers recover automatically.
     pub(crate) auto_recover: bool,
     pub(crate) has_independent_store: bool,
+    pub(crate) declaration: Declaration,
+    /// `None` unless the store declares an independent store.
+    pub(crate) unrecorded: Option<ReadResult<Unrecorded>>,
 }
 
 impl Facts {
@@ -82,7 +85,14 @@ impl Facts {
             spellings: None,
             auto_recover: false,
             has_independent_store: false,
+            declaration: Declaration::None,
+            unrecorded: None,
         }
+    }
+
+    /// Returns whether every client claims its ranges in the independent store.
+    pub(crate) fn has_claims(&self) -> bool {
+        self.declaration == Declaration::Independent
     }
 
     /// Returns the sorted names of the sequences outside this run's batch.
@@ -90,6 +100,14 @@ impl Facts {
         let replicas = self.cluster.as_ref().and_then(|cluster| cluster.replicas.as_ref().ok());
         replicas.map_or(&[], |replicas| &replicas.skipped)
     }
+}
+
+/// The sequences for which, or for whose keys, the independent store is behind.
+#[derive(Clone, Debug)]
+pub(crate) struct Unrecorded {
+    pub(crate) sequences: Vec<SequenceName>,
+    /// Whether some keys were not compared.
+    pub(crate) is_partial: bool,
 }
 
 /// The result of comparing the rows with their watermarks and reservation records.
@@ -113,6 +131,8 @@ pub(crate) struct Loss {
     pub(crate) value: Option<i64>,
     /// The sources that contradict the row, and their values.
     pub(crate) sources: Vec<(Source, i64)>,
+    /// Whether clients repair the row from the independent store (S30).
+    pub(crate) is_repairable: bool,
 }
 
 /// A per-key sequence that needs a recovery of its keys.

@@ -1,11 +1,12 @@
 //! What a crash can do to a cluster that syncs its commit log periodically.
 
-use lamport_seq::__private::Suggestion;
 use lamport_seq::__private::server::settings::{
     COMMIT_LOG, batch_commit_log, duration, has_periodic_commit_log,
 };
+use lamport_seq::__private::{Declaration, Suggestion};
 use lamport_seq::store::{NodeStatus, Row};
 
+use super::protection::or_independent_store;
 use super::replicas::visible;
 use super::settings::{assume_default, by_node, read_settings};
 use super::{CheckResult, cluster_if};
@@ -50,22 +51,28 @@ pub(super) fn commitlog_periodic(facts: &Facts) -> CheckResult {
 /// Describes the effect of lost writes on this deployment. `retune` prevents the loss.
 fn after_a_crash(facts: &Facts, cause: &str, retune: Fix) -> Draft {
     const DUPLICATES: &str = "a process crash or a power failure can cause duplicate IDs";
-    if !facts.auto_recover {
-        let option = format!(
-            "or run every server with `--auto-recover`, as in \
-             docs/guides/production.md#automatic-recovery, and pass the same option to {}",
-            Suggestion::Doctor
-        );
-        return Draft::new(format!("{cause}; {DUPLICATES}"), retune.and(&option));
+    let is_declared = facts.declaration != Declaration::None;
+    if !is_declared && !facts.auto_recover {
+        let mut fix = or_independent_store(retune);
+        if !facts.has_independent_store {
+            fix = fix.and(&format!(
+                "or make every client skip ahead after a crash with {}",
+                Suggestion::Protect
+            ));
+        }
+        return Draft::new(format!("{cause}; {DUPLICATES}"), fix);
     }
     let has_keys = |row: &Row| row.is_per_key() && !row.retired;
     let per_key =
         facts.rows.iter().flatten().filter(|listed| listed.row.as_ref().is_ok_and(has_keys));
     let per_key: Vec<_> = per_key.map(|listed| listed.name.as_str()).collect();
-    let outcome = if facts.has_independent_store {
+    let has_no_keys = facts.rows.is_ok() && per_key.is_empty();
+    let outcome = if facts.has_independent_store && !is_declared {
         "sequences and keys continue after a crash, provided that the independent store keeps its \
          writes and every client uses it"
-    } else if facts.rows.is_ok() && per_key.is_empty() {
+    } else if has_no_keys && is_declared {
+        "every client skips a million IDs after a crash, but a restore still needs a recovery"
+    } else if has_no_keys {
         "sequences skip a million IDs after a crash, which is safe if fewer were reserved in that \
          time and every client is a server with `--auto-recover`"
     } else {
@@ -73,13 +80,9 @@ fn after_a_crash(facts: &Facts, cause: &str, retune: Fix) -> Draft {
             Ok(_) => join_names(&visible(&per_key)),
             Err(_) => "any per-key sequence (the sequences could not be listed)".to_owned(),
         };
-        let problem = format!(
-            "{cause}; `--auto-recover` protects keys only with an independent store, so \
-             {DUPLICATES} in {affected}"
-        );
-        let fix =
-            retune.after("give every client an independent store with `--watermark-store`, or:");
-        return Draft::new(problem, fix).sequences(&per_key);
+        let problem = format!("{cause}; keys do not skip ahead, so {DUPLICATES} in {affected}");
+        let found = Draft::new(problem, or_independent_store(retune)).sequences(&per_key);
+        return found.advice_if(facts.declaration == Declaration::Skip { allows_keys: true });
     };
     let fix = retune.after("for a guarantee without conditions:");
     Draft::new(format!("{cause}; {outcome}"), fix).advice_if(true)

@@ -4,8 +4,8 @@ use lamport_seq::__private::Suggestion;
 use lamport_seq::SequenceName;
 use lamport_seq::recovery::{KeyChange, KeyReport};
 
-use super::losses::{recover, recover_from_column};
-use crate::facts::{ColumnScan, Counters, KeyLoss, Unreadable};
+use super::losses::{recover, recover_from_column, rolled_back};
+use crate::facts::{ColumnScan, Counters, Facts, KeyLoss, Unreadable};
 use crate::finding::Draft;
 
 const MAX_EXAMPLES: usize = 3;
@@ -26,15 +26,19 @@ fn describe(name: &SequenceName, source: &str, short_name: &str, keys: &KeyRepor
 }
 
 /// Reports keys that are behind their watermarks, or a sequence that a client stopped for that.
-pub(super) fn lost_writes(KeyLoss { name, is_stopped, keys }: &KeyLoss) -> Draft {
+pub(super) fn lost_writes(KeyLoss { name, is_stopped, keys }: &KeyLoss, facts: &Facts) -> Draft {
     let cause = if keys.outdated() > 0 {
         describe(name, "its watermarks", "watermark", keys)
     } else {
         format!("a key of {name} was rolled back, and other keys may have been too")
     };
-    let effect =
-        if *is_stopped { "clients refuse it until it is recovered" } else { "IDs can be reissued" };
-    Draft::new(format!("{cause}; {effect}"), recover(Suggestion::Recover)).sequences(&[name])
+    let found = if *is_stopped {
+        let problem = format!("{cause}; clients refuse it until it is recovered");
+        Draft::new(problem, recover(Suggestion::Recover))
+    } else {
+        rolled_back(&cause, facts.has_claims())
+    };
+    found.sequences(&[name])
 }
 
 /// Reports the keys that are missing or behind the data.

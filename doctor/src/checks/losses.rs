@@ -19,13 +19,24 @@ pub(super) fn recover(command: Suggestion<'_>) -> Fix {
         .and("review this dry run, then follow the procedure in docs/guides/recovery.md")
 }
 
+/// Completes the description of rows that are behind their evidence.
+pub(super) fn rolled_back(cause: &str, is_repairable: bool) -> Draft {
+    if !is_repairable {
+        return Draft::new(format!("{cause}; IDs can be reissued"), recover(Suggestion::Recover));
+    }
+    let fix = Fix::run([Suggestion::Init.line()])
+        .after("the next client repairs this from the independent store; to do that now:")
+        .and("if the finding remains, follow docs/guides/recovery.md");
+    Draft::new(format!("{cause}; IDs can be reissued if the independent store loses them too"), fix)
+}
+
 pub(super) fn lost_writes(facts: &Facts) -> CheckResult {
     let losses = applicable(facts.losses.as_ref())?.as_ref()?;
     // `missing-row` reports these, and their creation records already prevent duplicates.
     let missing = missing_rows(facts).unwrap_or_default();
     let is_unreported = |loss: &&Loss| missing.iter().all(|name| *name != loss.name.as_str());
     let mut found: Vec<_> = losses.found.iter().filter(is_unreported).map(describe).collect();
-    found.extend(losses.keys.iter().map(key_data::lost_writes));
+    found.extend(losses.keys.iter().map(|loss| key_data::lost_writes(loss, facts)));
     found.extend(losses.stopped.iter().map(describe_stop));
     found.extend(losses.moving.iter().map(|name| {
         let problem = format!("the move of {} is unfinished", visible_name(name.as_str()));
@@ -50,18 +61,18 @@ pub(super) fn lost_writes(facts: &Facts) -> CheckResult {
     Ok(found)
 }
 
-fn describe(Loss { name, value, sources }: &Loss) -> Draft {
+fn describe(Loss { name, value, sources, is_repairable }: &Loss) -> Draft {
     let sources = sources.iter().map(|(source, seen)| {
         let writer = if Some(*seen) == *value { " through another reservation" } else { "" };
         format!("{seen}{writer} according to {source}")
     });
     let problem = format!(
-        "{} {}, but it reached {}; IDs can be reissued",
+        "{} {}, but it reached {}",
         visible_name(name.as_str()),
         position(*value),
         join_names(&sources.collect::<Vec<_>>())
     );
-    Draft::new(problem, recover(Suggestion::Recover)).sequences(&[name])
+    rolled_back(&problem, *is_repairable).sequences(&[name])
 }
 
 fn describe_stop((name, cause): &(SequenceName, StopCause)) -> Draft {

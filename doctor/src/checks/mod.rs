@@ -8,6 +8,7 @@ mod losses;
 mod nodes;
 mod paxos;
 mod privileges;
+mod protection;
 mod repairs;
 mod replicas;
 mod rows;
@@ -66,12 +67,20 @@ pub(crate) struct Check {
 impl Check {
     /// Runs the check. Returns `None` if it does not apply to this store.
     pub(crate) fn run(&self, facts: &Facts) -> Option<Vec<Finding>> {
+        if facts.has_claims() && protection::UNNECESSARY.contains(&self.id) {
+            return None;
+        }
         let found = match (self.evaluate)(facts) {
             Ok(found) => found,
             Err(SkipReason::Unreadable(unreadable)) => vec![Draft::unreadable(&unreadable)],
             Err(SkipReason::NotApplicable) => return None,
         };
-        Some(found.into_iter().map(|found| found.finding(self.id, self.level)).collect())
+        let mut found: Vec<_> =
+            found.into_iter().map(|it| it.finding(self.id, self.level)).collect();
+        if facts.has_claims() {
+            found.iter_mut().for_each(protection::lower_if_covered);
+        }
+        Some(found)
     }
 }
 
@@ -88,10 +97,11 @@ const fn advice(id: &'static str, evaluate: fn(&Facts) -> CheckResult) -> Check 
 }
 
 /// All checks, in report order within each level.
-pub(crate) const CHECKS: [Check; 48] = [
+pub(crate) const CHECKS: [Check; 49] = [
     danger(UNTESTED_SERVER, servers::untested_server),
     danger("two-histories", replicas::two_histories),
     danger("rolled-back", losses::lost_writes),
+    danger("independent-behind", protection::independent_behind),
     danger(DATA_AHEAD, losses::data_ahead),
     danger("replica-behind", replicas::replica_behind),
     danger("plain-write", replicas::plain_write),

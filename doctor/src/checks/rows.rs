@@ -60,14 +60,16 @@ pub(super) fn damaged_file(facts: &Facts) -> CheckResult {
     Ok(vec![Draft::new(format!("the file is damaged: {first}"), Fix::manual(RESTORE))])
 }
 
-/// Returns the sequences that were created but have no row.
+/// Returns the sequences that were created but have no row, unless clients repair that.
 pub(super) fn missing_rows(facts: &Facts) -> Result<Vec<&String>, SkipReason> {
     let (rows, Creations { before, .. }) = rows_and_records(facts)?;
-    let existing: BTreeSet<_> = rows.iter().map(|row| row.name.as_str()).collect();
+    let mut usable: BTreeSet<_> = rows.iter().map(|row| row.name.as_str()).collect();
+    let losses = facts.losses.iter().flatten().flat_map(|losses| &losses.found);
+    usable.extend(losses.filter(|loss| loss.is_repairable).map(|loss| loss.name.as_str()));
     let missing = before.iter().filter(|(name, creation)| {
         let is_settled =
             facts.cluster.is_none() || creation.at_us < facts.now_us - CREATION_GRACE_US;
-        !existing.contains(name.as_str()) && is_settled
+        !usable.contains(name.as_str()) && is_settled
     });
     Ok(missing.map(|(name, _)| name).collect())
 }

@@ -4,6 +4,7 @@ use lamport_seq::__private::server::accord::PAXOS_OPTION;
 use lamport_seq::__private::server::{Product, Support};
 use lamport_seq::store::cql::CqlStore;
 
+use super::protection::or_independent_store;
 use super::settings::by_node;
 use super::{CheckResult, SkipReason, applicable, cluster_if};
 use crate::facts::{Cluster, Facts, Node};
@@ -92,5 +93,5 @@ pub(super) fn vnode_topology(facts: &Facts) -> CheckResult {
     );
     let how = "stop all clients while nodes are added, removed or replaced, or move the sequences \
         to a keyspace with tablets";
-    Ok(Draft::new(problem, Fix::manual(how)).when(!keyspace.has_tablets()))
+    Ok(Draft::new(problem, or_independent_store(Fix::manual(how))).when(!keyspace.has_tablets()))
 }

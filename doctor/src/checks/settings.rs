@@ -9,6 +9,7 @@ use lamport_seq::__private::server::settings::{
 };
 use lamport_seq::__private::server::{Product, Server};
 
+use super::protection::or_independent_store;
 use super::{CheckResult, SkipReason, applicable, cluster_if};
 use crate::facts::{Cluster, Facts, Node, ReadResult, Unreadable};
 use crate::finding::{Draft, Fix};
@@ -177,7 +178,12 @@ pub(super) fn paxos_v1(facts: &Facts) -> CheckResult {
                  Cassandra 4.1 or later and set `paxos_variant: v2`",
             )
         };
-        assume_default(Draft::new(problem, fix), PAXOS_V1, PAXOS, unread.as_ref())
+        assume_default(
+            Draft::new(problem, or_independent_store(fix)),
+            PAXOS_V1,
+            PAXOS,
+            unread.as_ref(),
+        )
     }))
 }
 

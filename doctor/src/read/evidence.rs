@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use lamport_seq::__private::Suggestion;
+use lamport_seq::__private::{Declaration, Suggestion};
 use lamport_seq::recovery::{Evidence, KeyReport, Source};
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::{Listed, StoreError, StoreErrorKind, WatermarkFailure, WatermarkKind};
@@ -70,7 +70,7 @@ pub(super) async fn read(
         add_unlisted(rows, &all);
     }
     let instances = all.iter().flat_map(related_instances).collect();
-    result.found = all.iter().filter_map(|evidence| loss(evidence, &instances)).collect();
+    result.found = all.iter().filter_map(|evidence| loss(store, evidence, &instances)).collect();
     for evidence in all.iter().filter(|evidence| !evidence.is_awaiting_recovery()) {
         if evidence.is_moving {
             result.moving.push(evidence.name.clone());
@@ -182,7 +182,7 @@ fn related_instances(evidence: &Evidence) -> impl Iterator<Item = Uuid> {
     evidence.watermarks.applicable(evidence.row.as_ref()).map(|found| found.watermark.instance)
 }
 
-fn loss(evidence: &Evidence, instances: &BTreeSet<Uuid>) -> Option<Loss> {
+fn loss(store: &StoreHandle, evidence: &Evidence, instances: &BTreeSet<Uuid>) -> Option<Loss> {
     let mut sources: Vec<_> =
         evidence.contradictions().map(|seen| (seen.source.clone(), seen.value)).collect();
     if evidence.row.is_none() && sources.is_empty() {
@@ -194,7 +194,17 @@ fn loss(evidence: &Evidence, instances: &BTreeSet<Uuid>) -> Option<Loss> {
         ));
     }
     let value = evidence.row.map(|row| row.timestamp.value);
-    (!sources.is_empty()).then(|| Loss { name: evidence.name.clone(), value, sources })
+    let is_independent = |source: &Source| matches!(source, Source::Watermark(origin) if origin.kind == WatermarkKind::Independent);
+    let is_repairable = store.declaration() == Declaration::Independent
+        && sources.iter().any(|(source, _)| is_independent(source))
+        && (evidence.is_per_key || !evidence.may_be_incomplete())
+        && matches!(evidence.problem(), Some(StopCause::RolledBack { .. } | StopCause::Missing));
+    (!sources.is_empty()).then(|| Loss {
+        name: evidence.name.clone(),
+        value,
+        sources,
+        is_repairable,
+    })
 }
 
 fn unreadable_row(error: &Error) -> Unreadable {

@@ -12,6 +12,7 @@ mod replicas;
 mod sequences;
 mod spellings;
 mod tablets;
+mod unrecorded;
 mod volumes;
 
 use std::error::Error as _;
@@ -79,7 +80,8 @@ impl Options {
     }
 
     /// States whether every client recovers automatically after a crash,
-    /// which lowers the risk of a periodic commit log. The default is `false`.
+    /// which lowers the risk of a periodic commit log. The default is `false`. It has no effect
+    /// on a store that declares its protection.
     pub fn auto_recover(mut self, enabled: bool) -> Self {
         self.auto_recover = enabled;
         self
@@ -142,6 +144,11 @@ pub fn examine_with_data(
         };
         sequences::ignore_records_of_keys(&**store.store(), &mut facts, options).await;
         facts.losses = Some(evidence::read(store, &mut facts, options).await);
+        // Reading the evidence has also read the declaration.
+        facts.declaration = store.declaration();
+        if facts.has_claims() {
+            facts.unrecorded = Some(unrecorded::read(store, &facts, options).await);
+        }
         facts.volumes = volumes::read(store, options).await;
         facts.auto_recover = options.auto_recover;
         facts.has_independent_store = store

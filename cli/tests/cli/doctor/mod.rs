@@ -12,6 +12,7 @@ mod node;
 mod nodes;
 mod per_key;
 mod privileges;
+mod protection;
 mod rollbacks;
 mod spellings;
 mod tombstones;

@@ -3,6 +3,7 @@
 
 mod cluster;
 mod losses;
+mod protection;
 mod reports;
 mod sequences;
 mod settings;

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use lamport_seq::__private::Declaration;
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::{Catalog, Definition, StoreHandle};
 use tokio::time::Instant;
@@ -28,9 +29,8 @@ fn periodic_commit_log() {
         finding.how,
         "in cassandra.yaml of 10.0.0.3: `commitlog_sync: batch`, and delete the line \
          `commitlog_sync_period` or `commitlog_sync_period_in_ms`; then restart it\n\
-         or run every server with `--auto-recover`, as in \
-         docs/guides/production.md#automatic-recovery, \
-         and pass the same option to `lseq doctor`"
+         or name an independent SQL database in LSEQ_WATERMARK_STORE, and run `lseq init`\n\
+         or make every client skip ahead after a crash with `lseq init --protection skip`"
     );
     assert_eq!(finding.mend, ["commitlog_sync: batch"]);
     assert_eq!(finding.remove, ["commitlog_sync_period", "commitlog_sync_period_in_ms"]);
@@ -52,7 +52,9 @@ fn automatic_recovery_lowers_the_risk_of_a_periodic_commit_log() {
     facts.has_independent_store = true;
     facts.assert_finding(ID, Advice, "sequences and keys continue", "`commitlog_sync: batch`");
     facts.auto_recover = false;
-    facts.assert_finding(ID, Danger, "can cause duplicate IDs", "`--auto-recover`");
+    facts.assert_finding(ID, Danger, "can cause duplicate IDs", "run `lseq init`");
+    facts.declaration = Declaration::Skip { allows_keys: false };
+    facts.assert_finding(ID, Advice, "every client skips", "for a guarantee without conditions");
 }
 
 #[tokio::test]
@@ -72,7 +74,14 @@ async fn automatic_recovery_protects_keys_only_with_an_independent_store() {
     let keys = found(&facts);
     assert_eq!((keys.level, keys.sequences), (Danger, vec!["tickets".to_owned()]));
     assert!(keys.problem.ends_with("duplicate IDs in tickets"), "{}", keys.problem);
-    assert!(keys.how.contains("`--watermark-store`"), "{}", keys.how);
+    assert!(keys.how.contains("LSEQ_WATERMARK_STORE"), "{}", keys.how);
+    for (allows_keys, level) in [(false, Danger), (true, Advice)] {
+        let declaration = Declaration::Skip { allows_keys };
+        assert_eq!(
+            found(&Facts { declaration, auto_recover: false, ..facts.clone() }).level,
+            level
+        );
+    }
     let unlisted = Facts { rows: Err(Unreadable::new("timed out")), ..facts.clone() };
     assert_eq!(found(&unlisted).level, Danger);
     assert_eq!(found(&Facts { has_independent_store: true, ..facts }).level, Advice);
