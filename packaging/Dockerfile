@@ -6,6 +6,10 @@ COPY . .
 RUN cargo install --locked --path cli --root /lseq
 
 FROM debian:trixie-slim
+# A SQL server's certificate is verified against the system's root certificates.
+RUN apt-get update \
+    && apt-get install -y --no-install-recommends ca-certificates \
+    && rm -rf /var/lib/apt/lists/*
 COPY --from=build /lseq/bin/lseq /usr/local/bin/
 COPY docs /usr/share/doc/lseq/docs
 COPY cql /usr/share/doc/lseq/cql

@@ -35,9 +35,11 @@
 
 mod direction;
 mod error;
+mod login;
 mod plan;
 mod rules;
 mod sequences;
+mod server_url;
 mod source;
 mod steps;
 mod supply;
@@ -78,6 +80,11 @@ pub mod fuzzing {
     /// Analyzes a trigger body in every dialect and returns the number of findings.
     pub fn trigger(text: &str) -> usize {
         crate::source::count_findings(text)
+    }
+
+    /// Parses the part of a server's URL after the scheme, for each driver.
+    pub fn server_url(text: &str) {
+        drop((crate::server_url::postgres(text), crate::server_url::mysql(text)));
     }
 
     /// Parses a CSV source and returns the error, if any.

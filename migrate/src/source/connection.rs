@@ -9,6 +9,7 @@ use sqlx::{
 use tokio::time::timeout;
 
 use crate::error::Error;
+use crate::login;
 
 /// Added to client timeouts so that the server's own, more specific timeout error arrives first.
 const GRACE: Duration = Duration::from_secs(5);
@@ -99,8 +100,11 @@ const SUPER_REQUIRED: &str = "creating triggers requires the SUPER privilege whi
 
 /// Converts a driver error into a migration error.
 pub(super) fn failure(error: sqlx::Error) -> Error {
+    if let Some(why) = login::unsupported(&error) {
+        return Error::refused("cannot connect to the source").with_hint(why);
+    }
     match error {
-        sqlx::Error::Database(error) if error.code().as_deref() == Some("28P01") => {
+        sqlx::Error::Database(error) if login::is_wrong_password(&*error) => {
             Error::refused(WRONG_PASSWORD)
                 .with_source(error.message().to_owned())
                 .with_hint("whitespace and quotation marks around a password count as part of it")

@@ -37,7 +37,6 @@ use self::postgres::Postgres;
 use self::sqlite::Sqlite;
 pub(crate) use self::survey::{Feed, Found, Reading, Survey};
 pub use self::url::connect_shards;
-pub(crate) use self::url::server_url;
 use crate::error::Error;
 use crate::supply::{ColumnPath, CounterPath, Fence, Supply};
 

@@ -3,11 +3,8 @@
 use std::collections::BTreeMap;
 use std::mem::discriminant;
 use std::path::Path;
-use std::str::FromStr as _;
 
 use lamport_seq::__private::text;
-use sqlx::mysql::MySqlConnectOptions;
-use sqlx::postgres::PgConnectOptions;
 
 use super::connection::{WRONG_PASSWORD, failure};
 use super::csv::Csv;
@@ -17,6 +14,7 @@ use super::postgres::Postgres;
 use super::sqlite::Sqlite;
 use super::{Database, Driver, Source, SourceOptions};
 use crate::error::Error;
+use crate::server_url;
 
 impl Source {
     /// A description of the supported URL formats, for help and error messages.
@@ -87,7 +85,7 @@ impl Database {
 }
 
 async fn postgres(rest: &str, options: &SourceOptions) -> Result<Postgres, Error> {
-    let mut server = PgConnectOptions::from_str(&server_url("postgres", rest)).map_err(failure)?;
+    let mut server = server_url::postgres(rest).map_err(failure)?;
     if let Some(password) = &options.password {
         server = server.password(password);
     }
@@ -102,7 +100,7 @@ async fn postgres(rest: &str, options: &SourceOptions) -> Result<Postgres, Error
 }
 
 async fn mysql(rest: &str, options: &SourceOptions) -> Result<MySql, Error> {
-    let mut server = MySqlConnectOptions::from_str(&server_url("mysql", rest)).map_err(failure)?;
+    let mut server = server_url::mysql(rest).map_err(failure)?;
     if let Some(password) = &options.password {
         server = server.password(password);
     }
@@ -135,27 +133,17 @@ fn split(input: &str) -> Result<(String, &str), Error> {
     Ok((kind.to_ascii_lowercase(), rest))
 }
 
-/// Rebuilds a server URL without the trailing slash that many tools add to the path.
-pub(crate) fn server_url(kind: &str, rest: &str) -> String {
-    match rest.split_once('?') {
-        Some((path, options)) => format!("{kind}:{}?{options}", path.trim_end_matches('/')),
-        None => format!("{kind}:{}", rest.trim_end_matches('/')),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn url_case_quotes_and_trailing_slashes_are_normalized() {
-        for (input, kind, url) in [
-            ("\"Postgres://shop@db1/shop/\"\r", "postgres", "postgres://shop@db1/shop"),
-            ("mariadb://db1/shop/?charset=utf8", "mariadb", "mariadb://db1/shop?charset=utf8"),
-            ("CSV:nowhere.csv\r\n", "csv", "csv:nowhere.csv"),
+    fn url_case_and_quotes_are_normalized() {
+        for (input, kind, rest) in [
+            ("\"Postgres://shop@db1/shop\"\r", "postgres", "//shop@db1/shop"),
+            ("CSV:nowhere.csv\r\n", "csv", "nowhere.csv"),
         ] {
-            let (found, rest) = split(input).unwrap();
-            assert_eq!((found.as_str(), server_url(kind, rest).as_str()), (kind, url));
+            assert_eq!(split(input).unwrap(), (kind.to_owned(), rest));
         }
         for (input, why) in [("postgres://db1/${SHOP}", "variable"), ("csv:a\u{200b}", "200b")] {
             let error = split(input).unwrap_err().to_string();

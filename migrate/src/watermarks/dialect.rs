@@ -30,6 +30,15 @@ const MYSQL_STATE: &str = "SELECT NULL, CASE \
     ELSE COALESCE((SELECT IF(engine = 'InnoDB', 'ok', 'engine') FROM information_schema.tables \
         WHERE table_schema = DATABASE() AND table_name = 'lseq_watermarks'), 'missing') END";
 
+/// Prepares a session, and returns a row if other servers accept writes too. `READ COMMITTED` would
+/// not work with a statement-based binary log.
+pub(super) const MYSQL_SESSION: &str = "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ; \
+    SHOW VARIABLES WHERE (Variable_name = 'wsrep_on' AND Value = 'ON') \
+        OR (Variable_name = 'group_replication_single_primary_mode' AND Value = 'OFF')";
+/// Returns the session's cipher, and a statement that names its authentication method.
+pub(super) const MYSQL_LOGIN: &str =
+    "SHOW SESSION STATUS LIKE 'Ssl_cipher'; SHOW CREATE USER CURRENT_USER()";
+
 #[derive(Clone, Copy)]
 pub(super) enum Dialect {
     Postgres,
@@ -54,6 +63,21 @@ impl Dialect {
         }
     }
 
+    /// Returns a row for each request, from any client, that has been running for over a second.
+    pub(super) fn stalled_requests(self) -> &'static str {
+        match self {
+            Self::Postgres => {
+                "SELECT NULL, '' FROM pg_stat_activity WHERE datname = current_database() \
+                 AND application_name = 'lseq' AND state = 'active' \
+                 AND query_start < now() - interval '1 second'"
+            }
+            Self::MySql => {
+                "SELECT NULL, '' FROM information_schema.processlist WHERE db = DATABASE() \
+                 AND time > 1 AND (info LIKE '%lseq_watermarks%' OR info LIKE 'COMMIT AND NO CH%')"
+            }
+        }
+    }
+
     /// Wraps `statement` in a transaction. The first row of the result holds the server's state.
     pub(super) fn checked(self, statement: &str, timeout: Duration) -> String {
         let state = match self {
@@ -71,7 +95,7 @@ impl Dialect {
                 "BEGIN ISOLATION LEVEL READ COMMITTED; \
                  SET LOCAL synchronous_commit = on; SET LOCAL row_security = off; \
                  SET LOCAL bytea_output = hex; SET LOCAL statement_timeout = {}; \
-                 {statements}; COMMIT",
+                 SET LOCAL client_min_messages = warning; {statements}; COMMIT",
                 timeout.as_millis().clamp(1, i32::MAX.unsigned_abs().into())
             ),
             Self::MySql => {

@@ -4,6 +4,7 @@ use lamport_seq::__private::Suggestion;
 use lamport_seq::store::{StoreError, StoreErrorKind};
 use sqlx::mysql::MySqlDatabaseError;
 
+use crate::login;
 use crate::source::pgpass;
 
 /// Fails unless `state`, which the server returns with every request, is `ok`.
@@ -11,10 +12,7 @@ pub(super) fn check_state(state: &str) -> Result<(), StoreError> {
     let (message, hint) = match state {
         "ok" => return Ok(()),
         "missing" => return Err(missing()),
-        "replica" => (
-            "the watermark store is a replica or is read-only, so its watermarks may be out of date",
-            "connect to the primary server",
-        ),
+        "replica" => return Err(not_primary("it is a replica or is read-only")),
         "unlogged" => (
             "the table `lseq_watermarks` is unlogged, so a crash would empty it",
             "in that database, run `ALTER TABLE lseq_watermarks SET LOGGED`",
@@ -29,7 +27,7 @@ pub(super) fn check_state(state: &str) -> Result<(), StoreError> {
         ),
         "unsynced" => (
             "the watermark store does not sync its files, so a power loss could lose watermarks",
-            "set fsync = on on that server",
+            "set fsync = on on that server, or use another server if its provider does not allow that",
         ),
         _ => ("the watermark store sent an unexpected response", "check its URL"),
     };
@@ -53,8 +51,37 @@ pub(super) fn unavailable(why: impl std::fmt::Display) -> StoreError {
         .with_hint("check the URL of the watermark store, and that its server is running")
 }
 
+/// Returns a transient error, because a switchover may be in progress.
+fn not_primary(why: &str) -> StoreError {
+    unavailable(why).with_hint("wait for a switchover to finish, or connect to the primary server")
+}
+
+pub(super) fn timed_out() -> StoreError {
+    unavailable("it did not respond in time")
+}
+
+pub(super) fn stalled() -> StoreError {
+    unavailable("it has not finished earlier requests")
+        .with_hint("check that server for a missing synchronous standby, a lock or a full disk")
+}
+
+pub(super) fn several_primaries() -> StoreError {
+    refused(
+        "the watermark store uses Galera or multi-primary Group Replication, so its \
+         watermarks may be out of date",
+    )
+    .with_hint("use a database that has a single primary server")
+}
+
+pub(super) fn unsupported(why: &str) -> StoreError {
+    refused("the connection to the watermark store is not supported").with_hint(why)
+}
+
 /// Converts a driver error.
 pub(super) fn of_driver(error: sqlx::Error) -> StoreError {
+    if let Some(why) = login::unsupported(&error) {
+        return unsupported(why);
+    }
     let error = match error {
         sqlx::Error::Database(error) => error,
         sqlx::Error::Io(error) => return unavailable(error),
@@ -67,7 +94,7 @@ pub(super) fn of_driver(error: sqlx::Error) -> StoreError {
     let is_transient = ["08", "40", "53", "55P03", "57", "70"].iter().any(|c| code.starts_with(c));
     match (&*code, number) {
         ("42P01" | "42S02", _) => missing(),
-        ("28P01", _) | (_, Some(1045)) => {
+        _ if number == Some(1045) || login::is_wrong_password(&*error) => {
             let hint = number.is_none().then(pgpass::problem).flatten();
             refused(format!("the watermark store rejected the password: {message}")).with_hint(
                 hint.as_deref().unwrap_or(
@@ -75,8 +102,10 @@ pub(super) fn of_driver(error: sqlx::Error) -> StoreError {
                 ),
             )
         }
-        // MySQL has no such class for connection limits, lock waits and timeouts.
-        (_, Some(1040 | 1203 | 1205 | 1226 | 3024 | 4031)) => unavailable(message),
+        // The server is read-only or offline, or has left its replication group.
+        ("25006", _) | (_, Some(1290 | 1836 | 3032 | 3100)) => not_primary(message),
+        // MySQL has no such class for write conflicts, connection limits, lock waits and timeouts.
+        (_, Some(1020 | 1040 | 1203 | 1205 | 1226 | 3024 | 4031)) => unavailable(message),
         _ if is_transient => unavailable(message),
         _ => refused(format!("the watermark store rejected the request: {message}")).with_hint(
             "check that its URL names an existing database on the primary server. The user needs \

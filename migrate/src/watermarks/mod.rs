@@ -1,8 +1,10 @@
 //! An independent store in PostgreSQL, MySQL or MariaDB: the table `lseq_watermarks`.
 
+mod connection;
 mod dialect;
 mod failure;
 mod pool;
+mod warning;
 
 use std::fmt;
 use std::path::PathBuf;
@@ -12,10 +14,13 @@ use lamport_seq::SequenceName;
 use lamport_seq::store::{
     DurableWatermark, StoreError, StoreErrorKind, StoreFuture, WatermarkStore,
 };
+use sqlx::mysql::MySqlSslMode::{Disabled, Preferred};
 use tokio::time::Instant;
 
-use self::dialect::Dialect;
-use self::pool::{Pool, Row};
+use self::connection::{Row, Server};
+use self::dialect::{Dialect, MYSQL_LOGIN};
+use self::pool::Pool;
+use crate::login;
 
 /// Keeps durable watermarks in a SQL database.
 ///
@@ -26,6 +31,7 @@ pub struct SqlWatermarks {
     location: String,
     dialect: Dialect,
     pool: Pool,
+    allows_plaintext_mysql: bool,
 }
 
 impl SqlWatermarks {
@@ -51,8 +57,17 @@ impl SqlWatermarks {
         let address =
             address.ok_or_else(|| failure::invalid_url("expected // after the scheme"))?;
         let address = address.rsplit_once('@').map_or(address, |(_, address)| address);
-        let pool = Pool::new(dialect, rest, password, password_file)?;
-        Ok(Self { location: format!("{scheme}://{address}"), dialect, pool })
+        let pool = Pool::new(dialect, rest, password, password_file);
+        let allows_plaintext_mysql = match Server::parse(dialect, rest)? {
+            Server::MySql(server) => matches!(server.get_ssl_mode(), Disabled | Preferred),
+            Server::Postgres(_) => false,
+        };
+        Ok(Self {
+            location: format!("{scheme}://{address}"),
+            dialect,
+            pool,
+            allows_plaintext_mysql,
+        })
     }
 
     /// Returns the statement that creates the table.
@@ -64,9 +79,19 @@ impl SqlWatermarks {
     ///
     /// # Errors
     ///
-    /// Fails if the server is unavailable, or if it or the table could lose a watermark.
+    /// Fails if the server is unavailable, if it or the table could lose a watermark, or if the
+    /// user could not log in after a restart of the server.
     pub async fn has_table(&self, deadline: Instant) -> Result<bool, StoreError> {
-        match self.request("SELECT NULL, ''", deadline).await?.0.as_str() {
+        let (state, _) = self.request("SELECT NULL, ''", deadline).await?;
+        if self.allows_plaintext_mysql
+            && let Ok([(_, cipher), (_, user)]) =
+                self.pool.run(MYSQL_LOGIN, deadline).await.as_deref()
+            && cipher.is_empty()
+            && user.contains("'caching_sha2_password' AS")
+        {
+            return Err(failure::unsupported(login::NEEDS_TLS));
+        }
+        match state.as_str() {
             "missing" => Ok(false),
             state => failure::check_state(state).map(|()| true),
         }

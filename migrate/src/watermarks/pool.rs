@@ -2,49 +2,39 @@
 //!
 //! The driver's pool tests each connection with an extra round trip, hides the cause of a failure to
 //! connect, and keeps a connection whose request was abandoned.
+//!
+//! Closing a connection does not end a session that waits for a standby, a lock or a disk. To leave
+//! the server's connections to its applications, an abandoned request keeps its place in the pool
+//! until the server lists it as stalled, and no connection is added while many requests are.
 
 use std::path::PathBuf;
-use std::str::FromStr as _;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use lamport_seq::__private::{lock, text};
 use lamport_seq::store::{StoreError, StoreErrorKind};
-use sqlx::mysql::{MySqlConnectOptions, MySqlConnection};
-use sqlx::postgres::{PgConnectOptions, PgConnection};
-use sqlx::{AssertSqlSafe, ColumnIndex, ConnectOptions as _, Decode, raw_sql};
-use tokio::sync::Semaphore;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout_at};
 
+use super::connection::{Connection, Row, Server};
 use super::dialect::Dialect;
 use super::failure;
-use crate::source::server_url;
 
 const MAX_CONNECTIONS: usize = 8;
 /// Older connections are not reused, because a firewall may have dropped them silently.
 const MAX_IDLE: Duration = Duration::from_mins(1);
 const MAX_PASSWORD_FILE: u64 = 64 * 1024;
-
-/// The two columns that every query returns: a name, and a watermark or other text.
-pub(super) type Row = (Vec<u8>, String);
+/// The time after which [`Dialect::stalled_requests`] is sure to list a request.
+const STALLED_AFTER: Duration = Duration::from_millis(2500);
 
 pub(super) struct Pool {
-    server: Server,
+    dialect: Dialect,
+    url: String,
     password: Option<String>,
     password_file: Option<PathBuf>,
-    permits: Semaphore,
+    permits: Arc<Semaphore>,
     /// Unused connections, and when each was last used.
-    idle: Mutex<Vec<(Connection, Instant)>>,
-}
-
-enum Server {
-    Postgres(PgConnectOptions),
-    MySql(MySqlConnectOptions),
-}
-
-enum Connection {
-    Postgres(PgConnection),
-    MySql(MySqlConnection),
+    idle: Arc<Mutex<Vec<(Connection, Instant)>>>,
 }
 
 impl Pool {
@@ -54,40 +44,31 @@ impl Pool {
         url: &str,
         password: Option<String>,
         password_file: Option<PathBuf>,
-    ) -> Result<Self, StoreError> {
-        let server = match dialect {
-            Dialect::Postgres => PgConnectOptions::from_str(&server_url("postgres", url))
-                // PgBouncer rejects the `extra_float_digits` startup parameter.
-                .map(|server| server.application_name("lseq").extra_float_digits(None))
-                .map(|server| Server::Postgres(server.disable_statement_logging())),
-            Dialect::MySql => MySqlConnectOptions::from_str(&server_url("mysql", url))
-                .map(|server| Server::MySql(server.disable_statement_logging())),
-        };
-        let server = server.map_err(failure::invalid_url)?;
-        if matches!(&server, Server::MySql(server) if server.get_database().is_none()) {
-            return Err(failure::invalid_url("the URL has no database name"));
-        }
-        let permits = Semaphore::new(MAX_CONNECTIONS);
-        Ok(Self { server, password, password_file, permits, idle: Mutex::default() })
+    ) -> Self {
+        let (url, permits) = (url.to_owned(), Arc::new(Semaphore::new(MAX_CONNECTIONS)));
+        Self { dialect, url, password, password_file, permits, idle: Arc::default() }
     }
 
-    /// Runs SQL that is safe to repeat. A connection is closed if its request fails or is abandoned.
+    /// Runs SQL that is safe to repeat. A connection is closed if its request fails.
     pub(super) async fn run(&self, sql: &str, deadline: Instant) -> Result<Vec<Row>, StoreError> {
         let request = async {
-            let _permit = self.permits.acquire().await;
+            let permit = Arc::clone(&self.permits).acquire_owned().await;
+            let permit = Arc::new(permit.map_err(failure::unavailable)?);
             if let Some(connection) = self.take_idle() {
-                match self.run_on(connection, sql).await {
+                match self.run_on(connection, Arc::clone(&permit), sql, deadline).await {
                     // The server may have restarted since the connection was last used.
                     Err(error) if error.kind() == StoreErrorKind::Unknown => {}
                     result => return result,
                 }
             }
-            self.run_on(self.connect(deadline).await.map_err(failure::of_driver)?, sql).await
+            self.run_on(Box::pin(self.connect(deadline)).await?, permit, sql, deadline).await
         };
-        timeout_at(deadline, Box::pin(request)).await.unwrap_or_else(|_| {
+        let result = timeout_at(deadline, Box::pin(request)).await;
+        let result = result.unwrap_or_else(|_| Err(failure::timed_out()));
+        if result.is_err() && Instant::now() >= deadline {
             self.close_idle();
-            Err(failure::unavailable("it did not respond in time"))
-        })
+        }
+        result
     }
 
     /// Closes the unused connections, so that the next request resolves the server's name again.
@@ -101,28 +82,35 @@ impl Pool {
         idle.pop().map(|(connection, _)| connection)
     }
 
-    async fn run_on(&self, mut connection: Connection, sql: &str) -> Result<Vec<Row>, StoreError> {
-        let sql = raw_sql(AssertSqlSafe(sql));
-        let rows = match &mut connection {
-            Connection::Postgres(connection) => sql.fetch_all(connection).await.and_then(decode),
-            Connection::MySql(connection) => sql.fetch_all(connection).await.and_then(decode),
-        };
-        let rows = rows.map_err(failure::of_driver)?;
-        lock(&self.idle).push((connection, Instant::now()));
-        Ok(rows)
+    /// Runs `sql` in a task, which keeps `permit` even if the caller gives up.
+    async fn run_on(
+        &self,
+        mut connection: Connection,
+        permit: Arc<OwnedSemaphorePermit>,
+        sql: &str,
+        deadline: Instant,
+    ) -> Result<Vec<Row>, StoreError> {
+        let (sql, idle) = (sql.to_owned(), Arc::clone(&self.idle));
+        let task = tokio::spawn(async move {
+            let _permit = permit;
+            let end = deadline.max(Instant::now() + STALLED_AFTER);
+            let rows = timeout_at(end, connection.run(&sql)).await;
+            let rows = rows.map_err(|_| failure::timed_out())??;
+            lock(&idle).push((connection, Instant::now()));
+            Ok(rows)
+        });
+        task.await.map_err(failure::unavailable)?
     }
 
-    async fn connect(&self, deadline: Instant) -> Result<Connection, sqlx::Error> {
+    async fn connect(&self, deadline: Instant) -> Result<Connection, StoreError> {
         let password = self.read_password(deadline).await.or_else(|| self.password.clone());
-        match &self.server {
-            Server::Postgres(server) => {
-                let server = password.iter().fold(server.clone(), |to, text| to.password(text));
-                server.connect().await.map(Connection::Postgres)
-            }
-            Server::MySql(server) => {
-                let server = password.iter().fold(server.clone(), |to, text| to.password(text));
-                server.connect().await.map(Connection::MySql)
-            }
+        let server = Server::parse(self.dialect, &self.url)?;
+        let mut connection = server.connect(password.as_deref()).await?;
+        match connection.run(self.dialect.stalled_requests()).await {
+            Ok(stalled) if stalled.len() >= MAX_CONNECTIONS => Err(failure::stalled()),
+            Err(error) if error.kind() == StoreErrorKind::Unknown => Err(error),
+            // The user may not be allowed to list sessions.
+            _ => Ok(connection),
         }
     }
 
@@ -134,17 +122,4 @@ impl Pool {
         let contents = tokio::task::spawn_blocking(read).await.ok()?.ok()?;
         text::password(&contents).ok().map(str::to_owned)
     }
-}
-
-fn decode<R: sqlx::Row>(rows: Vec<R>) -> Result<Vec<Row>, sqlx::Error>
-where
-    usize: ColumnIndex<R>,
-    for<'r> Option<Vec<u8>>: Decode<'r, R::Database>,
-    for<'r> String: Decode<'r, R::Database>,
-{
-    let decode = |row: R| {
-        let name: Option<Vec<u8>> = row.try_get_unchecked(0)?;
-        Ok((name.unwrap_or_default(), row.try_get_unchecked(1)?))
-    };
-    rows.into_iter().map(decode).collect()
 }

@@ -29,8 +29,7 @@ impl Postgres {
         options: PgConnectOptions,
         timeout: Duration,
     ) -> Result<Self, Error> {
-        // PgBouncer rejects the `extra_float_digits` startup parameter, and no query reads floats.
-        let options = options.application_name("lseq migrate").extra_float_digits(None);
+        let options = options.application_name("lseq migrate");
         Ok(Self { connection: Connection::connect(&options, timeout).await?, timeout })
     }
 

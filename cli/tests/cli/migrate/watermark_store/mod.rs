@@ -1,5 +1,7 @@
 //! PostgreSQL, MySQL and MariaDB as the independent store.
 
+mod connections;
+
 use std::fs;
 use std::time::Duration;
 
@@ -300,7 +302,7 @@ fn sources_every_client_must_use_the_database_of_init() {
 
 #[test]
 #[ignore = "sources: needs PostgreSQL, MariaDB and MySQL"]
-fn sources_restore_is_detected_and_keys_continue_without_a_gap() {
+fn sources_restore_is_repaired_and_keys_continue_without_a_gap() {
     for durable in Durable::all() {
         let host = || durable.host().with("LSEQ_WATERMARK_SCOPE", "shop");
         let (old, new) = (host(), host());
@@ -313,10 +315,6 @@ fn sources_restore_is_detected_and_keys_continue_without_a_gap() {
         assert_eq!(lost, ["2\n", "2\n", "1\n"]);
 
         fs::copy(old.path("backup.db"), new.path("ids.db")).unwrap();
-        new.fails(1, "the independent watermark in", &["doctor"]);
-        new.fails(1, "the independent watermark in", ALLOC);
-        new.fails(1, "`tickets:globex` is missing", &["alloc", "tickets", "--key", "globex"]);
-        new.ok(&["recover", "--execute", "--complete"]);
         assert_eq!([ticket(&new, "acme"), ticket(&new, "globex")], ["3\n", "2\n"]);
         assert!(new.ok(ALLOC).trim().parse::<i64>().unwrap() > 2);
         new.ok(&["doctor"]);
@@ -330,8 +328,10 @@ fn sources_postgres_must_be_a_primary_with_a_logged_table() {
     let env = durable.initialized_host();
     env.ok(ALLOC);
     let standby = durable.host_at(&durable.database.through("LSEQ_TEST_STANDBY"));
-    crate::env::wait_until("the standby is refused", || standby.run(ALLOC).contains("a replica"));
-    standby.fails(1, "a replica", &["init"]);
+    crate::env::wait_until("the standby is refused", || {
+        standby.run(&["init"]).contains("a replica")
+    });
+    standby.fails(4, "a replica", &["init"]);
 
     durable.database.run("ALTER TABLE lseq_watermarks SET UNLOGGED");
     for command in [ALLOC, &["init"]] {
@@ -343,13 +343,12 @@ fn sources_postgres_must_be_a_primary_with_a_logged_table() {
 
 #[test]
 #[ignore = "sources: needs MariaDB and MySQL"]
-fn sources_mysql_must_be_a_primary_that_flushes_commits() {
+fn sources_mysql_must_flush_commits() {
     for durable in Durable::mariadb_and_mysql() {
         let env = durable.initialized_host();
         for (statement, bad, good, why) in [
             ("SET GLOBAL innodb_flush_log_at_trx_commit =", "2", "1", "does not flush"),
             ("SET GLOBAL sync_binlog =", "0", "1", "does not flush"),
-            ("SET GLOBAL read_only =", "1", "0", "read-only"),
             ("ALTER TABLE lseq_watermarks ENGINE =", "MyISAM", "InnoDB", "ENGINE = InnoDB`"),
         ] {
             durable.database.run(&format!("{statement} {bad}"));
@@ -430,6 +429,7 @@ fn invalid_urls_are_rejected_without_showing_a_password() {
         ("mysql:shop", "expected //"),
         ("postgresql://127.0.0.1:port/shop", "invalid port"),
         ("postgres://127.0.0.1/shop?sslmode=always", "ssl_mode"),
+        ("postgres://127.0.0.1:1,127.0.0.1:2/shop", "several hosts"),
     ] {
         for command in [ALLOC, &["init"]] {
             let output = env.run(&[command, &["--watermark-store", url]].concat());

@@ -1,0 +1,178 @@
+//! Connections to a SQL server: their number, logins, TLS and switchovers.
+
+use std::sync::Arc;
+
+use lamport_seq::SequenceName;
+use lamport_seq::store::{StoreError, StoreErrorKind, WatermarkStore as _};
+use lamport_seq_migrate::__private::SqlWatermarks;
+use test_support::assert_contains;
+use test_support::watermarks::watermark;
+use tokio::runtime::Runtime;
+use tokio::task::JoinSet;
+
+use super::{Durable, after};
+use crate::env::wait_until;
+
+/// A blocking client with its own pool.
+struct Client(Arc<SqlWatermarks>, Runtime);
+
+impl Client {
+    fn new(url: &str) -> Self {
+        Self(Arc::new(SqlWatermarks::new(url, None, None).unwrap()), Runtime::new().unwrap())
+    }
+
+    fn create_table(&self) -> Result<(), StoreError> {
+        self.1.block_on(self.0.create_table(after(60_000)))
+    }
+
+    /// Raises `count` new watermarks at once.
+    fn raise(&self, count: usize, millis: u64) -> Result<(), StoreError> {
+        let raises = std::iter::repeat_n(Arc::clone(&self.0), count).map(|store| async move {
+            let name = SequenceName::new(format!("k{}", fastrand::u64(..))).unwrap();
+            store.raise_watermark("", &name, watermark(1, 1), after(millis)).await
+        });
+        self.1
+            .block_on(async { raises.collect::<JoinSet<_>>().join_all().await })
+            .into_iter()
+            .collect()
+    }
+}
+
+/// Returns SQL that makes PostgreSQL run `statement` during each commit, where no timeout applies.
+fn on_commit(statement: &str) -> String {
+    format!(
+        "CREATE FUNCTION hook() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN {statement};
+         RETURN NULL; END $$; CREATE CONSTRAINT TRIGGER hook AFTER INSERT OR UPDATE
+         ON lseq_watermarks INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION hook()"
+    )
+}
+
+#[test]
+#[ignore = "sources: needs PostgreSQL, MariaDB and MySQL"]
+fn sources_stalled_requests_do_not_use_up_connections() {
+    for durable in Durable::all() {
+        let (url, mut blocker) = (durable.database.url(), durable.database.session());
+        let client = Client::new(&url);
+        client.create_table().unwrap();
+        let (block, count) = if url.starts_with("postgres") {
+            blocker.run(&on_commit("PERFORM pg_advisory_xact_lock_shared(1)")).unwrap();
+            (
+                "SELECT pg_advisory_lock(1)",
+                "SELECT count(*) FROM pg_stat_activity \
+                 WHERE datname = current_database() AND wait_event = 'advisory'",
+            )
+        } else {
+            (
+                "BEGIN; SELECT * FROM lseq_watermarks FOR UPDATE",
+                "SELECT count(*) FROM information_schema.processlist \
+                 WHERE db = DATABASE() AND info LIKE 'INSERT%'",
+            )
+        };
+        blocker.run(block).unwrap();
+        wait_until("the client stops connecting", || {
+            let error = client.raise(8, 500).unwrap_err();
+            assert!(blocker.ids(count)[0] < 16);
+            error.to_string().contains("earlier requests")
+        });
+        let error = Client::new(&url).raise(1, 10_000).unwrap_err();
+        assert_contains!(error.to_string(), "earlier requests");
+        drop(blocker);
+        wait_until("requests resume", || client.raise(1, 10_000).is_ok());
+    }
+}
+
+#[test]
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_commit_with_a_warning_is_not_durable() {
+    let database = &Durable::postgres().database;
+    database.run(&format!("ALTER DATABASE {} SET client_min_messages = error", database.name()));
+    Client::new(&database.url()).create_table().unwrap();
+    database.run(&on_commit("RAISE WARNING 'canceling wait'"));
+    let error = Client::new(&database.url()).raise(1, 60_000).unwrap_err();
+    assert_eq!(error.kind(), StoreErrorKind::Unknown);
+    assert_contains!(error.to_string(), "canceling wait");
+}
+
+#[test]
+#[ignore = "sources: needs MariaDB and MySQL"]
+fn sources_switchover_is_transient() {
+    for durable in Durable::mariadb_and_mysql() {
+        let client = Client::new(&durable.database.url());
+        client.create_table().unwrap();
+        for (start, end) in [
+            ("read_only = 1", "read_only = 0"),
+            ("TRANSACTION READ ONLY", "TRANSACTION READ WRITE"),
+        ] {
+            durable.database.run(&format!("SET GLOBAL {start}"));
+            let result = client.raise(1, 60_000);
+            durable.database.run(&format!("SET GLOBAL {end}"));
+            assert_eq!(result.unwrap_err().kind(), StoreErrorKind::Unknown);
+        }
+        client.raise(1, 60_000).unwrap();
+    }
+}
+
+#[test]
+#[ignore = "sources: needs MariaDB and MySQL"]
+fn sources_default_isolation_level_does_not_matter() {
+    for durable in Durable::mariadb_and_mysql() {
+        let (url, mut session) = (durable.database.url(), durable.database.session());
+        Client::new(&url).create_table().unwrap();
+        session
+            .run(
+                "SET GLOBAL TRANSACTION ISOLATION LEVEL READ UNCOMMITTED; BEGIN;
+             INSERT INTO lseq_watermarks VALUES (UNHEX(SHA2('', 256)), 'dirty', '', '', 1, '')",
+            )
+            .unwrap();
+        let client = Client::new(&url);
+        let names = client.1.block_on(client.0.list_watermarks("", after(60_000)));
+        session.run("ROLLBACK; SET GLOBAL TRANSACTION ISOLATION LEVEL REPEATABLE READ").unwrap();
+        assert!(names.unwrap().is_empty());
+    }
+}
+
+#[test]
+#[ignore = "sources: needs MariaDB and MySQL"]
+fn sources_mysql_login_needs_tls_even_while_it_is_cached() {
+    let durable = Durable::mariadb_and_mysql().nth(1).unwrap();
+    let env = durable.host_at(&format!("{}?ssl-mode=DISABLED", durable.database.url()));
+    env.fails(1, "needs TLS", &["init"]);
+    durable.database.run("FLUSH PRIVILEGES");
+    env.fails(1, "needs TLS", &["init"]);
+}
+
+#[test]
+#[ignore = "sources: needs MariaDB and MySQL"]
+fn sources_each_connection_reads_the_certificates() {
+    let durable = Durable::mariadb_and_mysql().nth(1).unwrap();
+    let (env, url) = (&durable.database.env, durable.database.url());
+    let client =
+        Client::new(&format!("{url}?ssl-mode=REQUIRED&ssl-ca={}", env.path("ca.pem").display()));
+    env.write("ca.pem", "");
+    client.create_table().unwrap_err();
+    let ca = "SELECT CAST(CONCAT(@@datadir, 'ca.pem') AS CHAR)";
+    std::fs::copy(durable.database.session().text(ca), env.path("ca.pem")).unwrap();
+    client.create_table().unwrap();
+}
+
+#[test]
+#[ignore = "sources: needs PostgreSQL and PgBouncer"]
+fn sources_wrong_passwords_and_ignored_tls_parameters_are_refused() {
+    let durable = Durable::postgres();
+    let [_, password, ..] = durable.database.parts();
+    let url =
+        durable.database.through("LSEQ_TEST_PGBOUNCER").replace(&format!(":{password}@"), "@");
+    for (query, exit, why) in
+        [("", 1, "rejected the password"), ("?ssl=true", 2, "sslmode=verify-full")]
+    {
+        let url = format!("{url}{query}");
+        let env = crate::env::TestEnv::embedded().with("PGPASSWORD", "wrong");
+        env.fails(exit, why, &["init", "--watermark-store", &url]);
+        env.with("LSEQ_SOURCE", &url).fails(exit, why, &["migrate", "discover"]);
+    }
+    // The pooler's connections would prevent dropping the database.
+    durable.database.run(
+        "SELECT pg_terminate_backend(pid) FROM pg_stat_activity \
+         WHERE datname = current_database() AND pid <> pg_backend_pid()",
+    );
+}
