@@ -182,7 +182,7 @@ impl Operation {
             let found = found.map(|row| row.changed(Change::Retire));
             let rollback = match stop.map(|stop| stop.cause.clone()) {
                 // S29: only watermarks that are read after the entry was written are final.
-                None if protocol.locations.claims() => {
+                _ if protocol.locations.claims() => {
                     let position =
                         protocol.position(deadline).await.map_err(Error::after_change)?;
                     position.evidence.verdict(Some(&last)).problem(Some(&last))

@@ -13,7 +13,7 @@ use crate::runtime::lock;
 use crate::store::watermark::crc;
 use crate::store::{StoreError, StoreErrorKind};
 
-/// No attempt to reserve begins with a declaration that was read longer ago.
+/// No range is issued under a declaration that was read longer ago.
 pub(crate) const DECLARATION_LIFETIME: Duration = Duration::from_secs(2);
 
 /// How a store is protected against lost writes.
@@ -92,6 +92,7 @@ impl Locations {
         }
         // Without a declaration, only clients that start later need the registered store.
         let has_joined = lock(&self.declared).passed.map(|(_, has_joined)| has_joined);
+        let reserves = reserves || has_joined == Some(true);
         let is_first = has_joined < Some(reserves);
         let registration =
             async { if is_first { read_registration(journal).await } else { Ok(None) } };
@@ -112,7 +113,7 @@ impl Locations {
                 drop(self.write_declaration(entry, journal).await);
             }
         }
-        lock(&self.declared).passed = Some((began, reserves || has_joined == Some(true)));
+        lock(&self.declared).passed = Some((began, reserves));
         Ok(())
     }
 

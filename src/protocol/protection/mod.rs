@@ -24,7 +24,7 @@ pub(crate) use self::lost_keys::escalated;
 pub(crate) use self::position::Position;
 use super::{Protocol, Retry, Start, hinted};
 use crate::error::Error;
-use crate::evidence::{Ticket, Urgency, Verdict, WatermarkReport};
+use crate::evidence::{Declaration, Ticket, Urgency, Verdict, WatermarkReport};
 use crate::store::{Row, StoreError, StoreErrorKind, StoreFuture};
 
 /// Why a row is moved, which decides how it is protected against a loss.
@@ -43,6 +43,8 @@ pub(super) struct Protection<'a> {
     evidence: WatermarkReport,
     /// The state of the cluster before the latest attempt, if the client watches it (S24).
     ticket: Option<Ticket>,
+    /// The protection that the latest attempt has obeyed (S32).
+    declared: Declaration,
     /// When the latest attempt began.
     began: Instant,
     wait: Option<claim::Wait>,
@@ -55,6 +57,7 @@ impl<'a> Protection<'a> {
             purpose,
             evidence: WatermarkReport::default(),
             ticket: None,
+            declared: Declaration::None,
             began: Instant::now(),
             wait: None,
         }
@@ -80,12 +83,12 @@ impl<'a> Protection<'a> {
             }
         };
         loop {
-            let declared = protocol.locations.declaration();
+            self.declared = protocol.locations.declaration();
             self.ticket = protocol.ask_guard(retry, admit).await?;
             // S17: read before every attempt, because the retries can span a crash.
             self.refresh_evidence(&start.row, retry).await?;
             // S32: that has also read the declaration, on which the ticket depends.
-            if protocol.locations.declaration() != declared {
+            if protocol.locations.declaration() != self.declared {
                 continue;
             }
             start = self.compare(start, retry).await?;
@@ -127,8 +130,11 @@ impl<'a> Protection<'a> {
         row: &Row,
         deadline: Instant,
     ) -> Result<bool, Error> {
-        if self.purpose == Purpose::Reserve && self.protocol.locations.claims() {
+        if self.declared == Declaration::Independent {
             return Box::pin(self.claim(old, row, deadline)).await.map_err(Error::after_change);
+        }
+        if self.purpose == Purpose::Reserve && self.has_new_declaration(deadline).await? {
+            return Ok(false);
         }
         // S33: wait first, because the watermark of a lost range this large would prevent the skip.
         let (guard, began) = (self.protocol.handle.guard(), Instant::now());
@@ -138,6 +144,14 @@ impl<'a> Protection<'a> {
             return Err(self.burned());
         }
         self.raise(row, deadline + began.elapsed()).await.map(|()| true)
+    }
+
+    /// S32: returns whether an operator has chosen another protection during a slow attempt.
+    async fn has_new_declaration(&self, deadline: Instant) -> Result<bool, Error> {
+        let locations = &self.protocol.locations;
+        let check = || Box::pin(locations.check_settings(locations.journal(deadline), true)) as _;
+        let checked = self.protocol.retry_locations::<()>(&mut Retry::until(deadline), check).await;
+        checked.map(|()| locations.declaration() != self.declared).map_err(Error::after_change)
     }
 
     /// Raises the durable watermarks to a confirmed row. S18: if that fails, the range is burned.
