@@ -19,7 +19,8 @@
 //! Clients detect a rollback with durable watermarks, and then refuse to issue IDs. By default, the
 //! only watermarks are in the same keyspace as the sequences, so the same failure can erase them.
 //! Use [`store::WatermarkOptions`] to add a directory on the host or an independent store.
-//! `docs/reference/lost-writes.md` describes what each location detects.
+//! Clients also obey the protection that `lseq init` has declared for the store; see
+//! `docs/guarantee.md`.
 //!
 //! # Overview
 //!

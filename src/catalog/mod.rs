@@ -332,9 +332,10 @@ impl Catalog {
     {
         let (catalog, name) = (self.clone(), name.try_into().map_err(Into::into)?);
         // S25: the final value must cover the IDs that a crash has lost.
-        self.await_skip().await?;
-        self.run(name, |operation| async move { catalog.retire(&operation, Uuid::nil()).await })
-            .await
+        let entered = self.enter().await?;
+        let retire = |operation| async move { catalog.retire(&operation, Uuid::nil()).await };
+        let dropped = self.run(name, retire).await?;
+        self.leave(entered).await.map(|()| dropped)
     }
 
     /// Returns the first failure of this catalog or its clones to notify

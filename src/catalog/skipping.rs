@@ -20,7 +20,7 @@ impl Catalog {
     }
 
     /// Like [`await_skip`](Self::await_skip), but also returns a ticket if the store skips.
-    pub(super) async fn enter(&self) -> Result<Option<(Ticket, Duration)>, Error> {
+    pub(crate) async fn enter(&self) -> Result<Option<(Ticket, Duration)>, Error> {
         let (store, guard, began) = (&self.store, self.store.guard(), Instant::now());
         if guard.has_nodes() {
             self.retry(|until| Box::pin(store.check_independent_store(until))).await?;
@@ -50,6 +50,14 @@ impl Catalog {
             guard.changed().await;
         }
         Ok(None)
+    }
+
+    /// S33: waits until the changes since [`enter`](Self::enter) are on disk, if the store skips.
+    pub(crate) async fn leave(&self, entered: Option<(Ticket, Duration)>) -> Result<(), Error> {
+        match entered.filter(|_| !self.store.guard().max_wait().is_zero()) {
+            Some((ticket, _)) => self.await_disk(ticket, Vec::new()).await,
+            None => Ok(()),
+        }
     }
 
     /// S33: waits until a skip would pass the value that an operator has given to a sequence.

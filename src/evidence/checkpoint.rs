@@ -6,10 +6,9 @@
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
-use uuid::Uuid;
 
 use super::guard::{Guard, POLL_INTERVAL, POLL_TIMEOUT, Ticket, View};
-use super::{Entry, Kind};
+use super::journal::{Checkpoint, Kind};
 use crate::store::Row;
 use crate::values::SequenceName;
 
@@ -20,28 +19,7 @@ const RENEWAL_IDS: u64 = MARGIN_IDS / 10;
 /// How many seconds a view may be behind the nodes' clocks, given its age and its rounding.
 const VIEW_AGE: i64 = 4;
 
-/// Two values that a sequence's row has had.
-#[derive(Clone, Copy)]
-struct Checkpoint {
-    /// A value that is on disk.
-    synced: i64,
-    /// A value that was confirmed at `time`, on the nodes' clocks.
-    pending: i64,
-    time: i64,
-}
-
 impl Checkpoint {
-    fn decode(Entry { time, tag, .. }: Entry) -> Self {
-        let (synced, pending) = tag.as_u64_pair();
-        Self { synced: synced.cast_signed(), pending: pending.cast_signed(), time }
-    }
-
-    /// Of two entries with the same time, the one that has nothing pending counts.
-    fn encode(self) -> Entry {
-        let tag = Uuid::from_u64_pair(self.synced.cast_unsigned(), self.pending.cast_unsigned());
-        Entry { time: self.time, is_open: self.synced == self.pending, tag }
-    }
-
     /// Returns the latest value that is on disk, and whether a later one is on its way there.
     fn on_disk(self, view: &View) -> (i64, bool) {
         let age = u64::try_from(view.time - VIEW_AGE - self.time).unwrap_or(0);
@@ -57,6 +35,23 @@ impl Checkpoint {
 }
 
 impl Guard {
+    /// Waits until the creation of an unused `row` is on disk. A crash could otherwise lose the
+    /// whole sequence, and it would be created again from its start.
+    pub(crate) async fn await_creation(&self, name: &SequenceName, row: &Row) {
+        let is_exposed = row.timestamp.node.is_nil() && !self.max_wait().is_zero();
+        let written = row.written.and_then(|times| times.value_us).filter(|_| is_exposed);
+        let Some((written, view)) = written.zip(self.last_view()) else { return };
+        let age = u64::try_from(view.time - VIEW_AGE - written / 1_000_000).unwrap_or(0);
+        let left = view.sync_time.saturating_sub(Duration::from_secs(age));
+        if !left.is_zero() {
+            tracing::warn!(
+                target: "lamport_seq::watermarks", sequence = %name,
+                "waiting until the new sequence is on the cluster's disks"
+            );
+            sleep(left).await;
+        }
+    }
+
     /// Waits until a skip would pass the confirmed `row`. Returns `false` if a crash may have lost
     /// the row before that, or if the nodes do not show otherwise in time.
     pub(crate) async fn cover(&self, ticket: Ticket, name: &SequenceName, row: &Row) -> bool {

@@ -76,7 +76,7 @@ impl<I: Input> Transfer<I> {
     ///
     /// See [`plan`](Self::plan). After any other error, calling again continues the move.
     pub async fn execute(&mut self, target: &Catalog) -> Result<(), Error> {
-        self.source.await_skip().await?;
+        let in_source = self.source.enter().await?;
         self.recovery.plan_with(true).await?;
         self.check(Some(target)).await?;
         let tag = target.tag().await?;
@@ -91,6 +91,7 @@ impl<I: Input> Transfer<I> {
             let locations = target.store.locations();
             target.retry(|until| Box::pin(locations.register_with_scope(id, until))).await?;
         }
+        let in_target = target.enter().await?;
         for sequence in pending.clone() {
             target.set_entry(Kind::Move, &sequence.name, true, tag).await?;
             reserve_name(target, sequence).await?;
@@ -117,6 +118,7 @@ impl<I: Input> Transfer<I> {
         if has_work {
             self.source.set_replaced(Some(tag)).await?;
         }
+        self.source.leave(in_source).await?;
         // Ordinary sequences come first, so that they do not wait for the keys.
         sequences.sort_by_key(|sequence| sequence.row.is_per_key());
         for sequence in &mut sequences {
@@ -131,6 +133,7 @@ impl<I: Input> Transfer<I> {
                 self.source.set_entry(Kind::Move, name, false, tag).await?;
             }
         }
+        target.leave(in_target).await?;
         sequences.sort_by(|a, b| a.name.cmp(&b.name));
         self.sequences = sequences;
         let is_new = |name: &&SequenceName| self.sequences.iter().all(|it| it.name != **name);

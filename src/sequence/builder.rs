@@ -357,7 +357,10 @@ impl IntoFuture for SequenceBuilder {
             // S25: until a skip is done, the row may be behind its watermarks.
             let catalog = Catalog { entropy: self.entropy.clone(), ..Catalog::new(&self.store) };
             let deadline = deadline + catalog.timeout(self.timeout).await_skip().await?;
-            runtime::detached(&location, deadline, self.open(deadline)).await
+            let sequence = runtime::detached(&location, deadline, self.open(deadline)).await?;
+            let (protocol, row) = (&sequence.generator.protocol, sequence.generator.known_row());
+            protocol.handle.guard().await_creation(protocol.name(), &row).await;
+            Ok(sequence)
         })
     }
 }

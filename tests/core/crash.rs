@@ -8,7 +8,7 @@ use lamport_seq::__private::{BoxFuture, Declaration};
 use lamport_seq::recovery::{Recovery, RecoveryOptions};
 use lamport_seq::store::{
     DurableWatermark, NodeStatus, Nodes, Row, Store, StoreError, StoreErrorKind, StoreFuture,
-    WatermarkOptions, WatermarkStore,
+    WatermarkOptions, WatermarkStore, WriteTimes,
 };
 use lamport_seq::testing::{MemoryStore, SimulatedClock};
 use lamport_seq::{
@@ -396,4 +396,25 @@ async fn s33_a_range_that_is_lost_during_the_wait_is_neither_issued_nor_trusted(
     let began = Instant::now();
     sequence.reserve(1_500_000).await.unwrap();
     assert!(began.elapsed() >= SYNC_TIME);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s33_a_new_sequence_issues_no_id_until_it_is_on_disk() {
+    for (age, waits) in [(0, 1), (20, 0)] {
+        let site = declared().await;
+        let time = Some((site.now() - age) * 1_000_000);
+        let written = Some(WriteTimes { value_us: time, node_us: time });
+        site.set_back(Row { written, ..site.row().await });
+        assert_eq!(alloc(&site, 1).await, (1, waits));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn s33_a_drop_that_a_crash_may_have_lost_does_not_succeed() {
+    let site = declared().await;
+    let catalog = Catalog::new(&connect(&site));
+    let dropping = tokio::spawn(async move { catalog.drop(orders()).await });
+    sleep(Duration::from_secs(14)).await;
+    site.restart();
+    assert!(dropping.await.unwrap().unwrap_err().is_unknown());
 }

@@ -24,7 +24,7 @@ pub(crate) enum Kind {
     Move,
     /// The time of the sequence's latest skip that is on disk.
     Skip,
-    /// The tag holds two values of the row, of which the first is on disk. See `checkpoint.rs`.
+    /// A [`Checkpoint`] of the row.
     Checkpoint,
     /// Named after one run of a move. Open if it has claimed this store for the target in the tag.
     Claim,
@@ -195,6 +195,29 @@ impl Entry {
             Kind::Skip => Self { time: value, is_open: false, tag },
             _ => Self { time: value / 2, is_open: value % 2 == 1, tag },
         }
+    }
+}
+
+/// Two values that a sequence's row has had.
+#[derive(Clone, Copy)]
+pub(in crate::evidence) struct Checkpoint {
+    /// A value that is on disk.
+    pub(in crate::evidence) synced: i64,
+    /// A value that was confirmed at `time`, on the nodes' clocks.
+    pub(in crate::evidence) pending: i64,
+    pub(in crate::evidence) time: i64,
+}
+
+impl Checkpoint {
+    pub(in crate::evidence) fn decode(Entry { time, tag, .. }: Entry) -> Self {
+        let (synced, pending) = tag.as_u64_pair();
+        Self { synced: synced.cast_signed(), pending: pending.cast_signed(), time }
+    }
+
+    /// Of two entries with the same time, the one that has nothing pending counts.
+    pub(in crate::evidence) fn encode(self) -> Entry {
+        let tag = Uuid::from_u64_pair(self.synced.cast_unsigned(), self.pending.cast_unsigned());
+        Entry { time: self.time, is_open: self.synced == self.pending, tag }
     }
 }
 

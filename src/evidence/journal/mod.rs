@@ -15,6 +15,7 @@ use futures_util::future::{join_all, try_join_all};
 use tokio::time::Instant;
 use uuid::Uuid;
 
+pub(super) use self::entry::Checkpoint;
 pub(crate) use self::entry::{Entry, Kind, name_of};
 use super::location::Location;
 use super::{Instances, Locations, WatermarkFailure, WatermarkKind};

@@ -81,6 +81,9 @@ pub(super) fn apply(
     let timeout = settings.timeout.unwrap_or(super::TIMEOUT);
     let client = context.connect_with(settings, false)?;
     let catalog = client.catalog().timeout(timeout);
+    if matches!(wanted, Declaration::Skip { .. }) {
+        context.printer.note("waiting until the protection is on disk");
+    }
     client.wait(catalog.declare(wanted)).map_err(unfinished)?;
     if wanted == Declaration::Independent {
         let mut progress = Progress::new(context.printer, "{spinner} {human_pos} {msg}, {per_sec}");
