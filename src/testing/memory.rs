@@ -88,6 +88,12 @@ impl MemoryStore {
         *self.lock() = tables;
     }
 
+    /// Exchanges all tables with those of `other`.
+    #[cfg(feature = "history")]
+    pub(super) fn exchange(&self, other: &Self) {
+        std::mem::swap(&mut *self.lock(), &mut *other.lock());
+    }
+
     fn lock(&self) -> MutexGuard<'_, Tables> {
         lock(&self.0)
     }

@@ -17,7 +17,7 @@ use crate::runtime::{self, BoxFuture, lock};
 use crate::store::Nodes;
 use crate::store::{
     Change, LeaseChange, LeaseRow, Listed, ListedLease, Notices, Row, Store, StoreError,
-    StoreErrorKind, StoreFuture, Swapped, Upkeep, WatermarkStore, WriteTimes,
+    StoreErrorKind, StoreFuture, StoreIdentity, Swapped, Upkeep, WatermarkStore, WriteTimes,
 };
 use crate::values::{LamportTimestamp, SequenceName};
 
@@ -41,6 +41,9 @@ struct State {
     /// How the client maintains the store's durable watermarks, if it uses them.
     upkeep: Option<Upkeep>,
     has_notices: bool,
+    /// The probability that a request reaches the second copy of a split store, in thousandths.
+    to_copy: u32,
+    hides_declaration: bool,
     /// The nodes that the client can watch.
     #[cfg(feature = "sqlite")]
     cluster: Option<Arc<Cluster>>,
@@ -94,6 +97,22 @@ impl SimulatedConnection {
         self.state().cluster = Some(cluster);
     }
 
+    /// Sends `per_mille` of 1,000 requests to the second copy while the store is split.
+    #[cfg(feature = "sqlite")]
+    pub(super) fn route_to_copy(&self, per_mille: u32) {
+        self.state().to_copy = per_mille;
+    }
+
+    /// Hides the store's declaration, so that the client behaves like release 0.1.4.
+    #[cfg(feature = "sqlite")]
+    pub(super) fn hide_declaration(&self) {
+        self.state().hides_declaration = true;
+    }
+
+    pub(super) fn hides(&self, scope: &str) -> bool {
+        self.state().hides_declaration && scope.starts_with("journal/protection")
+    }
+
     /// Sends a request at most once and waits for the response.
     pub(super) fn call<T, F>(
         &self,
@@ -141,10 +160,11 @@ impl SimulatedConnection {
         let (sender, receiver) = oneshot::channel();
         let partitioned_until = self.state().partitioned_until;
         if let Some(request) = request.filter(|_| partitioned_until <= Some(Instant::now())) {
+            let (servers, to_copy) = (self.0.servers.clone(), self.state().to_copy);
             // Use a separate task so that the request arrives even if the caller is dropped.
             runtime::spawn(async move {
                 tokio::time::sleep(request).await;
-                let done = work.await;
+                let done = servers.execute(work, to_copy).await;
                 if let Some(response) = response {
                     tokio::time::sleep(response).await;
                     // The caller may have stopped waiting.
@@ -168,6 +188,10 @@ impl Store for SimulatedConnection {
 
     fn check(&self, _: Instant) -> StoreFuture<'_, ()> {
         Box::pin(async { Ok(()) })
+    }
+
+    fn identity(&self, _: Instant) -> StoreFuture<'_, StoreIdentity> {
+        Box::pin(async { Ok(StoreIdentity::new(self.location(), *lock(&self.0.servers.instance))) })
     }
 
     fn watermarks(&self) -> Option<Arc<dyn WatermarkStore>> {
@@ -308,6 +332,18 @@ impl Store for SimulatedConnection {
         let after = after.cloned();
         self.call(deadline, move |servers| async move {
             servers.memory.list(after.as_ref(), limit, Instant::now()).await
+        })
+    }
+
+    fn list_creations<'a>(
+        &'a self,
+        after: Option<&'a SequenceName>,
+        limit: u32,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<SequenceName>> {
+        let after = after.cloned();
+        self.call(deadline, move |servers| async move {
+            servers.memory.list_creations(after.as_ref(), limit, Instant::now()).await
         })
     }
 

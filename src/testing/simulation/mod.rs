@@ -27,6 +27,9 @@
 //! ```
 
 mod buffer;
+#[cfg(feature = "sqlite")]
+#[doc(hidden)]
+pub mod claims;
 mod client;
 mod connection;
 mod context;

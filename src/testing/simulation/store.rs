@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use tokio::time::Instant;
+use uuid::Uuid;
 
 use super::connection::SimulatedConnection;
 use super::rng::Chance;
@@ -43,6 +44,10 @@ pub struct SimulatedStore(Arc<Servers>);
 pub(super) struct Servers {
     pub(super) memory: MemoryStore,
     pub(super) rng: Chance,
+    /// The second copy of a store that has split in two.
+    pub(super) copy: Mutex<Option<MemoryStore>>,
+    /// Changes when the store is restored into new tables.
+    pub(super) instance: Mutex<Uuid>,
     state: Mutex<FaultState>,
 }
 
@@ -63,8 +68,8 @@ struct FaultState {
 impl SimulatedStore {
     /// Creates an empty store without faults.
     pub fn new(rng: Chance) -> Self {
-        let (memory, state) = (MemoryStore::new(), Mutex::default());
-        Self(Arc::new(Servers { memory, rng, state }))
+        let (memory, copy, instance, state) = Default::default();
+        Self(Arc::new(Servers { memory, rng, copy, instance, state }))
     }
 
     /// Creates a connection for one client.
@@ -211,6 +216,17 @@ impl Servers {
             self.state().past_leases.entry(name.clone()).or_default().push(row);
         }
         Ok(swapped)
+    }
+
+    /// Executes a request, which must not wait. During a split, it reaches the second copy with a
+    /// probability of `per_mille` / 1000.
+    pub(super) async fn execute<T>(&self, request: impl Future<Output = T>, per_mille: u32) -> T {
+        let copy = lock(&self.copy).clone().filter(|_| self.rng.happens(per_mille));
+        let Some(copy) = copy else { return request.await };
+        self.memory.exchange(&copy);
+        let response = request.await;
+        self.memory.exchange(&copy);
+        response
     }
 
     /// Picks the number of writes by which a single replica lags.

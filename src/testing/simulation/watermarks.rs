@@ -3,10 +3,12 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
 
+use futures_util::future::try_join_all;
 use tokio::time::Instant;
 
 use super::connection::SimulatedConnection;
 use crate::runtime::lock;
+use crate::store::watermark::{Claim, Claimed, Claims};
 use crate::store::{DurableWatermark, StoreFuture, Upkeep, WatermarkStore};
 use crate::testing::MemoryStore;
 use crate::values::SequenceName;
@@ -51,6 +53,9 @@ impl WatermarkStore for SimulatedWatermarks {
         name: &'a SequenceName,
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<DurableWatermark>> {
+        if self.connection.hides(scope) {
+            return Box::pin(async { Ok(Vec::new()) });
+        }
         let (storage, scope, name) = (self.storage.clone(), scope.to_owned(), name.clone());
         self.connection.call(deadline, |_| async move {
             storage.read_watermarks(&scope, &name, Instant::now()).await
@@ -109,5 +114,31 @@ impl WatermarkStore for SimulatedWatermarks {
 
     fn upkeep(&self) -> Upkeep {
         self.upkeep
+    }
+
+    fn claims(&self) -> Option<&dyn Claims> {
+        Some(self)
+    }
+}
+
+impl Claims for SimulatedWatermarks {
+    fn claim<'a>(&'a self, claim: &'a Claim<'a>, deadline: Instant) -> StoreFuture<'a, Claimed> {
+        let (storage, Claim { from, watermark, .. }) = (self.storage.clone(), claim.clone());
+        let (scope, name) = (claim.scope.to_owned(), claim.name.clone());
+        let write = self.connection.call(deadline, move |_| async move {
+            let stored = storage.read_watermarks(&scope, &name, deadline).await?;
+            if stored.iter().any(|it| it.position() > from && it.lineage() == watermark.lineage()) {
+                return Ok(false);
+            }
+            storage.raise_watermark(&scope, &name, watermark, deadline).await.map(|()| true)
+        });
+        Box::pin(async move {
+            if !write.await? {
+                return Ok(None);
+            }
+            let reads =
+                claim.reads.iter().map(|(scope, name)| self.read_watermarks(scope, name, deadline));
+            try_join_all(reads).await.map(Some)
+        })
     }
 }

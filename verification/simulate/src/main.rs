@@ -13,7 +13,7 @@ use std::thread;
 use std::time::Instant;
 
 use clap::Parser;
-use lamport_seq::testing::simulation::{self, crashes, keys, leases, rollbacks};
+use lamport_seq::testing::simulation::{self, claims, crashes, keys, leases, rollbacks};
 
 /// Run the library under seeded fault injection in virtual time
 #[derive(Parser)]
@@ -35,6 +35,9 @@ struct Args {
     /// Simulate automatic recovery from crashes of the cluster
     #[arg(long, conflicts_with_all = ["leases", "rollbacks", "keys"])]
     crashes: bool,
+    /// Simulate a store and a declared independent store, either of which loses data
+    #[arg(long, conflicts_with_all = ["leases", "rollbacks", "keys", "crashes"])]
+    claims: bool,
     /// Number of seeds to run
     #[arg(long, value_name = "N", default_value_t = 1000)]
     seeds: u64,
@@ -62,6 +65,7 @@ impl Args {
             Self { rollbacks: true, .. } => Some(("--rollbacks", rollbacks::run)),
             Self { keys: true, .. } => Some(("--keys", keys::run)),
             Self { crashes: true, .. } => Some(("--crashes", crashes::run)),
+            Self { claims: true, .. } => Some(("--claims", claims::run)),
             _ => None,
         }
     }

@@ -1,0 +1,183 @@
+//! The kinds of process that issue IDs.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
+
+use super::{COUNTERS, Counter, DROPPED, Losses, STRICT, Scenario};
+use crate::catalog::Catalog;
+use crate::error::Error;
+use crate::evidence::WatermarkOptions;
+use crate::handle::StoreHandle;
+use crate::protocol::Follower;
+use crate::sequence::{PerKeySequence, Sequence};
+use crate::store::Upkeep;
+use crate::testing::simulation::SimulatedStore;
+use crate::testing::simulation::watermarks::{RecentKeys, SimulatedWatermarks};
+use crate::testing::{MemoryStore, SimulatedClock};
+
+/// How long a client may go without an ID once the faults have ended.
+const RECOVERY_TIME: Duration = Duration::from_secs(60);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Role {
+    /// Has a follower, and keeps the databases reconciled.
+    Server,
+    /// Keeps its generators, and has no follower.
+    Library,
+    /// Starts a new process for every call.
+    Command,
+    /// A server that cannot see the declaration, so it follows the rules of release 0.1.4.
+    Legacy,
+    /// Lacks the independent store.
+    Unconfigured,
+}
+
+pub(super) struct Client<'a> {
+    scenario: &'a Scenario,
+    role: Role,
+    /// Without a directory, every process is on a fresh host.
+    host: Option<MemoryStore>,
+    handle: StoreHandle,
+    sequences: BTreeMap<&'static str, Sequence>,
+    keys: Option<PerKeySequence>,
+    _tasks: JoinSet<()>,
+}
+
+pub(super) fn connect(scenario: &Scenario, role: Role, host: Option<&MemoryStore>) -> StoreHandle {
+    let connect = |network: &SimulatedStore| {
+        let connection = network.connect();
+        connection.route_to_copy(scenario.pick(&[0, 0, 500, 1000, 1000]));
+        if role == Role::Legacy {
+            connection.hide_declaration();
+        }
+        connection
+    };
+    let reach = |network: &SimulatedStore, storage: &MemoryStore| {
+        let (connection, storage) = (connect(network), storage.clone());
+        let (recent, upkeep) = (RecentKeys::default(), Upkeep::Immediate);
+        Arc::new(SimulatedWatermarks { connection, storage, recent, upkeep })
+    };
+    let mut options = WatermarkOptions::default();
+    if let Some(host) = host {
+        options = options.host(reach(&SimulatedStore::new(scenario.rng.clone()), host));
+    }
+    if role != Role::Unconfigured {
+        options = options
+            .independent(reach(&scenario.independent.network, scenario.independent.memory()));
+    }
+    let store = connect(&scenario.store.network);
+    store.enable_watermarks(Upkeep::Coalesced);
+    store.enable_notices();
+    if let Some(cluster) = &scenario.cluster {
+        store.enable_nodes(cluster.clone());
+    }
+    StoreHandle::with_clock(store, Arc::new(SimulatedClock::new())).with_watermarks(options)
+}
+
+impl<'a> Client<'a> {
+    pub(super) fn start(scenario: &'a Scenario, role: Role) -> Self {
+        Self::start_on(scenario, role, scenario.rng.happens(400).then(MemoryStore::new))
+    }
+
+    pub(super) fn with_host(self) -> Self {
+        Self::start_on(self.scenario, self.role, Some(MemoryStore::new()))
+    }
+
+    fn start_on(scenario: &'a Scenario, role: Role, host: Option<MemoryStore>) -> Self {
+        let (handle, mut tasks) = (connect(scenario, role, host.as_ref()), JoinSet::new());
+        let (store, entropy) = (handle.clone(), Arc::new(scenario.rng.clone()));
+        if role == Role::Server {
+            let catalog = Catalog::new(&store).entropy(entropy.clone());
+            tasks.spawn(async move { catalog.keep_reconciled().await });
+        }
+        if matches!(role, Role::Server | Role::Legacy) {
+            tasks.spawn(async move {
+                let follower = Follower::with_entropy(&store, entropy).await;
+                if role == Role::Legacy { follower.auto_recover() } else { follower }.run().await;
+            });
+        }
+        Self { scenario, role, host, handle, sequences: BTreeMap::new(), keys: None, _tasks: tasks }
+    }
+
+    /// Makes the calls of one round.
+    pub(super) async fn work(&mut self, counter: Counter) {
+        let Scenario { rng, monitor, losses, .. } = self.scenario;
+        // Release 0.1.4 stops a sequence for all clients until it has recovered it.
+        let may_stop = counter == DROPPED || *losses == Losses::Crashes;
+        for _ in 0..rng.number(2..=4) {
+            sleep(rng.millis(0..=40)).await;
+            match self.call(counter, rng.happens(500)).await {
+                Err(error) if !error.is_retryable() && !may_stop => {
+                    return monitor.report(format!("{:?} was refused: {error}", self.role));
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// Reserves from every counter that is in service.
+    pub(super) async fn await_service(&mut self) {
+        let end = Instant::now() + RECOVERY_TIME;
+        for counter in COUNTERS {
+            while let Err(error) = self.call(counter, true).await
+                && counter != DROPPED
+            {
+                if Instant::now() > end {
+                    return self
+                        .scenario
+                        .monitor
+                        .report(format!("{:?} got no ID: {error}", self.role));
+                }
+                sleep(Duration::from_secs(1)).await;
+            }
+        }
+    }
+
+    pub(super) async fn call(&mut self, counter: Counter, must_reserve: bool) -> Result<(), Error> {
+        let scenario = self.scenario;
+        if self.role == Role::Command {
+            *self = Self::start_on(scenario, self.role, self.host.take());
+        }
+        let ids = match counter {
+            (name, Some(key)) => vec![self.open_keys(name).await?.next_id(key).await?],
+            (name, None) if must_reserve => self
+                .open(name)
+                .await?
+                .reserve(scenario.rng.number(1..=3))
+                .await?
+                .into_iter()
+                .collect(),
+            (name, None) => vec![self.open(name).await?.next_id().await?],
+        };
+        for id in ids {
+            scenario.count(if self.role == Role::Legacy { "ID from release 0.1.4" } else { "ID" });
+            scenario.monitor.issued(counter, id);
+        }
+        Ok(())
+    }
+
+    async fn open(&mut self, name: &'static str) -> Result<&Sequence, Error> {
+        let Scenario { rng, losses, .. } = self.scenario;
+        if self.sequences.get(name).is_none_or(|it| *losses == Losses::Crashes && it.can_reopen()) {
+            let mut builder = Sequence::open(&self.handle, name).entropy(Arc::new(rng.clone()));
+            if name != STRICT.0 {
+                builder = builder.block_size(rng.number(1..=3));
+            }
+            self.sequences.insert(name, builder.await?);
+        }
+        Ok(&self.sequences[name])
+    }
+
+    async fn open_keys(&mut self, name: &'static str) -> Result<&PerKeySequence, Error> {
+        let entropy = Arc::new(self.scenario.rng.clone());
+        let keys = match self.keys.take() {
+            Some(keys) => keys,
+            None => PerKeySequence::open(&self.handle, name).entropy(entropy).await?,
+        };
+        Ok(self.keys.insert(keys))
+    }
+}

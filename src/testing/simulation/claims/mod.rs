@@ -1,0 +1,208 @@
+//! Deterministic simulation of a store that has declared an independent store (S29 to S32).
+//!
+//! In each round, all clients call at once while a database loses data. A run checks that:
+//!
+//! - no ID is issued twice, or beyond the final value of a dropped sequence;
+//! - no sequence stops, and every client gets IDs after the faults, without reopening anything;
+//! - keys have no gaps, unless a fault overlaps a call;
+//! - a client that lacks the independent store is refused;
+//! - a sequence stops for all clients once a host shows that both databases have lost data.
+
+mod client;
+mod database;
+mod monitor;
+mod nemesis;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::{join, join_all};
+use tokio::time::{sleep, timeout};
+
+use self::client::{Client, Role};
+use self::database::Database;
+use self::monitor::Monitor;
+pub use super::leases::Run;
+use super::nodes::Cluster;
+use super::{Chance, in_virtual_time};
+use crate::catalog::Catalog;
+use crate::error::Error;
+use crate::evidence::Declaration;
+use crate::store::NodeStatus;
+use crate::values::Definition;
+
+/// A sequence, and one of its keys if it has any.
+type Counter = (&'static str, Option<&'static str>);
+
+const BUFFERED: Counter = ("orders", None);
+const STRICT: Counter = ("invoices", None);
+/// Is dropped during the first round that uses it.
+const DROPPED: Counter = ("retired", None);
+const PER_KEY: &str = "tickets";
+const COUNTERS: [Counter; 5] =
+    [BUFFERED, STRICT, DROPPED, (PER_KEY, Some("a")), (PER_KEY, Some("b"))];
+
+/// Which databases lose data.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Losses {
+    /// The store may go back, but only while no call is in flight.
+    AtRest,
+    Store,
+    Independent,
+    /// Each in turn, with a reconciliation between.
+    InTurn,
+    /// The store loses power, and one server runs release 0.1.4.
+    Crashes,
+}
+
+/// State shared by the clients and the nemesis.
+struct Scenario {
+    rng: Chance,
+    losses: Losses,
+    store: Database,
+    independent: Database,
+    /// The nodes of the store, if they can crash.
+    cluster: Option<Arc<Cluster>>,
+    monitor: Monitor,
+}
+
+/// Runs the simulation for `seed`, which also selects the databases that lose data.
+///
+/// # Panics
+///
+/// Panics if a Tokio runtime cannot be created.
+pub fn run(seed: u64) -> Run {
+    let losses = match seed % 16 {
+        15 => Losses::Crashes,
+        0 | 8 => Losses::AtRest,
+        1 | 9 => Losses::Independent,
+        2 | 6 | 10 | 14 => Losses::InTurn,
+        _ => Losses::Store,
+    };
+    in_virtual_time(async {
+        let scenario = Scenario::new(losses, Chance::new(seed));
+        match timeout(Duration::from_secs(3600), Box::pin(scenario.simulate())).await {
+            Ok(Ok(())) => {}
+            Ok(Err(error)) => scenario.monitor.report(format!("a command failed: {error}")),
+            Err(_) => scenario.monitor.report("the simulation did not terminate".to_owned()),
+        }
+        Run {
+            seed,
+            violations: scenario.monitor.violations(),
+            happened: scenario.store.network.happened(),
+        }
+    })
+}
+
+impl Scenario {
+    fn new(losses: Losses, rng: Chance) -> Self {
+        let (store, independent) = (Database::new(&rng), Database::new(&rng));
+        let cluster = (losses == Losses::Crashes)
+            .then(|| Cluster::start(store.network.clone(), NodeStatus::DEFAULT_SYNC_PERIOD));
+        Self { rng, losses, store, independent, cluster, monitor: Monitor::default() }
+    }
+
+    fn count(&self, event: &'static str) {
+        self.store.network.servers().count(event);
+    }
+
+    fn pick<T: Copy>(&self, list: &[T]) -> T {
+        *self.rng.choose(list).expect("the list is not empty")
+    }
+
+    /// Returns the catalog of an operator who has no host directory.
+    fn catalog(&self) -> Catalog {
+        Catalog::new(&client::connect(self, Role::Command, None))
+            .entropy(Arc::new(self.rng.clone()))
+    }
+
+    async fn simulate(&self) -> Result<(), Error> {
+        self.set_up().await?;
+        let roles = match self.losses {
+            Losses::Crashes => [Role::Legacy, Role::Server, Role::Command],
+            _ => [(); 3].map(|()| {
+                self.pick(&[
+                    Role::Server,
+                    Role::Library,
+                    Role::Library,
+                    Role::Command,
+                    Role::Command,
+                ])
+            }),
+        };
+        let mut clients = roles.map(|role| Client::start(self, role));
+        let first = self.rng.number(0..=1);
+        for round in first..first + self.rng.number(2..=3) {
+            // The other counters stay idle, so that only a reconciliation repairs them.
+            let counter = self.pick(&COUNTERS);
+            let calls = join_all(clients.iter_mut().map(|client| client.work(counter)));
+            self.disturb(round, roles.contains(&Role::Server), join(calls, self.operate(counter)))
+                .await?;
+        }
+        join_all(clients.iter_mut().map(Client::await_service)).await;
+        if self.losses == Losses::AtRest {
+            self.count("keys checked for gaps");
+            self.monitor.check_consecutive();
+            drop(clients);
+            self.lose_both().await?;
+        }
+        Ok(())
+    }
+
+    /// Creates the sequences, and declares the protection while a client without it is running.
+    async fn set_up(&self) -> Result<(), Error> {
+        let handle = client::connect(self, Role::Unconfigured, None);
+        let catalog = Catalog::new(&handle).entropy(Arc::new(self.rng.clone()));
+        for counter in [BUFFERED, STRICT, DROPPED] {
+            let definition = Definition::builder().increment_by(self.pick(&[1, 1, 3, -1, -2]));
+            let definition = definition.strict(counter == STRICT).build();
+            catalog.create(counter.0, definition.expect("the definition is valid")).await?;
+        }
+        catalog.create_per_key(PER_KEY, Definition::default()).await?;
+        self.store.back_up();
+        let (mut client, counter) = (Client::start(self, Role::Unconfigured), self.pick(&COUNTERS));
+        client.call(counter, true).await?;
+        self.catalog().declare(Declaration::Independent).await?;
+        self.catalog().reconcile(|_| ()).await?;
+        self.independent.back_up();
+        if !matches!(client.call(counter, true).await, Err(Error::Refused { .. })) {
+            self.monitor
+                .report("a client without the independent store was not refused".to_owned());
+        }
+        // Release 0.1.4 needs the sequences to have reached the disks.
+        sleep(2 * NodeStatus::DEFAULT_SYNC_PERIOD).await;
+        Ok(())
+    }
+
+    /// Runs a command during a round. A fault may make it fail.
+    async fn operate(&self, counter: Counter) {
+        sleep(self.rng.millis(0..=200)).await;
+        if counter == DROPPED {
+            if let Ok(info) = self.catalog().drop(DROPPED.0).await {
+                self.count("drop");
+                self.monitor.dropped(&info);
+            }
+        } else if self.losses == Losses::AtRest || self.rng.happens(100) {
+            drop(self.catalog().reconcile(|_| ()).await);
+        }
+    }
+
+    /// Makes both databases lose an ID that a host remembers.
+    async fn lose_both(&self) -> Result<(), Error> {
+        let counter = self.pick(&[BUFFERED, STRICT, (PER_KEY, Some("a"))]);
+        let mut witness =
+            Client::start(self, self.pick(&[Role::Library, Role::Command])).with_host();
+        witness.call(counter, true).await?;
+        self.count("double loss");
+        self.store.restore_first();
+        self.independent.restore_first();
+        for mut client in [witness, Client::start(self, Role::Command)] {
+            let result = client.call(counter, true).await;
+            if !matches!(result, Err(Error::Stopped(_))) {
+                self.monitor
+                    .report(format!("{counter:?} did not stop after a double loss: {result:?}"));
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,129 @@
+//! Injects the faults of one round.
+
+use std::time::Duration;
+
+use futures_util::future::{join, join_all};
+use tokio::time::{Instant, sleep};
+
+use super::database::Database;
+use super::{COUNTERS, Losses, Scenario};
+use crate::error::Error;
+use crate::runtime::lock;
+use crate::testing::memory::Tables;
+use crate::testing::simulation::Faults;
+use crate::testing::simulation::nodes::{Cluster, NODES};
+use crate::values::SequenceName;
+
+/// A server notices a restore and reconciles the databases within this time, and every delayed
+/// request arrives.
+const SETTLING_TIME: Duration = Duration::from_secs(15);
+
+impl Scenario {
+    /// Runs `calls` while a database loses data, and then ends all faults.
+    pub(super) async fn disturb(
+        &self,
+        round: u64,
+        has_server: bool,
+        calls: impl Future,
+    ) -> Result<(), Error> {
+        if let Some(cluster) = &self.cluster {
+            join(calls, self.cut_power(cluster)).await;
+            return Ok(());
+        }
+        let is_in_turn = self.losses == Losses::InTurn;
+        let is_independent = self.losses == Losses::Independent || (is_in_turn && round % 2 == 1);
+        let database = if is_independent { &self.independent } else { &self.store };
+        database.back_up();
+        if self.losses == Losses::AtRest {
+            calls.await;
+            if self.rng.happens(500) {
+                database.restore_any();
+            }
+        } else if is_in_turn && has_server && self.rng.happens(500) {
+            // A server notices only a restore that loses a heartbeat.
+            calls.await;
+            database.restore_first();
+            sleep(SETTLING_TIME).await;
+            self.count("reconciled by a server");
+        } else {
+            self.degrade_networks();
+            join(calls, self.lose_data(database, is_independent)).await;
+            self.store.heal();
+            self.independent.heal();
+            if is_in_turn {
+                sleep(SETTLING_TIME).await;
+                self.catalog().reconcile(|_| ()).await?;
+                self.count("reconciled by a command");
+            }
+        }
+        Ok(())
+    }
+
+    fn degrade_networks(&self) {
+        for database in [&self.store, &self.independent] {
+            if self.rng.happens(250) {
+                let [request_lost, answer_lost, late, slow, refused] =
+                    [(); 5].map(|()| self.pick(&[0, 10, 40]));
+                database.network.set_faults(Faults {
+                    request_lost,
+                    answer_lost,
+                    late,
+                    slow,
+                    refused,
+                });
+            }
+        }
+    }
+
+    async fn lose_data(&self, database: &Database, is_independent: bool) {
+        for _ in 0..self.rng.number(1..=3) {
+            sleep(self.rng.millis(0..=100)).await;
+            database.back_up();
+            sleep(self.rng.millis(0..=60)).await;
+            let event = match self.rng.number(0..=if is_independent { 5 } else { 7 }) {
+                0..=3 => {
+                    database.restore_any();
+                    if is_independent { "independent store went back" } else { "store went back" }
+                }
+                4 | 5 => {
+                    database.split();
+                    if is_independent { "independent store split" } else { "store split" }
+                }
+                6 => {
+                    database.memory().restore(Tables::default());
+                    "store emptied"
+                }
+                _ => {
+                    self.delete_rows();
+                    "rows deleted"
+                }
+            };
+            self.count(event);
+            if !is_independent && self.rng.happens(150) {
+                *lock(&database.network.servers().instance) = self.rng.uuid();
+                self.count("new tables");
+            }
+        }
+    }
+
+    /// Truncates only the table of counters.
+    fn delete_rows(&self) {
+        for (name, key) in COUNTERS {
+            for name in key.map(|key| format!("{name}:{key}")).into_iter().chain([name.to_owned()])
+            {
+                self.store.network.delete(&SequenceName::new(name).expect("the name is valid"));
+            }
+        }
+    }
+
+    /// The independent store is away for as long as the cluster, so that claims span the crash.
+    async fn cut_power(&self, cluster: &Cluster) {
+        sleep(self.rng.millis(50..=300)).await;
+        self.independent.network.go_away(Instant::now() + Duration::from_secs(3600));
+        sleep(self.rng.millis(0..=30)).await;
+        (0..NODES).for_each(|node| cluster.stop(node));
+        self.count("power loss");
+        join_all((0..NODES).map(|node| cluster.boot(node, Duration::from_secs(1)))).await;
+        self.independent.heal();
+    }
+}
