@@ -59,7 +59,7 @@ impl Protocol {
     /// `None` unless ranges are claimed and the sequence is in service.
     pub(crate) fn repair(&self, deadline: Instant) -> BoxFuture<'_, Result<Option<Row>, Error>> {
         Box::pin(async move {
-            let (mut retry, mut writes) = (Retry::until(deadline), 0);
+            let (mut retry, mut writes, mut written) = (Retry::until(deadline), 0, None);
             while self.repairs() && writes < MAX_WRITES {
                 let known = self.state.row();
                 let (found, evidence) = self.read_position(deadline).await?;
@@ -77,8 +77,17 @@ impl Protocol {
                 }
                 seen.extend(known.map(|row| DurableWatermark::new(row, evidence.instance)));
                 let Some(step) = self.next_step(found, creation, &seen)? else {
-                    return self.finish_repair(known, found, writes > 0, deadline).await;
+                    // Raising the watermarks to another client's write would burn its claim.
+                    if let Some(row) = found.filter(|row| Some(row.timestamp) == written) {
+                        self.raise_at(Urgency::Immediate, &row, deadline).await?;
+                    }
+                    return Ok(self.finish_repair(known, found, writes > 0));
                 };
+                if let Step::Insert(Row { timestamp: to, .. })
+                | Step::Change(_, Change::Move { to }) = step
+                {
+                    written = Some(to);
+                }
                 if self.take_step(step, creation, &mut retry).await? {
                     writes += 1;
                 } else {
@@ -105,10 +114,10 @@ impl Protocol {
         {
             return Ok(false);
         }
-        let others =
-            evidence.applicable(row).filter(|it| it.origin.kind != WatermarkKind::Independent);
+        // The store's own table proves nothing: release 0.1.4 publishes burned ranges there (S19).
+        let hosts = evidence.applicable(row).filter(|it| it.origin.kind == WatermarkKind::Host);
         let lost =
-            others.map(|it| it.watermark).filter(|it| row.is_none_or(|row| it.is_beyond(row)));
+            hosts.map(|it| it.watermark).filter(|it| row.is_none_or(|row| it.is_beyond(row)));
         let Some(lost) = lost.max_by_key(DurableWatermark::position) else { return Ok(true) };
         // The independent store is raised first, so it must be read last.
         let read = || {
@@ -197,13 +206,12 @@ impl Protocol {
         .await
     }
 
-    async fn finish_repair(
+    fn finish_repair(
         &self,
         known: Option<Row>,
         found: Option<Row>,
         has_written: bool,
-        deadline: Instant,
-    ) -> Result<Option<Row>, Error> {
+    ) -> Option<Row> {
         // S10: a generator cannot continue under another definition.
         let is_same_kind = |row: &Row| {
             known.is_none_or(|known| {
@@ -212,13 +220,12 @@ impl Protocol {
                     && row.definition().widens_to(&old.widest(&row.definition()))
             })
         };
-        let Some(row) = found.filter(is_same_kind) else { return Ok(None) };
+        let row = found.filter(is_same_kind)?;
         self.state.continue_from(row);
         if has_written {
-            self.raise_at(Urgency::Immediate, &row, deadline).await?;
             self.recoveries.add_recovered(self.root().name(), 0);
             tracing::warn!(sequence = %self.name(), "the store had lost writes, and was repaired from the independent store");
         }
-        Ok(Some(row))
+        Some(row)
     }
 }
