@@ -7,8 +7,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use super::{COUNTERS, Counter, DROPPED, Losses, STRICT, Scenario};
-use crate::catalog::Catalog;
+use super::{Counter, DROPPED, Losses, STRICT, Scenario};
 use crate::error::Error;
 use crate::evidence::WatermarkOptions;
 use crate::handle::StoreHandle;
@@ -83,21 +82,12 @@ impl<'a> Client<'a> {
         Self::start_on(scenario, role, scenario.rng.happens(400).then(MemoryStore::new))
     }
 
-    pub(super) fn with_host(self) -> Self {
-        Self::start_on(self.scenario, self.role, Some(MemoryStore::new()))
-    }
-
-    fn start_on(scenario: &'a Scenario, role: Role, host: Option<MemoryStore>) -> Self {
+    pub(super) fn start_on(scenario: &'a Scenario, role: Role, host: Option<MemoryStore>) -> Self {
         let (handle, mut tasks) = (connect(scenario, role, host.as_ref()), JoinSet::new());
         let (store, entropy) = (handle.clone(), Arc::new(scenario.rng.clone()));
-        if role == Role::Server {
-            let catalog = Catalog::new(&store).entropy(entropy.clone());
-            tasks.spawn(async move { catalog.keep_reconciled().await });
-        }
         if matches!(role, Role::Server | Role::Legacy) {
             tasks.spawn(async move {
-                let follower = Follower::with_entropy(&store, entropy).await;
-                if role == Role::Legacy { follower.auto_recover() } else { follower }.run().await;
+                Follower::with_entropy(&store, entropy).await.auto_recover().run().await;
             });
         }
         Self { scenario, role, host, handle, sequences: BTreeMap::new(), keys: None, _tasks: tasks }
@@ -111,7 +101,7 @@ impl<'a> Client<'a> {
         for _ in 0..rng.number(2..=4) {
             sleep(rng.millis(0..=40)).await;
             match self.call(counter, rng.happens(500)).await {
-                Err(error) if !error.is_retryable() && !may_stop => {
+                Err(error) if !error.is_retryable() && !error.is_unknown() && !may_stop => {
                     return monitor.report(format!("{:?} was refused: {error}", self.role));
                 }
                 _ => {}
@@ -119,10 +109,10 @@ impl<'a> Client<'a> {
         }
     }
 
-    /// Reserves from every counter that is in service.
-    pub(super) async fn await_service(&mut self) {
+    /// Reserves from each of `counters` that is in service.
+    pub(super) async fn await_service(&mut self, counters: &[Counter]) {
         let end = Instant::now() + RECOVERY_TIME;
-        for counter in COUNTERS {
+        for counter in counters.iter().copied() {
             while let Err(error) = self.call(counter, true).await
                 && counter != DROPPED
             {

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{join, join_all};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use self::client::{Client, Role};
 use self::database::Database;
@@ -29,7 +29,8 @@ use crate::catalog::Catalog;
 use crate::error::Error;
 use crate::evidence::Declaration;
 use crate::store::NodeStatus;
-use crate::values::Definition;
+use crate::testing::MemoryStore;
+use crate::values::{Definition, SequenceName};
 
 /// A sequence, and one of its keys if it has any.
 type Counter = (&'static str, Option<&'static str>);
@@ -131,19 +132,27 @@ impl Scenario {
             }),
         };
         let mut clients = roles.map(|role| Client::start(self, role));
-        let first = self.rng.number(0..=1);
+        let (first, mut used) = (self.rng.number(0..=1), Vec::new());
         for round in first..first + self.rng.number(2..=3) {
             // The other counters stay idle, so that only a reconciliation repairs them.
             let counter = self.pick(&COUNTERS);
+            used.push(counter);
             let calls = join_all(clients.iter_mut().map(|client| client.work(counter)));
             self.disturb(round, roles.contains(&Role::Server), join(calls, self.operate(counter)))
                 .await?;
         }
-        join_all(clients.iter_mut().map(Client::await_service)).await;
+        // This client has no evidence of its own. Without a follower, only a new process can
+        // continue after release 0.1.4 has stopped a sequence.
+        let role = if self.losses == Losses::Crashes { Role::Command } else { Role::Library };
+        Client::start_on(self, role, None).await_service(&COUNTERS).await;
+        for client in &mut clients {
+            client.await_service(&used).await;
+        }
         if self.losses == Losses::AtRest {
             self.count("keys checked for gaps");
             self.monitor.check_consecutive();
             drop(clients);
+            self.crash_during_claim().await;
             self.lose_both().await?;
         }
         Ok(())
@@ -187,11 +196,35 @@ impl Scenario {
         }
     }
 
+    /// Loses a reservation whose claim is delayed by a restart, and lets release 0.1.4 issue its ID.
+    /// That client must read the watermark just before the claim, which rarely happens by chance.
+    async fn crash_during_claim(&self) {
+        let name = &SequenceName::new(STRICT.0).expect("the name is valid");
+        let value = || self.store.network.current(name).map_or(0, |row| row.timestamp.value);
+        let (before, backup) = (value(), self.store.memory().backup());
+        let crash = async {
+            while value() == before {
+                sleep(Duration::from_millis(1)).await;
+            }
+            self.independent.network.go_away(Instant::now() + Duration::from_secs(4));
+            sleep(Duration::from_millis(100)).await;
+            // The claim may have been sent before the outage.
+            if !self.monitor.has_issued(STRICT, value()) {
+                self.monitor.issued(STRICT, value());
+            }
+            self.store.memory().restore(backup);
+        };
+        drop(join(Client::start(self, Role::Library).call(STRICT, false), crash).await);
+    }
+
     /// Makes both databases lose an ID that a host remembers.
     async fn lose_both(&self) -> Result<(), Error> {
         let counter = self.pick(&[BUFFERED, STRICT, (PER_KEY, Some("a"))]);
-        let mut witness =
-            Client::start(self, self.pick(&[Role::Library, Role::Command])).with_host();
+        let mut witness = Client::start_on(
+            self,
+            self.pick(&[Role::Library, Role::Command]),
+            Some(MemoryStore::new()),
+        );
         witness.call(counter, true).await?;
         self.count("double loss");
         self.store.restore_first();
