@@ -100,7 +100,8 @@ impl Catalog {
             if writes {
                 protocol.publish_decisions(evidence.decisions.without_clones(), deadline).await?;
                 match evidence.verdict(row.as_ref()) {
-                    Verdict::DropLost => drop(catalog.repeat_drop(protocol.name(), false).await?),
+                    // S29: the entries of every instance apply, even if new tables do not show it.
+                    Verdict::DropLost => drop(catalog.repeat_drop(protocol.name(), true).await?),
                     // Earlier releases dropped sequences without an entry.
                     Verdict::Dropped(_)
                         if evidence.decisions.was_never_dropped()

@@ -39,6 +39,11 @@ impl Database {
         self.memory().restore(backup.expect("a backup was taken").clone());
     }
 
+    pub(super) fn change_instance(&self) {
+        let servers = self.network.servers();
+        *lock(&servers.instance) = servers.rng.uuid();
+    }
+
     pub(super) fn split(&self) {
         let copy = MemoryStore::new();
         copy.restore(self.memory().backup());

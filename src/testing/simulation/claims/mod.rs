@@ -154,6 +154,9 @@ impl Scenario {
             drop(clients);
             self.crash_during_claim().await;
             self.lose_both().await?;
+        } else if self.losses == Losses::InTurn && self.rng.happens(250) {
+            drop(clients);
+            self.lose_drop_in_turn().await?;
         }
         Ok(())
     }
@@ -215,6 +218,20 @@ impl Scenario {
             self.store.memory().restore(backup);
         };
         drop(join(Client::start(self, Role::Library).call(STRICT, false), crash).await);
+    }
+
+    /// Replaces the store with empty tables, and later lets the independent store lose a drop.
+    async fn lose_drop_in_turn(&self) -> Result<(), Error> {
+        // This fails if a round has dropped the sequence.
+        drop(self.catalog().drop(DROPPED.0).await);
+        self.store.memory().restore(MemoryStore::new().backup());
+        self.store.change_instance();
+        self.catalog().reconcile(|_| ()).await?;
+        self.independent.restore_first();
+        if Client::start(self, Role::Command).call(DROPPED, true).await.is_ok() {
+            self.monitor.report("a dropped sequence is in service again".to_owned());
+        }
+        Ok(())
     }
 
     /// Makes both databases lose an ID that a host remembers.

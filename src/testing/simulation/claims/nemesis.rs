@@ -8,7 +8,6 @@ use tokio::time::{Instant, sleep};
 use super::database::Database;
 use super::{COUNTERS, Losses, Scenario};
 use crate::error::Error;
-use crate::runtime::lock;
 use crate::testing::memory::Tables;
 use crate::testing::simulation::Faults;
 use crate::testing::simulation::nodes::{Cluster, NODES};
@@ -100,7 +99,7 @@ impl Scenario {
             };
             self.count(event);
             if !is_independent && self.rng.happens(150) {
-                *lock(&database.network.servers().instance) = self.rng.uuid();
+                database.change_instance();
                 self.count("new tables");
             }
         }
