@@ -23,6 +23,8 @@ enum CaughtBy {
     KeySimulation,
     /// The simulation of automatic recovery.
     CrashSimulation,
+    /// The simulation of claims.
+    ClaimSimulation,
     /// The lease simulation.
     LeaseSimulation,
     /// The safety rule tests on an in-memory store.
@@ -36,9 +38,15 @@ enum CaughtBy {
 }
 
 /// Each mutation is the patch `xtask/mutations/NAME.patch`.
-const MUTATIONS: [(&str, CaughtBy); 82] = [
+const MUTATIONS: [(&str, CaughtBy); 98] = [
     ("advance-moves-backward", CaughtBy::Simulation),
     ("canceled-block-reused", CaughtBy::Simulation),
+    ("claim-drop-ignored", CaughtBy::ClaimSimulation),
+    ("claim-lineages-ignored", CaughtBy::ClaimSimulation),
+    ("claim-new-instance-ignored", CaughtBy::ClaimSimulation),
+    ("claim-overtakes", CaughtBy::ClaimSimulation),
+    ("claim-slow-unchecked", CaughtBy::ClaimSimulation),
+    ("claim-unconditional", CaughtBy::ClaimSimulation),
     ("conflict-claimed", CaughtBy::Simulation),
     ("crash-checkpoint-unsynced", CaughtBy::RuleTests),
     ("crash-declaration-ignored", CaughtBy::RuleTests),
@@ -58,6 +66,7 @@ const MUTATIONS: [(&str, CaughtBy); 82] = [
     ("crash-unchecked-after-write", CaughtBy::RuleTests),
     ("crash-unchecked-before-write", CaughtBy::RuleTests),
     ("creation-record-unchecked", CaughtBy::RuleTests),
+    ("declaration-read-once", CaughtBy::ClaimSimulation),
     ("driver-retry-policy", CaughtBy::StatementTests),
     ("driver-serial-consistency", CaughtBy::StatementTests),
     ("durable-checked-only-on-open", CaughtBy::RollbackSimulation),
@@ -67,6 +76,7 @@ const MUTATIONS: [(&str, CaughtBy); 82] = [
     ("follower-keeps-buffer", CaughtBy::RuleTests),
     ("follower-resumes-unchecked", CaughtBy::RuleTests),
     ("get-trusts-row", CaughtBy::RuleTests),
+    ("heartbeat-unchecked", CaughtBy::ClaimSimulation),
     ("hint-raises-watermark", CaughtBy::Simulation),
     ("journal-kept-to-instance", CaughtBy::RuleTests),
     ("journal-unpublished", CaughtBy::RuleTests),
@@ -111,7 +121,15 @@ const MUTATIONS: [(&str, CaughtBy); 82] = [
     ("on-doubt-ignores-drop", CaughtBy::RuleTests),
     ("ownership-by-node-only", CaughtBy::Simulation),
     ("range-from-old-value", CaughtBy::Simulation),
+    ("reconcile-omits-drop", CaughtBy::ClaimSimulation),
+    ("reconcile-omits-keys", CaughtBy::ClaimSimulation),
+    ("refill-omitted", CaughtBy::ClaimSimulation),
+    ("refill-overtakes", CaughtBy::ClaimSimulation),
     ("regression-accepted", CaughtBy::Simulation),
+    ("repair-hides-double-loss", CaughtBy::ClaimSimulation),
+    ("repair-omitted", CaughtBy::ClaimSimulation),
+    ("repair-overtakes", CaughtBy::ClaimSimulation),
+    ("repair-skips-key", CaughtBy::ClaimSimulation),
     ("rollback-unpublished", CaughtBy::RollbackSimulation),
     ("scope-unchecked", CaughtBy::RuleTests),
     ("stop-keeps-buffer", CaughtBy::Simulation),
@@ -205,6 +223,7 @@ impl CaughtBy {
             Self::RollbackSimulation => simulate(sources, &["--rollbacks"], seeds),
             Self::KeySimulation => simulate(sources, &["--keys"], seeds),
             Self::CrashSimulation => simulate(sources, &["--crashes"], seeds),
+            Self::ClaimSimulation => simulate(sources, &["--claims"], seeds),
             Self::LeaseSimulation => simulate(sources, &["--leases"], seeds),
             // The examples are not built here, so their tests would fail without any mutation.
             Self::RuleTests => {
