@@ -299,7 +299,15 @@ impl Protocol {
 
     /// Reads the row without checking it against the known row.
     pub(crate) async fn read_unchecked(&self, retry: &mut Retry) -> Result<Option<Row>, Error> {
-        self.interpret(self.retry_read(retry, |p, until| p.store.read(p.name(), until)).await?)
+        loop {
+            let found = self.retry_read(retry, |p, until| p.store.read(p.name(), until)).await?;
+            match found.filter(|row| row.created.is_none() && self.locations.claims()) {
+                Some(row) if Box::pin(self.complete(row, retry)).await? => {
+                    retry.check(&self.state)?
+                }
+                _ => return self.interpret(found),
+            }
+        }
     }
 
     /// Retries a read until it succeeds or the deadline passes.

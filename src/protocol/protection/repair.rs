@@ -99,6 +99,35 @@ impl Protocol {
         })
     }
 
+    /// Gives a row that has only a timestamp its identity and definition back. A write that is
+    /// committed after a `TRUNCATE` leaves such a row. Returns `false` if it is an adopted row.
+    pub(in crate::protocol) async fn complete(
+        &self,
+        row: Row,
+        retry: &mut Retry,
+    ) -> Result<bool, Error> {
+        let whole = match (&self.parent, self.state.row()) {
+            _ if row.retired => None,
+            (_, Some(known)) => Some(known),
+            (Some(parent), None) => {
+                let is_key = self.read_creation(retry.deadline).await?.is_none();
+                is_key.then(|| Row::absent_key(parent.definition()))
+            }
+            (None, None) => {
+                if self.read_creation(retry.deadline).await?.is_none() {
+                    self.check_not_key(retry).await?;
+                }
+                let evidence = self.read_evidence(Urgency::Immediate, retry).await?;
+                let watermarks = evidence.applicable(None).map(|it| it.watermark);
+                watermarks.max_by_key(DurableWatermark::position).map(|it| it.row)
+            }
+        };
+        let Some(Row { created: Some(created), definition, .. }) = whole else { return Ok(false) };
+        let change = Change::Revive { to: row.timestamp, created };
+        self.take_step(Step::Change(Row { definition, ..row }, change), None, retry).await?;
+        Ok(true)
+    }
+
     /// Returns whether the sequence is in service, and one of the two databases has everything that
     /// this host knows. If neither has, other hosts may know more, so it stops for an operator.
     async fn is_repairable(

@@ -133,6 +133,9 @@ pub(super) fn swap(
 ) -> Result<Swapped, Failure> {
     match read(connection, name)? {
         Some(row) if row.admits(change, expected) => {
+            // As on a cluster, a revival writes the definition that the caller expects.
+            let given = expected.definition.filter(|_| matches!(change, Change::Revive { .. }));
+            let row = Row { definition: row.definition.or(given), ..row };
             write(connection, name, &row.changed(change))?;
             Ok(Swapped::Applied)
         }

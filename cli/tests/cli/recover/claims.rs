@@ -68,6 +68,21 @@ fn command_repairs_an_emptied_store() {
     }
 }
 
+/// On Cassandra, an `UPDATE` that is committed after a `TRUNCATE` leaves only its own columns.
+#[test]
+fn command_completes_a_row_that_has_only_a_timestamp() {
+    let env = used();
+    env.ok(&["create", "tens", "--increment=10"]);
+    env.ok(&["alloc", "tens"]);
+    env.execute(
+        "DELETE FROM counters WHERE name = 'tickets'; UPDATE counters SET created = NULL, \
+         start_value = NULL, increment_by = NULL, min_value = NULL, max_value = NULL, \
+         strict = NULL",
+    );
+    assert_eq!(env.ok(&["alloc", "tens"]), "11\n");
+    assert_eq!(env.ok(&["alloc", "tickets:acme"]), "6\n");
+}
+
 #[test]
 fn simultaneous_commands_repair_a_key_without_a_gap() {
     let env = used();
@@ -76,7 +91,7 @@ fn simultaneous_commands_repair_a_key_without_a_gap() {
         [(); 4].map(|()| env.spawn(&["alloc", "tickets", "--key=acme", "--count=5", "--block=1"]));
     let mut issued = runs.map(|run| ids(&finish(run).stdout)).concat();
     issued.sort_unstable();
-    assert_eq!(issued, Vec::from_iter(6..26));
+    assert_eq!(issued, (6..26).collect::<Vec<_>>());
 }
 
 #[test]
