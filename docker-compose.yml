@@ -4,7 +4,7 @@
 #
 # Store URLs:
 #   on a Linux host       cassandra://127.0.0.1/shop
-#   on macOS or Windows   cassandra://127.0.0.1/shop?map=10.213.77.12:9042=127.0.0.1:9043,10.213.77.13:9042=127.0.0.1:9044
+#   on macOS              cassandra://127.0.0.1/shop?map=10.213.77.12:9042=127.0.0.1:9043,10.213.77.13:9042=127.0.0.1:9044
 #   in a container        cassandra://cassandra-1/shop?map=127.0.0.1:9042=10.213.77.11:9042
 # Use the ports 9043 and 9044 only in `map`, because a contact point's port applies to all nodes.
 #
