@@ -4,14 +4,14 @@ use lamport_seq::__private::Suggestion;
 use lamport_seq::SequenceName;
 
 use super::replicas::visible;
-use super::{COMMITLOG_PERIODIC, CheckResult, PAXOS_V1, applicable};
+use super::{COMMITLOG_PERIODIC, CheckResult, PAXOS_V1, READ_BALANCING, applicable};
 use crate::facts::{Facts, Unreadable, Unrecorded};
 use crate::finding::{Draft, Finding, Fix, Level};
 use crate::format::join_names;
 
-/// The checks about crashes and node changes of a default cluster, which claims make unnecessary.
-pub(super) const UNNECESSARY: [&str; 4] =
-    [COMMITLOG_PERIODIC, PAXOS_V1, "paxos-repair-off", "vnode-topology"];
+/// The checks about crashes, node changes and restored nodes, which claims make unnecessary.
+pub(super) const UNNECESSARY: [&str; 5] =
+    [COMMITLOG_PERIODIC, PAXOS_V1, "paxos-repair-off", "vnode-topology", READ_BALANCING];
 
 /// The other ways in which the cluster can lose writes. With claims, none causes a duplicate alone.
 const COVERED: [&str; 7] = [
