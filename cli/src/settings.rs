@@ -39,6 +39,8 @@ pub(crate) struct WatermarkSettings {
     pub(crate) independent: Option<Independent>,
     /// Whether `lseq init` was told that the store needs no independent store.
     pub(crate) is_independent_off: bool,
+    /// The independent store that the environment or the configuration file still names in that case.
+    pub(crate) former: Option<Independent>,
     /// Whether the default host location applies, but the user has no state directory.
     pub(crate) lacks_state_dir: bool,
 }

@@ -49,16 +49,20 @@ impl WatermarkFlags {
         let mut options = WatermarkOptions::default().scope(scope.unwrap_or_default());
         if self.is_for_init {
             settings.watermarks.options = options;
+            let (given, timeout) = (settings.timeout, settings.timeout());
+            let open = |url: &str| {
+                let store = Settings::other(url, "watermark", given).ok();
+                let store = store.map(|store| Independent::Store(Box::new(store)));
+                sql_database(url, timeout).map(|database| database.or(store))
+            };
             match url {
                 Ok(Some(url)) if url.eq_ignore_ascii_case("off") => {
-                    settings.watermarks.is_independent_off = true
+                    let former = resolve("store", None, config.watermark_store.as_ref());
+                    settings.watermarks.former =
+                        former.ok().flatten().and_then(|url| open(&url).ok()?);
+                    settings.watermarks.is_independent_off = true;
                 }
-                Ok(Some(url)) => {
-                    let store = Settings::other(&url, "watermark", settings.timeout).ok();
-                    let store = store.map(|store| Independent::Store(Box::new(store)));
-                    settings.watermarks.independent =
-                        sql_database(&url, settings.timeout())?.or(store);
-                }
+                Ok(Some(url)) => settings.watermarks.independent = open(&url)?,
                 _ => {}
             }
             return Ok(settings);

@@ -113,7 +113,7 @@ impl Args {
             table.create(context.printer, self.dry_run)?;
         }
         if !self.dry_run {
-            protection::apply(context, settings, independent, wanted)?;
+            protection::apply(context, &settings, independent, wanted)?;
         }
         Ok(Exit::Done)
     }

@@ -1,9 +1,13 @@
 //! Declares how a store is protected against lost writes, and fills its independent store.
 
+use std::path::Path;
+
 use lamport_seq::__private::Declaration;
 use lamport_seq::Error;
+use lamport_seq::store::StoreErrorKind;
 use tokio::time::Instant;
 
+use crate::client::Client;
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
@@ -53,33 +57,34 @@ impl ProtectionArgs {
 /// Declares the `wanted` protection in an initialized store, whose `settings` lack `independent`.
 pub(super) fn apply(
     context: &Context,
-    mut settings: Settings,
+    settings: &Settings,
     independent: Option<Independent>,
     mut wanted: Option<Declaration>,
 ) -> anyhow::Result<()> {
     if settings.watermarks.is_independent_off {
-        let client = context.connect_with(settings.clone(), false)?;
-        client.wait(client.store.register_independent_store(client.timeout()))?;
-        context.printer.note("clients no longer need an independent store");
+        remove_independent(context, settings)?;
     }
-    if let Some(Independent::Store(file)) = &independent {
+    if let Some(Independent::Store(file)) = &independent
+        && let Some(path) = file.url.strip_prefix("sqlite:")
+    {
         if wanted.is_none() {
-            // A file that was declared earlier is filled again. The check only reads the declaration.
-            let client = context.connect_with(settings.clone(), false)?;
-            drop(
-                client
-                    .wait(client.store.check_independent_store(Instant::now() + client.timeout())),
-            );
-            wanted = Some(client.store.declaration()).filter(|it| *it == Declaration::Independent);
+            // Either database may have lost the declaration.
+            let mut store = context.connect_with(settings.clone(), false)?;
+            if Path::new(path).exists() {
+                let file = context.connect_with(Settings::clone(file), false)?;
+                if file.store.location() != store.store.location() {
+                    store = connect(context, settings, independent.clone())?;
+                }
+            }
+            wanted = claims(&store)?.then_some(Declaration::Independent);
         }
         if wanted == Some(Declaration::Independent) {
             context.connect_with(Settings::clone(file), true)?;
         }
     }
     let Some(wanted) = wanted else { return Ok(()) };
-    settings.watermarks.independent = independent;
     let timeout = settings.timeout.unwrap_or(super::TIMEOUT);
-    let client = context.connect_with(settings, false)?;
+    let client = connect(context, settings, independent)?;
     let catalog = client.catalog().timeout(timeout);
     if matches!(wanted, Declaration::Skip { .. }) {
         context.printer.note("waiting until the protection is on disk");
@@ -100,6 +105,48 @@ pub(super) fn apply(
         Declaration::None => "each client follows its own settings after lost writes",
     });
     Ok(())
+}
+
+/// Lets clients go without the independent store, after taking from it what the store has lost.
+fn remove_independent(context: &Context, settings: &Settings) -> anyhow::Result<()> {
+    let client = context.connect_with(settings.clone(), false)?;
+    let repair = || {
+        let former = connect(context, settings, settings.watermarks.former.clone())?;
+        anyhow::Ok(former.wait(former.catalog().timeout(former.timeout()).reconcile(|_| ()))?)
+    };
+    // This is also the way to give up a database that is gone, so a failure must not prevent it.
+    if claims(&client)? && repair().is_err() {
+        context.printer.warning(
+            "the independent store could not be read; if the store has lost writes since clients \
+             last ran, follow docs/guides/recovery.md before you start them",
+        );
+    }
+    client.wait(client.store.register_independent_store(client.timeout()))?;
+    context.printer.note("clients no longer need an independent store");
+    Ok(())
+}
+
+fn connect(
+    context: &Context,
+    settings: &Settings,
+    independent: Option<Independent>,
+) -> anyhow::Result<Client> {
+    let mut settings = settings.clone();
+    settings.watermarks.independent = independent;
+    context.connect_with(settings, false)
+}
+
+/// Returns whether the store has declared an independent store, even one that `client` lacks.
+fn claims(client: &Client) -> Result<bool, Failure> {
+    match client.wait(client.store.check_independent_store(Instant::now() + client.timeout())) {
+        Err(error) if error.kind() != StoreErrorKind::Refused => {
+            let message = "the store is initialized, but its protection cannot be read";
+            Err(Failure::new(Exit::Unknown, message)
+                .source(error)
+                .hint("run the same command again"))
+        }
+        _ => Ok(client.store.declaration() == Declaration::Independent),
+    }
 }
 
 fn unfinished(error: Error) -> anyhow::Error {

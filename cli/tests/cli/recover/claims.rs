@@ -134,6 +134,23 @@ fn init_fills_a_lost_independent_store_but_not_another() {
 }
 
 #[test]
+fn init_repairs_a_store_that_has_lost_its_declaration() {
+    let env = used();
+    env.execute(EMPTY);
+    env.ok(&["init"]);
+    restore(&env, "independent");
+    assert_continues(&env);
+}
+
+#[test]
+fn store_is_repaired_before_its_independent_store_is_removed() {
+    let env = used();
+    restore(&env, "ids");
+    env.ok(&["init", "--watermark-store=off"]);
+    assert_continues(&env.without(VARIABLE));
+}
+
+#[test]
 fn idle_server_repairs_each_database_from_the_other() {
     let env = used();
     let _server = serve(&env, &[]);
