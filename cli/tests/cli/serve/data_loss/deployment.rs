@@ -9,6 +9,7 @@ use std::time::Duration;
 use crate::env::{TestEnv, wait_until};
 use crate::live::{Live, plain};
 use crate::migrate::watermark_store::Durable;
+use crate::seeds::report;
 use crate::serve::Served;
 
 /// What every client asks for in turn, and how many IDs it takes at a time.
@@ -68,7 +69,7 @@ impl Deployment {
                                 .push((last, client));
                         }
                         Err(error) => {
-                            drop(self.errors.lock().unwrap().insert((client, name), error))
+                            drop(self.errors.lock().unwrap().insert((client, name), error));
                         }
                     }
                     sleep(Duration::from_millis(400));
@@ -134,8 +135,8 @@ impl Deployment {
 impl Drop for Deployment {
     fn drop(&mut self) {
         if panicking() {
-            println!("the last errors in {}: {:#?}", self.live.keyspace(), self.errors);
-            self.servers.iter().for_each(|server| println!("{}", server.log.lock().unwrap()));
+            report(&format!("the last errors in {}: {:#?}", self.live.keyspace(), self.errors));
+            self.servers.iter().for_each(|server| report(&server.log.lock().unwrap()));
         }
     }
 }
