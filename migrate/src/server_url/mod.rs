@@ -79,7 +79,9 @@ fn parse(scheme: &str, rest: &str) -> Result<Url, Error> {
     // Many tools add a slash to the path.
     let url = format!("{scheme}:{}?{query}", path.trim_end_matches('/'));
     let url = Url::parse(&url).map_err(|error| invalid(&error.to_string()))?;
-    let is_misplaced = |text: &str| text.contains('=') && mentions_tls(text);
+    // The path and the fragment are not decoded, so an escape may hide a name.
+    let is_misplaced =
+        |text: &str| text.contains('=') && (mentions_tls(text) || text.contains('%'));
     if is_misplaced(url.path())
         || url.fragment().is_some_and(is_misplaced)
         || url.query_pairs().any(|(_, value)| value.split(['?', ';']).skip(1).any(is_misplaced))
