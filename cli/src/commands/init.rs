@@ -108,7 +108,9 @@ impl Args {
         #[cfg(feature = "migrate")]
         if let Some(table) = table {
             if !self.dry_run {
-                table.check_allowed(&context.connect_with(settings.clone(), false)?)?;
+                let client = context.connect_with(settings.clone(), false)?;
+                protection::identify(&client)?;
+                table.check_allowed(&client)?;
             }
             table.create(context.printer, self.dry_run)?;
         }

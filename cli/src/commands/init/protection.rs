@@ -137,16 +137,23 @@ fn connect(
 }
 
 /// Returns whether the store has declared an independent store, even one that `client` lacks.
-fn claims(client: &Client) -> Result<bool, Failure> {
+fn claims(client: &Client) -> anyhow::Result<bool> {
+    identify(client)?;
     match client.wait(client.store.check_independent_store(Instant::now() + client.timeout())) {
         Err(error) if error.kind() != StoreErrorKind::Refused => {
             let message = "the store is initialized, but its protection cannot be read";
             Err(Failure::new(Exit::Unknown, message)
                 .source(error)
-                .hint("run the same command again"))
+                .hint("run the same command again")
+                .into())
         }
         _ => Ok(client.store.declaration() == Declaration::Independent),
     }
+}
+
+/// Checks the store once. Concurrent reads of its journal would each do so, and contend for a row.
+pub(super) fn identify(client: &Client) -> anyhow::Result<()> {
+    client.wait(client.catalog().timeout(client.timeout()).tag()).map(drop).map_err(unfinished)
 }
 
 fn unfinished(error: Error) -> anyhow::Error {
