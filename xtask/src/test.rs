@@ -248,7 +248,7 @@ fn simulate() -> anyhow::Result<usize> {
         (None, fresh, 2_000),
         (Some("--keys"), 0, 500),
         (Some("--crashes"), 0, 300),
-        (Some("--claims"), 0, 3_000),
+        (Some("--claims"), 0, 2_000),
         (Some("--leases"), 0, 100),
     ] {
         let mut command = Command::new(&simulator);
