@@ -7,6 +7,8 @@ use std::sync::Arc;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tokio::time::sleep;
 
+use super::RecoveryOptions;
+use super::run::Proposal;
 use crate::catalog::{Catalog, Operation, PAGE_SIZE};
 use crate::error::Error;
 use crate::evidence::{CLAIM_WAIT, KeySource, Kind, Verdict, WatermarkKind, WatermarkState};
@@ -92,7 +94,7 @@ impl Catalog {
         writes: bool,
     ) -> Result<Option<(Row, Arc<WatermarkState>)>, Error> {
         let catalog = self.clone();
-        self.run(name, |Operation { protocol, deadline, .. }| async move {
+        let examine = self.run(name, |Operation { protocol, deadline, .. }| async move {
             if writes {
                 protocol.repair(deadline).await?;
             }
@@ -115,9 +117,36 @@ impl Catalog {
                     _ => {}
                 }
             }
-            Ok(row.map(|row| (row, protocol.state.watermarks.clone())))
-        })
-        .await
+            let is_dropped =
+                matches!(evidence.verdict(row.as_ref()), Verdict::Dropped(_) | Verdict::DropLost);
+            Ok((row.map(|row| (row, protocol.state.watermarks.clone())), is_dropped))
+        });
+        let (found, is_dropped) = examine.await?;
+        if writes && is_dropped {
+            Box::pin(self.repair_dropped(name)).await?;
+        }
+        Ok(found)
+    }
+
+    /// Gives a dropped sequence and its keys their final values, from which a revival continues.
+    async fn repair_dropped(&self, name: &SequenceName) -> Result<(), Error> {
+        let options =
+            RecoveryOptions::default().complete(true).own_watermarks(true).ignore_unreadable(true);
+        let mut proposal =
+            Proposal::gather(&self.for_recovery(), name, &options, &mut ()).await??;
+        let plan = proposal.plan();
+        if let Some(unreadable) = plan.evidence.unreadable.iter().find(|it| it.error.is_transient())
+        {
+            return Err(plan.blocked(unreadable));
+        }
+        // Only a backup of its target revives a sequence that was moved.
+        if !plan.stays_dropped || !plan.action.is_change() || plan.evidence.was_moved {
+            return Ok(());
+        }
+        match &mut proposal {
+            Proposal::Row(plan) => self.recover(plan).await,
+            Proposal::Keys(keys) => keys.apply(|_, _| ()).await,
+        }
     }
 
     /// Returns the sequences with a row that is ahead of the independent store. A caller that
@@ -234,7 +263,12 @@ fn key_counter(sequences: &Sequences, Listed { name, row }: Listed) -> Option<Co
 /// Ignores a sequence or key that issues no IDs, so that it does not hold up the others.
 fn unless_unusable<T: Default>(result: Result<T, Error>) -> Result<T, Error> {
     match result {
-        Err(Error::Stopped(_) | Error::IsKey { .. } | Error::NotAKey { .. }) => Ok(T::default()),
+        Err(
+            Error::Stopped(_)
+            | Error::NotAdopted { .. }
+            | Error::IsKey { .. }
+            | Error::NotAKey { .. },
+        ) => Ok(T::default()),
         result => result,
     }
 }

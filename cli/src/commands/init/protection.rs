@@ -114,12 +114,20 @@ fn remove_independent(context: &Context, settings: &Settings) -> anyhow::Result<
         let former = connect(context, settings, settings.watermarks.former.clone())?;
         anyhow::Ok(former.wait(former.catalog().timeout(former.timeout()).reconcile(|_| ()))?)
     };
-    // This is also the way to give up a database that is gone, so a failure must not prevent it.
-    if claims(&client)? && repair().is_err() {
-        context.printer.warning(
-            "the independent store could not be read; if the store has lost writes since clients \
-             last ran, follow docs/guides/recovery.md before you start them",
-        );
+    let (is_declared, has_url) = (claims(&client)?, settings.watermarks.former.is_some());
+    // The store may have lost the declaration too, so any independent store is asked.
+    match (is_declared || has_url).then(repair) {
+        Some(Err(error)) if is_declared && has_url => {
+            let message = format!("cannot repair the store from its independent store: {error:#}");
+            let hint = "it is still required; use the clients' watermark settings or, if that \
+                        database is gone for good, remove its URL from your settings";
+            return Err(Failure::refused(message).hint(hint).into());
+        }
+        Some(Err(_)) => context.printer.warning(
+            "the independent store was not read; if the store has lost writes since clients last \
+             ran, follow docs/guides/recovery.md before you start them",
+        ),
+        _ => {}
     }
     client.wait(client.store.register_independent_store(client.timeout()))?;
     context.printer.note("clients no longer need an independent store");

@@ -144,10 +144,36 @@ fn init_repairs_a_store_that_has_lost_its_declaration() {
 
 #[test]
 fn store_is_repaired_before_its_independent_store_is_removed() {
-    let env = used();
-    restore(&env, "ids");
-    env.ok(&["init", "--watermark-store=off"]);
-    assert_continues(&env.without(VARIABLE));
+    for is_emptied in [false, true] {
+        let env = used();
+        restore(&env, "ids");
+        env.fails(1, "still required", &["init", "--watermark-store=off", "--watermark-scope=new"]);
+        if is_emptied {
+            env.execute(EMPTY);
+        }
+        env.ok(&["init", "--watermark-store=off"]);
+        assert_continues(&env.without(VARIABLE));
+    }
+}
+
+#[test]
+fn dropped_sequences_keep_their_final_values_through_both_losses() {
+    for is_emptied in [false, true] {
+        let env = used();
+        for name in ["orders", "tickets"] {
+            env.ok(&["drop", name, "--yes"]);
+        }
+        restore(&env, "ids");
+        if is_emptied {
+            env.execute(EMPTY);
+        }
+        env.ok(&["init"]);
+        restore(&env, "independent");
+        env.ok(&["init"]);
+        env.fails(1, "it was dropped", &["alloc", "tickets:acme"]);
+        env.ok(&["recover", "orders", "tickets", "--revive", "--execute", "--complete"]);
+        assert_continues(&env);
+    }
 }
 
 #[test]
