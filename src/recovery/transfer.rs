@@ -221,7 +221,10 @@ impl<I: Input> Transfer<I> {
                     Err(error) if !error.is_dropped() => return Err(error),
                     _ => {}
                 }
-                Ok(!protocol.read_decisions(deadline).await?.was_dropped_before_move())
+                // A run on another host may have done the drop, and this host must remember it too.
+                let decisions = protocol.read_decisions(deadline).await?;
+                protocol.publish_decisions(decisions.without_clones(), deadline).await?;
+                Ok(!decisions.was_dropped_before_move())
             })
             .await
     }

@@ -343,3 +343,13 @@ fn repeated_revival_reaches_other_hosts() {
         assert_eq!(env.ok(&["alloc", name]), "2\n");
     }
 }
+
+#[test]
+fn host_that_repeats_a_move_remembers_it() {
+    let env = used(TestEnv::embedded(), "b");
+    std::fs::create_dir(env.path("a")).unwrap();
+    env.ok(&on("a", MOVE));
+    env.ok(&on("b", MOVE));
+    restore(&env);
+    assert_dropped(&env, "b");
+}
