@@ -107,7 +107,13 @@ impl Operator {
     pub(super) fn expect_gapless_key(&mut self) -> Result<()> {
         if *IS_CURRENT && self.damaged.is_empty() && self.live.contains(TICKETS) {
             let (host, key) = (self.any_host(), self.rng.choice(KEYS).unwrap());
-            self.history.gapless = Some((key, self.probe(host, key)?));
+            // The host of a recovery that another has finished may know only that it was begun. If
+            // the store loses its end, that host rightly applies the margin again.
+            let may_be_unfinished = [Event::SimultaneousRecoveries, Event::AnsweredIncomplete]
+                .iter()
+                .all(|event| self.events.contains(event));
+            self.history.gapless =
+                Some((key, self.probe(host, key)?)).filter(|_| !may_be_unfinished);
         }
         Ok(())
     }
