@@ -303,7 +303,7 @@ impl Protocol {
             let found = self.retry_read(retry, |p, until| p.store.read(p.name(), until)).await?;
             match found.filter(|row| row.created.is_none() && self.locations.claims()) {
                 Some(row) if Box::pin(self.complete(row, retry)).await? => {
-                    retry.check(&self.state)?
+                    retry.check(&self.state)?;
                 }
                 _ => return self.interpret(found),
             }

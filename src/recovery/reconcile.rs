@@ -139,8 +139,10 @@ impl Catalog {
         {
             return Err(plan.blocked(unreadable));
         }
-        // Only a backup of its target revives a sequence that was moved.
-        if !plan.stays_dropped || !plan.action.is_change() || plan.evidence.was_moved {
+        // Only a backup of its target revives a moved sequence, so any row will do. Without one,
+        // the next refill would not find it.
+        let is_elsewhere = plan.evidence.was_moved && plan.evidence.row.is_some();
+        if !plan.stays_dropped || !plan.action.is_change() || is_elsewhere {
             return Ok(());
         }
         match &mut proposal {

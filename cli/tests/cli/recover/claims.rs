@@ -226,6 +226,20 @@ fn target_of_a_move_inherits_the_declaration() {
 }
 
 #[test]
+fn move_outlasts_the_loss_of_each_database_in_turn() {
+    let env = used();
+    env.ok(&["move", "--to=sqlite:new.db", "--execute"]);
+    env.execute(EMPTY);
+    env.ok(&["init"]);
+    restore(&env, "independent");
+    env.ok(&["init"]);
+    restore(&env, "ids");
+    for name in ["orders", "tickets:acme"] {
+        env.fails(1, "it was dropped", &["alloc", name]);
+    }
+}
+
+#[test]
 fn protection_is_lifted_only_on_request() {
     let env = used().without(VARIABLE);
     env.fails(2, "needs an independent store", &DECLARE);
