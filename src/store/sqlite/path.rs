@@ -117,7 +117,8 @@ impl DatabasePath {
 /// Resolves a nonexistent file by canonicalizing its directory.
 fn resolve_new_file(requested: &Path) -> Result<PathBuf, StoreError> {
     let path = requested.display();
-    if fs::symlink_metadata(requested).is_ok() {
+    // Another process may have created the file since it was found missing.
+    if requested.is_symlink() {
         return Err(refused_with_hint(
             format!("{path} is a dangling symbolic link"),
             "fix or remove the link",
@@ -250,6 +251,12 @@ fn gone(message: impl Into<String>) -> StoreError {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn file_that_another_process_has_just_created_is_accepted() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        assert_eq!(resolve_new_file(file.path()).unwrap(), file.path().canonicalize().unwrap());
+    }
 
     #[test]
     fn inaccessible_file_is_not_reported_as_gone() {
