@@ -345,6 +345,21 @@ fn repeated_revival_reaches_other_hosts() {
 }
 
 #[test]
+fn server_tells_a_recovery_on_another_host_of_a_lost_drop() {
+    let env = used(TestEnv::embedded(), "b");
+    let server = serve(&env, &["--watermark-dir=a"]);
+    let mut client = server.client();
+    client.id();
+    env.ok(&on("a", "drop orders --yes"));
+    wait_until("the server stops", || client.request("INCR orders").starts_with('-'));
+    // The notice of the drop itself must not be what makes the server publish.
+    std::thread::sleep(2 * lamport_seq::Follower::INTERVAL);
+    restore(&env);
+    env.ok(&on("b", &format!("{RECOVER} orders --wait 5s")));
+    assert!(env.ok(&on("b", "status orders --json")).contains(r#""retired":true"#));
+}
+
+#[test]
 fn host_that_repeats_a_move_remembers_it() {
     let env = used(TestEnv::embedded(), "b");
     std::fs::create_dir(env.path("a")).unwrap();

@@ -60,7 +60,15 @@ pub(super) async fn check(
         }
     }
     // S19: publish even an old stop, because a restore may have erased its evidence.
-    match protocol.publish_if_lost(result, deadline).await {
+    let result = protocol.publish_if_lost(result, deadline).await;
+    // S27: the loss may include a drop that only this host remembers.
+    if reason == Reason::Loss
+        && matches!(result, Err(Error::Stopped(_)))
+        && protocol.refresh_decisions(deadline).await.is_err_and(|error| error.is_retryable())
+    {
+        return Outcome::Retry;
+    }
+    match result {
         Err(Error::Stopped(stop)) if stop.cause.is_loss() => Outcome::Lost,
         Ok(()) | Err(Error::Stopped(_) | Error::NotAdopted { .. } | Error::IsKey { .. }) => {
             Outcome::Done
