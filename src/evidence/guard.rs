@@ -23,7 +23,7 @@ use crate::store::{NodeStatus, Nodes, StoreError, StoreErrorKind};
 use crate::values::SequenceName;
 
 /// S24: no node crashes and serves again within this time, so a view of the nodes lasts that long.
-const MIN_RESTART: Duration = Duration::from_secs(3);
+pub(crate) const MIN_RESTART: Duration = Duration::from_secs(3);
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// A request gets half of this, so a hung node does not make the view of the others too old.
 pub(super) const POLL_TIMEOUT: Duration = Duration::from_secs(2);

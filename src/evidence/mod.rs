@@ -26,7 +26,7 @@ pub(crate) use self::claims::CLAIM_WAIT;
 pub(crate) use self::decisions::Decisions;
 pub(crate) use self::declaration::DECLARATION_LIFETIME;
 pub use self::declaration::Declaration;
-pub(crate) use self::guard::{Guard, Ticket};
+pub(crate) use self::guard::{Guard, MIN_RESTART, Ticket};
 #[cfg(feature = "sqlite")]
 pub(crate) use self::guard::{Losses, Method, TICK};
 #[cfg(feature = "sqlite")]

@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep, timeout};
 use uuid::Uuid;
 
 use crate::catalog::Catalog;
-use crate::evidence::{Entry, Kind};
+use crate::evidence::{Entry, Kind, MIN_RESTART};
 use crate::runtime::ClientRng;
 use crate::store::StoreError;
 use crate::values::SequenceName;
@@ -18,9 +18,6 @@ const INTERVAL: Duration = Duration::from_secs(1);
 
 /// A heartbeat that takes longer may have waited for a failover.
 const TIMEOUT: Duration = Duration::from_secs(2);
-
-/// A reservation that overlaps a loss is claimed within this time, or checks its row again (S29).
-const IN_FLIGHT: Duration = Duration::from_secs(3);
 
 /// The databases are compared this often even if nothing suggests a loss.
 const MAX_PAUSE: Duration = Duration::from_secs(24 * 3600);
@@ -36,7 +33,8 @@ impl Catalog {
         let work = async {
             loop {
                 drop(timeout(MAX_PAUSE, is_due.notified()).await);
-                sleep(IN_FLIGHT).await;
+                // S29: a reservation that overlaps a loss is claimed by then, or checks its row again.
+                sleep(MIN_RESTART).await;
                 let began = Instant::now();
                 match Box::pin(self.reconcile(|_| ())).await {
                     Ok(refilled) if refilled.is_empty() => {}

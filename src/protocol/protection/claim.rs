@@ -1,19 +1,14 @@
 //! Claims a confirmed range in the independent store, which alone then makes it unique (S29).
 
-use std::time::Duration;
-
 use tokio::time::Instant;
 
 use super::Protection;
 use crate::error::Error;
-use crate::evidence::{CLAIM_WAIT, Urgency};
+use crate::evidence::{CLAIM_WAIT, MIN_RESTART, Urgency};
 use crate::protocol::Retry;
 use crate::runtime::Backoff;
 use crate::store::Row;
 use crate::values::LamportTimestamp;
-
-/// No node crashes and serves again within this time (S24).
-const PROMPT: Duration = Duration::from_secs(3);
 
 /// A wait for the claim of another client's write.
 pub(super) struct Wait {
@@ -68,7 +63,7 @@ impl Protection<'_> {
             return Ok(false);
         }
         // A client of release 0.1.4 does not claim, so a crash may have let it take the range.
-        let is_owned = self.began.elapsed() < PROMPT
+        let is_owned = self.began.elapsed() < MIN_RESTART
             || protocol
                 .read_unchecked(retry)
                 .await?
