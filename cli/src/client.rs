@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
-use lamport_seq::__private::text::shell_word;
 use lamport_seq::store::cql::{CqlOptions, CqlStore};
 use lamport_seq::{Catalog, Definition, Error, SequenceName, StoreHandle};
 use tokio::runtime::{Builder, Runtime};
@@ -167,7 +166,7 @@ pub(crate) fn store(
         let independent = connect(runner, independent, false).map_err(|error| {
             let path = independent.url.strip_prefix("sqlite:");
             match path.filter(|path| !std::path::Path::new(path).exists()) {
-                Some(path) => missing_watermark_store(path, &independent.url).into(),
+                Some(path) => missing_watermark_store(path).into(),
                 None => error.context("cannot connect to the watermark store"),
             }
         })?;
@@ -183,12 +182,11 @@ pub(crate) fn store(
     Ok(store.with_watermarks(options))
 }
 
-fn missing_watermark_store(path: &str, url: &str) -> Failure {
-    Failure::refused(format!("cannot connect to the watermark store: {path} does not exist")).hint(format!(
-        "check the path and its volume. A new one holds no evidence; to create it, run the `init` \
-         command with `--store {}`",
-        shell_word(url)
-    ))
+fn missing_watermark_store(path: &str) -> Failure {
+    let hint = "check the path and its volume. If the file is new or permanently lost, create and \
+                fill it: run the `init` command with these settings and `--protection independent`";
+    Failure::refused(format!("cannot connect to the watermark store: {path} does not exist"))
+        .hint(hint)
 }
 
 fn connect(runner: &Runner, settings: &Settings, create: bool) -> anyhow::Result<StoreHandle> {

@@ -43,12 +43,14 @@ impl Catalog {
     ) -> Result<Vec<SequenceName>, Error> {
         let catalog = &self.for_recovery();
         let sequences = catalog.examine_all(true).await?;
-        if sequences.is_empty() {
+        let (locations, name) = (catalog.store.locations(), &Kind::Replacement.name());
+        if !locations.claims() {
             return Ok(Vec::new());
         }
-        let (locations, name) = (catalog.store.locations(), &Kind::Replacement.name());
-        // The watermarks protect only the clients that have this scope.
-        catalog.with_journal(|journal| locations.check_settings(journal, true)).await?;
+        if !sequences.is_empty() {
+            // The watermarks protect only the clients that have this scope.
+            catalog.with_journal(|journal| locations.check_settings(journal, true)).await?;
+        }
         catalog.with_journal(|journal| journal.spread(Kind::Replacement, name)).await?;
         let refilled = catalog.compare_rows(&sequences, u64::MAX, true, &mut on_progress).await?;
         for (name, (row, state)) in &sequences {
@@ -145,10 +147,7 @@ impl Catalog {
         if !plan.stays_dropped || !plan.action.is_change() || is_elsewhere {
             return Ok(());
         }
-        match &mut proposal {
-            Proposal::Row(plan) => self.recover(plan).await,
-            Proposal::Keys(keys) => keys.apply(|_, _| ()).await,
-        }
+        proposal.apply(self, &()).await
     }
 
     /// Returns the sequences with a row that is ahead of the independent store. A caller that

@@ -43,9 +43,6 @@ pub(super) async fn recover(
         }
         return Ok(Outcome::Refused(reason));
     }
-    match &mut proposal {
-        Proposal::Row(plan) => catalog.recover(plan).await?,
-        Proposal::Keys(keys) => keys.apply(|_, _| ()).await?,
-    }
+    proposal.apply(&catalog, &()).await?;
     Ok(Outcome::Moved(0))
 }

@@ -91,11 +91,8 @@ impl<I: Input> Recovery<I> {
         {
             return Ok(());
         }
-        match &mut candidate.proposal {
-            Ok(Proposal::Row(plan)) => self.catalog.recover(plan).await?,
-            Ok(Proposal::Keys(keys)) => keys.apply(self.input.progress()).await?,
-            Err(_) => return Ok(()),
-        }
+        let Ok(proposal) = &mut candidate.proposal else { return Ok(()) };
+        proposal.apply(&self.catalog, &self.input).await?;
         if let Ok(plan) = candidate.plan()
             && plan.action == Action::Skip
             && plan.evidence.is_dropped()

@@ -70,6 +70,18 @@ impl Proposal {
         Ok(Plan::new(evidence, None, options))
     }
 
+    /// Moves the row or the keys as planned.
+    pub(in crate::recovery) async fn apply(
+        &mut self,
+        catalog: &Catalog,
+        input: &impl Input,
+    ) -> Result<(), Error> {
+        match self {
+            Self::Row(plan) => catalog.recover(plan).await,
+            Self::Keys(keys) => keys.apply(input.progress()).await,
+        }
+    }
+
     pub(in crate::recovery) fn plan(&self) -> &Plan {
         match self {
             Self::Row(plan) => plan,

@@ -44,9 +44,19 @@ impl ProtectionArgs {
             independent => (independent.is_some(), false),
         };
         match self.protection {
-            Some(Protection::Skip) => Ok(Some(Declaration::Skip { allows_keys: self.allow_unsafe_keys })),
-            _ if self.allow_unsafe_keys => Err(Failure::usage("--allow-unsafe-keys applies only to `--protection skip`").hint("nothing was changed; omit that option")),
-            Some(Protection::Independent) if !is_sql && !is_file => Err(Failure::usage("this protection needs an independent store in PostgreSQL, MySQL, MariaDB or SQLite").hint("nothing was changed; set LSEQ_WATERMARK_STORE to the URL of one")),
+            Some(Protection::Skip) => {
+                Ok(Some(Declaration::Skip { allows_keys: self.allow_unsafe_keys }))
+            }
+            _ if self.allow_unsafe_keys => {
+                let message = "--allow-unsafe-keys applies only to `--protection skip`";
+                Err(Failure::usage(message).hint("nothing was changed; omit that option"))
+            }
+            Some(Protection::Independent) if !is_sql && !is_file => {
+                let message = "this protection needs an independent store in PostgreSQL, MySQL, \
+                               MariaDB or SQLite";
+                let hint = "nothing was changed; set LSEQ_WATERMARK_STORE to the URL of one";
+                Err(Failure::usage(message).hint(hint))
+            }
             Some(Protection::Independent) => Ok(Some(Declaration::Independent)),
             Some(Protection::Off) => Ok(Some(Declaration::None)),
             None => Ok(is_sql.then_some(Declaration::Independent)),
@@ -120,7 +130,7 @@ fn remove_independent(context: &Context, settings: &Settings) -> anyhow::Result<
         Some(Err(error)) if is_declared && has_url => {
             let message = format!("cannot repair the store from its independent store: {error:#}");
             let hint = "it is still required; use the clients' watermark settings or, if that \
-                        database is gone for good, remove its URL from your settings";
+                        database is permanently lost, remove its URL from your settings";
             return Err(Failure::refused(message).hint(hint).into());
         }
         Some(Err(_)) => context.printer.warning(

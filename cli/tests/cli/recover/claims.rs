@@ -237,6 +237,19 @@ fn move_outlasts_the_loss_of_each_database_in_turn() {
     for name in ["orders", "tickets:acme"] {
         env.fails(1, "it was dropped", &["alloc", name]);
     }
+    env.fails(1, "moved to another store", &["create", "invoices"]);
+}
+
+#[test]
+fn hint_for_a_lost_file_refills_it() {
+    let env = used();
+    for suffix in ["", "-wal", "-shm"] {
+        drop(std::fs::remove_file(env.path(&format!("independent.db{suffix}"))));
+    }
+    env.fails(1, "`--protection independent`", &["alloc", "orders"]);
+    env.ok(&DECLARE);
+    restore(&env, "ids");
+    assert_continues(&env);
 }
 
 #[test]
