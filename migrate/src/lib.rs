@@ -16,6 +16,7 @@
 //! | [`cutover()`]: stops the source from issuing IDs | writes | reads |
 //! | [`rollback()`]: resumes the source beyond every reserved ID | writes | writes |
 //!
+//! A step that fails for only some sequences returns a [`Report`], so call [`Report::into_result`].
 //! Every step is idempotent, so a deployment program can run it repeatedly:
 //!
 //! ```no_run
@@ -27,8 +28,7 @@
 //! let url = "postgres://shop@127.0.0.1/shop";
 //! let mut source = Source::connect(url, SourceOptions::default()).await?;
 //! let plan = Plan::read("plan.toml".as_ref(), std::time::Duration::from_secs(10))?;
-//! let report = verify(&plan, &mut source, &store).await?;
-//! assert!(report.problems.is_empty(), "{:?}", report.problems);
+//! verify(&plan, &mut source, &store).await?.into_result()?;
 //! # Ok(())
 //! # }
 //! ```

@@ -12,7 +12,7 @@ use crate::rules::Decisions;
 use crate::source::Source;
 
 /// Options for [`discover()`].
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub struct Discover {
     /// The part of the source to migrate.
     pub scope: Scope,
@@ -23,10 +23,17 @@ pub struct Discover {
     pub measure: Duration,
 }
 
+impl Default for Discover {
+    /// Covers the whole source and measures its rate for 5 seconds, as `lseq migrate discover` does.
+    fn default() -> Self {
+        Self { scope: Scope::default(), head_room: None, measure: Duration::from_secs(5) }
+    }
+}
+
 /// The result of [`discover()`].
 #[derive(Debug)]
 pub struct Discovery {
-    /// The proposed plan.
+    /// The proposed plan. To seed it, [write](Self::write) it to a file and [read](Plan::read) that.
     pub plan: Plan,
     pub(super) review: Review,
     /// Warnings about objects that the database user lacks the privileges to see.

@@ -66,6 +66,11 @@ pub async fn seed(
     options: Seed,
 ) -> Result<Report<Seeded>, Error> {
     let Seed { execute, adopt, recreate } = options;
+    if execute && plan.file.as_os_str().is_empty() {
+        let message = "the plan has no file in which to record the store, so nothing was seeded";
+        return Err(Error::refused(message)
+            .with_hint("save it with `Discovery::write`, and load it with `Plan::read`"));
+    }
     let sequences = Sequences::new(store, source.options());
     let mut shards = Shard::all(plan, source).await?;
     let before = loop {

@@ -100,7 +100,7 @@ fn run_with_maximum_durations(env: &TestEnv, url: &str) {
         let mut plan = Plan::read(&env.path(PLAN), Duration::MAX).unwrap();
         let store = StoreHandle::new(MemoryStore::new());
         let options = Seed { execute: true, ..Seed::default() };
-        seed(&mut plan, &mut source, &store, options).await.unwrap();
+        seed(&mut plan, &mut source, &store, options).await.unwrap().into_result().unwrap();
         let change = Change { execute: true, lock_timeout: Duration::MAX };
         let fenced = fence(&plan, &mut source, &store, change, Duration::ZERO).await.unwrap();
         assert!(fenced.done.len() == 1 && fenced.problems.is_empty(), "{fenced:?}");

@@ -160,7 +160,7 @@ fn run_steps(
     if rng.u8(..6) == 0 {
         may_fail = true;
     } else {
-        runtime
+        let _ = runtime
             .block_on(fence(&plan, &mut source, &store, change, Duration::ZERO))
             .map_err(describe)?;
     }
