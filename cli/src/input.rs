@@ -12,6 +12,35 @@ use crate::failure::Failure;
 /// The size limit for configuration and password files, in bytes.
 const MAX_FILE_SIZE: u64 = 64 * 1024;
 
+const VARIABLES: [&str; 15] = [
+    "LSEQ_CONFIG",
+    "LSEQ_PASSWORD",
+    "LSEQ_PASSWORD_FILE",
+    "LSEQ_SERVE_PASSWORD",
+    "LSEQ_SERVE_PASSWORD_FILE",
+    "LSEQ_SOURCE",
+    "LSEQ_SOURCE_PASSWORD_FILE",
+    "LSEQ_STORE",
+    "LSEQ_TARGET_PASSWORD",
+    "LSEQ_TARGET_PASSWORD_FILE",
+    "LSEQ_WATERMARK_DIR",
+    "LSEQ_WATERMARK_PASSWORD",
+    "LSEQ_WATERMARK_PASSWORD_FILE",
+    "LSEQ_WATERMARK_SCOPE",
+    "LSEQ_WATERMARK_STORE",
+];
+
+/// Returns each variable that is set and almost has a known name, together with that name. Other
+/// names with our prefix are no mistake, because Kubernetes and Spring applications set some.
+pub(crate) fn misspelled_variables() -> impl Iterator<Item = (String, &'static str)> {
+    env::vars_os().filter_map(|(name, _)| {
+        let given = name.into_string().ok().filter(|name| name.starts_with("LSEQ"))?;
+        let distances = VARIABLES.map(|known| (strsim::osa_distance(&given, known), known));
+        let (distance, known) = distances.into_iter().min()?;
+        (1..=2).contains(&distance).then_some((given, known))
+    })
+}
+
 /// Reads an environment variable. An empty value is an error, since it is usually a mistake.
 pub(crate) fn variable(name: &str) -> Result<Option<String>, Failure> {
     match env::var(name) {

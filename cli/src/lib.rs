@@ -81,12 +81,22 @@ pub fn main() -> ExitCode {
 
 fn parse() -> Result<Cli, clap::Error> {
     let mut command = help::command();
-    let mut matches = command.try_get_matches_from_mut(std::env::args_os())?;
+    let mut arguments: Vec<_> = std::env::args_os().collect();
+    // clap's own `help` subcommand would get a man page and completions for every command.
+    if arguments.get(1).is_some_and(|word| word == "help") {
+        arguments.remove(1);
+        let end = arguments.iter().position(|word| word == "--").unwrap_or(arguments.len());
+        arguments.insert(end, "--help".into());
+    }
+    let mut matches = command.try_get_matches_from_mut(arguments)?;
     Cli::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut command))
 }
 
 fn run(cli: Cli) -> Exit {
     let context = cli.global.context(&cli.command);
+    for (given, known) in input::misspelled_variables() {
+        context.printer.warning(&format!("the variable {given} is ignored; did you mean {known}?"));
+    }
     let has_key = cli.command.has_key();
     match commands::run(cli.command, &context, help::command) {
         Ok(exit) => exit,

@@ -12,6 +12,9 @@ use crate::args::Cli;
 use crate::exit::Exit;
 use crate::printer::{OutputError, Printer};
 
+const COUNT_HINT: &str =
+    "`--count N` allocates N IDs, and `--range --count N` prints them as one block";
+
 /// Prints the requested help or version, or a usage error with hints.
 pub(crate) fn report(error: &clap::Error) -> Exit {
     match error.kind() {
@@ -54,7 +57,7 @@ fn alternative(error: &clap::Error, path: &str) -> Option<String> {
     );
     if let Some(ContextValue::String(name)) = error.get(ContextKind::InvalidSubcommand) {
         return match name.as_str() {
-            "next" | "nextval" | "incr" => {
+            "next" | "nextval" | "incr" | "reserve" => {
                 Some(format!("{} allocates the next ID", Suggestion::Alloc("NAME")))
             }
             "setval" => Some(advance),
@@ -64,6 +67,12 @@ fn alternative(error: &clap::Error, path: &str) -> Option<String> {
     }
     let ContextValue::String(option) = error.get(ContextKind::InvalidArg)? else { return None };
     match (path, option.as_str()) {
+        (" alloc", "-n") => Some(COUNT_HINT.into()),
+        (" alloc", "--range" | "--block <N>" | "--workers <N>")
+            if error.kind() == ErrorKind::ArgumentConflict =>
+        {
+            Some(COUNT_HINT.into())
+        }
         (" alter", "--start" | "--restart") => Some(advance),
         (" alter", "--increment" | "--strict" | "--per-key") => Some(
             "only the bounds of a sequence can change; `lseq alter --help` shows details".into(),

@@ -17,7 +17,10 @@ use crate::target::{Target, TargetArgs};
 /// Running servers discard their buffered IDs within 5 seconds, even if the sequence does not move.
 /// Other clients may still issue earlier IDs from their buffers; restart them to prevent that.
 #[derive(Debug, clap::Args)]
-#[command(after_help = r#"With --json:
+#[command(after_help = r#"Examples:
+  lseq advance orders --above 50000 --dry-run  Preview moving past an imported ID
+
+With --json:
   {"sequence":..,"before":..,"after":..,"next":..,"changed":..,"recreated":..,
   "dry_run":..,"start_value":..,"increment_by":..,"min_value":..,"max_value":..,"strict":..}.
 before is null if there was no row, next is null if no IDs remain. A key adds "key"."#)]

@@ -31,7 +31,12 @@ const RECORD_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 /// valid, even if an error follows. If too few IDs remain, prints those and exits with 1. If the
 /// reader closes the pipe, as `head` does, exits with 0 and burns at most one block.
 #[derive(Debug, clap::Args)]
-#[command(after_help = r#"With --json:
+#[command(after_help = r#"Examples:
+  lseq alloc orders --count 3                         Three IDs, one per line
+  lseq alloc orders --range --count 1000              One block, as `FIRST LAST`
+  lseq alloc orders --range --count 1000 --workers 4  Four blocks, one per line
+
+With --json:
   {"id":N} for each ID, or with --range
   {"sequence":..,"first":..,"last":..,"increment":..,"count":..}, plus "key" for a key."#)]
 pub(crate) struct Args {
@@ -52,6 +57,10 @@ pub(crate) struct Args {
     /// Allocate all IDs or none and print `FIRST LAST`, plus the increment if it is not 1
     #[arg(long)]
     range: bool,
+    /// With --range, allocate --count IDs for each of N workers and print one range per line
+    #[arg(long, value_name = "N", requires = "range", conflicts_with = "block")]
+    #[arg(value_parser = super::count, allow_negative_numbers = true)]
+    workers: Option<u64>,
     /// Confirm irreversibly using more than a million IDs and 1% of those remaining
     #[arg(long)]
     yes: bool,
@@ -63,6 +72,16 @@ pub(crate) struct Args {
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let target = self.target.parse()?;
+        let total = self.count.checked_mul(self.workers.unwrap_or(1)).ok_or_else(|| {
+            Failure::usage("--count times --workers is more IDs than any sequence has")
+                .hint("nothing was changed; use smaller numbers")
+        })?;
+        if let Some(block) = self.block.filter(|block| self.count == 1 && *block > 1) {
+            context.printer.warning(&format!(
+                "this allocates one ID, because --block only limits the size of each reservation; \
+                 for a block of IDs, replace it with `--range --count {block}`"
+            ));
+        }
         let history = self.history.as_deref().map(History::start).transpose()?;
         let client = if self.create { context.connect_or_create()? } else { context.connect()? };
         if !self.create && lost_writes::check_locations(&client).is_err() {
@@ -80,8 +99,11 @@ impl Args {
         };
         let sequence = job.open_or_create(context.printer)?;
         if self.range {
-            let range = job.reserve(&sequence, self.count)?;
-            print_range(context, &job.target, range).map_err(burned)?;
+            let mut left = Some(job.reserve(&sequence, total)?);
+            while let Some((range, rest)) = left.map(|left| left.split(self.count)) {
+                print_range(context, &job.target, range).map_err(burned)?;
+                left = rest;
+            }
         } else {
             job.stream(context, sequence)?;
         }

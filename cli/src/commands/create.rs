@@ -14,7 +14,11 @@ use crate::failure::Failure;
 /// a descending one at -1. The definition is immutable, except that `lseq alter` can widen the
 /// bounds.
 #[derive(Debug, clap::Args)]
-#[command(after_help = r#"With --json:
+#[command(after_help = r#"Examples:
+  lseq create tickets --start 5001  Continue after existing IDs
+  lseq create invoices --per-key    Count separately for each key
+
+With --json:
   {"sequence":..,"created":true,"start_value":..,"increment_by":..,"min_value":..,
   "max_value":..,"strict":..}, plus "per_key":true for a per-key sequence."#)]
 pub(crate) struct Args {

@@ -41,7 +41,11 @@ const FIRST_SEQUENCE_NOTE: &str = if cfg!(feature = "migrate") {
 /// without that database are then refused. `--watermark-store off` lifts this requirement: stop
 /// every client first, and see docs/reference/lost-writes.md.
 #[derive(Debug, clap::Args)]
-#[command(after_help = r#"With --json:
+#[command(after_help = r#"Examples:
+  lseq init --store sqlite:ids.db
+  lseq init --store cassandra://10.0.0.1/ids --rf 3 --protection skip
+
+With --json:
   {"statement":"CQL","dry_run":..} for each statement.
 For SQLite: {"file":..,"created":..}."#)]
 pub(crate) struct Args {

@@ -23,7 +23,10 @@ const WARN_PERCENT: f64 = 90.0;
 /// Exits with 1 if a watermark shows that the sequence was rolled back, or if a configured
 /// watermark location is missing or cannot be read.
 #[derive(Debug, clap::Args)]
-#[command(after_help = r#"With --json:
+#[command(after_help = r#"Examples:
+  lseq status orders  Show the last reserved ID and how many remain
+
+With --json:
   {"sequence":..,"value":..,"node":..,"tag":..,"start_value":..,"increment_by":..,
   "min_value":..,"max_value":..,"strict":..,"defined":..,"retired":..,"remaining":..,
   "used_percent":..,"full_percent":..}.

@@ -32,6 +32,37 @@ fn a_range_is_one_line() {
 }
 
 #[test]
+fn each_worker_gets_a_range_or_none_does() {
+    let env = TestEnv::with_sequence(&["down", "--increment=-2", "--start=-1", "--min=-99"]);
+    let arguments = ["alloc", "down", "--range", "--count=10", "--workers=3"];
+    assert_eq!(env.ok(&arguments), "-1 -19 -2\n-21 -39 -2\n-41 -59 -2\n");
+    env.fails(1, "30 requested", &arguments);
+    assert_eq!(env.ok(&["alloc", "down"]), "-61\n");
+}
+
+#[test]
+fn workers_need_a_range_and_a_possible_total() {
+    let env = TestEnv::with_sequence(&["orders", "--max=100000000"]);
+    env.fails(2, "--range", &["alloc", "orders", "--workers=2"]);
+    env.fails(2, "--range", &["alloc", "orders", "--workers=2", "--block=9"]);
+    let ranges = |count| ["alloc", "orders", "--range", "--workers=50", "--count", count];
+    env.fails(2, "more IDs than", &ranges("1000000000000000000"));
+    env.fails(1, "--yes", &ranges("1000000"));
+    assert_eq!(env.ok(&["alloc", "orders"]), "1\n");
+}
+
+#[test]
+fn other_ways_to_ask_for_a_block_name_the_right_one() {
+    let env = TestEnv::with_sequence(&["orders"]);
+    let output = env.run(&["alloc", "orders", "--block=1000"]);
+    assert!(output.starts_with("1\n") && output.contains("`--range --count 1000`"), "{output}");
+    assert_snapshot!(env.run(&["alloc", "orders", "--block=1"]), @"2");
+    env.fails(2, "--range --count N", &["alloc", "orders", "--range", "--block=9"]);
+    env.fails(2, "--range --count N", &["alloc", "orders", "-n", "9"]);
+    env.fails(2, "lseq alloc", &["reserve", "orders"]);
+}
+
+#[test]
 fn issues_the_largest_bigint_then_is_exhausted() {
     let env = TestEnv::with_sequence(&["last", "--start", "9223372036854775804"]);
     assert_snapshot!(env.run(&["alloc", "last", "--count", "10"]), @"

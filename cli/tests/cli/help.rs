@@ -62,6 +62,28 @@ fn every_option_is_documented_within_100_columns() {
 }
 
 #[test]
+fn help_is_also_a_command() {
+    let env = TestEnv::bare();
+    assert_eq!(env.ok(&["help"]), env.ok(&["--help"]));
+    assert_eq!(env.ok(&["help", "lease", "run", "--", "x"]), env.ok(&["lease", "run", "--help"]));
+}
+
+#[test]
+fn examples_that_need_no_cluster_work_as_printed() {
+    let env = TestEnv::with_sequence(&["orders"]);
+    for command in ["init", "create", "alloc", "status", "advance"] {
+        let help = env.ok(&[command, "--help"]);
+        let lines = help.split_once("Examples:\n").unwrap().1.lines();
+        let examples = lines.map_while(|line| line.strip_prefix("  lseq ")?.split("  ").next());
+        let local: Vec<_> = examples.filter(|line| !line.contains("://")).collect();
+        assert!(!local.is_empty(), "{help}");
+        for example in local {
+            env.ok(&example.split(' ').collect::<Vec<_>>());
+        }
+    }
+}
+
+#[test]
 fn completions() {
     for shell in ["bash", "elvish", "fish", "powershell", "zsh"] {
         assert!(TestEnv::bare().ok(&["completions", shell]).contains("fail-above"), "{shell}");

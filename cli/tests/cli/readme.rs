@@ -32,7 +32,7 @@ fn run(env: &TestEnv, block: &str) {
 #[test]
 fn local_examples_work_without_a_server() {
     let local: Vec<_> = blocks().filter(|block| *block != cluster_block()).collect();
-    assert_eq!(local.len(), 2);
+    assert_eq!(local.len(), 3);
     for block in local {
         run(&TestEnv::bare(), block);
     }

@@ -113,6 +113,18 @@ fn example_file_starts_a_server() {
 }
 
 #[test]
+fn misspelling_of_any_documented_variable_is_reported() {
+    let run = |name: &str| TestEnv::bare().with(name, "x").run(&["man", "list"]);
+    let names = CONFIGURATION.split('`').filter(|word| word.starts_with("LSEQ_"));
+    for name in names.filter(|name| *name != "LSEQ_FENCING_TOKEN") {
+        assert!(run(&format!("{name}S")).contains(&format!("did you mean {name}?")), "{name}");
+    }
+    for name in ["LSEQ_STORE", "LSEQ_PORT", "LSEQ_SERVICE_HOST", "LSEQ_URLS"] {
+        assert!(!run(name).contains("did you mean"), "{name}");
+    }
+}
+
+#[test]
 fn variables_and_exit_codes_match_the_help() {
     let help = render(&TestEnv::bare(), &["lseq"]);
     let words = help.split(|c: char| !c.is_ascii_uppercase() && c != '_');
