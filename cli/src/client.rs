@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
+use lamport_seq::__private::Declaration;
 use lamport_seq::store::cql::{CqlOptions, CqlStore};
 use lamport_seq::{Catalog, Definition, Error, SequenceName, StoreHandle};
 use tokio::runtime::{Builder, Runtime};
@@ -78,21 +79,18 @@ pub(crate) struct Client {
     pub(crate) store: StoreHandle,
     settings: Settings,
     runner: Arc<Runner>,
-    /// Whether the command has waited for a skip, which must not use up its timeout.
-    was_delayed: bool,
 }
 
 impl Client {
     /// Connects on `runner`. With `create`, a missing SQLite file is created.
     pub(crate) fn on(runner: Runner, settings: Settings, create: bool) -> anyhow::Result<Self> {
         let store = store(&runner, &settings, create)?;
-        Ok(Self { store, settings, runner: runner.into(), was_delayed: false })
+        Ok(Self { store, settings, runner: runner.into() })
     }
 
     /// Waits until the store's sequences have skipped ahead, if a crash has made that necessary.
-    pub(crate) fn after_skip(mut self) -> Result<Self, Error> {
-        self.was_delayed = !self.wait(self.catalog().await_skip())?.is_zero();
-        Ok(self)
+    pub(crate) fn after_skip(self) -> Result<Self, Error> {
+        self.wait(self.catalog().await_skip()).map(|_| self)
     }
 
     /// Returns a connection that outlives this client.
@@ -107,7 +105,9 @@ impl Client {
 
     /// Returns the time left for the first request after connecting.
     pub(crate) fn remaining(&self) -> Duration {
-        if self.was_delayed { self.timeout() } else { self.runner.remaining() }
+        // Waiting for a skip or for the cluster's disks must not use up the timeout.
+        let skips = matches!(self.store.declaration(), Declaration::Skip { .. });
+        if skips { self.timeout() } else { self.runner.remaining() }
     }
 
     pub(crate) fn wait<F: IntoFuture>(&self, future: F) -> F::Output {

@@ -11,6 +11,9 @@ impl Catalog {
         let (locations, random) = (self.store.locations(), self.begin().await?.0.attempt()?);
         if matches!(declaration, Declaration::Skip { .. }) {
             self.retry(|until| Box::pin(self.store.check_nodes(until))).await?;
+        } else {
+            // S25: no client skips from now on, so the IDs so far must not depend on a skip.
+            self.leave(self.enter_if_declared().await?, Vec::new()).await?;
         }
         let is_new =
             self.retry(|until| Box::pin(locations.declare(declaration, random, until))).await?;

@@ -126,13 +126,16 @@ impl Catalog {
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
-        self.run(name, |operation| async move {
+        let create = self.run(name, |operation| async move {
             match operation.create(operation.protocol.new_row(definition)?).await? {
                 (row, true) => Ok(SequenceInfo::new(operation.protocol.name().clone(), &row)),
                 (_, false) => Err(operation.exists()),
             }
-        })
-        .await
+        });
+        let info = create.await?;
+        self.cover(self.enter().await.map_err(Error::after_change)?, &info.name)
+            .await
+            .map(|()| info)
     }
 
     /// Creates a sequence unless an identical one exists. Returns whether this call created it.
@@ -145,7 +148,8 @@ impl Catalog {
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
-        self.run(name, |operation| async move {
+        let name = name.try_into().map_err(Into::into)?;
+        let create = self.run(&name, |operation| async move {
             let (row, is_new) = operation.create(operation.protocol.new_row(definition)?).await?;
             operation.check_ordinary(row.created)?;
             if is_new || row.satisfies(&definition) {
@@ -153,8 +157,9 @@ impl Catalog {
             }
             let (sequence, found) = (operation.protocol.name().clone(), row.definition());
             Err(Error::DefinitionMismatch { sequence, expected: definition, found })
-        })
-        .await
+        });
+        let is_new = create.await?;
+        self.cover(self.enter().await.map_err(Error::after_change)?, &name).await.map(|()| is_new)
     }
 
     /// Returns the state of a sequence, even a dropped one, after comparing its row with its
@@ -262,10 +267,7 @@ impl Catalog {
             Ok(advanced)
         });
         let advanced = run.await?;
-        if let Some((ticket, _)) = entered {
-            self.cover(ticket, &name).await?;
-        }
-        Ok(advanced)
+        self.cover(entered, &name).await.map(|()| advanced)
     }
 
     /// Fails unless clients would accept the sequence after `advance`. Repeats a drop that the row
@@ -311,7 +313,12 @@ impl Catalog {
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
-        self.run(name, |operation| async move { operation.alter(min_value, max_value).await }).await
+        let name = name.try_into().map_err(Into::into)?;
+        let entered = self.enter_if_declared().await?;
+        let alter =
+            |operation: Operation| async move { operation.alter(min_value, max_value).await };
+        let definition = self.run(name, alter).await?;
+        self.leave(entered, Vec::new()).await.map(|()| definition)
     }
 
     /// Drops a sequence, so that further reservations fail. Its row is kept to prevent its IDs from
@@ -334,8 +341,12 @@ impl Catalog {
         // S25: the final value must cover the IDs that a crash has lost.
         let entered = self.enter().await?;
         let retire = |operation| async move { catalog.retire(&operation, Uuid::nil()).await };
-        let dropped = self.run(name, retire).await?;
-        self.leave(entered).await.map(|()| dropped)
+        let dropped = self.run(name, retire).await;
+        // An earlier drop may have been interrupted while it waited.
+        if dropped.as_ref().err().is_none_or(Error::is_dropped) {
+            self.leave(entered, Vec::new()).await?;
+        }
+        dropped
     }
 
     /// Returns the first failure of this catalog or its clones to notify

@@ -8,7 +8,8 @@ use tokio::time::Instant;
 use super::{CONCURRENT_READS, Catalog};
 use crate::error::Error;
 use crate::evidence::Ticket;
-use crate::store::{StoreError, StoreErrorKind};
+use crate::runtime;
+use crate::store::{Row, StoreError, StoreErrorKind};
 use crate::values::SequenceName;
 
 impl Catalog {
@@ -52,24 +53,58 @@ impl Catalog {
         Ok(None)
     }
 
+    /// Like [`enter`](Self::enter), for an operation that works without a registered independent
+    /// store.
+    pub(crate) async fn enter_if_declared(&self) -> Result<Option<(Ticket, Duration)>, Error> {
+        match self.enter().await {
+            Err(Error::Refused { .. }) if !self.store.guard().is_declared() => Ok(None),
+            entered => entered,
+        }
+    }
+
     /// S33: waits until the changes since [`enter`](Self::enter) are on disk, if the store skips.
-    pub(crate) async fn leave(&self, entered: Option<(Ticket, Duration)>) -> Result<(), Error> {
+    /// The clients of `names` then need not wait again.
+    pub(crate) async fn leave(
+        &self,
+        entered: Option<(Ticket, Duration)>,
+        names: Vec<SequenceName>,
+    ) -> Result<(), Error> {
         match entered.filter(|_| !self.store.guard().max_wait().is_zero()) {
-            Some((ticket, _)) => self.await_disk(ticket, Vec::new()).await,
+            Some((ticket, _)) => self.await_disk(ticket, names).await.map_err(Error::after_change),
             None => Ok(()),
         }
     }
 
-    /// S33: waits until a skip would pass the value that an operator has given to a sequence.
-    pub(super) async fn cover(&self, ticket: Ticket, name: &SequenceName) -> Result<(), Error> {
+    /// S33: waits until a skip would find the sequence, and pass the value that it has now.
+    pub(super) async fn cover(
+        &self,
+        entered: Option<(Ticket, Duration)>,
+        name: &SequenceName,
+    ) -> Result<(), Error> {
+        let Some((ticket, _)) = entered else { return Ok(()) };
         let row = self.retry(|until| self.store.store().read(name, until)).await;
+        let row = row.map_err(Error::after_change)?.ok_or_else(|| self.not_on_disk())?;
+        self.await_creation(ticket, name, row).await?;
         let guard = self.store.guard();
-        match row.map_err(Error::after_change)? {
-            Some(row) if guard.cover(ticket, name, &row).await && !guard.is_outdated(ticket) => {
-                Ok(())
-            }
-            _ => Err(self.not_on_disk()),
-        }
+        let is_covered = guard.cover(ticket, name, &row).await && !guard.is_outdated(ticket);
+        if is_covered { Ok(()) } else { Err(self.not_on_disk()) }
+    }
+
+    /// S33: waits until the creation or revival of `row` is on disk. The wait has a task of its own,
+    /// so that callers with a shorter timeout do not start it over forever.
+    pub(crate) async fn await_creation(
+        &self,
+        ticket: Ticket,
+        name: &SequenceName,
+        row: Row,
+    ) -> Result<(), Error> {
+        let (catalog, name) = (self.clone(), name.clone());
+        let deadline = Instant::now() + self.timeout + self.store.guard().max_wait();
+        let wait = async move {
+            let is_on_disk = catalog.store.guard().await_creation(ticket, &name, &row).await;
+            if is_on_disk { Ok(()) } else { Err(catalog.not_on_disk()) }
+        };
+        runtime::detached(self.store.location_arc(), deadline, wait).await
     }
 
     /// Waits until the writes so far are on disk, and records that for these sequences (S33).
@@ -86,7 +121,7 @@ impl Catalog {
             match self.retry(|until| self.store.store().read(&name, until)).await {
                 Err(error) if error.is_retryable() => Err(error),
                 // A row that cannot be used needs no checkpoint.
-                row => Ok(row.ok().flatten().map(|row| (name, row.timestamp.value))),
+                row => Ok(row.ok().flatten().map(|row| (name, row))),
             }
         });
         let rows: Vec<_> = reads.buffered(CONCURRENT_READS).try_collect().await?;
@@ -94,7 +129,7 @@ impl Catalog {
         if guard.await_disk(ticket, &rows).await { Ok(()) } else { Err(self.not_on_disk()) }
     }
 
-    fn not_on_disk(&self) -> Error {
+    pub(crate) fn not_on_disk(&self) -> Error {
         let reason = "the cluster may have crashed before the change reached its disks";
         let source = StoreError::new(StoreErrorKind::Unknown, reason);
         Error::Unknown { location: self.store.location_arc().clone(), source }

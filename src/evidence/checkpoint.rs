@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::guard::{Guard, POLL_INTERVAL, POLL_TIMEOUT, Ticket, View};
-use super::journal::{Checkpoint, Kind};
+use super::journal::{Checkpoint, Kind, name_of};
 use crate::store::Row;
 use crate::values::SequenceName;
 
@@ -35,21 +35,22 @@ impl Checkpoint {
 }
 
 impl Guard {
-    /// Waits until the creation of an unused `row` is on disk. A crash could otherwise lose the
-    /// whole sequence, and it would be created again from its start.
-    pub(crate) async fn await_creation(&self, name: &SequenceName, row: &Row) {
-        let is_exposed = row.timestamp.node.is_nil() && !self.max_wait().is_zero();
-        let written = row.written.and_then(|times| times.value_us).filter(|_| is_exposed);
-        let Some((written, view)) = written.zip(self.last_view()) else { return };
-        let age = u64::try_from(view.time - VIEW_AGE - written / 1_000_000).unwrap_or(0);
-        let left = view.sync_time.saturating_sub(Duration::from_secs(age));
-        if !left.is_zero() {
-            tracing::warn!(
-                target: "lamport_seq::watermarks", sequence = %name,
-                "waiting until the new sequence is on the cluster's disks"
-            );
-            sleep(left).await;
+    /// Waits until the creation or revival of `row` is on disk, which any checkpoint of it shows. A
+    /// crash could otherwise leave no row to skip. Fails like [`await_disk`](Self::await_disk).
+    pub(crate) async fn await_creation(
+        &self,
+        ticket: Ticket,
+        name: &SequenceName,
+        row: &Row,
+    ) -> bool {
+        if self.max_wait().is_zero() || self.read_checkpoint(name, row).await.is_some() {
+            return true;
         }
+        tracing::warn!(
+            target: "lamport_seq::watermarks", sequence = %name,
+            "waiting until the new sequence is on the cluster's disks"
+        );
+        self.await_disk(ticket, &[(name.clone(), *row)]).await
     }
 
     /// Waits until a skip would pass the confirmed `row`. Returns `false` if a crash may have lost
@@ -66,20 +67,18 @@ impl Guard {
         let (confirmed, end) = (self.clock.elapsed(), Instant::now() + self.max_wait());
         let mut is_logged = false;
         while Instant::now() < end && !self.is_outdated(ticket) {
-            // Without the entry, the client only waits longer.
-            let journal = self.locations.journal(Instant::now() + POLL_TIMEOUT);
-            let entry = journal.read(Kind::Checkpoint, name).await.ok().flatten();
+            let checkpoint = self.read_checkpoint(name, row).await;
             if let Some(view) = self.view(ticket) {
                 let (found, is_renewed) =
-                    entry.map_or((synced, false), |it| Checkpoint::decode(it).on_disk(&view));
+                    checkpoint.map_or((synced, false), |it| it.on_disk(&view));
                 if view.is_synced(confirmed) {
                     synced = value;
-                    self.save_checkpoint(name, synced, value, &view).await;
+                    self.save_checkpoint(name, row, synced, &view).await;
                 } else if is_behind(&found) {
                     synced = definition.furthest(synced, found);
                 }
                 if !is_renewed && beyond(synced) > RENEWAL_IDS {
-                    self.save_checkpoint(name, synced, value, &view).await;
+                    self.save_checkpoint(name, row, synced, &view).await;
                 }
                 self.set_synced(name, synced);
             }
@@ -97,15 +96,15 @@ impl Guard {
         false
     }
 
-    /// Waits until the writes so far are on disk, and records that for the values in `rows`.
+    /// Waits until the writes so far are on disk, and records that for `rows`.
     /// Returns `false` after a possible loss, or if the nodes do not rule one out in time.
-    pub(crate) async fn await_disk(&self, ticket: Ticket, rows: &[(SequenceName, i64)]) -> bool {
+    pub(crate) async fn await_disk(&self, ticket: Ticket, rows: &[(SequenceName, Row)]) -> bool {
         let written = self.clock.elapsed();
         let end = Instant::now() + self.sync_timeout();
         while Instant::now() < end && !self.is_outdated(ticket) {
             if let Some(view) = self.view(ticket).filter(|view| view.is_synced(written)) {
-                for (name, value) in rows {
-                    self.save_checkpoint(name, *value, *value, &view).await;
+                for (name, row) in rows {
+                    self.save_checkpoint(name, row, row.timestamp.value, &view).await;
                 }
                 return !self.is_outdated(ticket);
             }
@@ -114,11 +113,22 @@ impl Guard {
         false
     }
 
-    async fn save_checkpoint(&self, name: &SequenceName, synced: i64, pending: i64, view: &View) {
-        let entry = Checkpoint { synced, pending, time: view.time }.encode();
+    /// Returns `None` after a failure too, because the client then only waits longer.
+    async fn read_checkpoint(&self, name: &SequenceName, row: &Row) -> Option<Checkpoint> {
         let journal = self.locations.journal(Instant::now() + POLL_TIMEOUT);
-        if let Err(error) = journal.write(Kind::Checkpoint, name, entry).await {
+        journal.read(Kind::Checkpoint, &entry_name(name, row)).await.ok()?.map(Checkpoint::decode)
+    }
+
+    async fn save_checkpoint(&self, name: &SequenceName, row: &Row, synced: i64, view: &View) {
+        let entry = Checkpoint { synced, pending: row.timestamp.value, time: view.time }.encode();
+        let journal = self.locations.journal(Instant::now() + POLL_TIMEOUT);
+        if let Err(error) = journal.write(Kind::Checkpoint, &entry_name(name, row), entry).await {
             tracing::debug!(%error, sequence = %name, "cannot record what is on disk");
         }
     }
+}
+
+/// Names a checkpoint after the row's identity, which a revival changes. An adopted row has none.
+fn entry_name(name: &SequenceName, row: &Row) -> SequenceName {
+    row.created.map_or_else(|| name.clone(), name_of)
 }

@@ -265,10 +265,6 @@ impl Guard {
         if may_wait { self.sync_timeout() } else { Duration::ZERO }
     }
 
-    pub(super) fn last_view(&self) -> Option<View> {
-        self.lock().view
-    }
-
     pub(super) fn synced(&self, name: &SequenceName) -> Option<i64> {
         self.lock().synced.get(name).copied()
     }

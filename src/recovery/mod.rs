@@ -51,7 +51,7 @@ use crate::catalog::{Advance, Catalog};
 use crate::error::Error;
 use crate::evidence::Kind;
 use crate::store::{NoticeKind, Row};
-use crate::values::{InvalidName, SequenceName};
+use crate::values::{Definition, InvalidName, SequenceName};
 
 impl Catalog {
     /// Asks each [`Follower`](crate::Follower) of the store to check a sequence, and to publish
@@ -142,7 +142,7 @@ impl Catalog {
             catalog.advance(name, above(value).recreate(definition)).await?;
         }
         if !definition.widens_to(&stored) {
-            catalog.alter(name, Some(definition.min_value()), Some(definition.max_value())).await?;
+            catalog.restore_bounds(name, definition).await?;
         }
         let expected = plan.evidence.row.filter(|_| plan.is_conditional).map(|row| row.timestamp);
         catalog.advance(name, Advance { expected, ..above(value) }).await?;
@@ -150,6 +150,16 @@ impl Catalog {
         catalog.raise_to(name, catalog.read_row(name).await?.0).await?;
         catalog.store.flush_records(self.timeout).await;
         Ok(())
+    }
+
+    /// Widens a sequence without waiting for a skip, of which this recovery may be a part.
+    async fn restore_bounds(
+        &self,
+        name: &SequenceName,
+        to: Definition,
+    ) -> Result<Definition, Error> {
+        let (min, max) = (Some(to.min_value()), Some(to.max_value()));
+        self.run(name, |operation| async move { operation.alter(min, max).await }).await
     }
 
     /// Copies the journal's entries, and the watermarks that contradict a plan's row, to every

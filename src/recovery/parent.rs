@@ -93,8 +93,7 @@ impl Catalog {
             if row.retired && !is_renewed {
                 self.advance_dropped(name, row, row.timestamp.value, definition).await?;
             } else {
-                self.alter(name, Some(definition.min_value()), Some(definition.max_value()))
-                    .await?;
+                self.restore_bounds(name, definition).await?;
             }
         }
         keys.notify().await;

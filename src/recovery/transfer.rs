@@ -96,6 +96,8 @@ impl<I: Input> Transfer<I> {
             target.set_entry(Kind::Move, &sequence.name, true, tag).await?;
             reserve_name(target, sequence).await?;
         }
+        // S33: a crash of the target must not let a client create these sequences from their start.
+        target.leave(in_target, Vec::new()).await?;
         let has_work = pending.clone().next().is_some();
         if let Some(first) = pending.clone().next()
             && !self.source.claim(tag).await?
@@ -118,7 +120,7 @@ impl<I: Input> Transfer<I> {
         if has_work {
             self.source.set_replaced(Some(tag)).await?;
         }
-        self.source.leave(in_source).await?;
+        self.source.leave(in_source, Vec::new()).await?;
         // Ordinary sequences come first, so that they do not wait for the keys.
         sequences.sort_by_key(|sequence| sequence.row.is_per_key());
         for sequence in &mut sequences {
@@ -133,7 +135,7 @@ impl<I: Input> Transfer<I> {
                 self.source.set_entry(Kind::Move, name, false, tag).await?;
             }
         }
-        target.leave(in_target).await?;
+        target.leave(in_target, sequences.iter().map(|it| it.name.clone()).collect()).await?;
         sequences.sort_by(|a, b| a.name.cmp(&b.name));
         self.sequences = sequences;
         let is_new = |name: &&SequenceName| self.sequences.iter().all(|it| it.name != **name);

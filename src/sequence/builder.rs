@@ -356,10 +356,16 @@ impl IntoFuture for SequenceBuilder {
             let (location, deadline) = (self.store.location_arc().clone(), deadline(self.timeout)?);
             // S25: until a skip is done, the row may be behind its watermarks.
             let catalog = Catalog { entropy: self.entropy.clone(), ..Catalog::new(&self.store) };
-            let deadline = deadline + catalog.timeout(self.timeout).await_skip().await?;
+            let catalog = catalog.timeout(self.timeout);
+            let entered = catalog.enter().await?;
+            let deadline = entered.map_or(deadline, |(_, delay)| deadline + delay);
             let sequence = runtime::detached(&location, deadline, self.open(deadline)).await?;
-            let (protocol, row) = (&sequence.generator.protocol, sequence.generator.known_row());
-            protocol.handle.guard().await_creation(protocol.name(), &row).await;
+            if let Some((ticket, _)) = entered {
+                let generator = &sequence.generator;
+                catalog
+                    .await_creation(ticket, generator.protocol.name(), generator.known_row())
+                    .await?;
+            }
             Ok(sequence)
         })
     }

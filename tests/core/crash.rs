@@ -5,10 +5,10 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use lamport_seq::__private::{BoxFuture, Declaration};
-use lamport_seq::recovery::{Recovery, RecoveryOptions};
+use lamport_seq::recovery::{Recovery, RecoveryOptions, Source};
 use lamport_seq::store::{
     DurableWatermark, NodeStatus, Nodes, Row, Store, StoreError, StoreErrorKind, StoreFuture,
-    WatermarkOptions, WatermarkStore, WriteTimes,
+    WatermarkOptions, WatermarkStore,
 };
 use lamport_seq::testing::{MemoryStore, SimulatedClock};
 use lamport_seq::{
@@ -17,7 +17,7 @@ use lamport_seq::{
 };
 use test_support::faulty::orders;
 use test_support::{Intercepted, Interceptor};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 use uuid::Uuid;
 
 const MINUTE: Duration = Duration::from_secs(60);
@@ -388,7 +388,7 @@ async fn s33_a_range_that_is_lost_during_the_wait_is_neither_issued_nor_trusted(
     site.restart();
     assert!(reserving.await.unwrap().unwrap_err().is_unknown());
     // A skip that leaves the checkpoint as it is, like that of an earlier release.
-    let (scope, name) = ("journal/checkpoints", orders());
+    let (scope, name) = ("journal/checkpoints", old.created.unwrap().to_string().parse().unwrap());
     let lost = site.table.read_watermarks(scope, &name, Instant::now() + MINUTE).await.unwrap()[0];
     let sequence = Sequence::open(&connect(&site), orders()).await.unwrap();
     site.table.clear_watermarks();
@@ -399,14 +399,71 @@ async fn s33_a_range_that_is_lost_during_the_wait_is_neither_issued_nor_trusted(
 }
 
 #[tokio::test(start_paused = true)]
-async fn s33_a_new_sequence_issues_no_id_until_it_is_on_disk() {
-    for (age, waits) in [(0, 1), (20, 0)] {
-        let site = declared().await;
-        let time = Some((site.now() - age) * 1_000_000);
-        let written = Some(WriteTimes { value_us: time, node_us: time });
-        site.set_back(Row { written, ..site.row().await });
-        assert_eq!(alloc(&site, 1).await, (1, waits));
+async fn s33_a_revived_sequence_issues_no_id_until_it_is_on_disk() {
+    let site = declared().await;
+    Catalog::new(&connect(&site)).drop(orders()).await.unwrap();
+    let (catalog, revive) = (Catalog::new(&connect(&site)), Advance::above(9));
+    let revival = catalog.advance(orders(), revive.recreate(Definition::default()));
+    timeout(Duration::from_secs(1), revival).await.unwrap_err();
+    assert_eq!(alloc(&site, 1).await, (10, 1));
+    assert_eq!(alloc(&site, 1).await, (11, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn s33_callers_with_a_short_timeout_get_a_new_sequence_in_the_end() {
+    let store = connect(&declared().await);
+    let open = || Sequence::open(&store, "new").create_if_missing(Definition::default());
+    for _ in 0..2 {
+        timeout(Duration::from_secs(10), open()).await.unwrap_err();
     }
+    timeout(Duration::from_secs(1), open()).await.unwrap().unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn s33_no_change_succeeds_before_it_is_on_disk() {
+    let catalog = Catalog::new(&connect(&declared().await));
+    let (bounded, began) = (Definition::builder().max_value(3).build().unwrap(), Instant::now());
+    let waits = || began.elapsed().as_secs() / SYNC_TIME.as_secs();
+    catalog.create("new", bounded).await.unwrap();
+    assert_eq!(waits(), 1);
+    catalog.create_if_missing("new", bounded).await.unwrap();
+    catalog.alter("new", None, Some(9)).await.unwrap();
+    assert_eq!(waits(), 2);
+    timeout(Duration::from_secs(1), catalog.drop("new")).await.unwrap_err();
+    assert_eq!(catalog.drop("new").await.unwrap_err().stop().unwrap().cause, StopCause::Retired);
+    assert_eq!(waits(), 3);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s33_a_recovery_succeeds_only_if_no_crash_has_undone_it() {
+    // The row moves after 5 s, and the wait for the disk begins after 10 s.
+    for crash in [None, Some(7), Some(14)] {
+        let site = declared().await;
+        let old = site.row().await;
+        let options = RecoveryOptions::default().complete(true).wait(Duration::from_secs(5));
+        let options = options.observed(Source::Operator, 20_000_000);
+        let mut recovery = Recovery::new(&Catalog::new(&connect(&site)), options).only([orders()]);
+        let lose = async {
+            let Some(seconds) = crash else { return };
+            sleep(Duration::from_secs(seconds)).await;
+            assert!(site.row().await.timestamp.value >= 20_000_000);
+            site.set_back(old);
+            site.restart();
+        };
+        let (result, ()) = tokio::join!(recovery.execute(), lose);
+        assert_eq!(result.is_ok(), crash.is_none(), "{crash:?}: {result:?}");
+        if crash.is_none() {
+            assert_eq!(alloc(&site, 1).await, (20_000_002, 0));
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn s32_a_due_skip_precedes_another_protection() {
+    let site = declared().await;
+    site.restart();
+    Catalog::new(&connect(&site)).declare(Declaration::None).await.unwrap();
+    assert_eq!(alloc(&site, 1).await, (1_000_001, 0));
 }
 
 #[tokio::test(start_paused = true)]

@@ -150,7 +150,13 @@ mod crashes {
 
     #[test]
     fn s33_commands_and_large_ranges_survive_power_losses_in_a_declared_store() {
-        let events = ["power loss", "command", "large range", "recovered automatically"];
+        let events = [
+            "power loss",
+            "command",
+            "large range",
+            "revived sequence used",
+            "recovered automatically",
+        ];
         assert_clean(Deployment::Declared, 6, &events);
     }
 

@@ -38,7 +38,7 @@ enum CaughtBy {
 }
 
 /// Each mutation is the patch `xtask/mutations/NAME.patch`.
-const MUTATIONS: [(&str, CaughtBy); 98] = [
+const MUTATIONS: [(&str, CaughtBy); 99] = [
     ("advance-moves-backward", CaughtBy::Simulation),
     ("canceled-block-reused", CaughtBy::Simulation),
     ("claim-drop-ignored", CaughtBy::ClaimSimulation),
@@ -49,6 +49,7 @@ const MUTATIONS: [(&str, CaughtBy); 98] = [
     ("claim-unconditional", CaughtBy::ClaimSimulation),
     ("conflict-claimed", CaughtBy::Simulation),
     ("crash-checkpoint-unsynced", CaughtBy::RuleTests),
+    ("crash-creation-unsynced", CaughtBy::CrashSimulation),
     ("crash-declaration-ignored", CaughtBy::RuleTests),
     ("crash-declaration-unsynced", CaughtBy::RuleTests),
     ("crash-drop-record-ignored", CaughtBy::CrashSimulation),

@@ -37,8 +37,14 @@ impl Args {
             let hint = "nothing was changed; choose another name, such as one with the date";
             return Err(Failure::refused(format!("{file} already exists")).hint(hint).into());
         }
-        let client = context.connect_existing()?;
-        let sequences = healthy_sequences(&client, Console(context.printer))?;
+        let client = context.connect_existing()?.after_skip()?;
+        let sequences = loop {
+            let sequences = healthy_sequences(&client, Console(context.printer))?;
+            // S25: a row that was read between a crash and its skip may be behind.
+            if client.wait(client.catalog().timeout(client.timeout()).await_skip())?.is_zero() {
+                break sequences;
+            }
+        };
         let write = |output: &mut dyn Write| write(&client, &sequences, context, output);
         if is_piped {
             write(&mut io::stdout().lock()).context("cannot write the backup")?;

@@ -38,7 +38,7 @@ impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let definition = self.definition.strict_if(self.per_key).build()?;
         let name = super::name(&self.name)?;
-        let client = context.connect_or_create()?;
+        let client = context.connect_or_create()?.after_skip()?;
         let catalog = client.catalog();
         // Read first, so that a failure leaves the store unchanged.
         let unusable =

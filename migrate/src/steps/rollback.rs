@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use lamport_seq::__private::Suggestion;
+use lamport_seq::__private::{Declaration, Suggestion};
 use lamport_seq::recovery::Observation;
 use lamport_seq::{Error as StoreError, SequenceInfo, SequenceName, StopCause, StoreHandle};
 
@@ -190,12 +190,20 @@ async fn roll_back_entry(
     Ok(Some(Returned { sequence: name.clone(), reserved, statements }))
 }
 
-/// Completes a drop that is recorded but not shown by the row, as after an interrupted run.
+/// Completes the drop of an interrupted run.
 async fn finish_drop(name: &SequenceName, sequences: &Sequences) -> Result<(), Problem> {
     let catalog = sequences.catalog();
     match catalog.get(name).await {
         Err(StoreError::Stopped(stop)) if stop.cause == StopCause::Retired => {
             catalog.drop(name).await.map(drop).map_err(|error| Problem::from_store(name, &error))
+        }
+        // S33: a repeated drop fails only once the first one is on disk.
+        Ok(info)
+            if info.retired
+                && matches!(sequences.store.declaration(), Declaration::Skip { .. }) =>
+        {
+            let error = catalog.drop(name).await.err().filter(|error| error.stop().is_none());
+            error.map_or(Ok(()), |error| Err(Problem::from_store(name, &error)))
         }
         // The next read reports any other error.
         _ => Ok(()),

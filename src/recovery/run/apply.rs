@@ -4,7 +4,7 @@ use super::candidate::Candidate;
 use super::{Input, Proposal, Recovery, Timeouts};
 use crate::catalog::Catalog;
 use crate::error::Error;
-use crate::recovery::{Action, Concern, Plan, transfer};
+use crate::recovery::{Action, Concern, Plan, Target, transfer};
 use crate::store::{NoticeKind, StoreErrorKind};
 
 impl<I: Input> Recovery<I> {
@@ -25,6 +25,7 @@ impl<I: Input> Recovery<I> {
             self.wait_for_servers().await;
         }
         self.check_plans()?;
+        self.await_disk().await?;
         let is_outdated = |plan: &&Plan| plan.evidence.was_moved && plan.action == Action::Advance;
         if let Some(plan) = self.plans().flat_map(|(_, plan)| plan).find(is_outdated) {
             return Err(transfer::behind_source(&plan.evidence.name));
@@ -38,6 +39,39 @@ impl<I: Input> Recovery<I> {
         if self.has_loss() && self.omitted().next().is_none() {
             // These hosts must not count in the next recovery.
             self.close_hosts().await?;
+        }
+        Ok(())
+    }
+
+    /// S33: waits until the recovery is on disk, if the store skips. A skip would hide a restore, so
+    /// one that is due runs only now, and the rows must then show that no crash has undone the work.
+    async fn await_disk(&mut self) -> Result<(), Error> {
+        let catalog = self.catalog.for_recovery();
+        let entered = match catalog.enter_if_declared().await {
+            Err(_) if self.options.ignore_unreadable && !catalog.store.guard().is_declared() => {
+                None
+            }
+            entered => entered.map_err(Error::after_change)?,
+        };
+        if entered.is_none() {
+            return Ok(());
+        }
+        let plans = self.plans().flat_map(|(_, plan)| plan);
+        let plans: Vec<_> = plans.filter(|plan| plan.action != Action::Skip).collect();
+        catalog.leave(entered, plans.iter().map(|it| it.evidence.name.clone()).collect()).await?;
+        for plan in plans {
+            let Some(Target { value, definition, .. }) = plan.target else { continue };
+            let is_kept = match catalog.get(&plan.evidence.name).await {
+                Ok(found) => {
+                    found.retired == plan.stays_dropped
+                        && !definition.is_beyond(value, found.timestamp.value)
+                }
+                Err(Error::NotFound { .. }) => false,
+                Err(error) => return Err(error.after_change()),
+            };
+            if !is_kept {
+                return Err(catalog.not_on_disk());
+            }
         }
         Ok(())
     }

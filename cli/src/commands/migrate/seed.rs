@@ -41,7 +41,7 @@ impl Args {
         let (mut plan, mut source, runner) = self.plan.open(context)?;
         // A seeded plan must use its existing store.
         let may_create = self.execute && !plan.is_seeded();
-        let client = Client::on(runner, context.settings()?, may_create)?;
+        let client = Client::on(runner, context.settings()?, may_create)?.after_skip()?;
         let options = Seed { execute: self.execute, adopt: self.adopt, recreate: self.recreate };
         let report = client.wait(seed(&mut plan, &mut source, &client.store, options))?;
         let mut outcome = Outcome::new(context, self.execute);

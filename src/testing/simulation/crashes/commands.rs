@@ -2,12 +2,15 @@
 
 use std::sync::Arc;
 
-use tokio::time::{Instant, sleep};
+use futures_util::future::join;
+use tokio::time::{Instant, sleep, timeout};
 
 use super::server::{RECOVERY_TIME, connect};
-use super::{BULK, Scenario};
+use super::{BULK, REVIVED, Scenario};
+use crate::catalog::Advance;
 use crate::error::Error;
 use crate::sequence::Sequence;
+use crate::values::Definition;
 
 /// Runs commands until the faults have ended, and then until one succeeds.
 pub(super) async fn repeat(scenario: Arc<Scenario>, name: &'static str) {
@@ -26,6 +29,28 @@ pub(super) async fn repeat(scenario: Arc<Scenario>, name: &'static str) {
                 return monitor.report(format!("no command can use {name}: {error}"));
             }
             Err(_) => sleep(rng.millis(500..=1_500)).await,
+        }
+    }
+}
+
+/// Creates, drops and revives a sequence until the faults have ended, while commands use it. The
+/// operator often does not wait for the result.
+pub(super) async fn drop_and_revive(scenario: Arc<Scenario>) {
+    let Scenario { rng, monitor, .. } = &*scenario;
+    while !monitor.is_healed() {
+        sleep(rng.millis(0..=20_000)).await;
+        let (catalog, advance) =
+            (scenario.catalog(), Advance::above(1).recreate(Definition::default()));
+        let revived = timeout(rng.millis(500..=20_000), catalog.advance(REVIVED, advance));
+        let used = async {
+            sleep(rng.millis(500..=2_000)).await;
+            allocate(&scenario, REVIVED).await
+        };
+        if join(revived, used).await.1.is_ok() {
+            scenario.count("revived sequence used");
+        }
+        if rng.happens(500) {
+            drop(scenario.catalog().drop(REVIVED).await);
         }
     }
 }

@@ -44,6 +44,8 @@ const BOUNDED: &str = "seats";
 const DROPPED: &str = "retired";
 /// Issues large ranges to commands, if the store declares skipping.
 const BULK: &str = "imports";
+/// Is created, dropped and revived during the faults, if the store declares skipping.
+const REVIVED: &str = "drafts";
 
 /// The cluster's settings and the faults that it suffers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -115,6 +117,7 @@ async fn simulate(deployment: Deployment, seed: u64) -> Run {
         for name in [BUFFERED, BULK, BULK] {
             jobs.spawn(commands::repeat(scenario.clone(), name));
         }
+        jobs.spawn(commands::drop_and_revive(scenario.clone()));
         sleep(scenario.rng.millis(0..=20_000)).await;
     } else {
         // The sequences and the first record of the start times must reach the disks.
