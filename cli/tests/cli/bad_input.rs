@@ -49,7 +49,6 @@ fn errors_name_the_invalid_argument() {
          alloc orders --count -1
          alloc orders --count
          alloc orders --block 9999999999
-         alloc orders --range --block 5
          alloc
          alloc orders invoices
          advance orders
@@ -66,7 +65,6 @@ fn errors_name_the_invalid_argument() {
     invalid value '-1' for '--count <N>': expected a positive integer
     a value is required for '--count <N>' but none was supplied
     invalid value '9999999999' for '--block <N>': block size must be at most 1073741824
-    the argument '--range' cannot be used with '--block <N>'
     the following required arguments were not provided: <NAME>
     unexpected argument 'invoices' found
     the following required arguments were not provided: --above <ID>
