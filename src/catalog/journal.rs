@@ -1,8 +1,5 @@
 //! Requests to the journal, retried until the catalog's timeout.
 
-// Without this feature, no recovery or move writes entries.
-#![cfg_attr(not(feature = "sqlite"), allow(dead_code))]
-
 use std::collections::BTreeMap;
 
 use uuid::Uuid;

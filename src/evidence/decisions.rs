@@ -57,7 +57,6 @@ impl Decisions {
     }
 
     /// Returns whether the journal shows neither a drop nor a revival.
-    #[cfg(feature = "sqlite")]
     pub(crate) fn was_never_dropped(&self) -> bool {
         self.drop.is_none()
     }
@@ -78,19 +77,16 @@ impl Decisions {
     }
 
     /// Returns whether an operator dropped the sequence just as a move began.
-    #[cfg(feature = "sqlite")]
     pub(crate) fn was_dropped_before_move(&self) -> bool {
         self.drop().zip(self.target()).is_some_and(|(drop, target)| drop.tag != target)
     }
 
     /// Returns the latest entry of a recovery that the sequence needed a margin in.
-    #[cfg(feature = "sqlite")]
     pub(crate) fn margin(&self) -> Option<Entry> {
         self.margin.map(|found| found.entry)
     }
 
     /// Returns whether a recovery has finished, but the store lacks the entry that says so.
-    #[cfg(feature = "sqlite")]
     pub(crate) fn has_unpublished_recovery(&self) -> bool {
         self.margin.is_some_and(|found| !found.entry.is_open && !found.is_in_store)
     }

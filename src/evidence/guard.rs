@@ -3,9 +3,6 @@
 //! The guard watches the nodes itself. A reservation asks it for a ticket, and automatic recovery
 //! asks it for the losses and reports the sequences that it has dealt with.
 
-// Without this feature, nothing enables a guard.
-#![cfg_attr(not(feature = "sqlite"), allow(dead_code))]
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
@@ -238,12 +235,6 @@ impl Guard {
     }
 
     fn check_view(&self, state: &State) -> Result<View, StoreError> {
-        if cfg!(not(feature = "sqlite")) {
-            return Err(refused(
-                "the store requires its clients to skip ahead after a crash, and this build cannot",
-                "enable the `sqlite` feature of the lamport-seq crate",
-            ));
-        }
         let is_recent =
             |view: &View| self.clock.elapsed().saturating_sub(view.requested) < MIN_RESTART;
         match (&state.refusal, state.view.filter(is_recent)) {

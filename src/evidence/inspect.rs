@@ -13,7 +13,6 @@ use crate::store::StoreError;
 use crate::values::SequenceName;
 
 /// The place in which one location keeps the keys of one sequence and store instance.
-#[cfg(feature = "sqlite")]
 pub(crate) struct KeySource {
     pub(crate) origin: WatermarkOrigin,
     pub(crate) store: std::sync::Arc<dyn crate::store::WatermarkStore>,
@@ -128,7 +127,6 @@ impl Locations {
     }
 
     /// Returns where the keys of `parent` are kept for each of `instances`.
-    #[cfg(feature = "sqlite")]
     pub(crate) async fn key_sources(
         &self,
         parent: &SequenceName,

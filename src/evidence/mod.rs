@@ -27,12 +27,9 @@ pub(crate) use self::decisions::Decisions;
 pub(crate) use self::declaration::DECLARATION_LIFETIME;
 pub use self::declaration::Declaration;
 pub(crate) use self::guard::{Guard, MIN_RESTART, Ticket};
-#[cfg(feature = "sqlite")]
 pub(crate) use self::guard::{Losses, Method, TICK};
-#[cfg(feature = "sqlite")]
 pub(crate) use self::inspect::KeySource;
 pub(crate) use self::instances::Instances;
-#[cfg(feature = "sqlite")]
 pub(crate) use self::journal::name_of;
 pub(crate) use self::journal::{Entry, Journal, Kind};
 pub(crate) use self::locations::{Locations, Urgency};

@@ -46,7 +46,6 @@ impl Locations {
 
     /// Registers the independent store under `tag` with this client's scope, unless it is
     /// registered. Fails if another is.
-    #[cfg(feature = "sqlite")]
     pub(crate) async fn register_with_scope(
         &self,
         tag: Uuid,

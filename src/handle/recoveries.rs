@@ -1,8 +1,5 @@
 //! The sequences of a store handle that wait for automatic recovery, and those that it has moved.
 
-// Without this feature, nothing recovers automatically.
-#![cfg_attr(not(feature = "sqlite"), allow(dead_code))]
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

@@ -1,8 +1,5 @@
 //! The task that recovers for a store handle, and ends with the handle's last clone.
 
-// Without this feature, nothing recovers automatically.
-#![cfg_attr(not(feature = "sqlite"), allow(dead_code, unused_variables))]
-
 use std::sync::{Arc, Mutex};
 
 use futures_util::future::select;
@@ -25,7 +22,6 @@ impl Task {
 impl StoreHandle {
     /// Returns the guard, and makes it watch the nodes if the store requires that (S32).
     pub(crate) fn active_guard(&self, entropy: &Arc<dyn Entropy>) -> &Guard {
-        #[cfg(feature = "sqlite")]
         if self.guard().is_declared() {
             self.start_recovery(entropy);
         }

@@ -77,7 +77,6 @@ pub(crate) use self::create::creation_grace;
 pub(crate) use self::keys::Parent;
 use self::pending::Pending;
 pub use self::protection::Follower;
-#[cfg(feature = "sqlite")]
 pub(crate) use self::protection::resume_recovered;
 pub(crate) use self::protection::{Position, escalated};
 use self::protection::{Protection, Purpose};

@@ -23,7 +23,6 @@ impl Catalog {
 
     /// Gives every location the evidence of a dropped sequence. No reservation does that, so a new
     /// independent store would otherwise never learn of it.
-    #[cfg(feature = "sqlite")]
     pub(super) async fn spread_drop(&self, plan: &Plan) -> Result<(), Error> {
         let (catalog, evidence) = (self.for_recovery(), &plan.evidence);
         catalog.raise_to(&evidence.name, evidence.row).await?;

@@ -1,32 +1,24 @@
 //! Recovery of sequences after a crash, a restore or the loss of a store.
 //!
 //! A `Recovery` compares every row with the surviving evidence of reserved IDs, and moves the rows
-//! past that evidence. It requires the `sqlite` feature. See `docs/guides/recovery.md` for the
-//! procedures.
+//! past that evidence. See `docs/guides/recovery.md` for the procedures.
 
-#[cfg(feature = "sqlite")]
 mod automatic;
-#[cfg(feature = "sqlite")]
 mod claim;
 mod concern;
 mod dropped;
 mod evidence;
-#[cfg(feature = "sqlite")]
 mod heartbeat;
 mod inventory;
 mod key_report;
-#[cfg(feature = "sqlite")]
 mod keys;
 mod options;
 mod parent;
 mod plan;
-#[cfg(feature = "sqlite")]
 mod reconcile;
 mod records;
-#[cfg(feature = "sqlite")]
 mod run;
 mod source;
-#[cfg(feature = "sqlite")]
 mod transfer;
 
 pub use self::concern::Concern;
@@ -34,17 +26,13 @@ pub use self::evidence::Evidence;
 #[doc(hidden)]
 pub use self::inventory::Inventory;
 pub use self::key_report::{KeyChange, KeyReport};
-#[cfg(feature = "sqlite")]
 pub use self::keys::{KeyAdvance, KeyRecovery, KeyValues};
 pub use self::options::{RecoveryOptions, SavedSequence};
 pub use self::plan::{Action, Plan, Target};
-#[cfg(feature = "sqlite")]
 pub use self::run::Recovery;
-#[cfg(feature = "sqlite")]
 #[doc(hidden)]
 pub use self::run::{Host, Input};
 pub use self::source::{Observation, Source, Unreadable};
-#[cfg(feature = "sqlite")]
 #[doc(hidden)]
 pub use self::transfer::{Transfer, Transferred};
 use crate::catalog::{Advance, Catalog};

@@ -157,7 +157,6 @@ impl Plan {
     }
 
     /// Turns the warnings that match into blockers.
-    #[cfg(feature = "sqlite")]
     pub(super) fn block_on(&mut self, is_blocker: impl Fn(&Concern) -> bool) {
         self.blockers.extend(self.warnings.extract_if(.., |concern| is_blocker(concern)));
         if !self.blockers.is_empty() {

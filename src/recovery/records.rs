@@ -65,7 +65,6 @@ impl RecordSearch<'_> {
     }
 }
 
-#[cfg(feature = "sqlite")]
 impl super::Catalog {
     /// Returns up to `limit` records from each of the last two days on which a sequence was used.
     pub(super) async fn recent_records(

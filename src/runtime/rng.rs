@@ -48,7 +48,6 @@ impl Tag {
     }
 
     /// Returns the tag of an automatic recovery from a loss before this Unix time (S25).
-    #[cfg(feature = "sqlite")]
     pub(crate) fn of_recovery(time: i64) -> Self {
         let mut tag = [0; 6];
         tag[..2].copy_from_slice(&RECOVERY_PREFIX);

@@ -77,13 +77,13 @@ impl MemoryStore {
     }
 
     /// Copies all tables.
-    #[cfg(all(feature = "history", feature = "sqlite"))]
+    #[cfg(feature = "history")]
     pub(super) fn backup(&self) -> Tables {
         self.lock().clone()
     }
 
     /// Replaces all tables with a [`backup`](Self::backup).
-    #[cfg(all(feature = "history", feature = "sqlite"))]
+    #[cfg(feature = "history")]
     pub(super) fn restore(&self, tables: Tables) {
         *self.lock() = tables;
     }

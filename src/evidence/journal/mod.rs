@@ -3,9 +3,6 @@
 //! An entry is stored as a watermark, in the same locations, and only moves forward. It therefore
 //! survives whatever a watermark survives, and applies to the same store instances.
 
-// Without this feature, no recovery or move writes entries.
-#![cfg_attr(not(feature = "sqlite"), allow(dead_code))]
-
 mod entry;
 
 use std::collections::BTreeMap;

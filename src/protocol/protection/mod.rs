@@ -18,7 +18,6 @@ use futures_util::future::try_join;
 use tokio::time::Instant;
 
 pub use self::follow::Follower;
-#[cfg(feature = "sqlite")]
 pub(crate) use self::follow::resume_recovered;
 pub(crate) use self::lost_keys::escalated;
 pub(crate) use self::position::Position;

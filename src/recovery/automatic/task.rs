@@ -24,8 +24,7 @@ impl Follower {
     /// conditions.
     ///
     /// Call this before opening sequences. The recovery runs in a task of its own until the
-    /// follower is dropped, and reservations through this handle can fail after that. Requires the
-    /// `sqlite` feature.
+    /// follower is dropped, and reservations through this handle can fail after that.
     pub fn auto_recover(self) -> Self {
         let has_evidence = self.store.has_independent_store();
         self.store.guard().opt_in(if has_evidence { Method::Evidence } else { Method::Skip });

@@ -16,8 +16,9 @@ use crate::values::{Definition, Key};
 /// Add all evidence first, then [`check`](Self::check) or [`advance`](Self::advance) the keys. The
 /// rows are thus read last, so that concurrent reservations cannot look like a loss.
 ///
-/// Beyond 4 MiB, the values move to a temporary file, which is accessed with blocking I/O. Every
-/// method fails with [`Error::Refused`] if that file cannot be used. Requires the `sqlite` feature.
+/// With the `sqlite` feature, values beyond 4 MiB move to a temporary file, which is accessed with
+/// blocking I/O. Every method fails with [`Error::Refused`] if that file cannot be used. Without
+/// the feature, all values stay in memory.
 #[derive(Debug)]
 pub struct KeyValues {
     pub(super) definition: Definition,

@@ -29,7 +29,7 @@ use crate::values::SequenceName;
 /// sequences get such a gap only after [`RecoveryOptions::complete`] has asked for it.
 ///
 /// Rows only move forward. After an error or a cancellation, running the recovery again continues
-/// it. Requires the `sqlite` feature.
+/// it.
 ///
 /// # Examples
 ///

@@ -8,12 +8,10 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-#[cfg(feature = "sqlite")]
 use super::nodes::Cluster;
 use super::store::{Delivery, REQUEST_TIMEOUT, Servers};
 use super::watermarks::{RecentKeys, SimulatedWatermarks};
 use crate::runtime::{self, BoxFuture, lock};
-#[cfg(feature = "sqlite")]
 use crate::store::Nodes;
 use crate::store::{
     Change, LeaseChange, LeaseRow, Listed, ListedLease, Notices, Row, Store, StoreError,
@@ -45,7 +43,6 @@ struct State {
     to_copy: u32,
     hides_declaration: bool,
     /// The nodes that the client can watch.
-    #[cfg(feature = "sqlite")]
     cluster: Option<Arc<Cluster>>,
 }
 
@@ -92,19 +89,16 @@ impl SimulatedConnection {
     }
 
     /// Lets the client ask the nodes of `cluster` for their status.
-    #[cfg(feature = "sqlite")]
     pub(super) fn enable_nodes(&self, cluster: Arc<Cluster>) {
         self.state().cluster = Some(cluster);
     }
 
     /// Sends `per_mille` of 1,000 requests to the second copy while the store is split.
-    #[cfg(feature = "sqlite")]
     pub(super) fn route_to_copy(&self, per_mille: u32) {
         self.state().to_copy = per_mille;
     }
 
     /// Hides the store's declaration, so that the client behaves like release 0.1.4.
-    #[cfg(feature = "sqlite")]
     pub(super) fn hide_declaration(&self) {
         self.state().hides_declaration = true;
     }
@@ -204,7 +198,6 @@ impl Store for SimulatedConnection {
         self.state().has_notices.then_some(self)
     }
 
-    #[cfg(feature = "sqlite")]
     fn nodes<'a>(&'a self, _: &'a Nodes, _: Instant) -> Option<BoxFuture<'a, Nodes>> {
         let cluster = self.state().cluster.clone()?;
         Some(Box::pin(async move {

@@ -27,20 +27,17 @@
 //! ```
 
 mod buffer;
-#[cfg(feature = "sqlite")]
 #[doc(hidden)]
 pub mod claims;
 mod client;
 mod connection;
 mod context;
-#[cfg(feature = "sqlite")]
 #[doc(hidden)]
 pub mod crashes;
 #[doc(hidden)]
 pub mod keys;
 pub mod leases;
 mod location;
-#[cfg(feature = "sqlite")]
 mod nodes;
 mod notices;
 mod operator;

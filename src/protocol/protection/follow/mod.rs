@@ -65,7 +65,6 @@ pub struct Follower {
     /// The sequences to check. An entry stays until its check succeeds.
     pending: BTreeMap<SequenceName, Reason>,
     /// Dropping this ends the automatic recovery.
-    #[cfg_attr(not(feature = "sqlite"), expect(dead_code, reason = "no recovery sets it"))]
     pub(crate) recovery: Option<Arc<()>>,
 }
 
@@ -151,7 +150,6 @@ impl Follower {
 
 /// Lets a sequence that has stopped on `store` be reopened, if its recovery covers everything that
 /// the handle knows (S20).
-#[cfg(feature = "sqlite")]
 pub(crate) async fn resume_recovered(
     store: &StoreHandle,
     name: &SequenceName,

@@ -6,6 +6,7 @@ use tokio::time::sleep;
 
 use super::{Scenario, row_name};
 use crate::error::Error;
+use crate::recovery::{KeyValues, RecoveryOptions};
 use crate::testing::simulation::location::Location;
 use crate::values::Key;
 
@@ -80,7 +81,6 @@ pub(super) async fn recover_completely(scenario: &Scenario, listed: Option<(Key,
 }
 
 /// A mode of `lseq recover`.
-#[cfg_attr(not(feature = "sqlite"), expect(dead_code, reason = "recovery is unavailable"))]
 enum Command {
     Publish,
     /// May have a key list with one entry.
@@ -88,10 +88,7 @@ enum Command {
 }
 
 /// Runs `command` on `host`, with no margin, since one could hide a duplicate or a gap.
-#[cfg(feature = "sqlite")]
 async fn run(scenario: &Scenario, command: Command, host: Option<&Location>) -> Result<(), Error> {
-    use crate::recovery::{KeyValues, RecoveryOptions};
-
     let catalog = super::operator::catalog(scenario, host);
     let options = RecoveryOptions::default().margin(0).without_keys(true);
     let mut values = KeyValues::new(scenario.definition)?;
@@ -106,10 +103,4 @@ async fn run(scenario: &Scenario, command: Command, host: Option<&Location>) -> 
             recovery.execute(|_, _| ()).await.map(drop)
         }
     }
-}
-
-#[cfg(not(feature = "sqlite"))]
-#[expect(clippy::unused_async, reason = "has the signature of the function above")]
-async fn run(_: &Scenario, _: Command, _: Option<&Location>) -> Result<(), Error> {
-    Err(crate::error::invalid("the recovery of keys needs the `sqlite` feature"))
 }

@@ -14,8 +14,6 @@
 //! - a client stops only after data loss, and then stays stopped until a recovery;
 //! - every key works in the end, and followers resume after a recovery;
 //! - the history checker accepts runs without data loss or a client that predates keys.
-//!
-//! Keys are rolled back only with the `sqlite` feature, which their recovery needs.
 
 mod client;
 mod legacy;
@@ -137,7 +135,7 @@ impl Scenario {
         store.enable_slow_responses();
         let increment = rng.choose(&[1, 1, 3, -1]).copied().unwrap_or(1);
         let definition = Definition::builder().increment_by(increment).strict(true).build();
-        let losses = [None, Some(Loss::Table), cfg!(feature = "sqlite").then_some(Loss::Keys)];
+        let losses = [None, Some(Loss::Table), Some(Loss::Keys)];
         Self {
             monitor: Monitor::new(store.clone()),
             own: Location::new(store.servers().memory.clone()),

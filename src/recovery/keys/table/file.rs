@@ -5,6 +5,7 @@ use std::sync::Mutex;
 use rusqlite::types::Type;
 use rusqlite::{Connection, OptionalExtension as _, Params, Row};
 
+use super::Entry;
 use crate::error::Error;
 use crate::runtime::lock;
 use crate::store::{StoreError, StoreErrorKind};
@@ -15,29 +16,19 @@ const SETUP: &str = "PRAGMA cache_size = -4096; PRAGMA journal_mode = OFF; BEGIN
     CREATE TABLE keys (key TEXT PRIMARY KEY, value INTEGER NOT NULL, is_supplied INTEGER NOT NULL, \
     is_independent INTEGER NOT NULL) WITHOUT ROWID";
 
-/// The evidence for one key.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Entry {
-    pub(super) value: i64,
-    /// Whether the caller has supplied a value, in addition to any watermark.
-    pub(super) is_supplied: bool,
-    /// Whether the independent store has `value`.
-    pub(super) is_independent: bool,
-}
-
 /// The mutex is never contended. It lets a recovery run in a task of its own.
 #[derive(Debug)]
-pub(super) struct KeyTable(Mutex<Connection>);
+pub(crate) struct KeyTable(Mutex<Connection>);
 
 impl KeyTable {
-    pub(super) fn new() -> Result<Self, Error> {
+    pub(crate) fn new() -> Result<Self, Error> {
         // An empty path opens a private database, whose file disappears with the process.
         let connection = Connection::open("").map_err(failed)?;
         connection.execute_batch(SETUP).map_err(failed)?;
         Ok(Self(Mutex::new(connection)))
     }
 
-    pub(super) fn get(&self, key: &Key) -> Result<Option<Entry>, Error> {
+    pub(crate) fn get(&self, key: &Key) -> Result<Option<Entry>, Error> {
         let sql = "SELECT value, is_supplied, is_independent FROM keys WHERE key = ?";
         let connection = lock(&self.0);
         let select = connection.prepare_cached(sql);
@@ -49,26 +40,26 @@ impl KeyTable {
         found.optional().map_err(failed)
     }
 
-    pub(super) fn set(&self, key: &Key, entry: Entry) -> Result<(), Error> {
+    pub(crate) fn set(&self, key: &Key, entry: Entry) -> Result<(), Error> {
         let values = (key.as_str(), entry.value, entry.is_supplied, entry.is_independent);
         self.execute("REPLACE INTO keys VALUES (?, ?, ?, ?)", values)
     }
 
     /// Counts the entries that the caller has not supplied, and those that the independent store
     /// lacks.
-    pub(super) fn count_lacking(&self) -> Result<(u64, u64), Error> {
+    pub(crate) fn count_lacking(&self) -> Result<(u64, u64), Error> {
         let sql = "SELECT count(*) FILTER (WHERE NOT is_supplied), \
             count(*) FILTER (WHERE NOT is_independent) FROM keys";
         let counts = lock(&self.0).query_row(sql, [], |row| <(i64, i64)>::try_from(row));
         counts.map(|(a, b)| (a.unsigned_abs(), b.unsigned_abs())).map_err(failed)
     }
 
-    pub(super) fn remove(&self, key: &Key) -> Result<(), Error> {
+    pub(crate) fn remove(&self, key: &Key) -> Result<(), Error> {
         self.execute("DELETE FROM keys WHERE key = ?", [key.as_str()])
     }
 
     /// Returns the next entries in key order, or none at the end.
-    pub(super) fn page(&self, after: Option<&Key>) -> Result<Vec<(Key, i64)>, Error> {
+    pub(crate) fn page(&self, after: Option<&Key>) -> Result<Vec<(Key, i64)>, Error> {
         let sql = "SELECT key, value FROM keys WHERE key > ? ORDER BY key LIMIT 1000";
         let connection = lock(&self.0);
         let mut select = connection.prepare_cached(sql).map_err(failed)?;
