@@ -134,6 +134,13 @@ pub mod __private {
     #[cfg(feature = "cassandra")]
     pub use crate::store::cql::{Login, missing_keyspace_hint};
     pub use crate::store::watermark::{Claim, Claimed, Claims};
+    /// What the independent store shares with the sources of a migration.
+    #[cfg(feature = "sql")]
+    pub mod sql {
+        pub use crate::store::sql::login::{is_wrong_password, unsupported};
+        pub use crate::store::sql::pgpass::problem as pgpass_problem;
+        pub use crate::store::sql::server_url::{mysql, postgres};
+    }
     pub use crate::text;
     #[cfg(feature = "__spelling")]
     pub use crate::values::spelling;

@@ -52,7 +52,7 @@ pub(crate) enum Independent {
     Store(Box<Settings>),
     /// PostgreSQL, MySQL or MariaDB.
     #[cfg(feature = "migrate")]
-    Sql(std::sync::Arc<lamport_seq_migrate::__private::SqlWatermarks>),
+    Sql(std::sync::Arc<lamport_seq::store::sql::SqlWatermarks>),
 }
 
 impl Settings {

@@ -132,8 +132,13 @@ fn open_sql(
     password: Option<String>,
     file: Option<PathBuf>,
 ) -> Result<Independent, Failure> {
-    match lamport_seq_migrate::__private::SqlWatermarks::new(url, password, file) {
-        Ok(database) => Ok(Independent::Sql(Arc::new(database))),
+    match lamport_seq::store::sql::SqlWatermarks::new(url) {
+        Ok(database) => {
+            let database = password.into_iter().fold(database, |it, text| it.password(text));
+            Ok(Independent::Sql(Arc::new(
+                file.into_iter().fold(database, |it, file| it.password_file(file)),
+            )))
+        }
         Err(error) => Err(Failure::usage(error.to_string())
             .hint("use postgres://USER@HOST/DATABASE or mysql://USER@HOST/DATABASE")),
     }

@@ -35,15 +35,12 @@
 
 mod direction;
 mod error;
-mod login;
 mod plan;
 mod rules;
 mod sequences;
-mod server_url;
 mod source;
 mod steps;
 mod supply;
-mod watermarks;
 
 pub use self::error::{Error, ErrorKind};
 pub use self::plan::{Plan, Planned, Scope};
@@ -66,7 +63,6 @@ pub mod __private {
         Extended, Headroom, add_headroom, cutover_with, discover_with, extend_with, is_low,
         rollback_warnings,
     };
-    pub use crate::watermarks::SqlWatermarks;
 }
 
 /// Parser entry points for the fuzz targets in `verification/fuzz/`.
@@ -84,7 +80,9 @@ pub mod fuzzing {
 
     /// Parses the part of a server's URL after the scheme, for each driver.
     pub fn server_url(text: &str) {
-        drop((crate::server_url::postgres(text), crate::server_url::mysql(text)));
+        use lamport_seq::__private::sql::{mysql, postgres};
+
+        drop((postgres(text), mysql(text)));
     }
 
     /// Parses a CSV source and returns the error, if any.

@@ -8,7 +8,7 @@ mod lock;
 pub(crate) mod process;
 pub(crate) mod rng;
 
-use std::future::Future;
+use std::future::{Future, poll_fn};
 use std::pin::Pin;
 use std::sync::{Arc, OnceLock, mpsc};
 use std::thread;
@@ -92,6 +92,19 @@ pub(crate) fn abandoned(location: &Arc<str>) -> Error {
     let why = "the call overran its deadline, or its runtime shut down";
     let source = StoreError::new(StoreErrorKind::Unknown, why);
     Error::Unknown { location: location.clone(), source }
+}
+
+/// Polls `future` so that its tasks, timers and sockets belong to the library's background thread.
+///
+/// # Panics
+///
+/// Panics if the background thread cannot be started.
+pub(crate) async fn in_background<T>(mut future: BoxFuture<'_, T>) -> T {
+    poll_fn(|context| {
+        let _entered = background().enter();
+        future.as_mut().poll(context)
+    })
+    .await
 }
 
 fn background() -> &'static Handle {

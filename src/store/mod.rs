@@ -11,6 +11,8 @@ mod lease;
 mod nodes;
 mod notice;
 mod record;
+#[cfg(feature = "sql")]
+pub mod sql;
 #[cfg(feature = "sqlite")]
 pub mod sqlite;
 pub(crate) mod watermark;

@@ -72,7 +72,8 @@ impl Database {
         is_rehearsal: bool,
     ) -> Result<(), Error> {
         // Nothing queues behind a SQLite connection that waits for a lock.
-        let first = if matches!(self.driver, Driver::Sqlite(_)) { timeout } else { FIRST_WAIT };
+        let is_server = matches!(self.driver, Driver::Postgres(_) | Driver::MySql(_));
+        let first = if is_server { FIRST_WAIT } else { timeout };
         let (mut wait, since) = (first.min(timeout), Instant::now());
         loop {
             let result = if is_rehearsal {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use lamport_seq::__private::sql;
 use sqlx::mysql::MySqlDatabaseError;
 use sqlx::{
     AssertSqlSafe, ColumnIndex, ConnectOptions, Database, Decode, Executor, Row, Type, raw_sql,
@@ -9,7 +10,6 @@ use sqlx::{
 use tokio::time::timeout;
 
 use crate::error::Error;
-use crate::login;
 
 /// Added to client timeouts so that the server's own, more specific timeout error arrives first.
 const GRACE: Duration = Duration::from_secs(5);
@@ -100,11 +100,11 @@ const SUPER_REQUIRED: &str = "creating triggers requires the SUPER privilege whi
 
 /// Converts a driver error into a migration error.
 pub(super) fn failure(error: sqlx::Error) -> Error {
-    if let Some(why) = login::unsupported(&error) {
+    if let Some(why) = sql::unsupported(&error) {
         return Error::refused("cannot connect to the source").with_hint(why);
     }
     match error {
-        sqlx::Error::Database(error) if login::is_wrong_password(&*error) => {
+        sqlx::Error::Database(error) if sql::is_wrong_password(&*error) => {
             Error::refused(WRONG_PASSWORD)
                 .with_source(error.message().to_owned())
                 .with_hint("whitespace and quotation marks around a password count as part of it")

@@ -9,8 +9,8 @@ mod fence;
 mod file;
 mod mysql;
 mod options;
-pub(crate) mod pgpass;
 mod postgres;
+#[cfg(feature = "sqlite")]
 mod sqlite;
 mod survey;
 mod url;
@@ -34,6 +34,7 @@ pub(crate) use self::fence::NO_BOUNDARY;
 use self::mysql::MySql;
 pub use self::options::{Progress, SourceOptions};
 use self::postgres::Postgres;
+#[cfg(feature = "sqlite")]
 use self::sqlite::Sqlite;
 pub(crate) use self::survey::{Feed, Found, Reading, Survey};
 pub use self::url::connect_shards;
@@ -65,6 +66,7 @@ pub(crate) struct Database {
 enum Driver {
     Postgres(Postgres),
     MySql(MySql),
+    #[cfg(feature = "sqlite")]
     Sqlite(Sqlite),
     Csv(Csv),
 }
@@ -160,6 +162,7 @@ macro_rules! dispatch {
         match &mut $source.driver {
             Driver::Postgres($database) => $call,
             Driver::MySql($database) => $call,
+            #[cfg(feature = "sqlite")]
             Driver::Sqlite($database) => $call,
             Driver::Csv($database) => $call,
         }

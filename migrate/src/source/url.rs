@@ -4,17 +4,16 @@ use std::collections::BTreeMap;
 use std::mem::discriminant;
 use std::path::Path;
 
-use lamport_seq::__private::text;
+use lamport_seq::__private::{sql, text};
 
 use super::connection::{WRONG_PASSWORD, failure};
 use super::csv::Csv;
 use super::mysql::MySql;
-use super::pgpass;
 use super::postgres::Postgres;
+#[cfg(feature = "sqlite")]
 use super::sqlite::Sqlite;
 use super::{Database, Driver, Source, SourceOptions};
 use crate::error::Error;
-use crate::server_url;
 
 impl Source {
     /// A description of the supported URL formats, for help and error messages.
@@ -75,7 +74,10 @@ impl Database {
         let driver = match kind.as_str() {
             "postgres" | "postgresql" => Driver::Postgres(postgres(rest, &options).await?),
             "mysql" | "mariadb" => Driver::MySql(mysql(rest, &options).await?),
+            #[cfg(feature = "sqlite")]
             "sqlite" => Driver::Sqlite(Sqlite::open(rest, timeout)?),
+            #[cfg(not(feature = "sqlite"))]
+            "sqlite" => return Err(invalid("this build lacks the feature `sqlite`")),
             "csv" => Driver::Csv(Csv::open(rest, timeout)?),
             _ => return Err(invalid("unsupported source URL scheme")),
         };
@@ -85,14 +87,14 @@ impl Database {
 }
 
 async fn postgres(rest: &str, options: &SourceOptions) -> Result<Postgres, Error> {
-    let mut server = server_url::postgres(rest).map_err(failure)?;
+    let mut server = sql::postgres(rest).map_err(failure)?;
     if let Some(password) = &options.password {
         server = server.password(password);
     }
     let connected = Postgres::connect(server, options.timeout).await;
     connected.map_err(|error| {
         let used_pgpass = options.password.is_none() && error.to_string() == WRONG_PASSWORD;
-        match pgpass::problem().filter(|_| used_pgpass) {
+        match sql::pgpass_problem().filter(|_| used_pgpass) {
             Some(problem) => error.with_hint(problem),
             None => error,
         }
@@ -100,7 +102,7 @@ async fn postgres(rest: &str, options: &SourceOptions) -> Result<Postgres, Error
 }
 
 async fn mysql(rest: &str, options: &SourceOptions) -> Result<MySql, Error> {
-    let mut server = server_url::mysql(rest).map_err(failure)?;
+    let mut server = sql::mysql(rest).map_err(failure)?;
     if let Some(password) = &options.password {
         server = server.password(password);
     }

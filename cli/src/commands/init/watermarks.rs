@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use lamport_seq::store::sql::SqlWatermarks;
 use lamport_seq::store::{StoreError, StoreErrorKind, WatermarkStore as _};
-use lamport_seq_migrate::__private::SqlWatermarks;
 use tokio::time::Instant;
 
 use crate::client::{Client, Runner};

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use lamport_seq::SequenceName;
+use lamport_seq::store::sql::SqlWatermarks;
 use lamport_seq::store::{StoreError, StoreErrorKind, WatermarkStore as _};
-use lamport_seq_migrate::__private::SqlWatermarks;
 use test_support::assert_contains;
 use test_support::watermarks::watermark;
 use tokio::runtime::Runtime;
@@ -18,7 +18,7 @@ struct Client(Arc<SqlWatermarks>, Runtime);
 
 impl Client {
     fn new(url: &str) -> Self {
-        Self(Arc::new(SqlWatermarks::new(url, None, None).unwrap()), Runtime::new().unwrap())
+        Self(Arc::new(SqlWatermarks::new(url).unwrap()), Runtime::new().unwrap())
     }
 
     fn create_table(&self) -> Result<(), StoreError> {

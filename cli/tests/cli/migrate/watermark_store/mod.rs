@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use lamport_seq::__private::Claim;
 use lamport_seq::SequenceName;
+use lamport_seq::store::sql::SqlWatermarks;
 use lamport_seq::store::{StoreErrorKind, WatermarkStore as _};
-use lamport_seq_migrate::__private::SqlWatermarks;
 use test_support::assert_contains;
 use test_support::watermarks::{assert_forward_only, assert_keeps_keys, watermark};
 use tokio::net::{TcpListener, TcpStream};
@@ -164,7 +164,7 @@ async fn assert_claims(store: &SqlWatermarks) {
 
 fn assert_conforms(url: &str) {
     Runtime::new().unwrap().block_on(async {
-        let (store, deadline) = (SqlWatermarks::new(url, None, None).unwrap(), after(120_000));
+        let (store, deadline) = (SqlWatermarks::new(url).unwrap(), after(120_000));
         let (first, second) =
             tokio::join!(store.create_table(deadline), store.create_table(deadline));
         first.and(second).unwrap();
@@ -215,7 +215,7 @@ fn sources_pooler_and_session_defaults_do_not_matter() {
         database.run(&format!("ALTER DATABASE {} SET {setting}", database.name()));
     }
     let url = database.through("LSEQ_TEST_PGBOUNCER");
-    let store = SqlWatermarks::new(&database.url(), None, None).unwrap();
+    let store = SqlWatermarks::new(&database.url()).unwrap();
     Runtime::new()
         .unwrap()
         .block_on(async move { store.create_table(after(60_000)).await })
@@ -374,7 +374,7 @@ fn sources_calls_end_by_their_deadline_and_reconnect() {
         let (proxy, env) = (Proxy::to(&durable.database), durable.initialized_host());
         let [_, password, ..] = durable.database.parts();
         let url = proxy.url.replace(&format!(":{password}@"), "@");
-        let store = SqlWatermarks::new(&url, None, Some(env.path("password"))).unwrap();
+        let store = SqlWatermarks::new(&url).unwrap().password_file(env.path("password"));
         Runtime::new().unwrap().block_on(async move {
             let list = async |millis| store.list_watermarks("", after(millis)).await;
             env.write("password", "outdated");

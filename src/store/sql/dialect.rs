@@ -6,10 +6,11 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use lamport_seq::__private::Claim;
-use lamport_seq::SequenceName;
-use lamport_seq::store::DurableWatermark;
 use sha2::{Digest as _, Sha256};
+
+use crate::store::DurableWatermark;
+use crate::store::watermark::Claim;
+use crate::values::SequenceName;
 
 /// The most rows in one page of a scan.
 const PAGE: usize = 1000;

@@ -1,11 +1,11 @@
 //! Classifies and explains the failures of a SQL watermark store.
 
-use lamport_seq::__private::Suggestion;
-use lamport_seq::store::{StoreError, StoreErrorKind};
 use sqlx::mysql::MySqlDatabaseError;
 
-use crate::login;
-use crate::source::pgpass;
+use super::login;
+use super::pgpass;
+use crate::error::Suggestion;
+use crate::store::{StoreError, StoreErrorKind};
 
 /// Fails unless `state`, which the server returns with every request, is `ok`.
 pub(super) fn check_state(state: &str) -> Result<(), StoreError> {

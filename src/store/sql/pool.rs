@@ -11,18 +11,19 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use lamport_seq::__private::{lock, text};
-use lamport_seq::store::{StoreError, StoreErrorKind};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout_at};
 
 use super::connection::{Connection, Row, Server};
 use super::dialect::Dialect;
 use super::failure;
+use crate::runtime::{self, lock};
+use crate::store::{StoreError, StoreErrorKind};
+use crate::text;
 
 const MAX_CONNECTIONS: usize = 8;
 /// Older connections are not reused, because a firewall may have dropped them silently.
-const MAX_IDLE: Duration = Duration::from_mins(1);
+const MAX_IDLE: Duration = Duration::from_secs(60);
 const MAX_PASSWORD_FILE: u64 = 64 * 1024;
 /// The time after which [`Dialect::stalled_requests`] is sure to list a request.
 const STALLED_AFTER: Duration = Duration::from_millis(2500);
@@ -30,8 +31,8 @@ const STALLED_AFTER: Duration = Duration::from_millis(2500);
 pub(super) struct Pool {
     dialect: Dialect,
     url: String,
-    password: Option<String>,
-    password_file: Option<PathBuf>,
+    pub(super) password: Option<String>,
+    pub(super) password_file: Option<PathBuf>,
     permits: Arc<Semaphore>,
     /// Unused connections, and when each was last used.
     idle: Arc<Mutex<Vec<(Connection, Instant)>>>,
@@ -39,14 +40,9 @@ pub(super) struct Pool {
 
 impl Pool {
     /// Creates an empty pool. `url` is the part of the URL after its scheme.
-    pub(super) fn new(
-        dialect: Dialect,
-        url: &str,
-        password: Option<String>,
-        password_file: Option<PathBuf>,
-    ) -> Self {
+    pub(super) fn new(dialect: Dialect, url: &str) -> Self {
         let (url, permits) = (url.to_owned(), Arc::new(Semaphore::new(MAX_CONNECTIONS)));
-        Self { dialect, url, password, password_file, permits, idle: Arc::default() }
+        Self { dialect, url, password: None, password_file: None, permits, idle: Arc::default() }
     }
 
     /// Runs SQL that is safe to repeat. A connection is closed if its request fails.
@@ -63,7 +59,8 @@ impl Pool {
             }
             self.run_on(Box::pin(self.connect(deadline)).await?, permit, sql, deadline).await
         };
-        let result = timeout_at(deadline, Box::pin(request)).await;
+        // A connection must not depend on the runtime of the caller that happened to open it.
+        let result = timeout_at(deadline, runtime::in_background(Box::pin(request))).await;
         let result = result.unwrap_or_else(|_| Err(failure::timed_out()));
         if result.is_err() && Instant::now() >= deadline {
             self.close_idle();

@@ -3,14 +3,13 @@
 use std::env;
 use std::fs::{self, File};
 use std::io::Read as _;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 
-use lamport_seq::__private::text::shell_word;
+use crate::text::shell_word;
 
 /// Explains why the driver ignored `PGPASSFILE` or `~/.pgpass`. The driver itself only logs the
 /// reason.
-pub(crate) fn problem() -> Option<String> {
+pub fn problem() -> Option<String> {
     if env::var_os("PGPASSWORD").is_some() {
         return None;
     }
@@ -25,7 +24,8 @@ pub(crate) fn problem() -> Option<String> {
             return Some(format!("cannot read PGPASSFILE {shown}: {error}"));
         }
     };
-    if metadata.permissions().mode() & 0o077 != 0 {
+    #[cfg(unix)]
+    if std::os::unix::fs::PermissionsExt::mode(&metadata.permissions()) & 0o077 != 0 {
         let word = shell_word(&file.to_string_lossy());
         return Some(format!(
             "{shown} is ignored because other users can access it: run `chmod 600 {word}`"

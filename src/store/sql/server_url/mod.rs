@@ -30,7 +30,7 @@ enum Tls {
 }
 
 /// Parses the part of a PostgreSQL URL after its scheme.
-pub(crate) fn postgres(rest: &str) -> Result<PgConnectOptions, Error> {
+pub fn postgres(rest: &str) -> Result<PgConnectOptions, Error> {
     let url = parse("postgres", rest)?;
     // PgBouncer rejects the `extra_float_digits` startup parameter, and no query reads floats.
     let mut options = PgConnectOptions::from_url(&url)?.extra_float_digits(None);
@@ -54,7 +54,7 @@ pub(crate) fn postgres(rest: &str) -> Result<PgConnectOptions, Error> {
 }
 
 /// Parses the part of a MySQL or MariaDB URL after its scheme.
-pub(crate) fn mysql(rest: &str) -> Result<MySqlConnectOptions, Error> {
+pub fn mysql(rest: &str) -> Result<MySqlConnectOptions, Error> {
     let url = parse("mysql", rest)?;
     let options = MySqlConnectOptions::from_url(&url)?;
     let mode = match options.get_ssl_mode() {

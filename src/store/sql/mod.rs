@@ -1,32 +1,52 @@
 //! An independent store in PostgreSQL, MySQL or MariaDB: the table `lseq_watermarks`.
+//!
+//! A [`Client`](crate::Client) needs only the URL. Use [`SqlWatermarks`] to configure a
+//! [`StoreHandle`](crate::StoreHandle) yourself.
 
 mod connection;
 mod dialect;
 mod failure;
+pub(crate) mod login;
+pub(crate) mod pgpass;
 mod pool;
+pub(crate) mod server_url;
 mod warning;
 
 use std::fmt;
 use std::path::PathBuf;
 
-use lamport_seq::__private::{Claim, Claimed, Claims};
-use lamport_seq::SequenceName;
-use lamport_seq::store::{
-    DurableWatermark, StoreError, StoreErrorKind, StoreFuture, WatermarkStore,
-};
 use sqlx::mysql::MySqlSslMode::{Disabled, Preferred};
 use tokio::time::Instant;
 
 use self::connection::{Row, Server};
 use self::dialect::{Dialect, MYSQL_LOGIN};
 use self::pool::Pool;
-use crate::login;
+use crate::store::watermark::{Claim, Claimed, Claims};
+use crate::store::{DurableWatermark, StoreError, StoreErrorKind, StoreFuture, WatermarkStore};
+use crate::values::SequenceName;
 
 /// Keeps durable watermarks in a SQL database.
 ///
 /// Each call is one round trip, which also checks that the server and the table are durable and
 /// current, because a failover or a change of settings can happen at any time. A missing table
 /// fails every read and raise.
+///
+/// It opens up to eight connections, which run on the library's background thread.
+///
+/// # Examples
+///
+/// ```no_run
+/// use std::sync::Arc;
+/// use lamport_seq::StoreHandle;
+/// use lamport_seq::store::{WatermarkOptions, sql::SqlWatermarks};
+///
+/// # async fn example() -> Result<(), Box<dyn std::error::Error>> {
+/// let database = SqlWatermarks::new("postgres://lseq@sql1/lseq")?.password_file("password");
+/// let options = WatermarkOptions::default().independent(Arc::new(database));
+/// let store = StoreHandle::connect("cassandra://db1/lseq").await?.with_watermarks(options);
+/// # Ok(())
+/// # }
+/// ```
 pub struct SqlWatermarks {
     location: String,
     dialect: Dialect,
@@ -36,16 +56,12 @@ pub struct SqlWatermarks {
 
 impl SqlWatermarks {
     /// Parses a `postgres://`, `mysql://` or `mariadb://` URL without a password. Connections are
-    /// opened on demand, and each reads `password_file` again.
+    /// opened on demand.
     ///
     /// # Errors
     ///
     /// Fails if the URL is invalid.
-    pub fn new(
-        url: &str,
-        password: Option<String>,
-        password_file: Option<PathBuf>,
-    ) -> Result<Self, StoreError> {
+    pub fn new(url: &str) -> Result<Self, StoreError> {
         let (scheme, rest) = url.split_once(':').unwrap_or_default();
         let scheme = scheme.to_ascii_lowercase();
         let dialect = match scheme.as_str() {
@@ -57,7 +73,7 @@ impl SqlWatermarks {
         let address =
             address.ok_or_else(|| failure::invalid_url("expected // after the scheme"))?;
         let address = address.rsplit_once('@').map_or(address, |(_, address)| address);
-        let pool = Pool::new(dialect, rest, password, password_file);
+        let pool = Pool::new(dialect, rest);
         let allows_plaintext_mysql = match Server::parse(dialect, rest)? {
             Server::MySql(server) => matches!(server.get_ssl_mode(), Disabled | Preferred),
             Server::Postgres(_) => false,
@@ -68,6 +84,21 @@ impl SqlWatermarks {
             pool,
             allows_plaintext_mysql,
         })
+    }
+
+    /// Sets the password. By default, PostgreSQL uses `PGPASSWORD` or the password file of libpq.
+    #[must_use]
+    pub fn password(mut self, password: impl Into<String>) -> Self {
+        self.pool.password = Some(password.into());
+        self
+    }
+
+    /// Reads the password from `file` for every new connection, so that it can be rotated. While
+    /// the file is unusable, [`password`](Self::password) applies.
+    #[must_use]
+    pub fn password_file(mut self, file: impl Into<PathBuf>) -> Self {
+        self.pool.password_file = Some(file.into());
+        self
     }
 
     /// Returns the statement that creates the table.

@@ -1,6 +1,5 @@
 //! One connection to a SQL watermark store.
 
-use lamport_seq::store::StoreError;
 use sqlx::mysql::{MySqlConnectOptions, MySqlConnection};
 use sqlx::postgres::{PgConnectOptions, PgConnection};
 use sqlx::{AssertSqlSafe, ColumnIndex, ConnectOptions as _, Decode, raw_sql};
@@ -9,8 +8,9 @@ use tracing::instrument::WithSubscriber as _;
 
 use super::dialect::{Dialect, MYSQL_SESSION};
 use super::failure;
+use super::server_url;
 use super::warning::Warning;
-use crate::server_url;
+use crate::store::StoreError;
 
 /// The first and the last column of a result: a name, and a watermark or other text.
 pub(super) type Row = (Vec<u8>, String);
