@@ -8,27 +8,31 @@
 //! | Step | Source | Store |
 //! |---|---|---|
 //! | [`discover()`]: finds ID columns and proposes a plan | reads | |
-//! | [`extend()`]: adds new ID columns to a plan | reads | |
+//! | [`extend()`]: adds new ID columns to a plan, as `discover --add-to` does | reads | |
 //! | [`seed()`]: creates the sequences, or advances them to the boundary | reads | writes |
 //! | [`fence()`]: makes the source enforce the boundary | writes | reads |
 //! | [`verify()`]: checks that the plan is complete and prevents duplicates | reads | reads |
 //! | [`watch()`]: reports the source's remaining headroom | reads | |
+//! | [`add_headroom()`]: gives the source more IDs, as `lseq migrate extend` does | writes | writes |
 //! | [`cutover()`]: stops the source from issuing IDs | writes | reads |
 //! | [`rollback()`]: resumes the source beyond every reserved ID | writes | writes |
+//!
+//! [`discover_with()`] takes the [`Decisions`] that the command has as `--rows`, `--counter` and similar
+//! options, and [`connect_shards()`] connects to several sources.
 //!
 //! A step that fails for only some sequences returns a [`Report`], so call [`Report::into_result`].
 //! Every step is idempotent, so a deployment program can run it repeatedly:
 //!
 //! ```no_run
-//! use lamport_seq::StoreHandle;
+//! use lamport_seq::Client;
 //! use lamport_seq_migrate::{Plan, Source, SourceOptions, verify};
 //!
 //! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
-//! let store = StoreHandle::connect("cassandra://127.0.0.1/shop").await?;
+//! let client = Client::connect("cassandra://127.0.0.1/shop").await?;
 //! let url = "postgres://shop@127.0.0.1/shop";
 //! let mut source = Source::connect(url, SourceOptions::default()).await?;
 //! let plan = Plan::read("plan.toml".as_ref(), std::time::Duration::from_secs(10))?;
-//! verify(&plan, &mut source, &store).await?.into_result()?;
+//! verify(&plan, &mut source, client.store()).await?.into_result()?;
 //! # Ok(())
 //! # }
 //! ```
@@ -43,26 +47,24 @@ mod steps;
 mod supply;
 
 pub use self::error::{Error, ErrorKind};
-pub use self::plan::{Plan, Planned, Scope};
+pub use self::plan::{Plan, Planned, Rows, Scope, Sharding};
+pub use self::rules::Decisions;
 pub use self::sequences::{Placed, Target, Targeted, verify_targets};
-pub use self::source::{Identity, Progress, Source, SourceOptions};
+pub use self::source::{Identity, Progress, Source, SourceOptions, connect_shards};
 pub use self::steps::{
-    Change, Closed, Cutover, Discover, Discovery, Fenced, Measured, Problem, Report, Returned,
-    Seed, Seeded, Verified, Watched, cutover, discover, extend, fence, rollback, seed, verify,
-    watch,
+    Change, Closed, Cutover, Discover, Discovery, Extended, Fenced, Headroom, Measured, Problem,
+    Report, Returned, Seed, Seeded, Verified, Watched, add_headroom, cutover, cutover_with,
+    discover, discover_with, extend, extend_with, fence, rollback, seed, verify, watch,
 };
 pub use self::supply::{ColumnPath, CounterPath, Fence, Supply};
 
 /// Items for `lseq`. They are not covered by the compatibility policy.
 #[doc(hidden)]
 pub mod __private {
-    pub use crate::plan::{Rows, Sharding, is_clock};
-    pub use crate::rules::{Decisions, assumptions, is_enforced, tables};
-    pub use crate::source::{connect_shards, locks};
-    pub use crate::steps::{
-        Extended, Headroom, add_headroom, cutover_with, discover_with, extend_with, is_low,
-        rollback_warnings,
-    };
+    pub use crate::plan::is_clock;
+    pub use crate::rules::{assumptions, is_enforced, tables};
+    pub use crate::source::locks;
+    pub use crate::steps::{is_low, rollback_warnings};
 }
 
 /// Parser entry points for the fuzz targets in `verification/fuzz/`.

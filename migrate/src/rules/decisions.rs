@@ -14,7 +14,16 @@ use crate::supply::{ColumnPath, Fence, Supply, dotted};
 const ALL: &str = "*";
 
 /// The operator's answers about keys, each of which is named by its table or column.
+///
+/// ```
+/// use lamport_seq_migrate::{Decisions, Rows};
+///
+/// let mut decisions = Decisions::default();
+/// decisions.rows = Some(Rows::Stay);
+/// decisions.counters.push(("orders".into(), "orders_seq".into()));
+/// ```
 #[derive(Clone, Debug, Default)]
+#[non_exhaustive]
 pub struct Decisions {
     /// Keys, each with the counter that supplies its IDs. `{table}` and `{column}` in the counter's
     /// name stand for those of the key.

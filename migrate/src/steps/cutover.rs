@@ -29,6 +29,13 @@ pub struct Cutover {
     pub only: Vec<SequenceName>,
 }
 
+impl Default for Cutover {
+    /// Closes every sequence once the source is idle, as `lseq migrate cutover` does.
+    fn default() -> Self {
+        Self { over: Duration::from_secs(10), in_use: false, only: Vec::new() }
+    }
+}
+
 /// The result of [`cutover()`] for one sequence.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Closed {

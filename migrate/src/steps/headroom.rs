@@ -34,6 +34,13 @@ pub struct Headroom {
     pub only: Vec<SequenceName>,
 }
 
+impl Default for Headroom {
+    /// Extends the sequences that have less than a week left, as `lseq migrate extend` does.
+    fn default() -> Self {
+        Self { ids: None, over: Duration::from_secs(10), days: 7, only: Vec::new() }
+    }
+}
+
 /// The result of [`add_headroom`] for one sequence.
 #[derive(Clone, Debug)]
 pub struct Extended {

@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use lamport_seq::SequenceName;
-use lamport_seq_migrate::__private::cutover_with;
-use lamport_seq_migrate::{Closed, Cutover, Plan};
+use lamport_seq_migrate::{Closed, Cutover, Plan, cutover_with};
 use serde_json::json;
 
 use super::{

@@ -5,8 +5,10 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use lamport_seq::__private::Suggestion;
-use lamport_seq_migrate::__private::{Decisions, Rows, Sharding, discover_with, extend_with};
-use lamport_seq_migrate::{Discover, Discovery, Fence, Plan, Planned, Scope};
+use lamport_seq_migrate::{
+    Decisions, Discover, Discovery, Fence, Plan, Planned, Rows, Scope, Sharding, discover_with,
+    extend_with,
+};
 use serde_json::json;
 
 use super::{Context, Outcome, SourceArgs};
@@ -100,17 +102,14 @@ impl Args {
         let clocks = self.clocks.iter();
         let clocks =
             clocks.flat_map(|(keys, last)| keys.split(',').map(|key| (key.to_owned(), *last)));
-        let decisions = Decisions {
-            clocks: clocks.collect(),
-            sharding: self
-                .shards
-                .map(|how| if how == "ranges" { Sharding::Ranges } else { Sharding::Interleaved }),
-            rows: self.rows.map(|rows| if rows == "stay" { Rows::Stay } else { Rows::Move }),
-            counters: counters.collect(),
-            independent: self.independent,
-            ignored: self.ignored,
-            fence: if self.fence == "table" { Fence::Table } else { Fence::Counter },
-        };
+        let mut decisions = Decisions::default();
+        (decisions.counters, decisions.clocks) = (counters.collect(), clocks.collect());
+        (decisions.independent, decisions.ignored) = (self.independent, self.ignored);
+        decisions.sharding = self
+            .shards
+            .map(|how| if how == "ranges" { Sharding::Ranges } else { Sharding::Interleaved });
+        decisions.rows = self.rows.map(|rows| if rows == "stay" { Rows::Stay } else { Rows::Move });
+        decisions.fence = if self.fence == "table" { Fence::Table } else { Fence::Counter };
         let scope = Scope { schemas: self.schemas, tables: self.tables, ignored: Vec::new() };
         let options = Discover { scope, head_room: self.head_room, measure: self.measure };
         let discovery = match &mut plan {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use lamport_seq::SequenceName;
-use lamport_seq_migrate::__private::{Extended, Headroom, add_headroom};
+use lamport_seq_migrate::{Extended, Headroom, add_headroom};
 use serde_json::json;
 
 use super::{
