@@ -8,23 +8,20 @@ use lamport_seq::IdRange;
 /// process leaves no truncated ID, which would read as a different ID.
 const MAX_WRITE: usize = 4096;
 /// An upper bound on the length of one line, in bytes.
-const MAX_LINE: usize = 32;
+const MAX_LINE: usize = 64;
 
 /// Writes one ID per line and never splits a line across writes.
 pub(crate) struct IdWriter<W> {
     out: W,
     buffer: [u8; MAX_WRITE],
     filled: usize,
-    prefix: &'static [u8],
-    suffix: &'static [u8],
+    is_json: bool,
 }
 
 impl<W: Write> IdWriter<W> {
-    /// Creates a writer of plain numbers, or of `{"id":N}` objects if `json` is set.
-    pub(crate) fn new(out: W, json: bool) -> Self {
-        let (prefix, suffix): (&[u8], &[u8]) =
-            if json { (b"{\"id\":", b"}\n") } else { (b"", b"\n") };
-        Self { out, buffer: [0; MAX_WRITE], filled: 0, prefix, suffix }
+    /// Creates a writer of plain numbers, or of `{"id":N,"id_str":"N"}` objects.
+    pub(crate) fn new(out: W, is_json: bool) -> Self {
+        Self { out, buffer: [0; MAX_WRITE], filled: 0, is_json }
     }
 
     /// Writes and flushes all IDs in `range`.
@@ -34,12 +31,21 @@ impl<W: Write> IdWriter<W> {
             if self.filled > MAX_WRITE - MAX_LINE {
                 self.flush()?;
             }
-            for part in [self.prefix, digits.format(id).as_bytes(), self.suffix] {
-                self.buffer[self.filled..self.filled + part.len()].copy_from_slice(part);
-                self.filled += part.len();
+            let id = digits.format(id).as_bytes();
+            if self.is_json {
+                self.push(&[b"{\"id\":", id, b",\"id_str\":\"", id, b"\"}\n"]);
+            } else {
+                self.push(&[id, b"\n"]);
             }
         }
         self.flush()
+    }
+
+    fn push<const N: usize>(&mut self, parts: &[&[u8]; N]) {
+        for part in parts {
+            self.buffer[self.filled..self.filled + part.len()].copy_from_slice(part);
+            self.filled += part.len();
+        }
     }
 
     fn flush(&mut self) -> io::Result<()> {
@@ -92,7 +98,7 @@ mod tests {
                 );
                 let lines = String::from_utf8(writes.concat()).unwrap();
                 let line = |id: i64| {
-                    if json { format!("{{\"id\":{id}}}") } else { id.to_string() }
+                    if json { format!(r#"{{"id":{id},"id_str":"{id}"}}"#) } else { id.to_string() }
                 };
                 assert!(lines.lines().eq(range.into_iter().map(line)));
             }

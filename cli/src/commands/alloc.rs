@@ -37,8 +37,9 @@ const RECORD_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
   lseq alloc orders --range --count 1000 --workers 4  Four blocks, one per line
 
 With --json:
-  {"id":N} for each ID, or with --range
-  {"sequence":..,"first":..,"last":..,"increment":..,"count":..}, plus "key" for a key."#)]
+  {"id":N,"id_str":"N"} for each ID, or with --range
+  {"sequence":..,"first":..,"last":..,"increment":..,"count":..,"first_str":..,"last_str":..},
+  plus "key" for a key. Use the strings in jq and JavaScript, which round numbers above 2^53."#)]
 pub(crate) struct Args {
     #[command(flatten)]
     pub(super) target: TargetArgs,
@@ -242,6 +243,8 @@ fn print_range(context: &Context, target: &Target, range: IdRange) -> Result<(),
         "last": last,
         "increment": increment,
         "count": range.len(),
+        "first_str": first.to_string(),
+        "last_str": last.to_string(),
     });
     context.printer.answer(text, &definition::merge([target.object(), object]))
 }

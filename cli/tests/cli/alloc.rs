@@ -16,8 +16,8 @@ fn prints_one_id_per_line() {
     ");
     assert_snapshot!(env.run(&["alloc", "orders"]), @"4");
     assert_snapshot!(env.run(&["alloc", "orders", "--count", "2", "--json"]), @r#"
-    {"id":5}
-    {"id":6}
+    {"id":5,"id_str":"5"}
+    {"id":6,"id_str":"6"}
     "#);
 }
 
@@ -25,7 +25,7 @@ fn prints_one_id_per_line() {
 fn a_range_is_one_line() {
     let env = TestEnv::with_sequence(&["evens", "--start", "2", "--increment", "2"]);
     assert_snapshot!(env.run(&["alloc", "evens", "--range", "--count", "10"]), @"2 20 2");
-    assert_snapshot!(env.run(&["alloc", "evens", "--range", "--count", "10", "--json"]), @r#"{"sequence":"evens","first":22,"last":40,"increment":2,"count":10}"#);
+    assert_snapshot!(env.run(&["alloc", "evens", "--range", "--count", "10", "--json"]), @r#"{"sequence":"evens","first":22,"last":40,"increment":2,"count":10,"first_str":"22","last_str":"40"}"#);
     env.ok(&["create", "plain"]);
     assert_snapshot!(env.run(&["alloc", "plain", "--range", "--count", "1000000"]), @"1 1000000");
     assert_snapshot!(env.run(&["alloc", "plain", "--range"]), @"1000001 1000001");
