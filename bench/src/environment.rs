@@ -4,6 +4,7 @@ use std::fs;
 use std::thread::available_parallelism;
 
 use lamport_seq::store::cql::CqlStore;
+use lamport_seq::store::cql::scylla::cluster::metadata::Strategy;
 use lamport_seq::store::cql::scylla::statement::Consistency;
 use tokio::time::Instant;
 
@@ -44,8 +45,10 @@ pub async fn cluster(store: &CqlStore) -> Vec<Fact> {
         let rows = store.ask::<(Option<String>,)>(None, Consistency::One, cql, (), deadline).await;
         rows.ok()?.pop()?.0
     };
-    let nodes = store.session().get_cluster_state().get_nodes_info().len();
-    let mut facts = vec![("Nodes", nodes.to_string())];
+    let state = store.session().get_cluster_state();
+    let mut facts = vec![("Nodes", state.get_nodes_info().len().to_string())];
+    let keyspace = state.get_keyspace(store.keyspace());
+    facts.extend(keyspace.map(|keyspace| ("Replication", replication(&keyspace.strategy))));
     for (name, cql) in [
         ("Version", "SELECT release_version FROM system.local"),
         ("paxos_variant", "SELECT value FROM system_views.settings WHERE name = 'paxos_variant'"),
@@ -54,4 +57,19 @@ pub async fn cluster(store: &CqlStore) -> Vec<Fact> {
         facts.extend(ask(cql).await.map(|value| (name, value)));
     }
     facts
+}
+
+fn replication(strategy: &Strategy) -> String {
+    match strategy {
+        Strategy::SimpleStrategy { replication_factor } => replication_factor.to_string(),
+        Strategy::NetworkTopologyStrategy { datacenter_repfactors } => {
+            let mut factors: Vec<_> = datacenter_repfactors
+                .iter()
+                .map(|(name, count)| format!("{name}={count}"))
+                .collect();
+            factors.sort();
+            factors.join(", ")
+        }
+        other => format!("{other:?}"),
+    }
 }

@@ -2,11 +2,14 @@
 
 use std::fmt::Write as _;
 
+use clap::ValueEnum as _;
+
 use super::metric::{amount, count, duration};
 use super::plot::{Line, Plot};
 use super::row::{Case, Row};
 use super::table::{self, Column};
 use crate::environment::Fact;
+use crate::mode::Mode;
 
 /// The start of the document, including its styles.
 const HEAD: &str = include_str!("page.html");
@@ -21,7 +24,8 @@ pub fn page(rows: &[Row], command: &str, facts: &[Fact]) -> String {
     page += "<p>Medians over all rounds. No duplicate IDs were found.</p>\n";
     let _ = writeln!(page, "<code>{}</code>", escaped(command));
     let columns = table::columns(rows);
-    let results = format!("<div class=\"scroll\">{}</div>{}", cells(&columns), legend(&columns));
+    let legend = legend(rows, &columns);
+    let results = format!("<div class=\"scroll\">{}</div>{legend}", cells(&columns));
     section(&mut page, "Results", "", &results);
     // Plot latency and block size for the last client count, which is usually the largest.
     let last = rows.last().map(|row| (row.case.clients, row.case.callers)).unwrap_or_default();
@@ -68,13 +72,19 @@ fn cells(columns: &[Column]) -> String {
     table + "</table>"
 }
 
-/// Explains the columns that the table has.
-fn legend(columns: &[Column]) -> String {
+/// Explains the modes and the columns that the table has.
+fn legend(rows: &[Row], columns: &[Column]) -> String {
+    let used =
+        Mode::value_variants().iter().filter(|mode| rows.iter().any(|row| row.case.mode == **mode));
+    let modes = used.filter_map(|mode| {
+        let meaning = mode.to_possible_value()?.get_help()?.to_string().replace('`', "");
+        Some(format!("<dt>{mode}</dt><dd>{}</dd>", escaped(&meaning)))
+    });
     let entries = columns.iter().filter_map(|column| {
         let heading = &column[0];
         Some(format!("<dt>{heading}</dt><dd>{}</dd>", table::meaning(heading)?))
     });
-    format!("<dl class=\"legend\">{}</dl>", entries.collect::<String>())
+    format!("<dl class=\"legend\">{}</dl>", modes.chain(entries).collect::<String>())
 }
 
 /// Plots each mode's throughput by client and caller count.

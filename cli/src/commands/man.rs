@@ -67,6 +67,36 @@ fn title(command: &clap::Command) -> String {
 
 fn page(command: &clap::Command) -> std::io::Result<String> {
     let mut page = Vec::new();
-    clap_mangen::Man::new(command.clone()).title(title(command)).render(&mut page)?;
-    Ok(String::from_utf8_lossy(&page).into_owned())
+    let plain = command.clone().after_help(None).after_long_help(None);
+    clap_mangen::Man::new(plain).title(title(command)).render(&mut page)?;
+    let details = command.get_after_long_help().map(ToString::to_string).unwrap_or_default();
+    Ok(String::from_utf8_lossy(&page).into_owned() + &sections(&details))
+}
+
+/// Renders the text that follows a command's options. A paragraph that starts with a heading becomes a
+/// section, and an indented row with two columns becomes a tagged paragraph, which wraps at any width.
+fn sections(details: &str) -> String {
+    let text =
+        |text: &str| format!("\\&{}\n", text.trim().replace('\\', "\\e").replace('-', "\\-"));
+    let mut roff = String::new();
+    for paragraph in details.split("\n\n").filter(|it| !it.is_empty()) {
+        let mut lines = paragraph.lines().peekable();
+        let heading = lines.next_if(|line| line.ends_with(':')).unwrap_or("Notes");
+        let (heading, remark) = heading
+            .trim_end_matches(':')
+            .split_once(" (")
+            .unwrap_or((heading.trim_end_matches(':'), ""));
+        roff += &[".SH\n", &text(&heading.to_uppercase().replace("--JSON", "--json"))].concat();
+        if !remark.is_empty() {
+            roff += &text(&format!("({remark}"));
+        }
+        for line in lines {
+            roff += &match line.strip_prefix("  ").map(|row| row.trim().split_once("  ")) {
+                Some(Some((term, meaning))) => [".TP\n", &text(term), &text(meaning)].concat(),
+                Some(None) => [".PP\n", &text(line)].concat(),
+                None => text(line),
+            };
+        }
+    }
+    roff
 }

@@ -11,6 +11,8 @@ fn no_arguments_prints_help_and_fails() {
 /// Returns the name of every command, such as `lseq migrate seed`, with its output for `flag`.
 fn help_pages(flag: &str) -> Vec<(String, String)> {
     let env = TestEnv::bare();
+    let exit_codes = ".SH\n\\&EXIT CODES\n.TP\n\\&0\n\\&Success\n";
+    assert!(env.ok(&["man"]).contains(exit_codes), "a table must wrap at any width");
     std::fs::create_dir(env.path("pages")).unwrap();
     env.ok(&["man", "--dir", "pages"]);
     let files = std::fs::read_dir(env.path("pages")).unwrap();

@@ -4,6 +4,7 @@ use std::ffi::OsStr;
 use std::fs::File;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 use lamport_seq_bench::{Fact, Outcome, cluster, machine, page};
 
@@ -45,9 +46,13 @@ impl Page {
 /// Describes the benchmark environment.
 pub(super) fn facts(client: Option<&Client>) -> Vec<Fact> {
     let mut facts = vec![("lseq", env!("CARGO_PKG_VERSION").to_owned())];
+    facts.push(("Date", humantime::format_rfc3339_seconds(SystemTime::now()).to_string()));
     facts.extend(machine());
     if let Some(client) = client {
         facts.push(("Store", client.store.location().to_owned()));
+        let origins = client.store.watermark_origins();
+        let locations: Vec<_> = origins.iter().map(|origin| &*origin.location).collect();
+        facts.push(("Watermarks", locations.join(", ")));
         let details = client.cluster().map(|store| client.wait(cluster(&store)));
         facts.extend(details.unwrap_or_default());
     }
