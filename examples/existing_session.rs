@@ -6,8 +6,8 @@
 
 use std::sync::Arc;
 
-use lamport_seq::store::cql::{CqlStore, scylla::client::session_builder::SessionBuilder};
-use lamport_seq::{Definition, Sequence, StoreHandle};
+use lamport_seq::store::cql::scylla::client::session_builder::SessionBuilder;
+use lamport_seq::{Client, Definition};
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -15,9 +15,9 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let keyspace = std::env::var("KEYSPACE").unwrap_or_else(|_| "shop".to_owned());
     let session = Arc::new(SessionBuilder::new().known_node(node).build().await?);
 
-    // The store sets consistency, timeouts and routing per statement, overriding session defaults.
-    let store = StoreHandle::new(CqlStore::from_session(session.clone(), &keyspace)?);
-    let orders = Sequence::open(&store, "orders").create_if_missing(Definition::default()).await?;
+    // The client sets consistency, timeouts and routing per statement, overriding session defaults.
+    let client = Client::from_session(session.clone(), &keyspace).await?;
+    let orders = client.sequence("orders").create_if_missing(Definition::default()).await?;
     let id = orders.next_id().await?;
 
     let create =

@@ -5,18 +5,16 @@
 
 #![expect(clippy::print_stdout, reason = "examples print their results")]
 
-use lamport_seq::{Definition, Sequence, StoreHandle};
+use lamport_seq::{Client, Definition};
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let url = std::env::var("LSEQ_STORE").unwrap_or_else(|_| "sqlite:orders.db".to_owned());
-    let store = StoreHandle::connect(&url).await?;
+    let client = Client::connect(url).create(true).await?;
 
     // The first client creates the sequence. IDs that are still buffered at exit are never issued.
-    let orders = Sequence::open(&store, "orders")
-        .block_size(100)
-        .create_if_missing(Definition::default())
-        .await?;
+    let orders =
+        client.sequence("orders").block_size(100).create_if_missing(Definition::default()).await?;
 
     for _ in 0..10 {
         // IDs come from memory. The database is only needed once per block of 100.
@@ -24,5 +22,6 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         println!("order {id}");
     }
     println!("{} buffered, {} left", orders.buffered(), orders.remaining());
+    client.shutdown().await;
     Ok(())
 }

@@ -4,18 +4,16 @@
 
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "examples print their results")]
 
-use std::time::Duration;
-
 use lamport_seq::store::cql::CqlStore;
-use lamport_seq::{Error, Sequence, StoreHandle};
+use lamport_seq::{Client, Error, Sequence};
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let store = StoreHandle::connect(&std::env::var("LSEQ_STORE")?).await?;
-    let orders = Sequence::open(&store, "orders").await?;
+    let client = Client::from_env().await?;
+    let orders = client.sequence("orders").await?;
 
-    // Reuse the store's driver session for the application's own table.
-    let cassandra = store.downcast::<CqlStore>().ok_or("LSEQ_STORE must name a cluster")?;
+    // Reuse the client's driver session for the application's own table.
+    let cassandra = client.store().downcast::<CqlStore>().ok_or("the store must be a cluster")?;
     let session = cassandra.session();
     let table = format!("{}.orders", cassandra.keyspace());
     let create = format!("CREATE TABLE IF NOT EXISTS {table} (id bigint PRIMARY KEY, item text)");
@@ -28,9 +26,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         println!("order {id}: {item}");
     }
 
-    // Optional: record the unused IDs, so that `lseq explain` can account for the gap.
-    orders.close();
-    store.flush_records(Duration::from_secs(2)).await;
+    // Records the unused IDs, so that `lseq explain` can account for the gap.
+    client.shutdown().await;
     Ok(())
 }
 

@@ -1,74 +1,66 @@
-//! Unique integer IDs for Apache Cassandra, with no coordinator and no reliance on clocks.
-//!
-//! A table holds one Lamport timestamp per named sequence. A client reserves a block of IDs by
-//! advancing the timestamp with a lightweight transaction, then issues them from memory. When
-//! ownership of a block is uncertain, the block is *burned*: it leaves a gap rather than risk a
-//! duplicate.
-//!
-//! # Guarantee
-//!
-//! **As long as no replica loses a write that it has acknowledged, no ID is issued twice.** This
-//! holds for any number of processes, and under any failure of the network, of clients or of a
-//! minority of replicas.
-//!
-//! Cassandra's default settings do not meet this condition. With them, a crash of one server process
-//! or a topology change can *roll back* a sequence. Set `commitlog_sync: batch` and
-//! `paxos_variant: v2` on every node, and check the cluster with `lseq doctor`. With any settings, a
-//! restore or a lost disk can also cause a rollback.
-//!
-//! Clients detect a rollback with durable watermarks, and then refuse to issue IDs. By default, the
-//! only watermarks are in the same keyspace as the sequences, so the same failure can erase them.
-//! Use [`store::WatermarkOptions`] to add a directory on the host or an independent store.
-//! Clients also obey the protection that `lseq init` has declared for the store; see
-//! `docs/guarantee.md`.
-//!
-//! # Overview
-//!
-//! - [`StoreHandle::connect`] connects to a store by URL. To reuse an existing driver session, see
-//!   `store::cql::CqlStore::from_session`.
-//! - [`Sequence`] issues IDs, [singly](Sequence::next_id) or [in bulk](Sequence::next_ids).
-//!   [`SequenceBuilder`] lists its options.
-//! - [`PerKeySequence`] keeps a consecutive counter for each tenant, conversation or day.
-//! - [`Definition`] sets a sequence's start, increment and bounds.
-//! - [`Catalog`] creates, inspects, advances, widens and drops sequences.
-//! - [`recovery`] moves sequences past their lost reservations after a crash or a restore.
-//! - [`Follower`] applies advances, drops and recoveries to running generators.
-//! - [`Lease`] provides mutual exclusion with fencing tokens, which a [`Fence`] can check.
-//! - [`Error`] reports what failed and whether the store may have changed. A [`Stop`] needs an
-//!   operator.
-//! - [`store::Store`] is the trait to implement for another storage backend.
-//!
-//! `docs/design.md` explains the safety rules, and `cql/protocol.md` specifies the statements that
-//! are sent to the database.
-//!
-//! # Examples
+//! Unique integer IDs for applications on Apache Cassandra, which has no `SEQUENCE`. A process
+//! reserves a block of IDs with a lightweight transaction, and issues them from memory.
 //!
 //! ```no_run
-//! use lamport_seq::{Definition, Sequence, StoreHandle};
-//!
 //! # async fn example() -> Result<(), lamport_seq::Error> {
-//! let store = StoreHandle::connect("cassandra://127.0.0.1/shop").await?;
-//! let orders = Sequence::open(&store, "orders").create_if_missing(Definition::default()).await?;
+//! // LSEQ_STORE=cassandra://db1/shop, prepared with `lseq init` and `lseq create orders`
+//! let client = lamport_seq::Client::from_env().await?;
+//! let orders = client.sequence("orders").await?; // Open it once, and clone it.
 //! let id = orders.next_id().await?;
 //! # Ok(())
 //! # }
 //! ```
 //!
+//! # Guarantee
+//!
+//! With PostgreSQL, MySQL or MariaDB as an *independent store*, **an ID can be issued twice only if
+//! both databases lose their record of it.** With Cassandra alone, sequences can instead skip ahead
+//! after a crash. An operator chooses once, in `lseq init`, and a [`Client`] takes part and recovers
+//! by itself. Without such a choice, a cluster with default settings can repeat IDs after a crash.
+//! [The guarantee] lists the conditions.
+//!
+//! IDs have gaps: if the ownership of a block is uncertain, the block is *burned*. They are ordered
+//! across processes only in a [strict](DefinitionBuilder::strict) sequence or a key.
+//!
+//! # Common tasks
+//!
+//! | To | Use |
+//! |---|---|
+//! | Connect | [`Client::from_env`], [`Client::connect`], or `Client::from_session` to share the driver's session. [`ClientBuilder`] lists the settings |
+//! | Take IDs | [`Sequence::next_id`], or [`Sequence::next_range`] for a block |
+//! | Count for each tenant or day | [`Client::per_key`] |
+//! | Work without an async runtime | The blocking methods shown under [`Client`] |
+//! | Write unit tests | `Client::in_memory`, with the `testing` feature |
+//! | Handle a failure | [`Error::is_retryable`], [`Error::is_unknown`] and [`Error::hint`] |
+//! | Shut down | [`Client::shutdown`] |
+//! | Create, inspect or drop sequences | [`Client::catalog`] |
+//! | Continue an autoincrement column | The `lamport-seq-migrate` crate |
+//! | Run a job on one host at a time | [`Lease`] |
+//!
+//! A client is built from [`StoreHandle`], [`Follower`] and [`Sequence::open`]. This lower level reads
+//! no settings and leaves the background work to you. [`recovery`] repairs a store that needs an
+//! operator, and [`store::Store`] is the trait for another backend. [The design] explains the safety rules.
+//!
 //! # Features
 //!
-//! All features are additive.
-//!
-//! - `cassandra` (default): the CQL store for Cassandra and ScyllaDB, using the `scylla` driver.
+//! - `cassandra` (default): the CQL store for Cassandra and ScyllaDB, using the `scylla` driver, which
+//!   is re-exported as `store::cql::scylla`.
 //! - `tls`: TLS for the CQL store, using rustls.
-//! - `sqlite`: an embedded store for a single machine.
-//! - `testing`: an in-memory store and the store conformance suite.
+//! - `sql`: an independent store in PostgreSQL, MySQL or MariaDB. It needs Rust 1.94, and works beside
+//!   sqlx 0.8 and 0.9.
+//! - `sqlite`: an embedded store for a single machine, and compact watermarks for keys on each host.
+//!   It links SQLite, and so conflicts with sqlx 0.8.
+//! - `testing`: an in-memory store and the store conformance suite. Enable it in `[dev-dependencies]`.
 //! - `history`: a recorder and checker for operation histories.
-//! - `metrics`: reporting to the [`metrics`](https://docs.rs/metrics) facade; see
-//!   `docs/reference/metrics.md`.
+//! - `metrics`: reporting to the [`metrics`](https://docs.rs/metrics) facade.
 //! - `serde`: `Serialize` for [`Definition`]; `Serialize` and `Deserialize` for
 //!   [`LamportTimestamp`].
+//!
+//! [The guarantee]: https://github.com/lamport-seq/lamport-seq/blob/main/docs/guarantee.md
+//! [The design]: https://github.com/lamport-seq/lamport-seq/blob/main/docs/design.md
 
 mod catalog;
+mod client;
 mod error;
 mod evidence;
 mod handle;
@@ -82,6 +74,7 @@ mod runtime;
 mod sequence;
 #[doc(hidden)]
 pub mod server;
+mod settings;
 pub mod store;
 #[cfg(feature = "testing")]
 pub mod testing;
@@ -96,6 +89,7 @@ pub use self::catalog::{
 // The original names of these types.
 #[doc(hidden)]
 pub use self::catalog::{IdStatus as Fate, RecordAuthor as Witness};
+pub use self::client::{Client, ClientBuilder};
 pub use self::error::{Error, LeaseLoss, Stop, StopCause};
 pub use self::lease::{
     CorruptLease, Fence, FenceGuard, Fenced, Lease, LeaseBuilder, LeaseInfo, WorkerId,
@@ -134,6 +128,10 @@ pub mod __private {
     #[cfg(feature = "cassandra")]
     pub use crate::store::cql::{Login, missing_keyspace_hint};
     pub use crate::store::watermark::{Claim, Claimed, Claims};
+    /// What the command shares with [`Client`](crate::Client).
+    pub mod settings {
+        pub use crate::settings::*;
+    }
     /// What the independent store shares with the sources of a migration.
     #[cfg(feature = "sql")]
     pub mod sql {

@@ -4,9 +4,10 @@ use std::path::Path;
 use std::{fs, io};
 
 /// Layers from top to bottom. Modules in the same layer must not import each other.
-const LAYERS: [&str; 14] = [
+const LAYERS: [&str; 15] = [
     "testing",
-    "sequence recovery",
+    "client",
+    "sequence recovery settings",
     "catalog",
     "lease",
     "protocol",

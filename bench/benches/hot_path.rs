@@ -15,8 +15,7 @@ use divan::Bencher;
 use divan::counter::ItemsCount;
 use ferroid::generator::AtomicSnowflakeGenerator;
 use ferroid::time::MonotonicClock;
-use lamport_seq::testing::MemoryStore;
-use lamport_seq::{Definition, Error, Sequence, StoreHandle};
+use lamport_seq::{Client, Error, Sequence};
 use tokio::runtime::Builder;
 use uuid::{NoContext, Timestamp, Uuid};
 
@@ -30,10 +29,8 @@ fn main() {
 
 /// Returns a sequence that has warmed up to large blocks.
 fn sequence() -> Sequence {
-    let sequence = Sequence::open(&StoreHandle::new(MemoryStore::new()), "orders")
-        .block_sizes(100..=1 << 30)
-        .create_if_missing(Definition::default())
-        .open_blocking();
+    let sequence =
+        Client::in_memory().sequence("orders").block_sizes(100..=1 << 30).open_blocking();
     let Ok(sequence) = sequence else { unreachable!("the in-memory store cannot fail") };
     for _ in 0..20_000_000 {
         take(&sequence);

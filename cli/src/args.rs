@@ -26,6 +26,7 @@ Watermarks:
 
 Environment (flags override the environment, which overrides the configuration file):
   LSEQ_STORE                         Store URL
+  LSEQ_TIMEOUT                       Store timeout
   LSEQ_CONFIG                        Configuration file
   LSEQ_PASSWORD, LSEQ_PASSWORD_FILE  Store password, or a file that contains it
   LSEQ_WATERMARK_PASSWORD            Watermark store password; or LSEQ_WATERMARK_PASSWORD_FILE
@@ -39,6 +40,8 @@ Configuration file (no default location; paths are relative to the working direc
   password = "..."                   Or password_file = "/run/secrets/lseq"
   timeout = "10s"
   watermark_dir = "/var/lib/lseq"    Also watermark_store and watermark_scope
+  watermark_password = "..."         Also source_password and target_password, each with _file
+  source = "postgres://shop@db/shop" Source of `lseq migrate`
   [serve]                            Options of `lseq serve`, with _ in place of -
   [doctor]                           accept = ["ID", ...] lists accepted `lseq doctor` findings
   [columns]                          orders = "shop.orders.id" names a column for --scan
@@ -104,10 +107,7 @@ impl Global {
             store: self.store,
             config: self.config,
             timeout: self.timeout,
-            watermarks: match command {
-                Command::Init(_) => Some(self.watermarks.for_init()),
-                _ => command.uses_watermarks().then_some(self.watermarks),
-            },
+            watermarks: command.uses_watermarks().then_some(self.watermarks),
             verbose: self.verbose,
             file: OnceCell::new(),
             connection: OnceCell::new(),

@@ -5,8 +5,8 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use anyhow::Context as _;
 use lamport_seq::__private::Declaration;
+use lamport_seq::__private::settings::{self, Settings};
 use lamport_seq::store::cql::{CqlOptions, CqlStore};
 use lamport_seq::{Catalog, Definition, Error, SequenceName, StoreHandle};
 use tokio::runtime::{Builder, Runtime};
@@ -14,7 +14,6 @@ use tokio::runtime::{Builder, Runtime};
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::lookup::Connection;
-use crate::settings::{self, Independent, Settings};
 
 /// The range of connect timeouts that the driver accepts.
 const CONNECT_TIMEOUT_RANGE: (Duration, Duration) =
@@ -83,8 +82,9 @@ pub(crate) struct Client {
 
 impl Client {
     /// Connects on `runner`. With `create`, a missing SQLite file is created.
-    pub(crate) fn on(runner: Runner, settings: Settings, create: bool) -> anyhow::Result<Self> {
-        let store = store(&runner, &settings, create)?;
+    pub(crate) fn on(runner: Runner, mut settings: Settings, create: bool) -> anyhow::Result<Self> {
+        settings.creates |= create;
+        let store = store(&runner, &settings)?;
         Ok(Self { store, settings, runner: runner.into() })
     }
 
@@ -140,69 +140,9 @@ impl Drop for Client {
     }
 }
 
-/// Connects to the configured store and its watermark locations. With `create`, the store's SQLite
-/// file is created if it is missing.
-pub(crate) fn store(
-    runner: &Runner,
-    settings: &Settings,
-    create: bool,
-) -> anyhow::Result<StoreHandle> {
-    let store = connect(runner, settings, create)?;
-    let mut options = settings.watermarks.options.clone();
-    if settings.watermarks.lacks_state_dir {
-        tracing::warn!(
-            target: "lamport_seq::watermarks",
-            hint = "set LSEQ_WATERMARK_DIR to a directory, or to `off`",
-            "neither XDG_STATE_HOME nor HOME is an absolute path, so this host keeps no \
-             watermarks and lost writes may go undetected"
-        );
-    }
-    #[cfg(feature = "migrate")]
-    if let Some(Independent::Sql(database)) = &settings.watermarks.independent {
-        options = options.independent(database.clone());
-    }
-    if let Some(Independent::Store(independent)) = &settings.watermarks.independent {
-        // A missing file is never created, because an empty one would hide the loss of evidence.
-        let independent = connect(runner, independent, false).map_err(|error| {
-            let path = independent.url.strip_prefix("sqlite:");
-            match path.filter(|path| !std::path::Path::new(path).exists()) {
-                Some(path) => missing_watermark_store(path).into(),
-                None => error.context("cannot connect to the watermark store"),
-            }
-        })?;
-        if independent.location() == store.location() {
-            let hint = "choose a store that is not restored together with the sequences";
-            return Err(Failure::usage("the watermark store is the store itself")
-                .hint(hint)
-                .into());
-        }
-        let location = independent.store().watermarks();
-        options = options.independent(location.context("that store cannot keep watermarks")?);
-    }
-    Ok(store.with_watermarks(options))
-}
-
-fn missing_watermark_store(path: &str) -> Failure {
-    let hint = "check the path and its volume. If the file is new or permanently lost, create and \
-                fill it: run the `init` command with these settings and `--protection independent`";
-    Failure::refused(format!("cannot connect to the watermark store: {path} does not exist"))
-        .hint(hint)
-}
-
-fn connect(runner: &Runner, settings: &Settings, create: bool) -> anyhow::Result<StoreHandle> {
-    if let Some(dir) = &settings.default_dir {
-        settings::create_private_dir(dir)?;
-    }
-    // The default store is always safe to create, because its path cannot be a typo.
-    let create = create || settings.default_dir.is_some();
-    let mut connect = StoreHandle::connect(&settings.url).timeout(runner.timeout).create(create);
-    if let Some(password) = &settings.password {
-        connect = connect.password(password);
-    }
-    if let Some(file) = &settings.password_file {
-        connect = connect.password_file(file);
-    }
-    runner.wait(connect).map_err(connect_error)
+/// Connects to the configured store and its watermark locations.
+pub(crate) fn store(runner: &Runner, settings: &Settings) -> anyhow::Result<StoreHandle> {
+    runner.wait(settings.connect(runner.timeout)).map_err(connect_error)
 }
 
 /// Connects to a cluster for CQL-specific operations.
@@ -210,10 +150,10 @@ pub(crate) fn cluster(runner: &Runner, settings: &Settings) -> anyhow::Result<Cq
     let mut options = CqlOptions::from_url(&settings.url).map_err(connect_error)?;
     options = options
         .connect_timeout(runner.timeout.clamp(CONNECT_TIMEOUT_RANGE.0, CONNECT_TIMEOUT_RANGE.1));
-    if let Some(password) = &settings.password {
+    if let Some(password) = &settings.password.text {
         options = options.password(password);
     }
-    if let Some(file) = &settings.password_file {
+    if let Some(file) = &settings.password.file {
         options = options.password_file(file);
     }
     runner.wait(CqlStore::connect(options)).map_err(connect_error)

@@ -1,27 +1,12 @@
-//! Configuration file parser.
+//! The tables of the configuration file. The library reads its other keys.
 
 use std::borrow::Cow;
-use std::path::PathBuf;
-use std::time::Duration;
 
 use lamport_seq::__private::text::line_at;
 use lamport_seq::SequenceName;
 use lamport_seq::store::cql::scan::Column;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
-
-use crate::duration;
-
-const KEYS: [&str; 7] = [
-    "store",
-    "password",
-    "password_file",
-    "timeout",
-    "watermark_dir",
-    "watermark_store",
-    "watermark_scope",
-];
-const TABLES: [&str; 3] = ["serve", "doctor", "columns"];
 
 /// One entry of a table such as `[serve]`. The subcommand validates it.
 pub(crate) struct Setting {
@@ -32,78 +17,29 @@ pub(crate) struct Setting {
     pub(crate) values: Vec<String>,
 }
 
-/// A parsed configuration file.
+/// The tables of a configuration file.
 #[derive(Default)]
-pub(crate) struct Config {
-    /// `None` if no file was specified.
-    pub(crate) path: Option<PathBuf>,
-    pub(crate) store: Option<String>,
-    pub(crate) password: Option<String>,
-    pub(crate) password_file: Option<String>,
-    pub(crate) timeout: Option<Duration>,
-    pub(crate) watermark_dir: Option<String>,
-    pub(crate) watermark_store: Option<String>,
-    pub(crate) watermark_scope: Option<String>,
+pub(crate) struct Tables {
     pub(crate) serve: Vec<Setting>,
     pub(crate) doctor: Vec<Setting>,
     /// The application columns that store the IDs of each sequence.
     pub(crate) columns: Vec<(SequenceName, Column)>,
 }
 
-impl Config {
-    /// Parses a configuration file. An error is a byte offset and a message, which never quotes a
-    /// value because it might be a password.
+impl Tables {
+    /// Parses a file that the library has accepted. An error is a byte offset and a message, which
+    /// never quotes a value because it might be a password.
     pub(crate) fn parse(text: &str) -> Result<Self, (usize, String)> {
-        let table = DeTable::parse(text).map_err(|error| {
-            let at = error.span().map_or(0, |span| span.start);
-            (at, format!("invalid TOML: {}", error.message()))
-        })?;
-        let mut config = Self::default();
-        for (key, value) in table.get_ref() {
-            let (at, given) = (key.span().start, key.get_ref().as_ref());
-            if let Some(name) = TABLES.into_iter().find(|name| name.eq_ignore_ascii_case(given)) {
-                let DeValue::Table(table) = value.get_ref() else {
-                    return Err((at, format!("`{name}` must be a table: [{name}]")));
-                };
-                match name {
-                    "serve" => config.serve = settings(text, table)?,
-                    "doctor" => config.doctor = settings(text, table)?,
-                    _ => config.columns.extend(columns(table)?),
-                }
-                continue;
-            }
-            let Some(name) = KEYS.into_iter().find(|known| known.eq_ignore_ascii_case(given))
-            else {
-                return Err((at, format!("unknown key `{given}`")));
-            };
-            let DeValue::String(value) = value.get_ref() else {
-                return Err((at, format!("`{name}` must be a quoted string")));
-            };
-            if value.is_empty() {
-                return Err((at, format!("`{name}` is empty")));
-            }
-            let value = value.to_string();
-            let is_duplicate = match name {
-                "store" => config.store.replace(value).is_some(),
-                "watermark_dir" => config.watermark_dir.replace(value).is_some(),
-                "watermark_store" => config.watermark_store.replace(value).is_some(),
-                "watermark_scope" => config.watermark_scope.replace(value).is_some(),
-                "password" => config.password.replace(value).is_some(),
-                "password_file" => config.password_file.replace(value).is_some(),
-                _ => {
-                    let timeout =
-                        duration::parse(&value).map_err(|why| (at, format!("`{name}`: {why}")))?;
-                    config.timeout.replace(timeout).is_some()
-                }
-            };
-            if is_duplicate {
-                return Err((at, format!("`{name}` is set twice")));
+        let mut tables = Self::default();
+        for (key, value) in DeTable::parse_recoverable(text).0.get_ref() {
+            let DeValue::Table(table) = value.get_ref() else { continue };
+            match key.get_ref().to_ascii_lowercase().as_str() {
+                "serve" => tables.serve = settings(text, table)?,
+                "doctor" => tables.doctor = settings(text, table)?,
+                _ => tables.columns.extend(columns(table)?),
             }
         }
-        if config.password.is_some() && config.password_file.is_some() {
-            return Err((0, "both `password` and `password_file` are set".to_owned()));
-        }
-        Ok(config)
+        Ok(tables)
     }
 
     /// Returns whether `[serve]` turns automatic recovery on.
@@ -161,26 +97,22 @@ fn scalar(value: &DeValue<'_>) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use lamport_seq::__private::settings;
+
     use super::*;
 
-    fn problem(text: &str) -> (usize, String) {
-        Config::parse(text).err().unwrap()
+    fn parse(text: &str) -> Result<Tables, (usize, String)> {
+        settings::parse(text).and_then(|_| Tables::parse(text))
     }
 
-    #[test]
-    fn all_keys_are_read() {
-        let text = "store = \"sqlite:ids.db\"\npassword = 'p'\ntimeout = \"1m30s\" # long\n";
-        let config = Config::parse(text).unwrap();
-        assert_eq!(config.store.as_deref(), Some("sqlite:ids.db"));
-        assert_eq!(config.password.as_deref(), Some("p"));
-        assert_eq!(config.timeout, Some(Duration::from_secs(90)));
-        assert_eq!(config.password_file, None);
+    fn problem(text: &str) -> (usize, String) {
+        parse(text).err().unwrap()
     }
 
     #[test]
     fn serve_table_accepts_scalars_and_arrays() {
         let text = "[Serve]\nonly = ['a', 'b']\nConnections = 10\nno_password = true\n";
-        let read = Config::parse(text).unwrap().serve.into_iter();
+        let read = parse(text).unwrap().serve.into_iter();
         let mut read: Vec<_> = read.map(|set| (set.line, set.name, set.values.join(" "))).collect();
         read.sort();
         let expected = [
@@ -223,7 +155,7 @@ mod tests {
         fn mutated_files_never_leak_the_password(at in 0..60usize, with in "(?s).{0,3}") {
             let text = "store = 'sqlite:ids.db'\npassword = \"5150515\"\ntimeout = '5s'\n";
             let changed = [&text[..at], &with, &text[at..]].concat();
-            if let Err((at, problem)) = Config::parse(&changed) {
+            if let Err((at, problem)) = parse(&changed) {
                 proptest::prop_assert!(at <= changed.len());
                 proptest::prop_assert!(!problem.contains("5150515"), "{problem}");
             }

@@ -1,4 +1,4 @@
-//! Resolves the global options. Flags override the environment, which overrides the config file.
+//! Passes the global options to the library's settings, and connects with them.
 
 use std::cell::OnceCell;
 #[cfg(feature = "bench")]
@@ -6,14 +6,18 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use lamport_seq::__private::settings::{Config, Settings, URL_HINT, Watermarks};
+
 use crate::client::{Client, Runner};
-use crate::config::Config;
+use crate::config::Tables;
 use crate::failure::Failure;
 use crate::lookup::Connection;
 use crate::printer::Printer;
-use crate::settings::{self, Settings};
 use crate::watermarks::WatermarkFlags;
-use crate::{input, logging};
+use crate::{default_store, logging};
+
+/// The default timeout for one operation.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The global options, passed to every subcommand.
 pub(crate) struct Context {
@@ -25,7 +29,7 @@ pub(crate) struct Context {
     pub(crate) watermarks: Option<WatermarkFlags>,
     pub(crate) verbose: u8,
     /// The parsed configuration file. Cached because a pipe can be read only once.
-    pub(crate) file: OnceCell<Config>,
+    pub(crate) file: OnceCell<(Config, Tables)>,
     /// The first connection to the configured store.
     pub(crate) connection: OnceCell<Connection>,
     /// The `--source` options of a migration step, which suggested steps repeat.
@@ -79,73 +83,84 @@ impl Context {
 
     /// Resolves the connection settings, and prints a note if they select the default store.
     pub(crate) fn settings(&self) -> Result<Settings, Failure> {
-        let settings = self.silent_settings()?;
-        if settings.default_dir.is_some() {
-            // Printed even with `--quiet`: using the wrong store by accident issues duplicates.
-            self.printer.important_note(&format!(
-                "no store is configured, so using the file {}; \
-                 for a cluster, set LSEQ_STORE=cassandra://HOST/KEYSPACE",
-                settings.url.trim_start_matches("sqlite:")
-            ));
-        }
-        Ok(settings)
-    }
-
-    /// Resolves the connection settings without printing a note, for worker processes.
-    pub(crate) fn silent_settings(&self) -> Result<Settings, Failure> {
-        let config = self.file()?;
-        self.with_watermarks(Settings::new(
-            self.store_url()?,
-            config,
-            self.timeout.or(config.timeout),
-        )?)
-    }
-
-    /// Resolves the connection settings for the target of a move.
-    pub(crate) fn target_settings(&self, url: &str) -> Result<Settings, Failure> {
-        self.with_watermarks(Settings::other(url, "target", self.timeout.or(self.file()?.timeout))?)
-    }
-
-    fn with_watermarks(&self, settings: Settings) -> Result<Settings, Failure> {
-        match &self.watermarks {
-            Some(flags) => flags.apply(self.file()?, settings),
-            None => Ok(settings),
-        }
+        self.with_watermarks(self.store_settings(true)?)
     }
 
     /// Resolves connection settings that never create the default store.
     pub(crate) fn existing_settings(&self) -> Result<Settings, Failure> {
-        Ok(Settings { default_dir: None, ..self.settings()? })
+        self.with_watermarks(self.store_settings(false)?)
     }
 
-    /// Returns the configured store URL, if any.
-    pub(crate) fn store_url(&self) -> Result<Option<String>, Failure> {
-        match self.store.as_deref() {
-            Some("") => Err(Failure::usage("--store is empty").hint(settings::URL_HINT)),
-            Some(url) => Ok(Some(url.to_owned())),
-            None => Ok(input::variable("LSEQ_STORE")?.or(self.file()?.store.clone())),
-        }
+    /// Resolves the connection settings without printing a note, for worker processes.
+    #[cfg(feature = "bench")]
+    pub(crate) fn silent_settings(&self) -> Result<Settings, Failure> {
+        let config = self.config()?;
+        let configured = Settings::of_store(config)?;
+        self.with_watermarks(configured.map_or_else(|| default_store::settings(config), Ok)?)
     }
 
-    /// Returns the configuration file's contents, reading it on first use.
-    pub(crate) fn file(&self) -> Result<&Config, Failure> {
-        if let Some(config) = self.file.get() {
-            return Ok(config);
+    /// Resolves the connection settings for the target of a move.
+    pub(crate) fn target_settings(&self, url: &str) -> Result<Settings, Failure> {
+        self.with_watermarks(Settings::of_other(url, "target", self.config()?)?)
+    }
+
+    /// Like [`settings`](Self::settings), but without watermark locations. If it `creates` the
+    /// default store, that is always safe, because its path cannot be a typo.
+    pub(crate) fn store_settings(&self, creates: bool) -> Result<Settings, Failure> {
+        let config = self.config()?;
+        if self.store.as_deref() == Some("") {
+            return Err(Failure::usage("--store is empty").hint(URL_HINT));
         }
-        let path = match &self.config {
-            Some(path) => Some(path.clone()),
-            None => input::path_variable("LSEQ_CONFIG")?,
-        };
-        let config = match path {
-            Some(path) => input::configuration(&path, self.timeout.unwrap_or(settings::TIMEOUT))?,
-            None => Config::default(),
-        };
-        Ok(self.file.get_or_init(|| config))
+        if let Some(settings) = Settings::of_store(config)? {
+            return Ok(settings);
+        }
+        let settings = Settings { creates, ..default_store::settings(config)? };
+        // Printed even with `--quiet`: using the wrong store by accident issues duplicates.
+        self.printer.important_note(&format!(
+            "no store is configured, so using the file {}; \
+             for a cluster, set LSEQ_STORE=cassandra://HOST/KEYSPACE",
+            settings.file().unwrap_or_default()
+        ));
+        if creates {
+            default_store::create_directory(&settings)?;
+        }
+        Ok(settings)
+    }
+
+    fn with_watermarks(&self, mut settings: Settings) -> Result<Settings, Failure> {
+        if self.watermarks.is_some() {
+            settings.watermarks = Watermarks::new(self.config()?, settings.file().is_some())?;
+        }
+        Ok(settings)
+    }
+
+    /// Returns the flags, the environment and the configuration file.
+    pub(crate) fn config(&self) -> Result<&Config, Failure> {
+        Ok(&self.load()?.0)
+    }
+
+    /// Returns the tables of the configuration file.
+    pub(crate) fn tables(&self) -> Result<&Tables, Failure> {
+        Ok(&self.load()?.1)
+    }
+
+    fn load(&self) -> Result<&(Config, Tables), Failure> {
+        if let Some(loaded) = self.file.get() {
+            return Ok(loaded);
+        }
+        let mut config = Config::default();
+        config.given_timeout = self.timeout;
+        config.given.extend(self.store.clone().map(|url| ("store", url)));
+        config.given.extend(self.watermarks.iter().flat_map(WatermarkFlags::values));
+        config.load(self.config.as_deref())?;
+        let tables = Tables::parse(config.file.as_ref().map_or("", |(_, text)| text));
+        let tables = tables.map_err(|(at, problem)| config.problem_at(at, &problem))?;
+        Ok(self.file.get_or_init(|| (config, tables)))
     }
 
     /// Returns the timeout for one operation.
     pub(crate) fn timeout(&self) -> Result<Duration, Failure> {
-        Ok(self.timeout.or(self.file()?.timeout).unwrap_or(settings::TIMEOUT))
+        Ok(self.config()?.timeout()?.unwrap_or(TIMEOUT))
     }
 
     /// Returns the global options as arguments for a worker process.

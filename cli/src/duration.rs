@@ -1,23 +1,12 @@
 //! Duration arguments.
 
-use std::ops::RangeInclusive;
 use std::time::Duration;
 
-/// The timeouts that the library accepts.
-const TIMEOUTS: RangeInclusive<Duration> = Duration::from_millis(1)..=Duration::from_secs(3600);
+pub(crate) use lamport_seq::__private::settings::parse_timeout as parse;
 
 /// Parses a duration such as `500ms`, `1.5s` or `1m30s`, including zero.
 pub(crate) fn of_any_length(text: &str) -> Result<Duration, String> {
     lamport_seq::__private::text::duration(text).map_err(|error| error.to_string())
-}
-
-/// Parses a timeout between 1 ms and 1 h.
-pub(crate) fn parse(text: &str) -> Result<Duration, String> {
-    let duration = of_any_length(text)?;
-    if !TIMEOUTS.contains(&duration) {
-        return Err("duration must be between 1ms and 1h".to_owned());
-    }
-    Ok(duration)
 }
 
 #[cfg(test)]

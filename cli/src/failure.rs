@@ -45,6 +45,17 @@ impl Failure {
     }
 }
 
+/// Converts an error about a setting.
+impl From<lamport_seq::Error> for Failure {
+    fn from(error: lamport_seq::Error) -> Self {
+        let mut failure = Self { hint: error.hint(), ..Self::usage(error.to_string()) };
+        if let lamport_seq::Error::InvalidSetting { source: Some(source), .. } = error {
+            failure = failure.source(source);
+        }
+        failure
+    }
+}
+
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.message)

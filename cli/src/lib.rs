@@ -7,6 +7,7 @@ mod client;
 mod commands;
 mod config;
 mod context;
+mod default_store;
 mod definition;
 mod duration;
 mod exit;
@@ -15,7 +16,6 @@ mod help;
 mod history;
 mod id_list;
 mod ids;
-mod input;
 mod key_list;
 mod key_report;
 mod listing;
@@ -28,11 +28,11 @@ mod report;
 mod saved_list;
 mod scan;
 mod secret;
-mod settings;
 #[cfg(unix)]
 mod signals;
 mod target;
 mod usage;
+mod variables;
 mod watermarks;
 
 use std::process::ExitCode;
@@ -45,7 +45,7 @@ use crate::exit::Exit;
 /// Parses a configuration file and discards the result.
 #[cfg(fuzzing)]
 pub fn fuzz_configuration(text: &str) {
-    drop(config::Config::parse(text));
+    drop(lamport_seq::__private::settings::parse(text).and_then(|_| config::Tables::parse(text)));
 }
 
 /// Parses a list for `lseq explain --used` and discards the result.
@@ -94,7 +94,7 @@ fn parse() -> Result<Cli, clap::Error> {
 
 fn run(cli: Cli) -> Exit {
     let context = cli.global.context(&cli.command);
-    for (given, known) in input::misspelled_variables() {
+    for (given, known) in variables::misspelled() {
         context.printer.warning(&format!("the variable {given} is ignored; did you mean {known}?"));
     }
     let has_key = cli.command.has_key();

@@ -107,7 +107,8 @@ fn exit_of(error: &anyhow::Error) -> Exit {
             Error::InvalidName(_)
             | Error::InvalidKey(_)
             | Error::InvalidDefinition(_)
-            | Error::InvalidOption(_),
+            | Error::InvalidOption(_)
+            | Error::InvalidSetting { .. },
         ) => Exit::Usage,
         _ => Exit::Refused,
     }

@@ -60,7 +60,7 @@ impl ScanArgs {
     ) -> Result<BTreeSet<(SequenceName, Column)>, Failure> {
         let mut columns: BTreeSet<_> = self.column.iter().cloned().collect();
         if self.scan {
-            columns.extend(context.file()?.columns.iter().cloned());
+            columns.extend(context.tables()?.columns.iter().cloned());
             if columns.is_empty() {
                 return Err(Failure::usage("--scan has no columns to scan").hint(
                     "add a line such as orders = \"shop.orders.id\" under [columns] in the \

@@ -1,13 +1,6 @@
-//! Detects and redacts passwords embedded in URLs.
+//! Redacts passwords embedded in URLs.
 
-/// Returns the `user:password` part of a URL, if it has one.
-///
-/// Matches up to the last `@`, so that passwords that are not percent-encoded are found too.
-pub(crate) fn credentials(url: &str) -> Option<&str> {
-    let (_, rest) = url.split_once("://")?;
-    let (credentials, _) = rest.rsplit_once('@')?;
-    credentials.contains(':').then_some(credentials)
-}
+use lamport_seq::__private::settings::credentials;
 
 /// Redacts credentials that appear in the process arguments. Applied to every diagnostic.
 pub(crate) fn redact(text: &str) -> String {
@@ -28,22 +21,6 @@ fn redact_all(text: &str, arguments: impl Iterator<Item = String>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn finds_unencoded_passwords() {
-        for (url, found) in [
-            ("cassandra://shop:secret@host/ids", Some("shop:secret")),
-            ("cassandra://:secret@host/ids", Some(":secret")),
-            ("cassandra://shop:a/b?c#d@e f@host/ids", Some("shop:a/b?c#d@e f")),
-            ("--store=scylla://shop:secret@host/ids", Some("shop:secret")),
-            ("cassandra://shop@host:9042/ids", None),
-            ("cassandra://host:9042/ids?dc=dc1", None),
-            ("sqlite:/tmp/a:b@c", None),
-            ("orders", None),
-        ] {
-            assert_eq!(credentials(url), found, "{url}");
-        }
-    }
 
     #[test]
     fn redacts_credentials_from_messages() {

@@ -9,7 +9,7 @@
 use std::error::Error;
 use std::time::Duration;
 
-use lamport_seq::{Sequence, StoreHandle};
+use lamport_seq::Client;
 use lamport_seq_migrate::{
     Change, Cutover, Discover, Plan, Seed, Source, SourceOptions, cutover, discover, fence, seed,
     verify,
@@ -36,21 +36,22 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let mut plan = Plan::read(&path("plan.toml"), Duration::from_secs(10))?;
 
     // The sequence starts beyond the boundary, and the fence keeps the old release before it.
-    let store = StoreHandle::connect(&url("ids.db")).create(true).await?;
+    let client = Client::connect(url("ids.db")).create(true).await?;
+    let store = client.store();
     let options = Seed { execute: true, ..Seed::default() };
-    seed(&mut plan, &mut source, &store, options).await?.into_result()?;
+    seed(&mut plan, &mut source, store, options).await?.into_result()?;
     let change = Change { execute: true, ..Change::default() };
-    fence(&plan, &mut source, &store, change, MEASURE).await?.into_result()?;
-    verify(&plan, &mut source, &store).await?.into_result()?;
+    fence(&plan, &mut source, store, change, MEASURE).await?.into_result()?;
+    verify(&plan, &mut source, store).await?.into_result()?;
     println!("the old release inserts order {}", insert(&shop, None)?);
 
     // Once the old release has stopped, the table accepts only rows that bring their own ID.
-    let options = Cutover { over: MEASURE, in_use: false, only: Vec::new() };
-    let report = cutover(&plan, &mut source, &store, change, &options).await?;
+    let options = Cutover { over: MEASURE, ..Cutover::default() };
+    let report = cutover(&plan, &mut source, store, change, &options).await?;
     report.map_err(|problems| format!("nothing was closed: {problems:?}"))?.into_result()?;
     assert!(insert(&shop, None).is_err());
 
-    let orders = Sequence::open(&store, "orders").await?;
+    let orders = client.sequence("orders").await?;
     println!("the new release inserts order {}", insert(&shop, Some(orders.next_id().await?))?);
     Ok(())
 }

@@ -5,8 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lamport_seq::__private::BoxFuture;
-use lamport_seq::store::StoreError;
-use lamport_seq::{Follower, StoreHandle};
+use lamport_seq::StoreHandle;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
@@ -37,8 +36,8 @@ pub struct Server {
     http: Option<TcpListener>,
     threads: Arc<Threads>,
     reloader: Reloader,
-    /// The result of the first check of the store.
-    follower: Result<Follower, StoreError>,
+    /// The failure of the first check of the store.
+    failure: Option<lamport_seq::Error>,
 }
 
 impl Server {
@@ -64,10 +63,10 @@ impl Server {
         let postgres = bind(options.postgres).await?;
         let http = bind(options.http).await?;
         let threads = Threads::start(options.threads).map(Arc::new).map_err(Error::Threads)?;
-        let follower = ids.check_store().await;
+        let failure = ids.client().await.err();
         let credentials = reloader.credentials.clone();
         let shared = Shared { ids, credentials, config: Arc::new(config) };
-        Ok(Self { shared, redis, postgres, http, threads, reloader, follower })
+        Ok(Self { shared, redis, postgres, http, threads, reloader, failure })
     }
 
     /// Returns a handle that reloads the password and certificate, for example on SIGHUP.
@@ -103,7 +102,7 @@ impl Server {
     }
 
     async fn serve(self, stop: BoxFuture<'_, ()>) {
-        let Self { shared, redis, postgres, http, threads, reloader, follower } = self;
+        let Self { shared, redis, postgres, http, threads, reloader, failure } = self;
         let config = &shared.config;
         if config.install_recorder && http.is_some() {
             install_recorder();
@@ -128,12 +127,11 @@ impl Server {
         background.spawn(reloader.run());
         let (ids, (checked, is_checked)) = (shared.ids.clone(), oneshot::channel());
         background.spawn(async move {
-            let follower = match follower {
-                Ok(follower) => follower,
-                Err(error) => ids.wait_for_store(error).await,
-            };
+            if let Some(error) = failure {
+                ids.wait_for_store(error).await;
+            }
             let volumes = ids.volumes.watch(ids.store(), || _ = checked.send(()));
-            tokio::join!(volumes, ids.clone().follow(follower));
+            tokio::join!(volumes, ids.clone().retry_refused());
         });
         let is_up = async {
             if is_checked.await.is_ok() {

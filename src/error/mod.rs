@@ -49,6 +49,17 @@ pub enum Error {
     /// An option or argument is out of range. Nothing was changed.
     #[error("{0}")]
     InvalidOption(String),
+    /// A setting of a [`Client`](crate::Client) is missing or invalid. Nothing was changed.
+    #[error("{message}")]
+    #[non_exhaustive]
+    InvalidSetting {
+        /// What is wrong. It never quotes a password.
+        message: String,
+        /// How to correct it.
+        hint: Option<String>,
+        /// Why a file could not be read.
+        source: Option<Arc<std::io::Error>>,
+    },
     /// The sequence was never created. Nothing was changed.
     #[error("sequence `{sequence}` does not exist in {location}")]
     NotFound {
@@ -167,6 +178,13 @@ pub enum Error {
     /// The sequence has stopped permanently on this store handle. This call changed nothing.
     #[error(transparent)]
     Stopped(#[from] Arc<Stop>),
+    /// A sequence of a [`Client`](crate::Client) has lost writes, and will continue without an
+    /// operator. No ID was issued; try again.
+    #[error("`{sequence}` is being recovered after lost writes, and nothing was allocated")]
+    Recovering {
+        /// The sequence's name.
+        sequence: SequenceName,
+    },
     /// The generator was closed. Nothing was changed by this call.
     #[error("sequence `{sequence}` was closed")]
     Closed {
@@ -222,7 +240,7 @@ pub enum Error {
         source: Option<Arc<Error>>,
     },
     /// The outcome of a write is unknown. Any IDs it reserved are burned.
-    #[error("{}; any IDs it reserved are burned", match source.place() {
+    #[error("{}; any IDs it reserved are burned", match source.watermark_place() {
         Some(place) => format!("cannot record a write to {location} in {place}"),
         None => format!("{location}: the outcome of the last write is unknown"),
     })]
@@ -275,8 +293,13 @@ pub(crate) fn invalid(message: impl Into<String>) -> Error {
     Error::InvalidOption(message.into())
 }
 
+/// Creates an [`Error::InvalidSetting`].
+pub(crate) fn invalid_setting(message: impl Into<String>, hint: Option<&str>) -> Error {
+    Error::InvalidSetting { message: message.into(), hint: hint.map(str::to_owned), source: None }
+}
+
 /// Returns the per-key sequence that `name` belongs to, or is.
-fn parent_of(name: &SequenceName) -> SequenceName {
+pub(crate) fn parent_of(name: &SequenceName) -> SequenceName {
     let parent = Key::split(name.as_str()).and_then(|(parent, _)| parent.parse().ok());
     parent.unwrap_or_else(|| name.clone())
 }
@@ -326,6 +349,7 @@ impl Error {
             Self::Contended { .. }
                 | Self::Unavailable { .. }
                 | Self::TimedOut { .. }
+                | Self::Recovering { .. }
                 | Self::Held { .. }
         )
     }
@@ -417,7 +441,9 @@ impl Error {
                  sequence does not free its name"
                     .to_owned()
             }
+            Self::InvalidSetting { hint, .. } => hint.clone()?,
             Self::Stopped(stop) => stop.hint(),
+            Self::Recovering { .. } => "try again; if this lasts, read the log".to_owned(),
             Self::Refused { source, .. } | Self::Unknown { source, .. } => {
                 source.hint()?.to_owned()
             }

@@ -10,7 +10,7 @@ pub struct StoreError {
     message: String,
     hint: Option<String>,
     source: Option<Arc<dyn std::error::Error + Send + Sync>>,
-    /// The watermark location that failed, if it was not the store.
+    /// What has failed, if it was not the store.
     place: Option<Place>,
 }
 
@@ -18,6 +18,8 @@ pub struct StoreError {
 enum Place {
     Directory,
     IndependentStore,
+    #[cfg(feature = "cassandra")]
+    Runtime,
 }
 
 /// The category of a [`StoreError`], which determines what the caller may assume.
@@ -76,12 +78,26 @@ impl StoreError {
         Self { place: self.place.or(Some(Place::IndependentStore)), ..self }
     }
 
-    /// Names the watermark location that failed, if it was not the store.
+    /// Attributes the error to the runtime on which the driver runs.
+    #[cfg(feature = "cassandra")]
+    pub(crate) fn in_runtime(self) -> Self {
+        Self { place: Some(Place::Runtime), ..self }
+    }
+
+    /// Names what has failed, if it was not the store.
     pub(crate) fn place(&self) -> Option<&'static str> {
         self.place.map(|place| match place {
             Place::Directory => "the watermark directory",
             Place::IndependentStore => "the watermark store",
+            #[cfg(feature = "cassandra")]
+            Place::Runtime => "the Tokio runtime of the driver",
         })
+    }
+
+    /// Like [`place`](Self::place), but only for a watermark location.
+    pub(crate) fn watermark_place(&self) -> Option<&'static str> {
+        let is_location = matches!(self.place?, Place::Directory | Place::IndependentStore);
+        self.place().filter(|_| is_location)
     }
 
     /// Returns whether a watermark directory failed, so that other hosts may be unaffected.

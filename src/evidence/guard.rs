@@ -4,6 +4,7 @@
 //! asks it for the losses and reports the sequences that it has dealt with.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
@@ -15,7 +16,7 @@ use super::declaration::refused;
 use super::restarts::Restarts;
 use super::{Declaration, Locations};
 use crate::error::Suggestion;
-use crate::runtime::{Clock, TIMEOUT, lock};
+use crate::runtime::{self, Clock, TIMEOUT, lock};
 use crate::store::{NodeStatus, Nodes, StoreError, StoreErrorKind};
 use crate::values::SequenceName;
 
@@ -100,6 +101,8 @@ pub(crate) struct Guard {
     /// Each follower that recovers holds a clone.
     followers: Arc<()>,
     changes: Notify,
+    /// Set once the nodes have been asked whether the handle needs a protection.
+    was_assessed: AtomicBool,
     state: Mutex<State>,
 }
 
@@ -124,8 +127,8 @@ struct State {
 
 impl Guard {
     pub(crate) fn new(clock: Arc<dyn Clock>, locations: Arc<Locations>) -> Self {
-        let (has_nodes, fallback, followers, changes, state) = Default::default();
-        Self { clock, locations, has_nodes, fallback, followers, changes, state }
+        let (has_nodes, fallback, followers, changes, was_assessed, state) = Default::default();
+        Self { clock, locations, has_nodes, fallback, followers, changes, was_assessed, state }
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
@@ -159,6 +162,26 @@ impl Guard {
             Declaration::Skip { .. } => Method::Skip,
         };
         (method != Method::Skip || self.has_nodes()).then_some(method)
+    }
+
+    /// Warns once, in the background, if the cluster can lose writes and nothing protects the handle.
+    pub(crate) fn warn_if_unprotected(&self) {
+        let is_protected = self.method().is_some() || self.locations.independent().is_some();
+        if is_protected || !self.has_nodes() || self.was_assessed.swap(true, Ordering::Relaxed) {
+            return;
+        }
+        let store = self.locations.store.clone();
+        runtime::spawn(async move {
+            let unknown = Nodes::default();
+            let Some(poll) = store.nodes(&unknown, Instant::now() + TIMEOUT) else { return };
+            if poll.await.all.values().flatten().any(|node| !node.sync_period.is_zero()) {
+                tracing::warn!(
+                    location = store.location(),
+                    hint = "choose a protection for the store; see docs/guarantee.md",
+                    "this cluster can lose writes in a crash, and IDs could then be issued twice"
+                );
+            }
+        });
     }
 
     /// Returns the method that automatic recovery must run now.

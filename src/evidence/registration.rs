@@ -120,8 +120,8 @@ pub(super) fn wrong_store() -> StoreError {
     refused(
         "the store requires an independent store that this client does not use, so a crash could \
          cause duplicates",
-        "set LSEQ_WATERMARK_STORE to the URL that the servers use, or in Rust, call \
-         `WatermarkOptions::independent`; to replace that database, see \
+        "give this client the servers' LSEQ_WATERMARK_STORE. In Rust, `Client` reads that variable, \
+         but a store handle needs `WatermarkOptions::independent`. To replace that database, see \
          docs/reference/lost-writes.md",
     )
 }

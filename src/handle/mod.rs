@@ -42,6 +42,9 @@ use crate::values::SequenceName;
 
 /// A connection to a store, shared by every sequence that is opened through it. Cheap to clone.
 ///
+/// Most applications use a [`Client`](crate::Client), which adds the settings and the background
+/// work that keep IDs unique after a crash.
+///
 /// For each sequence, the handle remembers the most advanced timestamp it has seen and whether
 /// the sequence has stopped. It also accumulates observations of leases held by other clients.
 /// Use one handle per store in a process: separate handles are safe, but share no state and so
@@ -183,8 +186,7 @@ impl StoreHandle {
     }
 
     /// Fails if the store has nodes whose restarts cannot be seen.
-    #[doc(hidden)]
-    pub async fn check_nodes(&self, deadline: Instant) -> Result<(), StoreError> {
+    pub(crate) async fn check_nodes(&self, deadline: Instant) -> Result<(), StoreError> {
         match self.store().nodes(&Nodes::default(), deadline) {
             Some(poll) => poll.await.refusal.map_or(Ok(()), Err),
             None => Ok(()),
@@ -298,12 +300,6 @@ impl StoreHandle {
         self.0.recoveries.recovered()
     }
 
-    /// Returns whether a stopped sequence is about to be recovered automatically.
-    #[doc(hidden)]
-    pub fn is_recovering(&self, name: &SequenceName) -> bool {
-        self.0.recoveries.is_recovering(name)
-    }
-
     async fn begin(&self, timeout: Duration) -> Result<(ClientRng, Instant), Error> {
         let (rng, deadline) = (ClientRng::draw(Arc::new(OsEntropy))?, deadline(timeout)?);
         self.check(&rng, deadline).await?;
@@ -395,6 +391,7 @@ impl StoreHandle {
             && Arc::ptr_eq(current, stopped)
         {
             *current = Arc::new(stopped.supersede(row));
+            self.0.recoveries.resumed.notify_one();
         }
     }
 

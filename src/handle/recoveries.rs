@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use tokio::sync::Notify;
+
 use crate::runtime::{Clock, lock};
 use crate::values::SequenceName;
 
@@ -28,6 +30,8 @@ pub struct AutoRecovered {
 pub(crate) struct Recoveries {
     clock: Arc<dyn Clock>,
     state: Mutex<State>,
+    /// Notified when a stopped sequence can be reopened (S20).
+    pub(crate) resumed: Notify,
 }
 
 #[derive(Debug, Default)]
@@ -42,7 +46,7 @@ struct State {
 
 impl Recoveries {
     pub(super) fn new(clock: Arc<dyn Clock>) -> Self {
-        Self { clock, state: Mutex::default() }
+        Self { clock, state: Mutex::default(), resumed: Notify::new() }
     }
 
     /// Sets whether requests are accepted.

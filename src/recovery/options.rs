@@ -181,14 +181,6 @@ impl RecoveryOptions {
         self
     }
 
-    /// Declares that [another sequence](super::Plan::shows_lost_writes) was rolled back, so that
-    /// the store's own watermarks are no evidence that the keys are intact.
-    #[doc(hidden)]
-    pub fn after_lost_writes(mut self) -> Self {
-        self.has_lost_writes = true;
-        self
-    }
-
     /// Sets whether to proceed without unreadable sources, at the risk of reissuing IDs.
     pub fn ignore_unreadable(mut self, enabled: bool) -> Self {
         self.ignore_unreadable = enabled;

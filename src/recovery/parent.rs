@@ -32,8 +32,7 @@ impl Catalog {
     }
 
     /// Stops a per-key sequence for all clients until a recovery completes (S19).
-    #[doc(hidden)]
-    pub async fn stop_keys(&self, plan: &Plan) -> Result<(), Error> {
+    pub(super) async fn stop_keys(&self, plan: &Plan) -> Result<(), Error> {
         let Some(row) = plan.evidence.repaired_row().filter(|row| row.is_per_key() && !row.retired)
         else {
             return Ok(());
@@ -235,8 +234,7 @@ impl Plan {
 
     /// Returns whether only the store itself shows the keys to be intact. That proves nothing after
     /// a restore, which sets the store's watermarks back together with its rows.
-    #[doc(hidden)]
-    pub fn rests_on_store(&self) -> bool {
+    pub(super) fn rests_on_store(&self) -> bool {
         let Evidence { is_per_key, key_watermarks, has_key_values, .. } = &self.evidence;
         let mut outside = key_watermarks.iter().filter(|(at, _)| at.kind != WatermarkKind::Store);
         *is_per_key && !has_key_values && !self.is_behind() && outside.all(|(_, count)| *count == 0)

@@ -11,6 +11,7 @@ use tokio::time::Instant;
 use super::Sequence;
 use super::block_size::{Adaptive, BlockPolicy, Fixed, LookaheadPolicy, MIN_LOOKAHEAD};
 use super::generator::{Generator, Policy};
+use super::supervisor::{Successor, Supervisor, recovering};
 use crate::catalog::Catalog;
 use crate::error::{Error, invalid};
 use crate::handle::StoreHandle;
@@ -23,7 +24,8 @@ use crate::values::{Definition, InvalidName, SequenceName};
 const BLOCK_SIZES: RangeInclusive<u64> = 1..=1 << 30;
 const LOOKAHEAD_RANGE: RangeInclusive<Duration> = MIN_LOOKAHEAD..=Duration::from_secs(24 * 3600);
 
-/// A builder that opens a [`Sequence`] when awaited. Created by [`Sequence::open`].
+/// A builder that opens a [`Sequence`] when awaited. Created by
+/// [`Client::sequence`](crate::Client::sequence) or [`Sequence::open`].
 ///
 /// Outside an async runtime, use [`open_blocking`](Self::open_blocking).
 #[derive(Clone)]
@@ -39,11 +41,13 @@ pub struct SequenceBuilder {
     max_jump: Option<u64>,
     not_below: Option<i64>,
     expected: Option<Definition>,
-    create: bool,
+    /// Whether a missing sequence is created, by default with the default definition.
+    pub(super) create: bool,
     entropy: Arc<dyn Entropy>,
     tag: Option<[u8; 6]>,
     pub(super) recorder: MaybeRecorder,
     is_labeled: bool,
+    pub(super) supervisor: Option<Arc<Supervisor>>,
 }
 
 #[derive(Clone)]
@@ -82,7 +86,28 @@ impl SequenceBuilder {
             tag: None,
             recorder: MaybeRecorder::default(),
             is_labeled: false,
+            supervisor: None,
         }
+    }
+
+    /// Makes the sequence belong to a client, which `creates` missing sequences or not.
+    pub(crate) fn supervised(self, supervisor: &Arc<Supervisor>, creates: bool) -> Self {
+        Self { supervisor: Some(supervisor.clone()), create: creates, ..self }
+    }
+
+    /// Runs `open`. For a client, replaces a stop that is being recovered with a retryable error.
+    pub(super) async fn classified<T>(
+        &self,
+        open: impl Future<Output = Result<T, Error>>,
+    ) -> Result<T, Error> {
+        let (Some(supervisor), Ok(name)) = (&self.supervisor, &self.name) else {
+            return open.await;
+        };
+        supervisor.check_open(name)?;
+        let (state, _) = self.store.track(name);
+        open.await.map_err(|error| {
+            error.stop().and_then(|stop| recovering(&self.store, &state, stop)).unwrap_or(error)
+        })
     }
 
     /// Sets a fixed block size, from 1 to 2^30 IDs. By default, blocks [adapt](Self::block_sizes)
@@ -224,7 +249,25 @@ impl SequenceBuilder {
         runtime::block_on(self.into_future())
     }
 
-    async fn open(self, deadline: Instant) -> Result<Sequence, Error> {
+    async fn open(&self) -> Result<Sequence, Error> {
+        let (location, deadline) = (self.store.location_arc(), deadline(self.timeout)?);
+        // S25: until a skip is done, the row may be behind its watermarks.
+        let catalog = Catalog { entropy: self.entropy.clone(), ..Catalog::new(&self.store) };
+        let catalog = catalog.timeout(self.timeout);
+        let entered = catalog.enter().await?;
+        self.store.guard().warn_if_unprotected();
+        let deadline = entered.map_or(deadline, |(_, delay)| deadline + delay);
+        let generator = runtime::detached(location, deadline, self.clone().start(deadline)).await?;
+        if let Some((ticket, _)) = entered {
+            catalog
+                .await_creation(ticket, generator.protocol.name(), generator.known_row())
+                .await?;
+        }
+        self.supervisor.iter().try_for_each(|supervisor| supervisor.add(&generator))?;
+        Ok(Sequence { generator })
+    }
+
+    async fn start(self, deadline: Instant) -> Result<Arc<Generator>, Error> {
         let began = self.recorder.now();
         let policy = self.policy()?;
         let mut protocol = self.protocol(deadline).await?;
@@ -232,7 +275,11 @@ impl SequenceBuilder {
         let row = self.find_or_create(&protocol, deadline).await?;
         self.accept(protocol.name(), &row)?;
         protocol.start_history(&self.recorder, &row, began);
-        Ok(Sequence { generator: Arc::new(Generator::new(protocol, policy, &row)) })
+        let mut generator = Generator::new(protocol, policy, &row);
+        if self.supervisor.is_some() {
+            generator.successor = Some(Box::new(Successor::new(Self { create: false, ..self })));
+        }
+        Ok(Arc::new(generator))
     }
 
     /// Validates the name and the store, and returns a protocol for them.
@@ -248,7 +295,8 @@ impl SequenceBuilder {
             return Err(invalid(format!("lookahead {ahead:?} is not between 3 s and 24 h")));
         }
         let blocks = self.blocks.policy(ahead)?;
-        Ok(Policy { blocks, prefetch, ahead, timeout, max_jump, is_labeled })
+        let supervisor = self.supervisor.clone();
+        Ok(Policy { blocks, prefetch, ahead, timeout, max_jump, is_labeled, supervisor })
     }
 
     fn rng(&self) -> Result<ClientRng, Error> {
@@ -262,9 +310,9 @@ impl SequenceBuilder {
         if let Some(row) = protocol.find_checked(deadline).await? {
             return Ok(row);
         }
-        if let Some(definition) = self.expected.filter(|_| self.create) {
+        if self.create {
             // It does not matter whether this client or a concurrent one creates the sequence.
-            protocol.create(protocol.new_row(definition)?, deadline).await?;
+            protocol.create(protocol.new_row(self.expected.unwrap_or_default())?, deadline).await?;
         }
         protocol.find_checked(deadline).await?.ok_or_else(|| protocol.not_found())
     }
@@ -352,21 +400,6 @@ impl IntoFuture for SequenceBuilder {
     ///
     /// Opening runs in its own task, so dropping the future never leaves a sequence half created.
     fn into_future(self) -> Self::IntoFuture {
-        Box::pin(async {
-            let (location, deadline) = (self.store.location_arc().clone(), deadline(self.timeout)?);
-            // S25: until a skip is done, the row may be behind its watermarks.
-            let catalog = Catalog { entropy: self.entropy.clone(), ..Catalog::new(&self.store) };
-            let catalog = catalog.timeout(self.timeout);
-            let entered = catalog.enter().await?;
-            let deadline = entered.map_or(deadline, |(_, delay)| deadline + delay);
-            let sequence = runtime::detached(&location, deadline, self.open(deadline)).await?;
-            if let Some((ticket, _)) = entered {
-                let generator = &sequence.generator;
-                catalog
-                    .await_creation(ticket, generator.protocol.name(), generator.known_row())
-                    .await?;
-            }
-            Ok(sequence)
-        })
+        Box::pin(async move { self.classified(self.open()).await })
     }
 }

@@ -46,7 +46,7 @@ pub struct Call<'a> {
 impl CallQueue {
     /// Starts a call and its timeout. On a strict sequence, the next write includes its ID.
     pub fn start<'a>(&'a self, sequence: &'a Sequence) -> Call<'a> {
-        let generator = &sequence.generator;
+        let generator = sequence.generator.current();
         let (called, began) = (Instant::now(), generator.protocol.recording.now());
         let mut call = Call { queue: self, generator, called, began, has_place: false };
         call.add_place(generator.is_strict());
@@ -57,6 +57,10 @@ impl CallQueue {
 impl Call<'_> {
     /// Waits for the ID. **All earlier calls of the queue must have finished or been dropped.**
     pub async fn finish(mut self) -> Result<i64, Error> {
+        self.wait().await.map_err(|error| self.generator.classify(error))
+    }
+
+    async fn wait(&mut self) -> Result<i64, Error> {
         let generator = self.generator;
         let mut timeout = Timeout::new(&generator.protocol, self.called, generator.policy.timeout);
         loop {

@@ -12,10 +12,11 @@ use super::buffer::{Blocks, Buffer, BufferGuard};
 use super::in_flight::InFlight;
 use super::metrics::Metrics;
 use super::state::{Statistics, TryNextError};
+use super::supervisor::{Successor, Supervisor};
 use crate::error::Error;
 use crate::protocol::Protocol;
 use crate::recording::Recorded;
-use crate::runtime::lock;
+use crate::runtime::{self, BoxFuture, lock};
 use crate::store::{RecordKind, Row};
 use crate::values::LamportTimestamp;
 
@@ -32,6 +33,18 @@ pub(crate) struct Policy {
     pub(crate) max_jump: Option<u64>,
     /// Whether metrics are labeled with the sequence name.
     pub(crate) is_labeled: bool,
+    /// Present if a client has opened the sequence.
+    pub(crate) supervisor: Option<Arc<Supervisor>>,
+}
+
+impl Policy {
+    /// Starts a reservation. That of a client does not depend on the caller's runtime.
+    pub(super) fn spawn(&self, task: BoxFuture<'static, ()>) {
+        match self.supervisor.as_ref().and_then(|it| it.runtime.as_ref()) {
+            Some(runtime) => drop(runtime.spawn(task)),
+            None => runtime::spawn(task),
+        }
+    }
 }
 
 /// The buffer and protocol state behind an open sequence.
@@ -48,6 +61,8 @@ pub(crate) struct Generator {
     /// The number of local handles created so far.
     locals: AtomicU32,
     pub(crate) metrics: Metrics,
+    /// Present for an ordinary sequence of a client.
+    pub(super) successor: Option<Box<Successor>>,
 }
 
 impl Generator {
@@ -61,7 +76,18 @@ impl Generator {
         let policy =
             if is_strict { Policy { blocks: Arc::new(Fixed(1)), ..policy } } else { policy };
         let metrics = Metrics::new(&protocol, policy.is_labeled);
-        Self { protocol, policy, is_strict, buffer, tracker, in_flight, closed, locals, metrics }
+        Self {
+            protocol,
+            policy,
+            is_strict,
+            buffer,
+            tracker,
+            in_flight,
+            closed,
+            locals,
+            metrics,
+            successor: None,
+        }
     }
 
     /// Takes the next ID if that is possible without locking.
@@ -120,7 +146,7 @@ impl Generator {
         self: &Arc<Self>,
         taken: Result<Result<T, u64>, Error>,
     ) -> Result<T, TryNextError> {
-        if let Ok(taken) = taken.map_err(TryNextError::from_final)? {
+        if let Ok(taken) = taken.map_err(|error| TryNextError::of(self.classify(error)))? {
             return Ok(taken);
         }
         // The final IDs may still be in flight: a reservation raises the watermark before it fills

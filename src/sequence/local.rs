@@ -115,7 +115,16 @@ impl LocalSequence {
         Some(id)
     }
 
+    /// Starts over if a recovery has replaced the generator.
+    fn follow_successor(&mut self) {
+        let current = self.generator.current();
+        if !Arc::ptr_eq(current, &self.generator) {
+            *self = Self::new(current.clone());
+        }
+    }
+
     async fn wait(&mut self) -> Result<i64, Error> {
+        self.follow_successor();
         if self.generator.is_strict() {
             return self.generator.next_id().await;
         }
@@ -133,9 +142,10 @@ impl LocalSequence {
 
     #[cold]
     fn try_more(&mut self) -> Result<i64, TryNextError> {
+        self.follow_successor();
         let began = self.generator.protocol.recording.now();
         loop {
-            if let Some(id) = self.next_checked(began).map_err(TryNextError::from_final)? {
+            if let Some(id) = self.next_checked(began).map_err(TryNextError::of)? {
                 return Ok(id);
             }
             let (batch_size, after) = self.wanted();
@@ -149,7 +159,7 @@ impl LocalSequence {
     /// Revalidates the batch under the buffer's lock, and takes its next ID.
     fn next_checked(&mut self, began: u64) -> Result<Option<i64>, Error> {
         let generator = self.generator.clone();
-        let mut buffer = generator.lock()?;
+        let mut buffer = generator.lock().map_err(|error| generator.classify(error))?;
         let rest = self.rest().and_then(|rest| buffer.keep_lent(rest));
         (self.next, self.left) = rest.map_or((0, 0), |rest| (rest.range.first(), rest.range.len()));
         let recording = &generator.protocol.recording;

@@ -14,6 +14,7 @@ mod metrics;
 mod per_key;
 mod refill;
 mod state;
+mod supervisor;
 mod timeout;
 
 use std::fmt;
@@ -29,11 +30,13 @@ use self::generator::Generator;
 pub use self::local::LocalSequence;
 pub use self::per_key::{PerKeySequence, PerKeySequenceBuilder};
 pub use self::state::{State, Statistics, TryNextError};
+pub(crate) use self::supervisor::Supervisor;
 use crate::error::{Error, invalid};
 use crate::runtime;
 use crate::values::{Definition, IdRange, LamportTimestamp, SMALL_JUMP, SequenceName};
 
-/// A generator of unique IDs from one sequence.
+/// A generator of unique IDs from one sequence. Open it once with
+/// [`Client::sequence`](crate::Client::sequence), and clone it.
 ///
 /// A generator reserves blocks of IDs from the store and issues them from memory. Clones are cheap,
 /// share one buffer, and can be used concurrently from any number of tasks, threads and runtimes.
@@ -53,15 +56,10 @@ use crate::values::{Definition, IdRange, LamportTimestamp, SMALL_JUMP, SequenceN
 ///
 #[cfg_attr(feature = "testing", doc = "```")]
 #[cfg_attr(not(feature = "testing"), doc = "```ignore")]
-/// use lamport_seq::{Definition, Sequence, StoreHandle, testing::MemoryStore};
-///
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() -> Result<(), lamport_seq::Error> {
-/// let store = StoreHandle::new(MemoryStore::new());
-/// let orders = Sequence::open(&store, "orders")
-///     .block_size(100)
-///     .create_if_missing(Definition::default())
-///     .await?;
+/// let client = lamport_seq::Client::in_memory();
+/// let orders = client.sequence("orders").block_size(100).await?;
 /// assert_eq!(orders.next_id().await?, 1);
 /// assert_eq!(orders.try_next_id().unwrap(), 2);
 /// # Ok(())
@@ -73,6 +71,10 @@ pub struct Sequence {
 }
 
 impl Sequence {
+    fn current(&self) -> &Arc<Generator> {
+        self.generator.current()
+    }
+
     /// Returns the next ID, waiting for a reservation if none is buffered.
     ///
     /// A reservation costs one conditional write and one serial read, plus one of each per
@@ -87,6 +89,7 @@ impl Sequence {
     ///
     /// - [`Error::TimedOut`] if no ID is available by the deadline. A reservation still in flight
     ///   serves later calls.
+    /// - [`Error::Recovering`] while a sequence of a [`Client`](crate::Client) is being recovered.
     /// - [`Error::Exhausted`], [`Error::Stopped`], [`Error::Closed`] or [`Error::Refused`]:
     ///   retrying does not help, and nothing was changed.
     ///
@@ -110,9 +113,9 @@ impl Sequence {
     /// sequence; use [`next_id`](Self::next_id) to wait. The other variants are permanent.
     #[inline]
     pub fn try_next_id(&self) -> Result<i64, TryNextError> {
-        match self.generator.next() {
+        match self.generator.next_of_current() {
             Some(id) => Ok(id),
-            None => self.generator.try_next_id(),
+            None => self.current().try_next_id(),
         }
     }
 
@@ -121,7 +124,7 @@ impl Sequence {
     /// Use it when several threads allocate in tight loops. Each handle's IDs are monotonic, but
     /// there is no order between handles.
     pub fn local(&self) -> LocalSequence {
-        LocalSequence::new(self.generator.clone())
+        LocalSequence::new(self.current().clone())
     }
 
     /// Returns exactly `count` IDs as a list of ranges. `count` may be 0.
@@ -139,13 +142,13 @@ impl Sequence {
     /// See [`next_id`](Self::next_id).
     pub async fn next_ids(&self, count: u64) -> Result<Vec<IdRange>, Error> {
         self.check_jump(count)?;
-        if self.generator.is_strict() {
+        if self.current().is_strict() {
             return if count == 0 { Ok(vec![]) } else { Ok(vec![self.reserve(count).await?]) };
         }
         let take_or_shortfall = |blocks: &mut Blocks| {
             blocks.next_many(count).ok_or_else(|| count.saturating_sub(blocks.len()))
         };
-        let mut taken = self.generator.take(take_or_shortfall).await;
+        let mut taken = self.current().take(take_or_shortfall).await;
         if let Err(Error::Exhausted { left, wanted, .. }) = &mut taken {
             // Report this caller's request and the buffered IDs, not the shared reservation's
             // figures.
@@ -171,12 +174,12 @@ impl Sequence {
         self.check_jump(count)?;
         // A block is only guaranteed to fit a small jump (S12), because other clients may advance
         // the row. Strict sequences have no blocks (S15).
-        if count == 0 || count > SMALL_JUMP || self.generator.is_strict() {
+        if count == 0 || count > SMALL_JUMP || self.current().is_strict() {
             return self.reserve(count).await;
         }
         let take_or_shortfall = |blocks: &mut Blocks| {
             blocks.next_range(count).ok_or_else(|| {
-                let known_row = self.generator.known_row();
+                let known_row = self.current().known_row();
                 let value = known_row.timestamp.value;
                 // Near the end, the range must include the buffered IDs. Elsewhere, request the
                 // full count, because another client may reserve the adjacent IDs.
@@ -184,11 +187,11 @@ impl Sequence {
                 if is_near_the_end { count - blocks.run_up_to(value) } else { count }
             })
         };
-        let mut taken = self.generator.take(take_or_shortfall).await;
+        let mut taken = self.current().take(take_or_shortfall).await;
         if let Err(Error::Exhausted { left, wanted, .. }) = &mut taken {
             // Report this caller's full request, not the shared reservation's shortfall.
-            let value = self.generator.known_row().timestamp.value;
-            *left = left.saturating_add(self.generator.peek().run_up_to(value));
+            let value = self.current().known_row().timestamp.value;
+            *left = left.saturating_add(self.current().peek().run_up_to(value));
             *wanted = count;
         }
         let parts = taken?;
@@ -221,7 +224,7 @@ impl Sequence {
         if count == 0 {
             return Err(invalid("cannot reserve a range of 0 IDs"));
         }
-        self.generator.reserve(count).await
+        self.current().reserve(count).await
     }
 
     /// Returns the next ID, blocking the current thread if none is buffered.
@@ -237,12 +240,19 @@ impl Sequence {
     ///
     /// Panics if the background thread cannot be started.
     pub fn blocking_next_id(&self) -> Result<i64, Error> {
-        if let Some(id) = self.generator.next() {
+        if let Some(id) = self.generator.next_of_current() {
             return Ok(id);
         }
         // The caller's runtime, if any, is blocked by this call and cannot run the reservation.
         let sequence = self.clone();
         runtime::block_on(async move { sequence.next_id().await })
+    }
+
+    /// Like [`next_range`](Self::next_range), but blocks as
+    /// [`blocking_next_id`](Self::blocking_next_id) does.
+    pub fn blocking_next_range(&self, count: u64) -> Result<IdRange, Error> {
+        let sequence = self.clone();
+        runtime::block_on(async move { sequence.next_range(count).await })
     }
 
     /// Ensures that all further IDs lie beyond `seen`, an ID or another generator's timestamp.
@@ -255,14 +265,15 @@ impl Sequence {
     /// [`Error::JumpTooFar`] if the distance fails [`check_jump`](Self::check_jump),
     /// [`Error::Stopped`] or [`Error::Closed`]. Nothing was changed.
     pub fn observe(&self, seen: impl Into<LamportTimestamp>) -> Result<(), Error> {
-        let began = self.generator.protocol.recording.now();
+        let began = self.current().protocol.recording.now();
         let seen = seen.into();
-        let known_row = self.generator.known_row();
+        let known_row = self.current().known_row();
         let definition = known_row.definition();
         let value = known_row.timestamp.value;
         let after = definition.furthest(seen.value, value);
         self.check_jump(definition.remaining(value) - definition.remaining(after))?;
-        self.generator.observe(seen, began)
+        let generator = self.current();
+        generator.observe(seen, began).map_err(|error| generator.classify(error))
     }
 
     /// Returns the latest timestamp that this generator has issued or observed.
@@ -272,28 +283,28 @@ impl Sequence {
     ///
     /// Attach it to a message so that the receiver can [`observe`](Self::observe) it.
     pub fn timestamp(&self) -> LamportTimestamp {
-        self.generator.peek().last()
+        self.current().peek().last()
     }
 
     /// Returns the number of IDs buffered here or, as of the last read, not reserved by any client.
     pub fn remaining(&self) -> u64 {
-        self.generator.remaining()
+        self.current().remaining()
     }
 
     /// Returns the number of buffered IDs.
     pub fn buffered(&self) -> u64 {
-        self.generator.peek().len()
+        self.current().peek().len()
     }
 
     /// Returns the number of IDs that this generator is known to have reserved but will never
     /// issue.
     pub fn burned(&self) -> u64 {
-        self.generator.peek().burned()
+        self.current().peek().burned()
     }
 
     /// Returns this generator's counters. Performs no I/O.
     pub fn statistics(&self) -> Statistics {
-        self.generator.statistics()
+        self.current().statistics()
     }
 
     /// Returns the sequence's name.
@@ -310,30 +321,36 @@ impl Sequence {
 
     /// Returns the sequence's definition as of the last read.
     pub fn definition(&self) -> Definition {
-        self.generator.known_row().definition()
+        self.current().known_row().definition()
     }
 
     /// Returns this generator's health, for use in readiness probes. Performs no I/O.
     pub fn state(&self) -> State {
-        if let Err(stop) = self.generator.protocol.check_stop() {
-            return State::Stopped { cause: stop };
+        let generator = self.current();
+        if let Err(cause) = generator.protocol.check_stop() {
+            return match generator.classify(cause.clone().into()) {
+                Error::Recovering { .. } => State::Recovering,
+                Error::Stopped(cause) => State::Stopped { cause },
+                _ => State::Stopped { cause },
+            };
         }
-        if self.generator.is_closed() {
+        if generator.is_closed() {
             return State::Closed;
         }
-        if let Some(outage) = self.generator.protocol.outage.current() {
+        if let Some(outage) = generator.protocol.outage.current() {
             return State::Degraded { since: outage.since.into_std(), cause: outage.cause };
         }
-        if self.generator.in_flight.is_busy() { State::Refilling } else { State::Ready }
+        if generator.in_flight.is_busy() { State::Refilling } else { State::Ready }
     }
 
     /// Returns whether this generator has stopped and a [`Follower`](crate::Follower) has since
     /// found the sequence recovered. Performs no I/O.
     ///
-    /// This generator stays stopped. [Open](Self::open) another on the same store handle.
+    /// This generator stays stopped. [Open](Self::open) another on the same store handle. A
+    /// sequence of a [`Client`](crate::Client) does that by itself.
     #[inline]
     pub fn can_reopen(&self) -> bool {
-        self.generator.protocol.state.is_superseded()
+        self.current().protocol.state.is_superseded()
     }
 
     /// Reserves a block so that the next call need not wait. Does nothing if an ID is already
@@ -347,16 +364,17 @@ impl Sequence {
     ///
     /// See [`next_id`](Self::next_id).
     pub async fn warm_up(&self) -> Result<(), Error> {
-        if self.generator.is_strict() {
-            return self.generator.lock().map(drop);
+        let generator = self.current();
+        if generator.is_strict() {
+            return generator.lock().map(drop).map_err(|error| generator.classify(error));
         }
-        self.generator.take(|blocks| if blocks.len() > 0 { Ok(()) } else { Err(1) }).await
+        generator.take(|blocks| if blocks.len() > 0 { Ok(()) } else { Err(1) }).await
     }
 
     /// Closes this generator and all its clones. Buffered IDs are burned, and further calls fail
     /// with [`Error::Closed`].
     pub fn close(&self) {
-        self.generator.close();
+        self.generator.close_all();
     }
 
     /// Checks whether this generator may consume `count` IDs at once. Performs no I/O.
@@ -368,8 +386,8 @@ impl Sequence {
     /// [`Error::JumpTooFar`] if `count` exceeds 1,000,000, 1% of the remaining IDs, and any
     /// [`max_jump`](SequenceBuilder::max_jump).
     pub fn check_jump(&self, count: u64) -> Result<(), Error> {
-        let (known_row, max_jump) = (self.generator.known_row(), self.generator.policy.max_jump);
-        let state = &self.generator.protocol.state;
+        let (known_row, max_jump) = (self.current().known_row(), self.current().policy.max_jump);
+        let state = &self.current().protocol.state;
         state.check_jump(&known_row.definition(), known_row.timestamp.value, count, max_jump)
     }
 
@@ -393,11 +411,11 @@ impl Future for NextId<'_> {
     #[inline]
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         if self.waiting.is_none()
-            && let Some(id) = self.generator.next()
+            && let Some(id) = self.generator.next_of_current()
         {
             return Poll::Ready(Ok(id));
         }
-        let generator = self.generator;
+        let generator = self.generator.current();
         let waiting = self.waiting.get_or_insert_with(|| Box::pin(generator.next_id()));
         waiting.as_mut().poll(context)
     }

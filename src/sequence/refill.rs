@@ -63,15 +63,15 @@ impl Generator {
         serve: impl Fn(Option<Reservation>) -> Result<Result<T, u64>, Error>,
     ) -> Result<T, Error> {
         let mut timeout = Timeout::new(&self.protocol, called, self.policy.timeout);
-        let mut own = None;
+        let (mut own, classify) = (None, |error| self.classify(error));
         loop {
-            let missing = match serve(own.take())? {
+            let missing = match serve(own.take()).map_err(classify)? {
                 Ok(served) => return Ok(served),
                 Err(missing) => missing,
             };
             timeout.check()?;
             let joined = self.join(missing, timeout.deadline);
-            own = Self::wait_for_share(joined, missing, &mut timeout).await?;
+            own = Self::wait_for_share(joined, missing, &mut timeout).await.map_err(classify)?;
         }
     }
 
@@ -129,7 +129,7 @@ impl Generator {
         let generator = self.clone();
         let span = tracing::debug_span!("refill", sequence = %self.protocol.name());
         let refill = async move { generator.refill(permit, deadline).await };
-        runtime::spawn(refill.instrument(span));
+        self.policy.spawn(Box::pin(refill.instrument(span)));
     }
 
     /// Reserves a block and notifies the waiting callers.
@@ -201,13 +201,13 @@ impl Generator {
             let (reply, reserved) = oneshot::channel();
             let generator = self.clone();
             // S11: use a separate task, so a canceled or unpolled caller cannot block the others.
-            runtime::spawn(async move {
+            self.policy.spawn(Box::pin(async move {
                 generator.reserve_in_turn(count, deadline, began, reply).await;
-            });
+            }));
             // S33: a range that has been reserved in time may still wait for the disk.
             let end = deadline + self.protocol.handle.guard().max_wait();
             match timeout_at(end + GRACE, reserved).await {
-                Ok(Ok(reserved)) => return reserved,
+                Ok(Ok(reserved)) => return reserved.map_err(|error| self.classify(error)),
                 // The task panicked, which is safe to retry, or timed out waiting for a permit.
                 Ok(Err(_)) => timeout.pause().await?,
                 Err(_) => return Err(runtime::abandoned(&self.protocol.state.location)),

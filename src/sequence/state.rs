@@ -47,10 +47,11 @@ pub enum TryNextError {
 }
 
 impl TryNextError {
-    /// Converts an error from locking the buffer, which is always a stop or a close.
-    pub(crate) fn from_final(error: Error) -> Self {
+    /// Converts an error from locking the buffer.
+    pub(crate) fn of(error: Error) -> Self {
         match error {
             Error::Stopped(stop) => Self::Stopped(stop),
+            Error::Recovering { .. } => Self::Empty,
             _ => Self::Closed,
         }
     }
@@ -71,7 +72,11 @@ pub enum State {
         /// The store's last error.
         cause: StoreError,
     },
-    /// The sequence has stopped permanently.
+    /// A sequence of a [`Client`](crate::Client) has lost writes, and will continue without an
+    /// operator.
+    Recovering,
+    /// The sequence has stopped. That of a [`Client`](crate::Client) continues after an operator's
+    /// recovery.
     Stopped {
         /// The details of the stop.
         cause: Arc<Stop>,

@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use tokio::time::Instant;
 use uuid::Uuid;
 
+use crate::client::Client;
 use crate::runtime::lock;
 use crate::store::watermark::key_scope::{SCAN_PAGE, push_recent};
 use crate::store::{
@@ -21,6 +22,23 @@ use crate::values::SequenceName;
 /// Clones share their contents, as two connections to one server do.
 #[derive(Clone, Debug, Default)]
 pub struct MemoryStore(Arc<Mutex<Tables>>);
+
+impl Client {
+    /// Returns a client with an empty store in memory, for unit tests. It creates each sequence
+    /// when that is first opened. Requires the `testing` feature.
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), lamport_seq::Error> {
+    /// let orders = lamport_seq::Client::in_memory().sequence("orders").await?;
+    /// assert_eq!(orders.next_id().await?, 1);
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn in_memory() -> Self {
+        Self::of_private_store(MemoryStore::new().into())
+    }
+}
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Tables {

@@ -176,7 +176,7 @@ async fn s25_a_loss_beyond_the_margin_stops_the_sequence() {
     site.restart();
     sleep(MINUTE).await;
     assert!(sequence.next_id().await.unwrap_err().stop().is_some());
-    assert!(!store.is_recovering(&orders()));
+    assert!(store.auto_recoveries().is_empty());
     assert_eq!(site.row().await.timestamp, old.timestamp);
 }
 
@@ -278,7 +278,7 @@ async fn s32_a_running_client_obeys_each_new_declaration() {
     let site = undeclared().await;
     let sequence = Sequence::open(&connect(&site), orders()).timeout(MINUTE).await.unwrap();
     sequence.reserve(5_000_000).await.unwrap();
-    assert_eq!(site.polls.load(Relaxed), 0);
+    assert_eq!(site.polls.load(Relaxed), 1, "only to warn about the missing protection");
     let began = Instant::now();
     Catalog::new(&connect(&site)).declare(SKIP).await.unwrap();
     assert!(began.elapsed() >= SYNC_TIME);
@@ -474,4 +474,27 @@ async fn s33_a_drop_that_a_crash_may_have_lost_does_not_succeed() {
     sleep(Duration::from_secs(14)).await;
     site.restart();
     assert!(dropping.await.unwrap().unwrap_err().is_unknown());
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_unprotected_handle_warns_once_if_its_cluster_can_lose_writes() {
+    for (syncs_every_write, is_protected, expected) in
+        [(false, false, 1), (true, false, 0), (false, true, 0)]
+    {
+        let (site, log) = (Arc::<Site>::default(), test_support::SharedBuffer::default());
+        let _listening = log.listen();
+        site.syncs_every_write.store(syncs_every_write, Relaxed);
+        let node = Intercepted(Node(site.clone()));
+        let store = StoreHandle::with_clock(node, Arc::new(SimulatedClock::new()));
+        Catalog::new(&store).create(orders(), Definition::default()).await.unwrap();
+        if is_protected {
+            let declaration = Declaration::Skip { allows_keys: false };
+            Catalog::new(&store).timeout(MINUTE).declare(declaration).await.unwrap();
+        }
+        for _ in 0..2 {
+            Sequence::open(&store, orders()).timeout(MINUTE).await.unwrap();
+            sleep(MINUTE).await;
+        }
+        assert_eq!(log.text().matches("can lose writes").count(), expected, "{}", log.text());
+    }
 }

@@ -4,6 +4,7 @@
 
 mod bounds;
 mod catalog;
+mod client;
 mod contention;
 mod crash;
 mod creation;

@@ -45,7 +45,12 @@ async fn live_tutorial_stores_orders() {
     let url = format!("cassandra://{}/{}", contact_points()[0], keyspace.name);
     for items in ["lamp desk", "chair"] {
         let mut command = Command::new(example("tutorial"));
-        let output = command.env("LSEQ_STORE", &url).args(items.split(' ')).output().unwrap();
+        let output = command
+            .env("LSEQ_STORE", &url)
+            .env("LSEQ_WATERMARK_DIR", "off")
+            .args(items.split(' '))
+            .output()
+            .unwrap();
         assert!(output.status.success() && !output.stdout.is_empty(), "{output:?}");
         let transcript = format!("{items}\n{}", String::from_utf8_lossy(&output.stdout));
         assert!(

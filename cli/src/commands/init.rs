@@ -1,25 +1,25 @@
 //! `lseq init`
 
 mod protection;
-#[cfg(feature = "migrate")]
+#[cfg(feature = "sql")]
 mod watermarks;
 
 use std::path::Path;
 use std::time::Duration;
 
+use lamport_seq::__private::settings::{Settings, Watermarks};
 use lamport_seq::__private::{Declaration, Suggestion};
 use lamport_seq::Error;
 use lamport_seq::store::cql::{CqlStore, Replication, Schema, SchemaPlan};
 use lamport_seq_doctor::before_use;
 use serde_json::json;
 
-use self::protection::ProtectionArgs;
+use self::protection::{ProtectionArgs, Request};
 use crate::client::{self, Runner};
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::report::on_the_same_store;
-use crate::settings::Settings;
 
 /// Schema changes need agreement from all nodes, and a busy Cassandra node that misses one pulls it
 /// only after a minute.
@@ -92,14 +92,14 @@ impl ReplicationArgs {
 
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
-        let mut settings = context.settings()?;
-        let wanted = self.protection.resolve(&settings)?;
         // The store is initialized without its independent store, which may not be ready yet.
-        let independent = settings.watermarks.independent.take();
+        let mut settings = context.store_settings(!self.dry_run)?;
+        settings.watermarks = Watermarks::scope_only(context.config()?)?;
+        let request = self.protection.resolve(context.config()?)?;
         // Checked first, so that an unsuitable database is refused before anything changes.
-        #[cfg(feature = "migrate")]
-        let table = match &independent {
-            Some(crate::settings::Independent::Sql(database)) => {
+        #[cfg(feature = "sql")]
+        let table = match &request.independent {
+            Some(lamport_seq::__private::settings::Independent::Sql(database)) => {
                 let runner = context.runner(settings.timeout.unwrap_or(TIMEOUT))?;
                 Some(watermarks::Table::inspect(database.clone(), runner)?)
             }
@@ -107,9 +107,9 @@ impl Args {
         };
         match settings.url.strip_prefix("sqlite:") {
             Some(path) => self.file(context, settings.clone(), Path::new(path))?,
-            None => self.tables(context, &settings, wanted)?,
+            None => self.tables(context, &settings, &request)?,
         }
-        #[cfg(feature = "migrate")]
+        #[cfg(feature = "sql")]
         if let Some(table) = table {
             if !self.dry_run {
                 let client = context.connect_with(settings.clone(), false)?;
@@ -119,7 +119,7 @@ impl Args {
             table.create(context.printer, self.dry_run)?;
         }
         if !self.dry_run {
-            protection::apply(context, &settings, independent, wanted)?;
+            protection::apply(context, &settings, request)?;
         }
         Ok(Exit::Done)
     }
@@ -155,7 +155,7 @@ impl Args {
         &self,
         context: &Context,
         settings: &Settings,
-        wanted: Option<Declaration>,
+        request: &Request,
     ) -> anyhow::Result<()> {
         let runner = context.runner(settings.timeout.unwrap_or(TIMEOUT))?;
         let store = client::cluster(&runner, settings)?;
@@ -171,10 +171,10 @@ impl Args {
             }
             error => anyhow::Error::from(error),
         })?;
-        for warning in warnings(&runner, &store, replication, &plan, wanted)? {
+        for warning in warnings(&runner, &store, replication, &plan, request.wanted)? {
             context.printer.warning(&on_the_same_store(&warning, context));
         }
-        let has_more = wanted.is_some() || settings.watermarks.is_independent_off;
+        let has_more = request.wanted.is_some() || request.is_removal;
         self.apply(context, &runner, &schema, &plan, has_more)
     }
 

@@ -84,7 +84,6 @@ impl Command {
     /// Returns `false` for the commands that must work while the watermark store is unavailable.
     pub(crate) fn uses_watermarks(&self) -> bool {
         match self {
-            Self::Init(_) => false,
             #[cfg(unix)]
             Self::Lease(_) => false,
             _ => true,

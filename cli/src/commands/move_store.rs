@@ -4,6 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use lamport_seq::__private::settings::{self, Settings};
 use lamport_seq::__private::text::visible_name;
 use lamport_seq::Error;
 use lamport_seq::recovery::{RecoveryOptions, Transfer, Transferred};
@@ -17,7 +18,6 @@ use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::key_report::{Console, counted};
 use crate::printer::OutputError;
-use crate::settings::{self, Settings};
 use crate::{duration, lost_writes};
 
 /// Move all sequences and keys to another store
@@ -27,7 +27,8 @@ use crate::{duration, lost_writes};
 /// Leases and reservation records are not moved. Changes nothing without --execute. After an
 /// interruption, run the same command again.
 ///
-/// The target's password comes from LSEQ_TARGET_PASSWORD or LSEQ_TARGET_PASSWORD_FILE.
+/// The target's password comes from LSEQ_TARGET_PASSWORD, LSEQ_TARGET_PASSWORD_FILE or their
+/// configuration keys.
 #[expect(clippy::doc_markdown, reason = "doc comments are help text")]
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"With --json, one object per sequence:

@@ -133,7 +133,7 @@ impl TestEnv {
         self.snapshot(&self.command(arguments).stdout(stdout).output().unwrap())
     }
 
-    fn snapshot(&self, output: &Output) -> String {
+    pub(crate) fn snapshot(&self, output: &Output) -> String {
         let text = |bytes| std::str::from_utf8(bytes).unwrap();
         let (stdout, stderr) = (text(&output.stdout), text(&output.stderr));
         match output.status.code().unwrap() {

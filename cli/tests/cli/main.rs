@@ -19,6 +19,8 @@ mod init;
 mod input_normalization;
 #[cfg(target_os = "linux")]
 mod lease;
+#[cfg(unix)]
+mod library;
 mod live;
 #[cfg(feature = "migrate")]
 mod migrate;

@@ -32,7 +32,7 @@ fn run(env: &TestEnv, block: &str) {
 #[test]
 fn local_examples_work_without_a_server() {
     let local: Vec<_> = blocks().filter(|block| *block != cluster_block()).collect();
-    assert_eq!(local.len(), 3);
+    assert_eq!(local.len(), 2);
     for block in local {
         run(&TestEnv::bare(), block);
     }
@@ -42,7 +42,7 @@ fn local_examples_work_without_a_server() {
 fn quick_start_keeps_its_state() {
     let env = TestEnv::bare();
     run(&env, blocks().next().unwrap());
-    assert_eq!(env.ok(&["alloc", "orders"]), "6\n");
+    assert_eq!(env.ok(&["alloc", "orders"]), "4\n");
 }
 
 #[test]

@@ -26,7 +26,7 @@ fn default_store_is_in_the_data_directory() {
     note: no store is configured, so using the file [FOLDER]/data/lseq/lseq.db; for a cluster, set LSEQ_STORE=cassandra://HOST/KEYSPACE
     ");
     assert_snapshot!(env.run(&["alloc", "orders", "--json"]), @r#"
-    {"id":3}
+    {"id":3,"id_str":"3"}
     --- exit 0
     {"note":"no store is configured, so using the file [FOLDER]/data/lseq/lseq.db; for a cluster, set LSEQ_STORE=cassandra://HOST/KEYSPACE"}
     "#);
@@ -241,4 +241,42 @@ fn pipes_are_read_with_a_timeout() {
     let mut reader = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
     reader.stdin.take().unwrap().write_all(text.as_bytes()).unwrap();
     assert_eq!(reader.wait_with_output().unwrap().stdout, b"2\n");
+}
+
+#[test]
+#[cfg(feature = "migrate")]
+fn every_password_and_the_source_have_a_key() {
+    let env = TestEnv::with_sequence(&["orders"]).with("LSEQ_CONFIG", "lseq.toml");
+    let (sql, cluster) = ("postgres://shop@127.0.0.1:1/shop", "cassandra://shop@127.0.0.1:1/ids");
+    for (role, arguments) in [
+        ("watermark", &["list", "--watermark-store", sql][..]),
+        ("target", &["move", "--to", cluster]),
+        ("source", &["migrate", "discover"]),
+    ] {
+        let file = format!("source = '{sql}'\n{role}_password_file = 'absent'\n");
+        env.write("lseq.toml", &file);
+        env.fails(2, "the password file absent cannot be read", arguments);
+        env.write("lseq.toml", &format!("{file}{role}_password = 'x'"));
+        env.fails(2, &format!("both `{role}_password` and `{role}_password_file`"), arguments);
+    }
+}
+
+#[test]
+fn the_timeout_has_a_variable() {
+    let env = TestEnv::with_sequence(&["orders"]).with("LSEQ_TIMEOUT", "200ms\r");
+    let _lock = env.execute("BEGIN IMMEDIATE");
+    let started = std::time::Instant::now();
+    assert!(!env.output(&["alloc", "orders"]).status.success());
+    assert!(started.elapsed().as_secs() < 9, "the default is 10 s");
+    let env = env.with("LSEQ_TIMEOUT", "2h");
+    env.fails(2, "LSEQ_TIMEOUT: duration must be between", &["list"]);
+    env.ok(&["list", "--timeout", "5s"]);
+}
+
+#[test]
+fn init_prepares_an_independent_file_and_rejects_a_misspelled_url() {
+    let env = TestEnv::embedded().with("LSEQ_WATERMARK_STORE", "sqlite:marks.db");
+    assert_contains!(env.run(&["init"]), "created marks.db, which holds no evidence yet");
+    env.ok(&["alloc", "orders", "--create"]);
+    env.fails(2, "watermark store", &["init", "--watermark-store", "postgress://shop@db/ids"]);
 }

@@ -44,7 +44,7 @@ fn s17_status_reports_a_lost_sequence() {
 fn s18_independent_store_is_required_once_configured() {
     let env = TestEnv::embedded().with("LSEQ_CONFIG", "lseq.toml");
     env.write("lseq.toml", "watermark_store = 'sqlite:marks.db'");
-    env.fails(1, "cannot connect to the watermark store", ALLOC);
+    env.fails(1, "cannot use the watermark store", ALLOC);
     env.ok(&["lease", "list"]);
     env.ok(&["init", "--store", "sqlite:marks.db"]);
     roll_back(&env);

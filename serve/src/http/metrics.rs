@@ -62,9 +62,10 @@ pub(super) fn render(
         matches!(sequence.state(), State::Degraded { .. }).into()
     });
     let refused = ids.refused();
+    let has_stopped = |state: &State| matches!(state, State::Stopped { .. });
     let mut stopped: BTreeMap<_, _> =
-        refused.keys().map(|name| (name, !ids.is_recovering(name))).collect();
-    stopped.extend(opened.iter().map(|open| (open.name(), ids.has_stopped(open))));
+        refused.iter().map(|(name, state)| (name, has_stopped(state))).collect();
+    stopped.extend(opened.iter().map(|open| (open.name(), has_stopped(&open.state()))));
     let samples =
         stopped.iter().map(|(name, flag)| ([("sequence", name.as_str())], u8::from(*flag)));
     gauge(&mut text, "lamport_seq_stopped", "Whether the sequence has stopped.", samples);

@@ -1,6 +1,7 @@
 //! Liveness and readiness probes.
 
 use hyper::StatusCode;
+use lamport_seq::State;
 
 use super::response::{HttpError, Response, TEXT, response};
 use crate::ids::{Ids, is_dropped};
@@ -34,7 +35,8 @@ pub(super) fn ready(ids: &Ids, stage: Stage) -> Result<Response, HttpError> {
     let mut opened = ids.opened();
     // A drop reaches all servers at once, and must not take them out of the load balancer.
     opened.retain(|open| !is_dropped(&open.state()));
-    if !opened.is_empty() && opened.iter().all(|open| ids.has_stopped(open)) {
+    if !opened.is_empty() && opened.iter().all(|open| matches!(open.state(), State::Stopped { .. }))
+    {
         return Err(HttpError::unavailable("all sequences have stopped")
             .hint("see the status page at `/` for the cause and the fix"));
     }

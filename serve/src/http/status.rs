@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use lamport_seq::__private::Suggestion;
-use lamport_seq::{Error, SequenceInfo, SequenceName, State, Stop};
+use lamport_seq::{Error, SequenceInfo, SequenceName, State};
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 
@@ -75,7 +75,7 @@ impl Status {
                 // The listing may predate the recovery, and still show the rollback.
                 let is_outdated = recovery.is_some_and(|(_, age)| Some(*age) <= listing_age);
                 let stored = stored.filter(|info| info.rollback.is_none() || !is_outdated);
-                let problem = problem(ids, name, stored, open, refused.get(name));
+                let problem = problem(name, stored, open, refused.get(name));
                 // The position in a rolled-back row is behind IDs that were issued.
                 let stored = stored.filter(|info| info.rollback.is_none());
                 let sequence = json!({
@@ -152,39 +152,38 @@ fn state(state: &State) -> &'static str {
 
 /// Describes what keeps a sequence from issuing IDs normally, and the suggested fix.
 fn problem(
-    ids: &Ids,
     name: &SequenceName,
     stored: Option<&SequenceInfo>,
     open: Option<&Generator>,
-    refused: Option<&Arc<Stop>>,
+    refused: Option<&State>,
 ) -> Option<Value> {
-    let refused = refused.map(|stop| State::Stopped { cause: stop.clone() });
     let rollback = stored.and_then(|info| info.rollback.as_ref());
-    let (kind, detail, hint, since) = match (open.map(Generator::state).or(refused), rollback) {
-        (Some(State::Stopped { .. }), _) if ids.is_recovering(name) => {
-            let error = AllocError::Recovering(name.clone());
-            ("recovering", error.to_string(), error.hint(), None)
-        }
-        (Some(State::Stopped { cause }), _) => {
-            ("stopped", cause.to_string(), Some(cause.hint()), None)
-        }
-        (_, Some(cause)) => {
-            let detail = format!("sequence `{name}` was rolled back: {cause}");
-            let hint = format!(
-                "run {} to review the evidence and the fix, and follow docs/guides/recovery.md",
-                Suggestion::Recover
-            );
-            ("stopped", detail, Some(hint), None)
-        }
-        (Some(State::Degraded { since, cause }), _) => {
-            let hint = cause.hint().map(str::to_owned);
-            ("degraded", cause.to_string(), hint, Some(since.elapsed().as_secs()))
-        }
-        _ => {
-            let error = exhausted(stored, open)?;
-            ("exhausted", error.to_string(), error.hint(), None)
-        }
-    };
+    let (kind, detail, hint, since) =
+        match (open.map(Generator::state).or(refused.cloned()), rollback) {
+            (Some(State::Recovering), _) => {
+                let error = AllocError::from(Error::Recovering { sequence: name.clone() });
+                ("recovering", error.to_string(), error.hint(), None)
+            }
+            (Some(State::Stopped { cause }), _) => {
+                ("stopped", cause.to_string(), Some(cause.hint()), None)
+            }
+            (_, Some(cause)) => {
+                let detail = format!("sequence `{name}` was rolled back: {cause}");
+                let hint = format!(
+                    "run {} to review the evidence and the fix, and follow docs/guides/recovery.md",
+                    Suggestion::Recover
+                );
+                ("stopped", detail, Some(hint), None)
+            }
+            (Some(State::Degraded { since, cause }), _) => {
+                let hint = cause.hint().map(str::to_owned);
+                ("degraded", cause.to_string(), hint, Some(since.elapsed().as_secs()))
+            }
+            _ => {
+                let error = exhausted(stored, open)?;
+                ("exhausted", error.to_string(), error.hint(), None)
+            }
+        };
     Some(json!({ "kind": kind, "detail": detail, "hint": hint, "seconds": since }))
 }
 

@@ -30,8 +30,6 @@ pub(crate) enum AllocError {
     ShuttingDown,
     #[error("the server has not been able to check its store yet, and allocated nothing")]
     Starting,
-    #[error("`{0}` is being recovered after lost writes, and nothing was allocated")]
-    Recovering(SequenceName),
     #[error("too many clients are listing sequences; retry, or filter by name")]
     Busy,
     /// This server's watermark directory failed. Another server may still work.
@@ -93,11 +91,9 @@ impl AllocError {
             Self::Ids(error) if error.is_retryable() || error.is_unknown() => {
                 ErrorKind::Unavailable
             }
-            Self::Busy
-            | Self::ShuttingDown
-            | Self::Starting
-            | Self::Recovering(_)
-            | Self::Directory { .. } => ErrorKind::Unavailable,
+            Self::Busy | Self::ShuttingDown | Self::Starting | Self::Directory { .. } => {
+                ErrorKind::Unavailable
+            }
             Self::NameTaken { .. } | Self::ViewIsKey { .. } | Self::Ids(_) => ErrorKind::Stopped,
         }
     }
@@ -111,7 +107,7 @@ impl AllocError {
     pub(crate) fn hint(&self) -> Option<String> {
         let error = match self {
             Self::Missing { hint, .. } => return Some(hint.clone()),
-            Self::Starting | Self::Recovering(_) => {
+            Self::Starting | Self::Ids(Error::Recovering { .. }) => {
                 return Some("try again; if this lasts, read the server's log".to_owned());
             }
             Self::Directory { error, .. } => error,

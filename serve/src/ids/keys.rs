@@ -24,7 +24,7 @@ impl Ids {
         key: &str,
     ) -> Result<SequenceInfo, AllocError> {
         let parent = self.parent(sequence, key).await?;
-        super::check_position(parent.state())?;
+        super::check_position(parent.name(), parent.state())?;
         let catalog = self.catalog();
         let open = |is_stale| {
             self.key_catalogs.get_or_open(sequence, is_stale, catalog.keys(parent.name()))
@@ -123,7 +123,7 @@ impl Ids {
         self.open_per_key(&name).await
     }
 
-    /// Opens a per-key sequence. It resumes by itself after a recovery, so it is never reopened.
+    /// Opens a per-key sequence.
     pub(super) async fn open_per_key(
         &self,
         name: &SequenceName,
@@ -135,7 +135,10 @@ impl Ids {
             return Err(Error::NotPerKey { sequence: name.clone() }.into());
         }
         let opening = async {
-            let mut open = PerKeySequence::open(&self.store, name)
+            let mut open = self
+                .client()
+                .await?
+                .per_key(name)
                 .timeout(self.wait)
                 .cache_size(self.key_cache)
                 .label_metrics();
@@ -179,7 +182,12 @@ impl AllocError {
         matches!(
             self,
             Self::NotServed(_)
-                | Self::Ids(Error::NotAKey { .. } | Error::InvalidKey(_) | Error::Stopped(_))
+                | Self::Ids(
+                    Error::NotAKey { .. }
+                        | Error::InvalidKey(_)
+                        | Error::Stopped(_)
+                        | Error::Recovering { .. }
+                )
         )
     }
 

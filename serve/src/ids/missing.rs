@@ -20,13 +20,13 @@ const READ_TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) struct NameCache(Mutex<(Option<Instant>, Arc<KnownNames>)>);
 
 impl Ids {
-    /// Adds a hint to the error for a missing name, and [classifies](Self::classify) any other error.
+    /// Adds a hint to the error for a missing name.
     /// `has_key` tells whether the request gave a key apart from the name.
     pub(crate) async fn explain(&self, error: AllocError, has_key: bool) -> AllocError {
         let (AllocError::NotServed(name) | AllocError::Ids(Error::NotFound { sequence: name, .. })) =
             &error
         else {
-            return self.classify(error);
+            return error;
         };
         // Boxed to keep the futures of successful requests small.
         let known = Box::pin(self.known_names(name)).await;

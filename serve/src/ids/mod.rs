@@ -1,29 +1,28 @@
 //! ID allocation. All protocols share one generator per sequence, so a server issues IDs in order.
 
 mod error;
-mod follow;
 mod generator;
 mod keys;
 mod missing;
 mod open_map;
+mod refused;
 mod spellings;
 mod startup;
 mod volumes;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::ops::RangeInclusive;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, RwLock};
+use std::sync::{Mutex, RwLock};
 use std::time::Duration;
 
 use lamport_seq::history::Recorder;
 use lamport_seq::{
-    Catalog, Error, IdRange, Key, KeyCatalog, PerKeySequence, Sequence, SequenceInfo, SequenceName,
-    State, Stop, StopCause, StoreHandle,
+    Catalog, Client, Error, IdRange, Key, KeyCatalog, PerKeySequence, Sequence, SequenceInfo,
+    SequenceName, State, StopCause, StoreHandle,
 };
 use tokio::sync::{OnceCell, Semaphore};
 use tokio::task::JoinSet;
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 
 pub(crate) use self::error::{AllocError, ErrorKind};
 pub(crate) use self::generator::Generator;
@@ -34,11 +33,6 @@ use self::volumes::Volumes;
 use crate::config::Config;
 use crate::options::View;
 
-/// How long shutdown waits for the records of burned IDs to be written.
-const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
-/// How many generators to close per batch. A store handle queues at most 256 records.
-const CLOSE_BATCH: usize = 100;
-
 const PAGE_SIZE: u32 = 1000;
 /// How many sequences are read concurrently when listing by name.
 const READ_BATCH: usize = 16;
@@ -48,6 +42,8 @@ const MAX_SCANS: usize = 4;
 /// The server's generators and allocation limits.
 pub(crate) struct Ids {
     store: StoreHandle,
+    /// Set once the store has been checked. An earlier reservation could take a lost range.
+    client: OnceCell<Client>,
     /// The sequences to serve. Empty means all.
     only: Vec<SequenceName>,
     /// Block views. A cell is set once the store confirms that no sequence has the view's name.
@@ -68,12 +64,8 @@ pub(crate) struct Ids {
     key_writes: Semaphore,
     /// The open sequences and views for which [`means_key`](Self::means_key) returned `false`.
     folded_names: RwLock<HashSet<Box<str>>>,
-    refused: Mutex<BTreeMap<SequenceName, Arc<Stop>>>,
-    /// The refused sequences that were recovering at the last attempt to open them.
-    postponed: Mutex<HashSet<SequenceName>>,
+    refused: Mutex<BTreeMap<SequenceName, State>>,
     auto_recover: bool,
-    /// Set until automatic recovery is installed. An earlier reservation could take a lost range.
-    awaits_follower: AtomicBool,
     names: NameCache,
     pub(crate) volumes: Volumes,
 }
@@ -83,6 +75,7 @@ impl Ids {
         let options = &config.options;
         Self {
             store,
+            client: OnceCell::new(),
             only: options.only.clone(),
             views: options.views.iter().map(|view| (view.clone(), OnceCell::new())).collect(),
             limit: options.ids_per_call,
@@ -99,9 +92,7 @@ impl Ids {
             key_writes: Semaphore::new(keys::WRITE_PERMITS as usize),
             folded_names: RwLock::default(),
             refused: Mutex::default(),
-            postponed: Mutex::default(),
             auto_recover: config.auto_recover,
-            awaits_follower: config.auto_recover.into(),
             names: NameCache::default(),
             volumes: Volumes::default(),
         }
@@ -124,8 +115,6 @@ impl Ids {
     }
 
     /// Returns the generator of an ordinary sequence, opening it once even under concurrent calls.
-    ///
-    /// A connection may cache the result until [`Sequence::can_reopen`] returns `true`.
     pub(crate) async fn ordinary(&self, name: &str) -> Result<Sequence, AllocError> {
         if let Some(sequence) = self.get_open(name) {
             return Ok(sequence);
@@ -135,13 +124,13 @@ impl Ids {
             return Err(Error::KeyRequired { sequence }.into());
         }
         let opening = Box::pin(self.open_ordinary(&sequence));
-        Ok(self.open.get_or_open(name, Sequence::can_reopen, opening).await?)
+        Ok(self.open.get_or_open(name, |_| false, opening).await?)
     }
 
     async fn open_ordinary(&self, name: &SequenceName) -> Result<Sequence, Error> {
         // S6: never create a sequence here; an unknown name is an error.
-        let mut open =
-            Sequence::open(&self.store, name).timeout(self.wait).ahead(self.ahead).label_metrics();
+        let open = self.client().await?.sequence(name);
+        let mut open = open.timeout(self.wait).ahead(self.ahead).label_metrics();
         if let Some(history) = &self.history {
             open = open.record(history);
         }
@@ -169,12 +158,12 @@ impl Ids {
         }
     }
 
-    /// Returns the generator of an ordinary sequence if it is open and does not need reopening.
+    /// Returns the generator of an ordinary sequence if it is open.
     pub(crate) fn get_open(&self, name: &str) -> Option<Sequence> {
-        self.open.get(name).filter(|sequence| !sequence.can_reopen())
+        self.open.get(name)
     }
 
-    /// Returns the state of a sequence of either kind if it is open and does not need reopening.
+    /// Returns the state of a sequence of either kind if it is open.
     fn state(&self, name: &str) -> Option<State> {
         let ordinary = self.get_open(name).map(|open| open.state());
         ordinary.or_else(|| self.per_key.get(name).map(|open| open.state()))
@@ -232,7 +221,7 @@ impl Ids {
     }
 
     fn allowed(&self, name: &str) -> Result<SequenceName, AllocError> {
-        if self.awaits_follower.load(Ordering::Acquire) {
+        if self.auto_recover && !self.client.initialized() {
             return Err(AllocError::Starting);
         }
         let sequence = SequenceName::try_from(name).map_err(Error::from)?;
@@ -249,7 +238,7 @@ impl Ids {
     /// Allocates one ID.
     pub(crate) async fn next(&self, sequence: &Sequence) -> Result<i64, AllocError> {
         let _permit = self.admit(sequence)?;
-        sequence.next_id().await.map_err(|error| self.classify(error))
+        Ok(sequence.next_id().await?)
     }
 
     /// Allocates all `count` IDs or none, in as few ranges as possible.
@@ -260,7 +249,7 @@ impl Ids {
     ) -> Result<Vec<IdRange>, AllocError> {
         self.check(count)?;
         let _permit = self.admit(sequence)?;
-        sequence.next_ids(count).await.map_err(|error| self.classify(error))
+        Ok(sequence.next_ids(count).await?)
     }
 
     /// Allocates `count` consecutive IDs, for clients that receive one ID and derive the rest.
@@ -279,7 +268,7 @@ impl Ids {
             )));
         }
         let _permit = self.admit(sequence)?;
-        sequence.next_range(count).await.map_err(|error| self.classify(error))
+        Ok(sequence.next_range(count).await?)
     }
 
     /// Returns the maximum number of IDs per request.
@@ -305,22 +294,23 @@ impl Ids {
     pub(crate) async fn lookup(&self, name: &str) -> Result<SequenceInfo, AllocError> {
         let ordinary = Box::pin(async {
             let sequence = self.allowed(name)?;
-            self.state(name).map_or(Ok(()), check_position)?;
+            self.state(name).map_or(Ok(()), |state| check_position(&sequence, state))?;
             Ok(self.catalog().get(sequence).await?)
         });
-        let found = match self.split(name) {
+        match self.split(name) {
             Some((prefix, key)) => {
                 self.ordinary_or_key(prefix, ordinary, Box::pin(self.lookup_key(prefix, key))).await
             }
             None => ordinary.await,
-        };
-        found.map_err(|error| self.classify(error))
+        }
     }
 
     /// Checks that a sequence exists. Skips the store if its generator is running.
     pub(crate) async fn check_exists(&self, name: &str) -> Result<(), AllocError> {
         match self.get_open(name).map(|sequence| sequence.state()) {
-            None | Some(State::Stopped { .. }) => self.lookup(name).await.map(drop),
+            None | Some(State::Stopped { .. } | State::Recovering) => {
+                self.lookup(name).await.map(drop)
+            }
             Some(_) => Ok(()),
         }
     }
@@ -395,15 +385,8 @@ impl Ids {
 
     /// Closes all generators and records the IDs that this burns.
     pub(crate) async fn close(&self) {
-        let end = Instant::now() + FLUSH_TIMEOUT;
-        for batch in self.opened().chunks(CLOSE_BATCH) {
-            for generator in batch {
-                let Generator::Ordinary(sequence) = generator else { continue };
-                let left = sequence.buffered();
-                sequence.close();
-                tracing::info!(sequence = %sequence.name(), burned = left, "burned unused IDs");
-            }
-            self.store.flush_records(end.saturating_duration_since(Instant::now())).await;
+        if let Some(client) = self.client.get() {
+            client.shutdown().await;
         }
     }
 }
@@ -415,8 +398,9 @@ pub(crate) fn is_dropped(state: &State) -> bool {
 
 /// Fails if a generator has stopped for a reason other than a drop. Its row may then be behind IDs
 /// that only this server knows of.
-fn check_position(state: State) -> Result<(), Error> {
+fn check_position(name: &SequenceName, state: State) -> Result<(), Error> {
     match state {
+        State::Recovering => Err(Error::Recovering { sequence: name.clone() }),
         State::Stopped { cause } if cause.cause != StopCause::Retired => Err(Error::Stopped(cause)),
         _ => Ok(()),
     }
@@ -432,6 +416,8 @@ fn is_unusable(error: &Error) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use lamport_seq::Definition;
     use lamport_seq::testing::MemoryStore;
 
@@ -469,27 +455,8 @@ mod tests {
         let ids = Ids::new(store, &Config::new(Options::default()).auto_recover(true));
         assert_eq!(ids.sequence("orders").await.unwrap_err().kind(), ErrorKind::Unavailable);
         assert_eq!(ids.key("tickets", "a").await.unwrap_err().kind(), ErrorKind::Unavailable);
-        let _follower = ids.check_store().await.unwrap();
+        ids.client().await.unwrap();
         assert_eq!(ids.next(&ids.sequence("orders").await.unwrap()).await.unwrap(), 1);
-    }
-
-    #[tokio::test]
-    async fn stop_that_a_recovery_has_overtaken_is_retryable() {
-        // Another store supplies the error of a request that started before the recovery.
-        let (memory, name) = (MemoryStore::new(), "orders".parse().unwrap());
-        let lost = StoreHandle::new(memory.clone());
-        Catalog::new(&lost).create("orders", Definition::default()).await.unwrap();
-        let orders = Sequence::open(&lost, "orders").await.unwrap();
-        memory.tamper(&name, None);
-        let stop = orders.next_id().await.unwrap_err();
-        for (auto_recover, is_retryable) in [(false, false), (true, true)] {
-            let store = ids(Options::default()).await.store.clone();
-            let ids = Ids::new(store, &Config::new(Options::default()).auto_recover(auto_recover));
-            let _follower = ids.check_store().await.unwrap();
-            ids.sequence("orders").await.unwrap();
-            let error = ids.classify(stop.clone());
-            assert_eq!(matches!(error, AllocError::Recovering(_)), is_retryable, "{error}");
-        }
     }
 
     #[tokio::test]

@@ -1,12 +1,10 @@
 //! What a server does before it reports that it is ready.
 
-use std::sync::atomic::Ordering;
+use std::error::Error as _;
 use std::time::Duration;
 
-use lamport_seq::__private::Declaration;
-use lamport_seq::Follower;
-use lamport_seq::store::{StoreError, StoreErrorKind};
-use tokio::time::{Instant, sleep, timeout_at};
+use lamport_seq::{Client, Error};
+use tokio::time::{sleep, timeout};
 
 use super::{AllocError, Ids};
 
@@ -14,53 +12,38 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Ids {
-    /// Checks that the store responds, has valid tables and needs no other independent store, and
-    /// returns a follower for it.
-    ///
-    /// Without the check, a follower would blame a missing keyspace on its own table.
-    pub(crate) async fn check_store(&self) -> Result<Follower, StoreError> {
-        let deadline = Instant::now() + CHECK_TIMEOUT;
-        let check = async {
-            self.store.store().check(deadline).await?;
-            self.store.check_independent_store(deadline).await?;
-            if self.recovers() && self.store.declaration() != Declaration::Independent {
-                self.store.check_nodes(deadline).await?;
-            }
-            Ok::<_, StoreError>(())
+    /// Returns the client. Until that has succeeded once, checks the store and its protection.
+    pub(crate) async fn client(&self) -> Result<&Client, Error> {
+        if let Some(client) = self.client.get() {
+            return Ok(client);
+        }
+        let start = || {
+            let client = Client::from_handle(self.store.clone()).timeout(CHECK_TIMEOUT);
+            client.auto_recover(self.auto_recover).into_future()
         };
-        let checked = timeout_at(deadline, check).await;
-        checked.map_err(|_| StoreError::new(StoreErrorKind::Unknown, "it did not respond"))??;
-        let follower = Follower::new(&self.store).await;
-        let follower = if self.auto_recover {
-            follower.auto_recover()
-        } else {
-            follower.recover_if_declared()
-        };
-        self.awaits_follower.store(false, Ordering::Release);
-        Ok(follower)
+        // Callers wait for each other's checks.
+        let started =
+            timeout(self.wait.max(2 * CHECK_TIMEOUT), self.client.get_or_try_init(start)).await;
+        started.unwrap_or_else(|_| {
+            let location = self.store.location().into();
+            Err(Error::Unavailable { location, waited: self.wait, source: None })
+        })
     }
 
-    /// Returns whether the server's options or the store ask for automatic recovery.
-    pub(super) fn recovers(&self) -> bool {
-        self.auto_recover || self.store.declaration() != Declaration::None
-    }
-
-    /// Repeats a [check](Self::check_store) that failed with `error` until it succeeds. Logs the
-    /// error whenever it changes.
-    pub(crate) async fn wait_for_store(&self, mut error: StoreError) -> Follower {
+    /// Repeats a [check](Self::client) that failed with `error` until it succeeds. Logs the cause
+    /// whenever it changes.
+    pub(crate) async fn wait_for_store(&self, mut error: Error) {
         let (location, mut logged) = (self.store.location(), String::new());
         loop {
-            if error.to_string() != logged {
-                logged = error.to_string();
+            let cause = error.source().map_or("it did not respond".to_owned(), ToString::to_string);
+            if cause != logged {
                 let hint = error.hint();
-                tracing::warn!(location, %error, hint, "not ready until the store can be used");
+                tracing::warn!(location, error = %cause, hint, "not ready until the store can be used");
+                logged = cause;
             }
             sleep(CHECK_INTERVAL).await;
-            match self.check_store().await {
-                Ok(follower) => {
-                    tracing::info!(location, "the store can now be used");
-                    return follower;
-                }
+            match self.client().await {
+                Ok(_) => return tracing::info!(location, "the store can now be used"),
                 Err(next) => error = next,
             }
         }

@@ -52,7 +52,7 @@ impl Turn {
         let call = self.own.calls.start(sequence);
         let _ = self.own.started.set(());
         self.wait().await;
-        call.finish().await.map_err(|error| ids.classify(error))
+        Ok(call.finish().await?)
     }
 
     /// Waits for all earlier requests for the name. Later ones wait until this one has finished.

@@ -66,7 +66,7 @@ impl IdSource {
             common,
         )
         .await
-        .map_err(|error| PgError::from_allocation(source.name(), &ids.classify(error)))?;
+        .map_err(|error| PgError::from_allocation(source.name(), &error))?;
         Ok(source)
     }
 
@@ -99,11 +99,6 @@ impl IdSource {
 
     pub(crate) fn is_key(&self) -> bool {
         self.sequence.is_key()
-    }
-
-    /// Returns whether the sequence was recovered after this source stopped.
-    pub(crate) fn can_reopen(&self) -> bool {
-        self.sequence.can_reopen()
     }
 
     /// Returns the last issued ID, or the high-water mark if this server has issued none.

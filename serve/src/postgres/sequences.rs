@@ -55,7 +55,6 @@ impl SessionSequences {
     pub(crate) async fn open(&mut self, ids: &Ids, target: &Target) -> Result<Handle, PgError> {
         if let Target::Ordinary(name) | Target::Exact(name) = target
             && let Some(&index) = self.by_name.get(name)
-            && !self.open[index].source.can_reopen()
         {
             return Ok(Handle::Cached(index));
         }

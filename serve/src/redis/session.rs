@@ -197,8 +197,7 @@ impl Session {
         if !self.pipeline.is_empty() {
             return None;
         }
-        let is_last =
-            |last: &Sequence| last.name().as_str().as_bytes() == name && !last.can_reopen();
+        let is_last = |last: &Sequence| last.name().as_str().as_bytes() == name;
         if !self.sequence.as_ref().is_some_and(is_last) {
             self.sequence = self.shared.ids.get_open(str::from_utf8(name).ok()?);
         }

@@ -32,8 +32,7 @@ impl Follower {
     }
 
     /// Like [`auto_recover`](Self::auto_recover), but only while the store declares a protection.
-    #[doc(hidden)]
-    pub fn recover_if_declared(mut self) -> Self {
+    pub(crate) fn recover_if_declared(mut self) -> Self {
         self.recovery = Some(self.store.guard().add_follower());
         self.store.recoveries().set_enabled(self.store.guard().due_method().is_some());
         self.store.start_recovery(&self.entropy);

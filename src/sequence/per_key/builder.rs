@@ -7,14 +7,16 @@ use std::time::Duration;
 
 use super::cache::Cache;
 use super::{Inner, PerKeySequence};
+use crate::catalog::Catalog;
 use crate::error::{Error, invalid};
 use crate::handle::StoreHandle;
 use crate::protocol::Parent;
 use crate::runtime::{self, deadline};
 use crate::sequence::{Sequence, SequenceBuilder};
-use crate::values::{InvalidName, SequenceName};
+use crate::values::{Definition, InvalidName, SequenceName};
 
-/// A builder that opens a [`PerKeySequence`] when awaited. Created by [`PerKeySequence::open`].
+/// A builder that opens a [`PerKeySequence`] when awaited. Created by
+/// [`Client::per_key`](crate::Client::per_key) or [`PerKeySequence::open`].
 #[derive(Clone)]
 #[must_use = "nothing is opened until it is awaited"]
 pub struct PerKeySequenceBuilder {
@@ -28,12 +30,15 @@ impl PerKeySequence {
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
-        let options = Sequence::open(store, name);
-        PerKeySequenceBuilder { options, cache_size: Self::DEFAULT_CACHE_SIZE }
+        PerKeySequenceBuilder::new(Sequence::open(store, name))
     }
 }
 
 impl PerKeySequenceBuilder {
+    pub(crate) fn new(options: SequenceBuilder) -> Self {
+        Self { options, cache_size: PerKeySequence::DEFAULT_CACHE_SIZE }
+    }
+
     /// Sets how many keys stay in memory, at least 1. Keys in use are kept even beyond this limit.
     ///
     /// A cached key saves one serial read.
@@ -69,20 +74,36 @@ impl PerKeySequenceBuilder {
         Self { options: self.options.entropy(entropy), ..self }
     }
 
-    async fn open(self) -> Result<PerKeySequence, Error> {
-        let Self { options, cache_size } = self;
+    /// Opens the sequence, blocking the current thread. Does not need an async runtime.
+    pub fn open_blocking(self) -> Result<PerKeySequence, Error> {
+        runtime::block_on(self.into_future())
+    }
+
+    async fn open(&self) -> Result<PerKeySequence, Error> {
+        let (options, cache_size) = (&self.options, self.cache_size);
         if cache_size == 0 {
             return Err(invalid("the key cache must hold at least 1 key"));
         }
         let policy = options.policy()?;
         let deadline = deadline(policy.timeout)?;
-        let opening = Parent::open(options.protocol(deadline).await?, deadline);
+        let protocol = options.protocol(deadline).await?;
+        if options.create {
+            match Catalog::new(&options.store)
+                .create_per_key(protocol.name(), Definition::default())
+                .await
+            {
+                Ok(_) | Err(Error::AlreadyExists { .. }) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        let opening = Parent::open(protocol, deadline);
         let parent = runtime::detached(options.store.location_arc(), deadline, opening).await?;
+        options.store.guard().warn_if_unprotected();
         Ok(PerKeySequence(Arc::new(Inner {
-            store: options.store,
+            store: options.store.clone(),
             name: parent.protocol.name().clone(),
             policy,
-            recorder: options.recorder,
+            recorder: options.recorder.clone(),
             parent: Mutex::new(Arc::new(parent)),
             cache: Mutex::new(Cache::new(cache_size)),
         })))
@@ -101,6 +122,6 @@ impl IntoFuture for PerKeySequenceBuilder {
     /// - [`Error::NotFound`], [`Error::NotPerKey`] or [`Error::Stopped`] if it is unusable.
     /// - [`Error::Unavailable`] or [`Error::Refused`] if the store fails.
     fn into_future(self) -> Self::IntoFuture {
-        Box::pin(self.open())
+        Box::pin(async move { self.options.classified(self.open()).await })
     }
 }

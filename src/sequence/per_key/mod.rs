@@ -12,12 +12,13 @@ use tokio::time::{Instant, timeout_at};
 pub use self::builder::PerKeySequenceBuilder;
 use self::cache::Cache;
 use super::generator::{Generator, Policy};
+use super::supervisor::recovering;
 use super::{Sequence, State, Statistics};
 use crate::error::Error;
 use crate::handle::StoreHandle;
 use crate::protocol::{Parent, Protocol, Verify, escalated};
 use crate::recording::MaybeRecorder;
-use crate::runtime::{GRACE, lock};
+use crate::runtime::{self, GRACE, lock};
 use crate::values::{Definition, Key, SequenceName};
 
 /// A sequence with a separate counter for each key, such as a tenant, a conversation or a day.
@@ -35,14 +36,10 @@ use crate::values::{Definition, Key, SequenceName};
 ///
 #[cfg_attr(feature = "testing", doc = "```")]
 #[cfg_attr(not(feature = "testing"), doc = "```ignore")]
-/// use lamport_seq::{Catalog, Definition, PerKeySequence, StoreHandle, testing::MemoryStore};
-///
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() -> Result<(), lamport_seq::Error> {
-/// let store = StoreHandle::new(MemoryStore::new());
-/// Catalog::new(&store).create_per_key("tickets", Definition::default()).await?;
-///
-/// let tickets = PerKeySequence::open(&store, "tickets").await?;
+/// let client = lamport_seq::Client::in_memory();
+/// let tickets = client.per_key("tickets").await?;
 /// assert_eq!(tickets.next_id("acme").await?, 1);
 /// assert_eq!(tickets.next_id("acme").await?, 2);
 /// assert_eq!(tickets.next_id("globex").await?, 1);
@@ -83,10 +80,16 @@ impl PerKeySequence {
         self.key(key).await?.generator.next_strict_id(began).await
     }
 
+    /// Like [`next_id`](Self::next_id), but blocks as [`Sequence::blocking_next_id`] does.
+    pub fn blocking_next_id(&self, key: &str) -> Result<i64, Error> {
+        let (sequence, key) = (self.clone(), key.to_owned());
+        runtime::block_on(async move { sequence.next_id(&key).await })
+    }
+
     /// Returns the strict generator of one key, for example to [reserve](Sequence::reserve) a range.
     ///
     /// This writes nothing, and reads the key's watermarks and row unless it is cached. The key stays in
-    /// memory until the generator is dropped.
+    /// memory until the generator is dropped. A recovery ends that generator, so do not keep it.
     ///
     /// # Errors
     ///
@@ -95,15 +98,28 @@ impl PerKeySequence {
     ///   [`Follower`](crate::Follower), calls succeed again once the sequence is recovered.
     /// - [`Error::Unavailable`] or [`Error::Refused`] if the store fails.
     pub async fn key(&self, key: &str) -> Result<Sequence, Error> {
-        let key = Key::new(key)?;
-        let parent = self.parent();
+        let (key, parent) = (Key::new(key)?, self.parent());
+        self.0.policy.supervisor.iter().try_for_each(|it| it.check_open(self.name()))?;
+        self.cached_key(&parent, &key).await.map_err(|error| self.classify(&parent, error))
+    }
+
+    /// For a client, replaces a stop that is being recovered with a retryable error.
+    fn classify(&self, parent: &Arc<Parent>, error: Error) -> Error {
+        let state = &parent.protocol.state;
+        // A parent that cannot be replaced stays stopped.
+        let is_final = || state.is_superseded() && Arc::ptr_eq(parent, &self.parent());
+        let stop = error.stop().filter(|_| self.0.policy.supervisor.is_some() && !is_final());
+        stop.and_then(|stop| recovering(&self.0.store, state, stop)).unwrap_or(error)
+    }
+
+    async fn cached_key(&self, parent: &Arc<Parent>, key: &Key) -> Result<Sequence, Error> {
         parent.protocol.state.check()?;
-        let slot = lock(&self.0.cache).get(&key, |generator| is_current(generator, &parent));
+        let slot = lock(&self.0.cache).get(key, |generator| is_current(generator, parent));
         let waited = self.0.policy.timeout;
         let deadline = Instant::now() + waited;
         let opening = slot
             .generator
-            .get_or_try_init(|| Box::pin(self.open_key(&parent, &key, slot.floor, deadline)));
+            .get_or_try_init(|| Box::pin(self.open_key(parent, key, slot.floor, deadline)));
         // S13: the caller that is opening this key may no longer be polled.
         let Ok(generator) = timeout_at(deadline + GRACE, opening).await else {
             return Err(Error::TimedOut { sequence: self.name().clone(), waited, source: None });
@@ -123,9 +139,11 @@ impl PerKeySequence {
 
     /// Returns the sequence's health, for use in readiness probes. Performs no I/O.
     pub fn state(&self) -> State {
-        let Protocol { state, outage, .. } = &self.parent().protocol;
+        let parent = self.parent();
+        let Protocol { state, outage, .. } = &parent.protocol;
         if let Err(cause) = state.check() {
-            return State::Stopped { cause };
+            let is_recovering = self.classify(&parent, cause.clone().into()).is_retryable();
+            return if is_recovering { State::Recovering } else { State::Stopped { cause } };
         }
         outage.current().map_or(State::Ready, |outage| State::Degraded {
             since: outage.since.into_std(),

@@ -18,6 +18,7 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::failure;
+use super::liveness::Liveness;
 use super::routing::{Route, Suspects};
 use super::rows::LwtResult;
 use super::statements::{Action, apply_safe_defaults};
@@ -32,6 +33,7 @@ pub(super) type Values<'a> = &'a (dyn SerializeRow + Sync);
 /// A driver session with its prepared statements and node health.
 pub(super) struct Client {
     pub(super) session: Arc<Session>,
+    pub(super) liveness: Liveness,
     pub(super) tables: Tables,
     pub(super) request_timeout: Duration,
     pub(super) suspects: Arc<Suspects>,
@@ -55,9 +57,15 @@ struct Prepared {
 const UNPREPARED_PERIOD: Duration = Duration::from_secs(10);
 
 impl Client {
-    pub(super) fn new(session: Arc<Session>, tables: Tables, request_timeout: Duration) -> Self {
+    pub(super) fn new(
+        session: Arc<Session>,
+        liveness: Liveness,
+        tables: Tables,
+        request_timeout: Duration,
+    ) -> Self {
         Self {
             session,
+            liveness,
             tables,
             request_timeout,
             suspects: Arc::default(),
@@ -144,7 +152,9 @@ impl Client {
         timestamp: Option<i64>,
         deadline: Instant,
     ) -> Result<QueryResult, StoreError> {
-        let prepared = self.prepared(action, deadline).await?;
+        self.liveness.probe();
+        let prepared =
+            self.prepared(action, deadline).await.map_err(|it| self.liveness.explain(it))?;
         let left = deadline.saturating_duration_since(Instant::now());
         if left.is_zero() {
             return Err(failure::deadline_passed(action.label()));
@@ -178,7 +188,8 @@ impl Client {
                 }) => self.forget(action),
                 _ => {}
             }
-            add_hint(action, failure::failed(action.label(), &error, timeout))
+            self.liveness
+                .explain(add_hint(action, failure::failed(action.label(), &error, timeout)))
         })
     }
 

@@ -11,6 +11,7 @@ mod failure;
 mod identify;
 mod introspection;
 mod list;
+mod liveness;
 mod nodes;
 mod notices;
 mod records;
@@ -38,6 +39,7 @@ use self::connection::options;
 pub use self::connection::options::CqlOptions;
 #[doc(hidden)]
 pub use self::introspection::Login;
+use self::liveness::Liveness;
 use self::rows::{Counter, Creation, Lease};
 #[doc(hidden)]
 pub use self::schema::check::missing_keyspace_hint;
@@ -102,7 +104,8 @@ impl CqlStore {
         identify::check_hosts(&options).map_err(failed)?;
         let session = connection::session(&options).await?;
         let tables = Tables::new(options.keyspace.clone(), options.prefix.clone());
-        let client = Arc::new(Client::new(Arc::new(session), tables, options.request_timeout));
+        let (timeout, liveness) = (options.request_timeout, Liveness::of_current_runtime());
+        let client = Arc::new(Client::new(Arc::new(session), liveness, tables, timeout));
         let deadline = started + options.connect_timeout;
         identify::check_cluster_name(&client, deadline).await.map_err(failed)?;
         let login = Login::of(&options);
@@ -133,7 +136,12 @@ impl CqlStore {
     pub fn from_session(session: Arc<Session>, keyspace: &str) -> Result<Self, Error> {
         let keyspace = options::identifier("keyspace", keyspace)?;
         let timeout = options::DEFAULT_REQUEST_TIMEOUT;
-        let client = Client::new(session, Tables::new(keyspace, ""), timeout);
+        let client = Client::new(
+            session,
+            Liveness::of_current_runtime(),
+            Tables::new(keyspace, ""),
+            timeout,
+        );
         Ok(Self::from_client(client))
     }
 
@@ -144,9 +152,14 @@ impl CqlStore {
     /// Returns [`Error::InvalidOption`] if the prefix is [invalid](CqlOptions::prefix).
     pub fn with_prefix(self, prefix: &str) -> Result<Self, Error> {
         let prefix = options::table_prefix(prefix)?;
-        let Client { session, tables, request_timeout, .. } = &*self.client;
+        let Client { session, liveness, tables, request_timeout, .. } = &*self.client;
         let tables = Tables::new(tables.keyspace.clone(), prefix);
-        Ok(Self::from_client(Client::new(session.clone(), tables, *request_timeout)))
+        Ok(Self::from_client(Client::new(
+            session.clone(),
+            liveness.clone(),
+            tables,
+            *request_timeout,
+        )))
     }
 
     /// Sets the [request timeout](CqlOptions::request_timeout), from 100 ms to 5 min.
@@ -156,8 +169,13 @@ impl CqlStore {
     /// Returns [`Error::InvalidOption`] if `timeout` is out of range.
     pub fn with_request_timeout(self, timeout: Duration) -> Result<Self, Error> {
         options::check_timeout("request_timeout", timeout)?;
-        let Client { session, tables, .. } = &*self.client;
-        Ok(Self::from_client(Client::new(session.clone(), tables.clone(), timeout)))
+        let Client { session, liveness, tables, .. } = &*self.client;
+        Ok(Self::from_client(Client::new(
+            session.clone(),
+            liveness.clone(),
+            tables.clone(),
+            timeout,
+        )))
     }
 
     /// Returns the underlying driver session.

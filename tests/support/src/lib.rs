@@ -85,6 +85,7 @@ pub fn run_example(name: &str, environment: &[(&str, &str)]) -> String {
     let output = Command::new(example(name))
         .current_dir(&directory)
         .env_remove("LSEQ_STORE")
+        .env("XDG_STATE_HOME", directory.path())
         .envs(environment.iter().copied())
         .output()
         .unwrap();

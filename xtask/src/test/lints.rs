@@ -8,7 +8,7 @@ use anyhow::ensure;
 use crate::{cargo, paths, step};
 
 /// Library features that must each compile without warnings on their own.
-const FEATURES: [&str; 6] = ["", "cassandra", "sqlite", "testing", "history", "metrics"];
+const FEATURES: [&str; 7] = ["", "cassandra", "sql", "sqlite", "testing", "history", "metrics"];
 
 /// The verification crates, whose documentation may cite safety rules.
 const UNPUBLISHED: [&str; 2] = ["lamport_seq_model", "lamport_seq_simulate"];

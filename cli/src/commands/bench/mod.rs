@@ -22,7 +22,6 @@ use crate::failure::Failure;
 use crate::printer::{OutputError, Printer};
 use crate::progress::Progress;
 use crate::report::Diagnostic;
-use crate::settings;
 
 /// The largest block size that the library accepts.
 const MAX_BLOCK: u64 = 1 << 30;
@@ -152,7 +151,7 @@ impl Args {
             rounds: self.repeat,
             warm_up: self.warm_up,
             duration: self.duration,
-            timeout: settings::TIMEOUT,
+            timeout: crate::context::TIMEOUT,
             rate: self.rate,
             block: self.block,
             ceiling: self.ceiling,

@@ -23,7 +23,7 @@ fn run(context: &Context, worker: &Worker) -> anyhow::Result<()> {
     let target = match worker.mode() {
         Mode::Naive => Target::Cluster(client::cluster(&runner, &context.silent_settings()?)?),
         mode if mode.is_shared() => {
-            Target::Store(client::store(&runner, &context.silent_settings()?, false)?)
+            Target::Store(client::store(&runner, &context.silent_settings()?)?)
         }
         _ => Target::None,
     };

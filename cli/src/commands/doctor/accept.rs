@@ -8,7 +8,7 @@ use crate::failure::Failure;
 /// Returns the accepted finding IDs. Rejects unknown IDs so that typos are noticed.
 pub(super) fn all(from_flags: &[String], context: &Context) -> Result<Vec<String>, Failure> {
     let mut accepted = from_flags.to_vec();
-    for setting in &context.file()?.doctor {
+    for setting in &context.tables()?.doctor {
         if setting.name != "accept" {
             let (line, name) = (&setting.line, &setting.name);
             let message = format!("configuration file, {line}: unknown key `{name}` in [doctor]");

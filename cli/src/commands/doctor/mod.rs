@@ -111,7 +111,7 @@ impl Args {
         let options = Options::default().timeout(client.timeout()).scan(self.scan.options(&client));
         let options = if self.all { options.all() } else { options };
         let options = if self.key_spellings { options.key_spellings() } else { options };
-        let options = options.auto_recover(self.auto_recover || context.file()?.auto_recover());
+        let options = options.auto_recover(self.auto_recover || context.tables()?.auto_recover());
         let progress = progress_bar(context.printer);
         let report = client.wait(examine_with_data(&client.store, options, columns, progress))?;
         Ok((client.store.location().to_owned(), report))

@@ -3,8 +3,11 @@
 use std::path::Path;
 
 use lamport_seq::__private::Declaration;
+use lamport_seq::__private::settings::{Config, Independent, Settings};
+use lamport_seq::__private::text;
 use lamport_seq::Error;
 use lamport_seq::store::StoreErrorKind;
+use lamport_seq::store::cql::CqlOptions;
 use tokio::time::Instant;
 
 use crate::client::Client;
@@ -13,7 +16,6 @@ use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::key_report::counted;
 use crate::progress::Progress;
-use crate::settings::{Independent, Settings};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct ProtectionArgs {
@@ -36,11 +38,41 @@ enum Protection {
     Off,
 }
 
+/// What the operator asks of the store's protection.
+pub(super) struct Request {
+    pub(super) wanted: Option<Declaration>,
+    pub(super) independent: Option<Independent>,
+    /// Whether the store is to need no independent store any more.
+    pub(super) is_removal: bool,
+    /// The independent store that the environment or the configuration file still names in that case.
+    former: Option<Independent>,
+}
+
 impl ProtectionArgs {
+    pub(super) fn resolve(&self, config: &Config) -> Result<Request, Failure> {
+        let is_off = |config: &Config| {
+            let url = config.get("watermark_store").ok().flatten().unwrap_or_default();
+            text::value(&url).is_ok_and(|url| url.eq_ignore_ascii_case("off"))
+        };
+        let is_removal = is_off(config);
+        let independent = if is_removal { None } else { Independent::new(config)? };
+        if let Some(Independent::Store(store)) = &independent
+            && let (None, Err(why)) = (store.file(), CqlOptions::from_url(&store.url))
+        {
+            let hint = "nothing was changed; use postgres://, mysql://, sqlite: or cassandra://";
+            return Err(Failure::usage(format!("invalid watermark store: {why}")).hint(hint));
+        }
+        let mut others = config.clone();
+        others.given.remove("watermark_store");
+        let has_former = is_removal && !is_off(&others);
+        let former = has_former.then(|| Independent::new(&others).ok()?).flatten();
+        Ok(Request { wanted: self.wanted(independent.as_ref())?, independent, is_removal, former })
+    }
+
     /// Returns the protection that the operator has chosen, if any.
-    pub(super) fn resolve(&self, settings: &Settings) -> Result<Option<Declaration>, Failure> {
-        let (is_sql, is_file) = match &settings.watermarks.independent {
-            Some(Independent::Store(store)) => (false, store.url.starts_with("sqlite:")),
+    fn wanted(&self, independent: Option<&Independent>) -> Result<Option<Declaration>, Failure> {
+        let (is_sql, is_file) = match independent {
+            Some(Independent::Store(store)) => (false, store.file().is_some()),
             independent => (independent.is_some(), false),
         };
         match self.protection {
@@ -64,18 +96,18 @@ impl ProtectionArgs {
     }
 }
 
-/// Declares the `wanted` protection in an initialized store, whose `settings` lack `independent`.
+/// Declares the protection in an initialized store, whose `settings` lack the independent store.
 pub(super) fn apply(
     context: &Context,
     settings: &Settings,
-    independent: Option<Independent>,
-    mut wanted: Option<Declaration>,
+    request: Request,
 ) -> anyhow::Result<()> {
-    if settings.watermarks.is_independent_off {
-        remove_independent(context, settings)?;
+    let Request { mut wanted, independent, is_removal, former } = request;
+    if is_removal {
+        remove_independent(context, settings, former)?;
     }
     if let Some(Independent::Store(file)) = &independent
-        && let Some(path) = file.url.strip_prefix("sqlite:")
+        && let Some(path) = file.file()
     {
         if wanted.is_none() {
             // Either database may have lost the declaration.
@@ -88,7 +120,13 @@ pub(super) fn apply(
             }
             wanted = claims(&store)?.then_some(Declaration::Independent);
         }
-        if wanted == Some(Declaration::Independent) {
+        if wanted.is_none() && !Path::new(path).exists() {
+            context.printer.note(&format!(
+                "created {path}, which holds no evidence yet; to fill it and make every client use \
+                 it, add `--protection independent`"
+            ));
+        }
+        if wanted.is_none_or(|wanted| wanted == Declaration::Independent) {
             context.connect_with(Settings::clone(file), true)?;
         }
     }
@@ -118,13 +156,18 @@ pub(super) fn apply(
 }
 
 /// Lets clients go without the independent store, after taking from it what the store has lost.
-fn remove_independent(context: &Context, settings: &Settings) -> anyhow::Result<()> {
+fn remove_independent(
+    context: &Context,
+    settings: &Settings,
+    former: Option<Independent>,
+) -> anyhow::Result<()> {
+    let has_url = former.is_some();
     let client = context.connect_with(settings.clone(), false)?;
     let repair = || {
-        let former = connect(context, settings, settings.watermarks.former.clone())?;
+        let former = connect(context, settings, former)?;
         anyhow::Ok(former.wait(former.catalog().timeout(former.timeout()).reconcile(|_| ()))?)
     };
-    let (is_declared, has_url) = (claims(&client)?, settings.watermarks.former.is_some());
+    let is_declared = claims(&client)?;
     // The store may have lost the declaration too, so any independent store is asked.
     match (is_declared || has_url).then(repair) {
         Some(Err(error)) if is_declared && has_url => {

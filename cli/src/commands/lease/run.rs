@@ -93,7 +93,7 @@ impl Args {
         let kill_after = self.kill_after()?;
         // cron does not inherit shell exports. With the default store, every host would acquire its
         // own local lease.
-        if context.store_url()?.is_none() {
+        if context.config()?.get("store")?.is_none() {
             let message =
                 "no store is configured, and the default local file cannot exclude other hosts";
             let hint = format!(

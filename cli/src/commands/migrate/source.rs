@@ -1,17 +1,16 @@
 //! Source connection arguments and password lookup.
 
 use std::sync::Mutex;
-use std::time::Duration;
 
+use lamport_seq::__private::settings::{Config, credentials, password_variable};
 use lamport_seq::__private::text;
-use lamport_seq_migrate::__private::connect_shards;
-use lamport_seq_migrate::{Progress, Source, SourceOptions};
+use lamport_seq_migrate::{Progress, Source, SourceOptions, connect_shards};
 
 use super::Context;
 use crate::client::Runner;
 use crate::failure::Failure;
 use crate::printer::Printer;
-use crate::{input, progress, secret};
+use crate::progress;
 
 const PASSWORD_HINT: &str = "remove the password from the URL and set PGPASSWORD or PGPASSFILE \
      (PostgreSQL), MYSQL_PWD (MySQL), or LSEQ_SOURCE_PASSWORD_FILE (either)";
@@ -22,8 +21,8 @@ pub(super) struct SourceArgs {
     /// Database that currently issues the IDs [env: LSEQ_SOURCE]
     ///
     /// postgres://USER@HOST/DATABASE, mysql://USER@HOST/DATABASE (also MariaDB), sqlite:FILE or
-    /// csv:FILE. The password is read from LSEQ_SOURCE_PASSWORD_FILE, PGPASSWORD, PGPASSFILE or
-    /// MYSQL_PWD. Repeat the option for each shard: databases with the same tables that share one
+    /// csv:FILE. The password is read from LSEQ_SOURCE_PASSWORD, LSEQ_SOURCE_PASSWORD_FILE,
+    /// PGPASSWORD, PGPASSFILE or MYSQL_PWD. Repeat the option for each shard: databases with the same tables that share one
     /// ID space.
     #[arg(long, value_name = "URL")]
     source: Vec<String>,
@@ -35,7 +34,7 @@ pub(super) struct SourceArgs {
 impl SourceArgs {
     /// Makes suggested commands repeat `--source`, unless that would print a password.
     pub(super) fn add_to_hints(&self, context: &Context) {
-        if self.source.iter().all(|url| secret::credentials(url).is_none()) {
+        if self.source.iter().all(|url| credentials(url).is_none()) {
             context.source.get_or_init(|| self.source.clone());
         }
     }
@@ -44,19 +43,19 @@ impl SourceArgs {
         let timeout = context.timeout()?;
         let mut urls = self.source;
         if urls.is_empty() {
-            urls.push(input::variable("LSEQ_SOURCE")?.ok_or_else(|| {
+            urls.push(context.config()?.get("source")?.ok_or_else(|| {
                 Failure::usage("no source specified")
                     .hint(format!("pass --source or set LSEQ_SOURCE: {}", Source::URLS))
             })?);
         }
-        if urls.iter().any(|url| secret::credentials(url).is_some()) {
+        if urls.iter().any(|url| credentials(url).is_some()) {
             let message = "the source URL contains a password, which would be visible in process \
                  lists and shell history";
             return Err(Failure::usage(message).hint(PASSWORD_HINT).into());
         }
         let mut options = SourceOptions::default().timeout(timeout).replica(self.replica);
         options = options.on_progress(bar(context.printer));
-        if let Some(password) = password(&urls[0], timeout)? {
+        if let Some(password) = password(&urls[0], context.config()?)? {
             options = options.password(password);
         }
         let runner = context.runner(timeout)?;
@@ -68,15 +67,15 @@ impl SourceArgs {
     }
 }
 
-/// Reads `LSEQ_SOURCE_PASSWORD_FILE`, falling back to `MYSQL_PWD` for MySQL. The PostgreSQL driver
-/// reads its own variables.
-fn password(url: &str, timeout: Duration) -> Result<Option<String>, Failure> {
-    if let Some(file) = input::path_variable("LSEQ_SOURCE_PASSWORD_FILE")? {
-        return input::read_password(&file, timeout).map(Some);
+/// Reads the source's password, falling back to `MYSQL_PWD` for MySQL. The PostgreSQL driver reads
+/// its own variables.
+fn password(url: &str, config: &Config) -> Result<Option<String>, lamport_seq::Error> {
+    if let Some(password) = config.password("source_password")?.text {
+        return Ok(Some(password));
     }
     let url = text::value(url).unwrap_or_default().to_ascii_lowercase();
     let is_mysql = url.starts_with("mysql:") || url.starts_with("mariadb:");
-    if is_mysql { input::password_variable("MYSQL_PWD") } else { Ok(None) }
+    if is_mysql { password_variable("MYSQL_PWD") } else { Ok(None) }
 }
 
 /// Returns a callback that draws a progress bar on a terminal.

@@ -1,21 +1,20 @@
 //! The options of `lseq serve`, on the command line and in the configuration file.
 
-use std::env;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::thread::available_parallelism;
 use std::time::Duration;
 
+use lamport_seq::__private::settings::{Config, Password, read_password};
 use lamport_seq::__private::text;
 use lamport_seq::SequenceName;
 use lamport_seq_serve::{Config as ServerConfig, Options, TlsFiles, View};
 
 use super::values::{BlockSize, address, block_size, sequence, view};
 use crate::commands::count;
-use crate::config::{Config, Setting};
+use crate::config::{Setting, Tables};
 use crate::duration;
 use crate::failure::Failure;
-use crate::input::{environment_password, path_variable, read_password};
 
 /// Default Redis, PostgreSQL and HTTP ports. The standard ports may be in use on the same host.
 const PORTS: [u16; 3] = [7379, 7432, 7080];
@@ -135,14 +134,15 @@ pub(crate) struct Args {
 
 impl Args {
     /// Parses the `[serve]` table of the configuration file.
-    pub(super) fn from_config(config: &Config) -> Result<Self, Failure> {
+    pub(super) fn from_config(config: &Config, tables: &Tables) -> Result<Self, Failure> {
         let mut args = Self::default();
-        let accepted = config.doctor.iter().filter(|setting| setting.name == "accept");
+        let accepted = tables.doctor.iter().filter(|setting| setting.name == "accept");
         args.accepted_findings.extend(accepted.flat_map(|setting| setting.values.clone()));
-        for Setting { line, name, values } in &config.serve {
+        for Setting { line, name, values } in &tables.serve {
             for value in values {
                 args.set(name, value).map_err(|problem| {
-                    let file = config.path.as_deref().unwrap_or(Path::new("")).display();
+                    let file =
+                        config.file.as_ref().map_or(Path::new(""), |(path, _)| path).display();
                     Failure::usage(format!("{file}, {line}: `{name}`: {problem}"))
                         .hint("[serve] accepts the options of `lseq serve --help`, with _ for -")
                 })?;
@@ -199,7 +199,7 @@ impl Args {
     }
 
     /// Merges the options. Flags override the environment, which overrides the file.
-    pub(super) fn options(&self, file: &Self, timeout: Duration) -> Result<Options, Failure> {
+    pub(super) fn options(&self, file: &Self, password: Option<String>) -> Options {
         let defaults = Options::default();
         let mut addresses =
             [self.redis.or(file.redis), self.postgres.or(file.postgres), self.http.or(file.http)];
@@ -209,13 +209,13 @@ impl Args {
         let [redis, postgres, http] = addresses;
         let connections = self.connections.or(file.connections);
         let threads = self.threads.or(file.threads);
-        Ok(Options {
+        Options {
             threads: threads
                 .map_or_else(default_threads, |count| count.try_into().unwrap_or(usize::MAX)),
             redis,
             postgres,
             http,
-            password: self.password(file, timeout)?,
+            password,
             no_password: self.no_password || file.no_password,
             tls: self.tls().or(file.tls()),
             only: flags_or_file(&self.only, &file.only).to_vec(),
@@ -227,7 +227,7 @@ impl Args {
             ahead: self.ahead.or(file.ahead).unwrap_or(defaults.ahead),
             linger: self.linger.or(file.linger).unwrap_or(defaults.linger),
             history: None,
-        })
+        }
     }
 
     /// Adds the settings that [`Options`] has no fields for.
@@ -235,7 +235,8 @@ impl Args {
         &self,
         file: &Self,
         options: Options,
-    ) -> Result<ServerConfig, Failure> {
+        password: &Password,
+    ) -> ServerConfig {
         let mut config = ServerConfig::new(options)
             .install_recorder(true)
             .public_metrics(self.public_metrics || file.public_metrics)
@@ -243,7 +244,7 @@ impl Args {
             .accept_findings(file.accepted_findings.clone())
             .require_tls(self.require_tls || file.require_tls);
         // A pipe has already been read into `options`, and cannot be read again.
-        if let Some(path) = self.password_path(file)?.filter(|path| path.is_file()) {
+        if let Some(path) = password.file.as_ref().filter(|path| path.is_file()) {
             config = config.password_file(path);
         }
         if let Some(timeout) = self.idle_timeout.or(file.idle_timeout) {
@@ -265,33 +266,29 @@ impl Args {
                 None => config.default_block_sizes(sizes),
             };
         }
-        Ok(config)
+        config
     }
 
-    /// Returns the file that [`password`](Self::password) reads, if it reads one.
-    fn password_path(&self, file: &Self) -> Result<Option<PathBuf>, Failure> {
-        if self.no_password
-            || self.password_file.is_some()
-            || env::var_os("LSEQ_SERVE_PASSWORD").is_some()
-        {
-            return Ok(self.password_file.clone());
-        }
-        Ok(path_variable("LSEQ_SERVE_PASSWORD_FILE")?.or_else(|| file.password_file.clone()))
-    }
-
-    fn password(&self, file: &Self, timeout: Duration) -> Result<Option<String>, Failure> {
+    /// Returns the password that clients must send.
+    pub(super) fn password(
+        &self,
+        file: &Self,
+        config: &Config,
+        timeout: Duration,
+    ) -> Result<Password, Failure> {
+        let read = |path: &PathBuf| {
+            Ok(Password { text: Some(read_password(path, timeout)?), file: Some(path.clone()) })
+        };
         if self.no_password {
-            return Ok(None);
+            return Ok(Password::default());
         }
-        if let Some(file) = &self.password_file {
-            return read_password(file, timeout).map(Some);
+        if let Some(path) = &self.password_file {
+            return read(path);
         }
-        if let Some(password) = environment_password("LSEQ_SERVE_PASSWORD", timeout)? {
-            return Ok(Some(password));
-        }
-        match &file.password_file {
-            Some(file) => read_password(file, timeout).map(Some),
-            None => Ok(file.password.clone()),
+        match (config.password("serve_password")?, &file.password_file) {
+            (password, _) if password.text.is_some() => Ok(password),
+            (_, Some(path)) => read(path),
+            (_, None) => Ok(Password { text: file.password.clone(), file: None }),
         }
     }
 
@@ -338,7 +335,7 @@ mod tests {
         let flags = Command::try_parse_from(["serve", "--threads", "3"]).unwrap().args;
         let (mut file, unset) = (Args::default(), Args::default());
         file.set("threads", "5").unwrap();
-        let threads = |flags: &Args, file| flags.options(file, Duration::ZERO).unwrap().threads;
+        let threads = |flags: &Args, file| flags.options(file, None).threads;
         assert_eq!([threads(&flags, &file), threads(&unset, &file)], [3, 5]);
         assert!(
             (1..available_parallelism().unwrap().get().max(2)).contains(&threads(&unset, &unset))
@@ -353,7 +350,7 @@ mod tests {
             file.set("ahead", ahead).unwrap();
             file.set("linger", linger).unwrap();
             [flags.unwrap().args, file].map(|args| {
-                let options = args.options(&Args::default(), Duration::ZERO).unwrap();
+                let options = args.options(&Args::default(), None);
                 options.check().is_ok()
             })
         };

@@ -30,9 +30,10 @@ impl Args {
         // Install this first: startup can block, and SIGHUP must never terminate the server.
         let hangups = listen_for(&[SIGHUP])?;
         let timeout = context.timeout()?;
-        let file = Self::from_config(context.file()?)?;
-        let mut options = self.options(&file, timeout)?;
-        self.server_config(&file, options.clone())?.check().map_err(to_failure)?;
+        let file = Self::from_config(context.config()?, context.tables()?)?;
+        let password = self.password(&file, context.config()?, timeout)?;
+        let mut options = self.options(&file, password.text.clone());
+        self.server_config(&file, options.clone(), &password).check().map_err(to_failure)?;
         raise_descriptor_limit(options.connections);
         let created = self.created(&file);
         check_names(created, &options.views).map_err(to_failure)?;
@@ -51,7 +52,7 @@ impl Args {
         options.history = history.map(|history| history.recorder);
         let client = Client::on(runner, context.settings()?, !created.is_empty())?;
         create_watermark_directory(&client);
-        let config = self.server_config(&file, options.clone())?;
+        let config = self.server_config(&file, options.clone(), &password);
         let bound = client.wait(Server::bind_with(client.store.clone(), config));
         let server = bound.map_err(to_failure)?;
         created.iter().try_for_each(|name| create(&client, name))?;

@@ -29,6 +29,8 @@ const CONCURRENCY: usize = 32;
 
 /// Makes the generators of a store handle follow changes that other processes make.
 ///
+/// A [`Client`](crate::Client) runs a follower for you.
+///
 /// Without a follower, a generator notices a change only at its next reservation. With one:
 ///
 /// - After an [advance](crate::Catalog::advance), it burns its buffered IDs and continues.

@@ -27,7 +27,7 @@ mod tests {
 
     #[test]
     fn both_tables_agree() {
-        let (file, memory) = (file::KeyTable::new().unwrap(), memory::KeyTable::new().unwrap());
+        let (file, memory) = (KeyTable::new().unwrap(), memory::KeyTable::new().unwrap());
         let mut rng = fastrand::Rng::with_seed(1);
         for value in 0..6000 {
             let key = format!("{}{}", ["a", "Z", "\u{e9}"][rng.usize(..3)], rng.u32(..900));

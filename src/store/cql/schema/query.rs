@@ -16,6 +16,7 @@ use tokio::time::Instant;
 
 use crate::store::cql::client::{Client, Values, decoded};
 use crate::store::cql::failure;
+use crate::store::cql::liveness::Liveness;
 use crate::store::cql::routing::{Route, Suspects};
 use crate::store::cql::statements::apply_safe_defaults;
 use crate::store::{StoreError, StoreErrorKind, StoreFuture};
@@ -26,6 +27,7 @@ pub(super) const QUERY_LABEL: &str = "querying a node";
 /// A query sent to a specific node or to any node.
 pub(in crate::store::cql) struct Query {
     session: Arc<Session>,
+    liveness: Liveness,
     suspects: Arc<Suspects>,
     node: Option<Arc<Node>>,
     timeout: Duration,
@@ -37,6 +39,7 @@ impl Query {
         let left = deadline.saturating_duration_since(Instant::now());
         Self {
             session: client.session.clone(),
+            liveness: client.liveness.clone(),
             suspects: client.suspects.clone(),
             node: None,
             // Leave time for a second query before the deadline.
@@ -96,6 +99,7 @@ impl Query {
             }
             None => any.clone(),
         }));
+        self.liveness.probe();
         let response = self.session.query_unpaged(statement, values).await;
         response.map_err(|error| {
             // S13: later requests avoid a node that timed out here.
@@ -106,7 +110,7 @@ impl Query {
                 (ExecutionError::RequestTimeout(_), None) => any.count_timeout(self.timeout),
                 _ => {}
             }
-            failure::failed(QUERY_LABEL, &error, self.timeout)
+            self.liveness.explain(failure::failed(QUERY_LABEL, &error, self.timeout))
         })
     }
 }

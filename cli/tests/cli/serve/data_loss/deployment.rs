@@ -1,4 +1,4 @@
-//! Two servers and a batch job that share an independent store, and the IDs that they have issued.
+//! Two servers, a batch job and a Rust service that share an independent store, and the IDs that they have issued.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -6,20 +6,25 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::thread::{Scope, panicking, sleep};
 use std::time::Duration;
 
+use lamport_seq::{Client, PerKeySequence, Sequence};
+
 use crate::env::{TestEnv, wait_until};
-use crate::live::{Live, plain};
+use crate::live::{Live, contact_points, plain};
 use crate::migrate::watermark_store::Durable;
 use crate::seeds::report;
 use crate::serve::Served;
 
 /// What every client asks for in turn, and how many IDs it takes at a time.
 const BUSY: [(&str, i64); 3] = [("orders", 1000), ("invoices", 1), ("tickets:busy", 1)];
-/// The two servers, followed by the batch job.
-const CLIENTS: usize = 3;
+/// The two servers and the batch job, which are followed by the service.
+const HOSTS: usize = 3;
+const CLIENTS: usize = HOSTS + 1;
 
 pub(super) struct Deployment {
     servers: [Served; 2],
-    hosts: [TestEnv; CLIENTS],
+    hosts: [TestEnv; HOSTS],
+    /// What the service has opened once: the busy sequences and keys.
+    service: ([Sequence; 2], PerKeySequence),
     pub(super) live: Live,
     pub(super) sql: Durable,
     /// The last ID of each range of a busy sequence or key, and the client that received it.
@@ -33,7 +38,7 @@ pub(super) struct Deployment {
 impl Deployment {
     pub(super) fn new(sql: Durable) -> Self {
         let live = Live::new();
-        let hosts = [(); CLIENTS].map(|()| new_host(&live, &sql));
+        let hosts = [(); HOSTS].map(|()| new_host(&live, &sql));
         hosts[0].ok(&["init", "--rf", "3", "--timeout", "2m"]);
         plain(&[format!("ALTER TABLE \"{}\".counters ADD witness bigint", live.keyspace())])
             .unwrap();
@@ -46,7 +51,8 @@ impl Deployment {
         let servers = [&hosts[0], &hosts[1]].map(serve);
         let issued = Mutex::new(BUSY.map(|(name, _)| (name, Vec::new())).into());
         let idle = Mutex::new(["idle", "tickets:idle"].map(|name| (name.to_owned(), 0)).into());
-        Self { servers, hosts, live, sql, issued, errors: Mutex::default(), idle }
+        let service = start_service(&live, &sql);
+        Self { servers, hosts, service, live, sql, issued, errors: Mutex::default(), idle }
     }
 
     /// Returns a host that has no watermarks of its own.
@@ -80,6 +86,17 @@ impl Deployment {
 
     /// Returns the last of `count` consecutive IDs.
     fn request(&self, client: usize, name: &str, count: i64) -> Result<i64, String> {
+        if client == HOSTS {
+            let (sequences, tickets) = &self.service;
+            let last = match sequences.iter().find(|it| it.name().as_str() == name) {
+                Some(it) => it.blocking_next_range(count.unsigned_abs()).map(|ids| ids.last()),
+                None => tickets.blocking_next_id("busy"),
+            };
+            return last.map_err(|error| {
+                assert!(error.is_retryable() || error.is_unknown(), "{error:?}");
+                error.to_string()
+            });
+        }
         let Some(server) = self.servers.get(client) else {
             return alloc(&self.hosts[client], name, count);
         };
@@ -141,10 +158,24 @@ impl Drop for Deployment {
     }
 }
 
-fn new_host(live: &Live, sql: &Durable) -> TestEnv {
+/// Returns the URL of the independent store, and its password.
+fn login(sql: &Durable) -> (String, String) {
     let [_, password, ..] = sql.database.parts();
-    let url = sql.database.url().replace(&format!(":{password}@"), "@");
+    (sql.database.url().replace(&format!(":{password}@"), "@"), password)
+}
+
+fn new_host(live: &Live, sql: &Durable) -> TestEnv {
+    let (url, password) = login(sql);
     live.new_env().with("LSEQ_WATERMARK_STORE", &url).with("LSEQ_WATERMARK_PASSWORD", &password)
+}
+
+fn start_service(live: &Live, sql: &Durable) -> ([Sequence; 2], PerKeySequence) {
+    let (url, password) = login(sql);
+    let client = Client::connect(format!("cassandra://{}/{}", contact_points(), live.keyspace()));
+    let client = client.watermark_store(url).watermark_password(password);
+    let client = client.watermark_dir(live.env.path("service")).connect_blocking().unwrap();
+    let sequences = ["orders", "invoices"].map(|it| client.sequence(it).open_blocking().unwrap());
+    (sequences, client.per_key("tickets").open_blocking().unwrap())
 }
 
 /// Runs `lseq alloc --range`, and returns the last ID.

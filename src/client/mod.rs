@@ -1,0 +1,185 @@
+//! [`Client`], the entry point: a connection together with its settings and its background work.
+
+mod builder;
+
+use std::fmt;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use futures_util::future::{join, select};
+use tokio::runtime::Handle;
+use tokio::time::{Instant, timeout};
+
+pub use self::builder::ClientBuilder;
+use crate::catalog::Catalog;
+use crate::error::{Error, StoreError};
+use crate::evidence::Declaration;
+use crate::handle::StoreHandle;
+use crate::protocol::Follower;
+use crate::runtime::{self, ClientRng, OsEntropy};
+use crate::sequence::{PerKeySequenceBuilder, Sequence, SequenceBuilder, Supervisor};
+use crate::values::{InvalidName, SequenceName};
+
+/// How long a shutdown waits for the records of burned IDs to be written.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
+/// How many sequences are closed at a time. A store handle queues at most 256 records.
+const CLOSE_BATCH: usize = 100;
+
+/// A connection to a store, from which an application opens its sequences. Cheap to clone.
+///
+/// A client has the settings and the defaults of the `lseq` command, and takes part in the
+/// protection that `lseq init` has chosen for the store. In the background, it applies an operator's
+/// changes and recovers from lost writes, as `lseq serve` does. That work ends at
+/// [`shutdown`](Self::shutdown), or when the client and all of its sequences have been dropped.
+///
+/// Create one client for each process, after any fork.
+///
+/// # Examples
+///
+/// ```no_run
+/// # async fn example() -> Result<(), lamport_seq::Error> {
+/// let client = lamport_seq::Client::from_env().await?;
+/// let orders = client.sequence("orders").await?;
+/// println!("{}", orders.next_id().await?);
+/// client.shutdown().await;
+/// # Ok(())
+/// # }
+/// ```
+///
+/// Code without an async runtime uses the blocking methods:
+///
+/// ```no_run
+/// let client = lamport_seq::Client::from_env().connect_blocking()?;
+/// let id = client.sequence("orders").open_blocking()?.blocking_next_id()?;
+/// let number = client.per_key("invoices").open_blocking()?.blocking_next_id("acme")?;
+/// client.blocking_shutdown();
+/// # Ok::<_, lamport_seq::Error>(())
+/// ```
+#[derive(Clone)]
+pub struct Client {
+    store: StoreHandle,
+    supervisor: Arc<Supervisor>,
+    timeout: Duration,
+    /// Whether opening a missing sequence creates it.
+    creates: bool,
+}
+
+impl Client {
+    /// Returns a client without background work, for a store that nothing else can change.
+    #[cfg(feature = "testing")]
+    pub(crate) fn of_private_store(store: StoreHandle) -> Self {
+        Self {
+            store,
+            supervisor: Supervisor::new(None).0,
+            timeout: runtime::TIMEOUT,
+            creates: true,
+        }
+    }
+
+    /// Returns a builder that opens the sequence `name` when awaited.
+    ///
+    /// Open each sequence once and clone it, because every call returns a generator with a buffer of
+    /// its own. The sequence and its clones continue after a recovery. While an automatic one is in
+    /// progress, calls fail with [`Error::Recovering`], which is retryable.
+    pub fn sequence<N>(&self, name: N) -> SequenceBuilder
+    where
+        N: TryInto<SequenceName, Error: Into<InvalidName>>,
+    {
+        Sequence::open(&self.store, name)
+            .timeout(self.timeout)
+            .supervised(&self.supervisor, self.creates)
+    }
+
+    /// Like [`sequence`](Self::sequence), but opens a [`PerKeySequence`](crate::PerKeySequence).
+    pub fn per_key<N>(&self, name: N) -> PerKeySequenceBuilder
+    where
+        N: TryInto<SequenceName, Error: Into<InvalidName>>,
+    {
+        PerKeySequenceBuilder::new(self.sequence(name))
+    }
+
+    /// Returns a catalog, which creates, inspects and changes the store's sequences.
+    pub fn catalog(&self) -> Catalog {
+        Catalog::new(&self.store).timeout(self.timeout)
+    }
+
+    /// Returns the store handle, for [leases](crate::Lease), recoveries and migrations.
+    pub fn store(&self) -> &StoreHandle {
+        &self.store
+    }
+
+    /// Closes all sequences of this client and its clones, ends the background work, and waits up to
+    /// 2 seconds for the last records and watermarks to be written.
+    ///
+    /// Call this after the last request. Without it, IDs are still unique, but `lseq explain` cannot
+    /// account for those that were buffered.
+    pub async fn shutdown(&self) {
+        let end = Instant::now() + FLUSH_TIMEOUT;
+        let flush = || self.store.flush_records(end.saturating_duration_since(Instant::now()));
+        for batch in self.supervisor.shut_down().chunks(CLOSE_BATCH) {
+            flush().await;
+            for sequence in batch {
+                let burned = sequence.buffered();
+                sequence.close();
+                tracing::info!(sequence = %sequence.name(), burned, "burned unused IDs");
+            }
+        }
+        flush().await;
+    }
+
+    /// Like [`shutdown`](Self::shutdown), but blocks the current thread.
+    pub fn blocking_shutdown(&self) {
+        let client = self.clone();
+        runtime::block_on(async move { client.shutdown().await });
+    }
+
+    /// Checks that this client can take part in the store's protection, and starts the background
+    /// work on the current runtime. Reservations run on `runtime`, or else on their caller's.
+    async fn start(
+        store: StoreHandle,
+        timeout: Duration,
+        auto_recover: bool,
+        runtime: Option<Handle>,
+    ) -> Result<Self, Error> {
+        let (rng, deadline) = (ClientRng::draw(Arc::new(OsEntropy))?, runtime::deadline(timeout)?);
+        store.check(&rng, deadline).await?;
+        let check = || Box::pin(check_protection(&store, auto_recover, deadline)) as _;
+        store.retry_read::<()>(&rng, deadline, check).await?;
+        let follower = Follower::new(&store).await;
+        let follower =
+            if auto_recover { follower.auto_recover() } else { follower.recover_if_declared() };
+        let (supervisor, ended) = Supervisor::new(runtime);
+        let work = join(follower.run(), resume(store.clone(), Arc::downgrade(&supervisor)));
+        runtime::spawn(async move { drop(select(ended, Box::pin(work)).await) });
+        Ok(Self { store, supervisor, timeout, creates: false })
+    }
+}
+
+/// Fails if the store needs an independent store that the client lacks, or nodes that it cannot watch.
+async fn check_protection(
+    store: &StoreHandle,
+    auto_recover: bool,
+    deadline: Instant,
+) -> Result<(), StoreError> {
+    store.check_independent_store(deadline).await?;
+    match store.declaration() {
+        Declaration::Independent => Ok(()),
+        Declaration::None if !auto_recover => Ok(()),
+        _ => store.check_nodes(deadline).await,
+    }
+}
+
+/// Reopens sequences as soon as they are recovered, and tries again after a failure.
+async fn resume(store: StoreHandle, supervisor: Weak<Supervisor>) {
+    loop {
+        drop(timeout(Follower::INTERVAL, store.recoveries().resumed.notified()).await);
+        let Some(supervisor) = supervisor.upgrade() else { return };
+        supervisor.resume().await;
+    }
+}
+
+impl fmt::Debug for Client {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Client").field(&self.store.location()).finish()
+    }
+}

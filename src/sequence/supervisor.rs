@@ -1,0 +1,178 @@
+//! Keeps the sequences of a [`Client`](crate::Client) working after a recovery.
+//!
+//! A stopped generator never issues another ID (S5). Once the follower has accepted the recovery
+//! (S20), the supervisor opens a new one, and links it to the old one as its *successor*. All clones
+//! of the sequence then find it.
+
+use std::sync::{Arc, Mutex, OnceLock, Weak};
+
+use futures_util::future::join_all;
+use tokio::runtime::Handle;
+use tokio::sync::oneshot;
+
+use super::generator::Generator;
+use super::{Sequence, SequenceBuilder};
+use crate::error::{Error, Stop, parent_of};
+use crate::handle::{SequenceState, StoreHandle};
+use crate::runtime::lock;
+use crate::values::SequenceName;
+
+/// Shared by a client and all of its sequences.
+#[derive(Debug)]
+pub(crate) struct Supervisor {
+    /// Where reservations run. `None` means the caller's runtime.
+    pub(super) runtime: Option<Handle>,
+    /// The generators of ordinary sequences. `None` after a shutdown.
+    generators: Mutex<Option<Vec<Weak<Generator>>>>,
+    /// Dropping this ends the client's background work.
+    running: Mutex<Option<oneshot::Sender<()>>>,
+}
+
+/// How a generator is replaced, and its replacement.
+pub(super) struct Successor {
+    builder: SequenceBuilder,
+    next: OnceLock<Arc<Generator>>,
+    /// The permanent error of the last attempt to open the replacement.
+    refusal: Mutex<Option<Error>>,
+}
+
+impl Supervisor {
+    /// Also returns a receiver that completes at shutdown, or when the supervisor is dropped.
+    pub(crate) fn new(runtime: Option<Handle>) -> (Arc<Self>, oneshot::Receiver<()>) {
+        let (running, ended) = oneshot::channel();
+        let (generators, running) = (Mutex::new(Some(Vec::new())), Mutex::new(Some(running)));
+        (Arc::new(Self { runtime, generators, running }), ended)
+    }
+
+    /// Fails after a shutdown.
+    pub(super) fn check_open(&self, name: &SequenceName) -> Result<(), Error> {
+        let is_open = lock(&self.generators).is_some();
+        is_open.then_some(()).ok_or_else(|| Error::Closed { sequence: name.clone() })
+    }
+
+    /// Looks after `generator` from now on, or fails after a shutdown.
+    pub(super) fn add(&self, generator: &Arc<Generator>) -> Result<(), Error> {
+        let mut generators = lock(&self.generators);
+        let closed = || Error::Closed { sequence: generator.protocol.name().clone() };
+        generators.as_mut().ok_or_else(closed)?.push(Arc::downgrade(generator));
+        Ok(())
+    }
+
+    /// Opens a successor for each generator whose sequence has been recovered.
+    pub(crate) async fn resume(&self) {
+        let mut recovered = Vec::new();
+        if let Some(generators) = lock(&self.generators).as_mut() {
+            generators.retain(|generator| generator.strong_count() > 0);
+            recovered.extend(generators.iter().filter_map(Weak::upgrade));
+        }
+        recovered.retain(|it| it.protocol.state.is_superseded() && !it.is_closed());
+        join_all(recovered.iter().map(|generator| generator.open_successor())).await;
+    }
+
+    /// Refuses new generators, ends the background work, and returns the open sequences.
+    pub(crate) fn shut_down(&self) -> Vec<Sequence> {
+        lock(&self.running).take();
+        let generators = lock(&self.generators).take().unwrap_or_default();
+        let current =
+            generators.iter().filter_map(Weak::upgrade).filter(|it| it.replaced().is_none());
+        current.map(|generator| Sequence { generator }).collect()
+    }
+}
+
+impl Successor {
+    pub(super) fn new(builder: SequenceBuilder) -> Self {
+        Self { builder, next: OnceLock::new(), refusal: Mutex::default() }
+    }
+}
+
+impl std::fmt::Debug for Successor {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Successor").field("next", &self.next).finish_non_exhaustive()
+    }
+}
+
+impl Generator {
+    fn replaced(&self) -> Option<&Arc<Self>> {
+        self.successor.as_ref()?.next.get()
+    }
+
+    /// Returns the generator that now serves this one's callers.
+    pub(super) fn current(self: &Arc<Self>) -> &Arc<Self> {
+        let mut current = self;
+        while let Some(next) = current.replaced() {
+            current = next;
+        }
+        current
+    }
+
+    /// Like [`next`](Self::next), for a generator that may have been replaced. A function of its own
+    /// keeps the usual case as fast as before.
+    #[inline]
+    pub(super) fn next_of_current(self: &Arc<Self>) -> Option<i64> {
+        self.next().or_else(|| self.next_of_successor())
+    }
+
+    #[cold]
+    fn next_of_successor(&self) -> Option<i64> {
+        self.replaced()?.current().next()
+    }
+
+    async fn open_successor(&self) {
+        let Some(successor) = self.successor.as_ref().filter(|it| it.next.get().is_none()) else {
+            return;
+        };
+        let next = match successor.builder.clone().await {
+            Ok(sequence) => sequence.generator,
+            Err(error) => {
+                let is_permanent = !error.is_retryable() && !error.is_unknown();
+                *lock(&successor.refusal) = is_permanent.then_some(error);
+                return;
+            }
+        };
+        // S14: the floor outlives the recovery.
+        let (last, row) = (self.peek().last(), next.known_row());
+        if row.definition().is_beyond(last.value, row.timestamp.value)
+            && next.observe(last, next.protocol.recording.now()).is_err()
+        {
+            return;
+        }
+        self.metrics.report(self.statistics(), next.remaining());
+        let next = successor.next.get_or_init(|| next);
+        // `close` takes this lock too, so either it finds the successor or this finds it closed.
+        drop(self.peek());
+        if self.is_closed() {
+            next.close();
+        }
+    }
+
+    /// Closes this generator and its successors.
+    pub(super) fn close_all(&self) {
+        let mut next = Some(self);
+        while let Some(generator) = next {
+            generator.close();
+            next = generator.replaced().map(|it| &**it);
+        }
+    }
+
+    /// Replaces a stop that will end without an operator with a retryable error.
+    pub(super) fn classify(&self, error: Error) -> Error {
+        let Some(stop) = error.stop().filter(|_| self.policy.supervisor.is_some()) else {
+            return error;
+        };
+        let refusal = self.successor.as_ref().filter(|it| it.next.get().is_none());
+        if let Some(refusal) = refusal.and_then(|it| lock(&it.refusal).clone()) {
+            return refusal;
+        }
+        recovering(&self.protocol.handle, &self.protocol.root().state, stop).unwrap_or(error)
+    }
+}
+
+/// Returns a retryable error if `stop`, which a sequence with this `state` has met, is being
+/// recovered or has been.
+pub(super) fn recovering(store: &StoreHandle, state: &SequenceState, stop: &Stop) -> Option<Error> {
+    let names = [&stop.sequence, &parent_of(&stop.sequence)];
+    // In this order, because a recovery supersedes the state before it leaves the queue.
+    let is_recovering =
+        names.iter().any(|name| store.recoveries().is_recovering(name)) || state.is_superseded();
+    is_recovering.then(|| Error::Recovering { sequence: state.sequence.clone() })
+}

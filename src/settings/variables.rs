@@ -1,0 +1,105 @@
+//! Reads environment variables and password files.
+
+use std::env::{self, VarError};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use crate::error::{Error, invalid_setting};
+use crate::text;
+
+/// The size limit for configuration and password files, in bytes.
+const MAX_FILE_SIZE: u64 = 64 * 1024;
+
+/// Reads an environment variable. An empty value is an error, since it is usually a mistake.
+pub(super) fn variable(name: &str) -> Result<Option<String>, Error> {
+    match env::var(name) {
+        Ok(value) if value.is_empty() => {
+            let hint = format!("give it a value, or `unset {name}`");
+            Err(invalid_setting(format!("{name} is set but empty"), Some(&hint)))
+        }
+        Ok(value) => Ok(Some(value)),
+        Err(VarError::NotPresent) => Ok(None),
+        Err(VarError::NotUnicode(_)) => Err(invalid_setting(format!("{name} is not UTF-8"), None)),
+    }
+}
+
+/// Reads a path from an environment variable.
+pub(super) fn path_variable(name: &str) -> Result<Option<PathBuf>, Error> {
+    let Some(value) = variable(name)? else { return Ok(None) };
+    text::path(&value).map(Some).map_err(|why| invalid_setting(format!("{name} {why}"), None))
+}
+
+/// Reads a password from an environment variable.
+pub fn password_variable(name: &str) -> Result<Option<String>, Error> {
+    let Some(value) = variable(name)? else { return Ok(None) };
+    match text::password(&value) {
+        Ok(password) => Ok(Some(password.to_owned())),
+        Err(why) => Err(invalid_setting(format!("{name} {why}"), None)),
+    }
+}
+
+/// Returns the directory that the variable `name` gives, or else `default` in the user's home. Ignores
+/// relative paths, as the XDG Base Directory Specification requires.
+pub fn user_directory(name: &str, default: &str) -> Result<Option<PathBuf>, Error> {
+    let directory = |name| {
+        let path = match env::var_os(name) {
+            // Paths need not be valid UTF-8.
+            Some(value) if value.is_empty() || value.to_str().is_none() => Some(value.into()),
+            _ => path_variable(name)?,
+        };
+        Ok::<_, Error>(path.filter(|path| path.is_absolute()))
+    };
+    match directory(name)? {
+        Some(directory) => Ok(Some(directory)),
+        None => Ok(directory("HOME")?.map(|home| home.join(default))),
+    }
+}
+
+/// Reads a password from a file that contains a single line.
+pub fn read_password(file: &Path, timeout: Duration) -> Result<String, Error> {
+    let hint = "the file must contain only the password";
+    let name = format!("the password file {}", file.display());
+    let text = read_file(file, timeout, format!("{name} cannot be read"), hint)?;
+    match text::password(&text) {
+        Ok(password) => Ok(password.to_owned()),
+        Err(why) => Err(invalid_setting(format!("{name} {why}"), Some(hint))),
+    }
+}
+
+/// Reads a small file or pipe, or fails with `message` and `hint`.
+pub(super) fn read_file(
+    file: &Path,
+    timeout: Duration,
+    message: String,
+    hint: &str,
+) -> Result<String, Error> {
+    text::read(file, MAX_FILE_SIZE, timeout).map_err(|error| Error::InvalidSetting {
+        message,
+        hint: Some(hint.to_owned()),
+        source: Some(error.into()),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Regression: a byte order mark was sent as part of the password.
+    #[test]
+    fn password_file_accepts_bom_crlf_and_utf16() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("password");
+        let wide: Vec<u8> =
+            "\u{feff}s3 \u{e9} \r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for saved in ["s3 \u{e9} ", "\u{feff}s3 \u{e9} ", "s3 \u{e9} \r\n", "\ns3 \u{e9} \n\n"] {
+            std::fs::write(&path, saved).unwrap();
+            assert_eq!(
+                read_password(&path, Duration::from_secs(9)).unwrap(),
+                "s3 \u{e9} ",
+                "{saved:?}"
+            );
+        }
+        std::fs::write(&path, wide).unwrap();
+        assert_eq!(read_password(&path, Duration::from_secs(9)).unwrap(), "s3 \u{e9} ");
+    }
+}

@@ -1,0 +1,181 @@
+//! The settings of the watermark locations outside the store.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::config::variable_of;
+use super::{Config, Settings, credentials, password_in_url, user_directory};
+use crate::error::{Error, StoreError, StoreErrorKind, invalid_setting};
+use crate::evidence::WatermarkOptions;
+use crate::handle::StoreHandle;
+#[cfg(feature = "sql")]
+use crate::store::sql::SqlWatermarks;
+use crate::store::{WatermarkDirectory, WatermarkStore};
+use crate::text;
+
+/// The watermark locations outside the store.
+#[derive(Clone, Default)]
+pub struct Watermarks {
+    /// The host location and the scope.
+    options: WatermarkOptions,
+    /// The independent store, if there is one.
+    pub independent: Option<Independent>,
+    /// Whether the default host location applies, but the user has no state directory.
+    lacks_state_dir: bool,
+}
+
+/// The store that `watermark_store` selects.
+#[derive(Clone)]
+pub enum Independent {
+    /// A cluster or a SQLite file.
+    Store(Box<Settings>),
+    /// PostgreSQL, MySQL or MariaDB.
+    #[cfg(feature = "sql")]
+    Sql(Arc<SqlWatermarks>),
+}
+
+impl Watermarks {
+    /// Returns the configured locations, for a store that is a SQLite file or not.
+    pub fn new(config: &Config, is_file: bool) -> Result<Self, Error> {
+        let mut this = Self::scope_only(config)?;
+        let directory = |path| Arc::new(WatermarkDirectory::new(path));
+        match value(config, "watermark_dir")? {
+            Some(off) if off.eq_ignore_ascii_case("off") => {}
+            Some(path) => {
+                let invalid = |why| invalid_setting(format!("the watermark directory {why}"), None);
+                this.options = this.options.host(directory(text::path(&path).map_err(invalid)?));
+            }
+            // A SQLite store already syncs every reservation to this host's disk.
+            None if is_file => {}
+            None => match user_directory("XDG_STATE_HOME", ".local/state")? {
+                Some(state) => {
+                    this.options =
+                        this.options.optional_host(directory(state.join("lseq/watermarks")));
+                }
+                None => this.lacks_state_dir = true,
+            },
+        }
+        this.independent = Independent::new(config)?;
+        Ok(this)
+    }
+
+    /// Returns the configured scope without any location.
+    pub fn scope_only(config: &Config) -> Result<Self, Error> {
+        let scope = value(config, "watermark_scope")?.unwrap_or_default();
+        Ok(Self { options: WatermarkOptions::default().scope(scope), ..Self::default() })
+    }
+
+    /// Returns a handle to `store` that uses these locations.
+    pub(crate) async fn add_to(
+        &self,
+        store: &StoreHandle,
+        timeout: Duration,
+    ) -> Result<StoreHandle, Error> {
+        if self.lacks_state_dir {
+            tracing::warn!(
+                target: "lamport_seq::watermarks",
+                hint = "set LSEQ_WATERMARK_DIR to a directory, or to `off`",
+                "neither XDG_STATE_HOME nor HOME is an absolute path, so this host keeps no \
+                 watermarks and lost writes may go undetected"
+            );
+        }
+        let options = self.options.clone();
+        Ok(store.with_watermarks(match &self.independent {
+            None => options,
+            #[cfg(feature = "sql")]
+            Some(Independent::Sql(database)) => options.independent(database.clone()),
+            Some(Independent::Store(other)) => {
+                options.independent(connect_beside(store, other, timeout).await?)
+            }
+        }))
+    }
+}
+
+impl Independent {
+    /// Returns the configured independent store, without connecting.
+    pub fn new(config: &Config) -> Result<Option<Self>, Error> {
+        let Some(url) = value(config, "watermark_store")? else { return Ok(None) };
+        let scheme = url.split_once(':').unwrap_or_default().0.to_ascii_lowercase();
+        // The PostgreSQL driver reads its own variables.
+        let fallback = match scheme.as_str() {
+            "postgres" | "postgresql" => None,
+            "mysql" | "mariadb" => Some("MYSQL_PWD"),
+            _ => {
+                return Ok(Some(Self::Store(
+                    Settings::of_other(&url, "watermark", config)?.into(),
+                )));
+            }
+        };
+        if credentials(&url).is_some() || url.to_ascii_lowercase().contains("password=") {
+            return Err(password_in_url("watermark"));
+        }
+        Self::sql(&url, fallback, config).map(Some)
+    }
+
+    #[cfg(feature = "sql")]
+    fn sql(url: &str, fallback: Option<&str>, config: &Config) -> Result<Self, Error> {
+        let mut password = config.password("watermark_password")?;
+        if let (None, Some(name)) = (&password.text, fallback) {
+            password.text = super::password_variable(name)?;
+        }
+        let hint = "use postgres://USER@HOST/DATABASE or mysql://USER@HOST/DATABASE";
+        let database =
+            SqlWatermarks::new(url).map_err(|why| invalid_setting(why.to_string(), Some(hint)))?;
+        let database = password.text.into_iter().fold(database, SqlWatermarks::password);
+        Ok(Self::Sql(password.file.into_iter().fold(database, SqlWatermarks::password_file).into()))
+    }
+
+    #[cfg(not(feature = "sql"))]
+    fn sql(_: &str, _: Option<&str>, _: &Config) -> Result<Self, Error> {
+        let message = "this build cannot keep watermarks in PostgreSQL, MySQL or MariaDB";
+        Err(invalid_setting(message, Some("enable the Cargo feature `sql`")))
+    }
+}
+
+/// Connects to a cluster or a file that keeps the watermarks of `store`. A missing file is never
+/// created, because an empty one would hide the loss of evidence.
+async fn connect_beside(
+    store: &StoreHandle,
+    other: &Settings,
+    timeout: Duration,
+) -> Result<Arc<dyn WatermarkStore>, Error> {
+    let refused = |message: String, hint| {
+        let source = StoreError::new(StoreErrorKind::Refused, message).with_hint(hint);
+        Error::Refused {
+            location: other.url.as_str().into(),
+            source: source.in_independent_store(),
+        }
+    };
+    let independent = other.connect_alone(timeout).await.map_err(|error| match error {
+        Error::InvalidOption(why) => {
+            invalid_setting(format!("invalid watermark store: {why}"), None)
+        }
+        _ if other.file().is_some_and(|path| !Path::new(path).exists()) => refused(
+            format!("{} does not exist", other.file().unwrap_or_default()),
+            "check the path and its volume. If the file is new or permanently lost, create and \
+             fill it: run the `init` command with these settings and `--protection independent`",
+        ),
+        Error::Refused { location, source } => {
+            Error::Refused { location, source: source.in_independent_store() }
+        }
+        error => error,
+    })?;
+    if independent.location() == store.location() {
+        let hint = "choose a store that is not restored together with the sequences";
+        return Err(invalid_setting("the watermark store is the store itself", Some(hint)));
+    }
+    let unsuitable = || refused("that store cannot keep watermarks".to_owned(), "choose another");
+    independent.store().watermarks().ok_or_else(unsuitable)
+}
+
+/// Returns a setting without the quotes and whitespace that environment files leave around it.
+fn value(config: &Config, key: &str) -> Result<Option<String>, Error> {
+    let invalid = |why| {
+        invalid_setting(format!("--{} or {} {why}", key.replace('_', "-"), variable_of(key)), None)
+    };
+    config
+        .get(key)?
+        .map(|value| text::value(&value).map(str::to_owned).map_err(invalid))
+        .transpose()
+}

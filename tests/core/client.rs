@@ -1,0 +1,215 @@
+//! `Client`: sequences that continue after a recovery, shutdown, and the in-memory form.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use lamport_seq::recovery::{Recovery, RecoveryOptions};
+use lamport_seq::store::{Row, Store as _, WatermarkOptions};
+use lamport_seq::testing::MemoryStore;
+use lamport_seq::{
+    Advance, Catalog, Client, Definition, Error, Follower, LamportTimestamp, SequenceName, State,
+    StoreHandle, TryNextError,
+};
+use test_support::faulty::orders;
+use tokio::time::{Instant, sleep};
+
+/// A store with an independent store, the sequence `orders` and the per-key sequence `tickets`.
+#[derive(Default)]
+struct Site {
+    rows: MemoryStore,
+    independent: MemoryStore,
+}
+
+impl Site {
+    async fn start(auto_recover: bool) -> (Self, Client) {
+        let site = Self::default();
+        site.operator().create("orders", Definition::default()).await.unwrap();
+        site.operator().create_per_key("tickets", Definition::default()).await.unwrap();
+        let client = Client::from_handle(site.handle()).auto_recover(auto_recover).await.unwrap();
+        (site, client)
+    }
+
+    fn handle(&self) -> StoreHandle {
+        let options = WatermarkOptions::default().independent(Arc::new(self.independent.clone()));
+        StoreHandle::new(self.rows.clone()).with_watermarks(options)
+    }
+
+    fn operator(&self) -> Catalog {
+        Catalog::new(&self.handle())
+    }
+
+    async fn set_back(&self, name: &SequenceName, value: i64) {
+        let row = self.rows.read(name, Instant::now()).await.unwrap().unwrap();
+        let timestamp = LamportTimestamp { value, ..row.timestamp };
+        self.rows.tamper(name, Some(Row { timestamp, ..row }));
+    }
+
+    async fn recover(&self) {
+        let options = RecoveryOptions::default().complete(true).wait(Duration::ZERO);
+        Recovery::new(&self.operator(), options).execute().await.unwrap();
+        settle().await;
+    }
+}
+
+async fn settle() {
+    sleep(3 * Follower::INTERVAL).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn s20_clones_continue_after_each_automatic_recovery() {
+    let (site, client) = Site::start(true).await;
+    let sequence = client.sequence("orders").block_size(10).prefetch(false).await.unwrap();
+    let (clone, mut local) = (sequence.clone(), sequence.local());
+    // The sequences keep the background work alive.
+    drop(client);
+    for _ in 0..3 {
+        let last = sequence.reserve(100).await.unwrap().last();
+        site.set_back(&orders(), 0).await;
+        let error = clone.next_id().await.unwrap_err();
+        assert!(matches!(error, Error::Recovering { .. }) && error.is_retryable(), "{error}");
+        assert!(sequence.reserve(1).await.unwrap_err().is_retryable());
+        assert!(local.next_id().await.unwrap_err().is_retryable());
+        assert!(matches!(sequence.try_next_id(), Err(TryNextError::Empty)));
+        assert!(matches!(sequence.state(), State::Recovering));
+        settle().await;
+        assert!(matches!(sequence.state(), State::Ready));
+        let first = clone.next_id().await.unwrap();
+        assert!(first > last, "{first} follows {last}");
+        assert_eq!(sequence.try_next_id().unwrap(), first + 1, "the clones share one buffer");
+        assert_eq!(local.next_id().await.unwrap(), first + 2);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn s20_keys_continue_after_an_automatic_recovery() {
+    let (site, client) = Site::start(true).await;
+    let tickets = client.per_key("tickets").await.unwrap();
+    assert_eq!(tickets.key("acme").await.unwrap().reserve(5).await.unwrap().last(), 5);
+    site.set_back(&"tickets:acme".parse().unwrap(), 1).await;
+    for key in ["acme", "globex"] {
+        let error = tickets.next_id(key).await.unwrap_err();
+        assert!(error.is_retryable(), "{key}: {error}");
+    }
+    assert!(matches!(tickets.state(), State::Recovering));
+    settle().await;
+    assert_eq!(tickets.next_id("acme").await.unwrap(), 6);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s20_opening_during_an_automatic_recovery_is_retryable() {
+    let (site, client) = Site::start(true).await;
+    site.operator().advance("orders", Advance::above(500)).await.unwrap();
+    site.set_back(&orders(), 0).await;
+    assert!(client.sequence("orders").await.unwrap_err().is_retryable());
+    settle().await;
+    assert!(client.sequence("orders").await.unwrap().next_id().await.unwrap() > 500);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s14_s20_a_stop_lasts_until_an_operator_recovers_and_keeps_the_floor() {
+    let (site, client) = Site::start(false).await;
+    let sequence = client.sequence("orders").await.unwrap();
+    sequence.reserve(100).await.unwrap();
+    sequence.observe(90_000).unwrap();
+    site.set_back(&orders(), 0).await;
+    for _ in 0..2 {
+        let error = sequence.next_id().await.unwrap_err();
+        assert!(error.stop().is_some() && !error.is_retryable(), "{error}");
+        settle().await;
+    }
+    site.recover().await;
+    assert_eq!(sequence.next_id().await.unwrap(), 90_001);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s27_a_dropped_sequence_stays_stopped_until_it_is_revived() {
+    let (site, client) = Site::start(true).await;
+    let sequence = client.sequence("orders").await.unwrap();
+    assert_eq!(sequence.next_id().await.unwrap(), 1);
+    site.operator().drop("orders").await.unwrap();
+    settle().await;
+    assert!(sequence.next_id().await.unwrap_err().stop().is_some(), "the buffer is burned");
+    let revive = Advance::above(700).recreate(Definition::default());
+    site.operator().advance("orders", revive).await.unwrap();
+    settle().await;
+    assert_eq!(sequence.next_id().await.unwrap(), 701);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s10_a_sequence_does_not_continue_under_an_unexpected_definition() {
+    let (site, client) = Site::start(false).await;
+    let sequence = client.sequence("orders").expect(Definition::default()).await.unwrap();
+    site.operator().drop("orders").await.unwrap();
+    settle().await;
+    let by_two = Definition::builder().increment_by(2).build().unwrap();
+    let row = site.rows.read(&orders(), Instant::now()).await.unwrap().unwrap();
+    site.rows.tamper(&orders(), Some(Row { definition: Some(by_two), ..row }));
+    site.operator().advance("orders", Advance::above(701).recreate(by_two)).await.unwrap();
+    settle().await;
+    let error = sequence.next_id().await.unwrap_err();
+    assert!(matches!(error, Error::DefinitionMismatch { .. }), "{error}");
+    assert!(matches!(sequence.state(), State::Stopped { .. }));
+}
+
+#[tokio::test(start_paused = true)]
+async fn s26_a_client_without_the_independent_store_is_refused() {
+    let (site, _registered) = Site::start(true).await;
+    settle().await;
+    let error = Client::from_handle(site.rows.clone().into()).await.unwrap_err();
+    assert!(error.hint().unwrap().contains("LSEQ_WATERMARK_STORE"), "{error}");
+    let error = Client::from_handle(site.handle()).watermark_scope("other").await.unwrap_err();
+    assert!(
+        matches!(error, Error::InvalidSetting { .. }),
+        "a setting must not be ignored: {error}"
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn shutdown_closes_recovered_sequences_and_records_their_ids() {
+    let (site, client) = Site::start(false).await;
+    let (sequence, tickets) =
+        (client.sequence("orders").await.unwrap(), client.per_key("tickets").await.unwrap());
+    sequence.reserve(100).await.unwrap();
+    site.set_back(&orders(), 0).await;
+    sequence.next_id().await.unwrap_err();
+    site.recover().await;
+    let id = sequence.next_id().await.unwrap();
+    client.clone().shutdown().await;
+    for error in [
+        sequence.next_id().await.unwrap_err(),
+        tickets.next_id("acme").await.unwrap_err(),
+        client.sequence("orders").await.unwrap_err(),
+    ] {
+        assert!(matches!(error, Error::Closed { .. }), "{error}");
+    }
+    let explained = format!("{:?}", site.operator().explain("orders", [id + 1; 2]).await.unwrap());
+    assert!(explained.contains("Closed"), "{explained}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn background_work_ends_with_the_last_sequence() {
+    let tasks = || tokio::runtime::Handle::current().metrics().num_alive_tasks();
+    let (_, client) = Site::start(true).await;
+    let sequence = client.sequence("orders").await.unwrap();
+    drop(client);
+    settle().await;
+    assert!(tasks() > 0);
+    drop(sequence);
+    settle().await;
+    assert_eq!(tasks(), 0);
+}
+
+#[test]
+fn in_memory_clients_are_separate_and_need_no_runtime() {
+    for client in [Client::in_memory(), Client::in_memory()] {
+        let orders = client.sequence("orders").open_blocking().unwrap();
+        assert_eq!(orders.blocking_next_id().unwrap(), 1);
+        assert_eq!(orders.blocking_next_range(10).unwrap().last(), 11);
+        for expected in [1, 2] {
+            let tickets = client.per_key("tickets").open_blocking().unwrap();
+            assert_eq!(tickets.blocking_next_id("acme").unwrap(), expected);
+        }
+        client.blocking_shutdown();
+        assert!(matches!(orders.blocking_next_id(), Err(Error::Closed { .. })));
+    }
+}
