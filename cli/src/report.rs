@@ -78,6 +78,8 @@ pub(crate) fn on_the_same_store(hint: &str, context: &Context) -> String {
         format!("--config {} ", shell_word(&file))
     });
     let watermarks = context.watermarks.iter().flat_map(WatermarkFlags::arguments);
+    // Only `lseq init` accepts this value, and it would override the variable that a hint asks for.
+    let watermarks = watermarks.filter(|flag| !flag.eq_ignore_ascii_case("--watermark-store=off"));
     let watermarks = watermarks.map(|flag| format!("{} ", shell_word(&flag)));
     let options: String = [store, config].into_iter().flatten().chain(watermarks).collect();
     let mut hint = hint.to_owned();

@@ -10,7 +10,6 @@ use crate::evidence::MARGIN_IDS;
 use crate::evidence::{Entry, Kind};
 use crate::recovery::parent::KEY_MARGIN_IDS;
 use crate::recovery::{Inventory, RecoveryOptions};
-use crate::store::sqlite::SqliteStore;
 use crate::store::{StoreError, StoreErrorKind};
 use crate::values::SequenceName;
 
@@ -152,7 +151,7 @@ impl<I: Input> Recovery<I> {
     fn server_delay(&self) -> Duration {
         let store = &self.catalog.store;
         // In both cases, all clients share their evidence before they issue an ID.
-        let is_shared = store.downcast::<SqliteStore>().is_some() || store.has_independent_store();
+        let is_shared = store.location().starts_with("sqlite:") || store.has_independent_store();
         self.options.wait.unwrap_or(if is_shared { Duration::ZERO } else { FOLLOWER_DELAY })
     }
 }

@@ -16,10 +16,12 @@ const UNPUBLISHED: [&str; 2] = ["lamport_seq_model", "lamport_seq_simulate"];
 /// Runs Clippy and rustdoc on the workspace, and returns the number of checks.
 pub(super) fn run() -> anyhow::Result<usize> {
     step::run(&mut clippy(&["--workspace", "--all-targets", "--all-features"]))?;
+    // The README's dependency line. In the workspace, other crates enable the `sqlite` feature.
+    step::run(&mut clippy(&["--package=lamport-seq", "--features=sql"]))?;
     let mut doc = cargo::command(&["doc", "--locked", "--workspace", "--no-deps"]);
     step::run(doc.env("RUSTDOCFLAGS", "-Dwarnings"))?;
     no_rule_numbers(&cargo::target_dir().join("doc"))?;
-    Ok(3)
+    Ok(4)
 }
 
 /// Fails if the rendered documentation of a library cites a safety rule by its number, which means
