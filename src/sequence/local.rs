@@ -124,6 +124,7 @@ impl LocalSequence {
     }
 
     async fn wait(&mut self) -> Result<i64, Error> {
+        self.generator.ready().await;
         self.follow_successor();
         if self.generator.is_strict() {
             return self.generator.next_id().await;

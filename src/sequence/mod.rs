@@ -141,6 +141,7 @@ impl Sequence {
     ///
     /// See [`next_id`](Self::next_id).
     pub async fn next_ids(&self, count: u64) -> Result<Vec<IdRange>, Error> {
+        self.generator.ready().await;
         self.check_jump(count)?;
         if self.current().is_strict() {
             return if count == 0 { Ok(vec![]) } else { Ok(vec![self.reserve(count).await?]) };
@@ -171,6 +172,7 @@ impl Sequence {
     ///
     /// See [`next_id`](Self::next_id).
     pub async fn next_range(&self, count: u64) -> Result<IdRange, Error> {
+        self.generator.ready().await;
         self.check_jump(count)?;
         // A block is only guaranteed to fit a small jump (S12), because other clients may advance
         // the row. Strict sequences have no blocks (S15).
@@ -224,7 +226,7 @@ impl Sequence {
         if count == 0 {
             return Err(invalid("cannot reserve a range of 0 IDs"));
         }
-        self.current().reserve(count).await
+        self.generator.ready().await.reserve(count).await
     }
 
     /// Returns the next ID, blocking the current thread if none is buffered.
@@ -364,7 +366,7 @@ impl Sequence {
     ///
     /// See [`next_id`](Self::next_id).
     pub async fn warm_up(&self) -> Result<(), Error> {
-        let generator = self.current();
+        let generator = self.generator.ready().await;
         if generator.is_strict() {
             return generator.lock().map(drop).map_err(|error| generator.classify(error));
         }
@@ -415,8 +417,9 @@ impl Future for NextId<'_> {
         {
             return Poll::Ready(Ok(id));
         }
-        let generator = self.generator.current();
-        let waiting = self.waiting.get_or_insert_with(|| Box::pin(generator.next_id()));
+        let generator = self.generator;
+        let wait = || Box::pin(async move { generator.ready().await.next_id().await }) as _;
+        let waiting = self.waiting.get_or_insert_with(wait);
         waiting.as_mut().poll(context)
     }
 }

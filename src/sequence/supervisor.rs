@@ -5,10 +5,12 @@
 //! of the sequence then find it.
 
 use std::sync::{Arc, Mutex, OnceLock, Weak};
+use std::time::Duration;
 
 use futures_util::future::join_all;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep};
 
 use super::generator::Generator;
 use super::{Sequence, SequenceBuilder};
@@ -16,6 +18,9 @@ use crate::error::{Error, Stop, parent_of};
 use crate::handle::{SequenceState, StoreHandle};
 use crate::runtime::lock;
 use crate::values::SequenceName;
+
+/// How often a caller looks for a successor that is being opened.
+const PAUSE: Duration = Duration::from_millis(5);
 
 /// Shared by a client and all of its sequences.
 #[derive(Debug)]
@@ -105,8 +110,26 @@ impl Generator {
         current
     }
 
-    /// Like [`next`](Self::next), for a generator that may have been replaced. A function of its own
-    /// keeps the usual case as fast as before.
+    /// Like [`current`](Self::current), but waits for a successor that is being opened.
+    pub(super) async fn ready(self: &Arc<Self>) -> &Arc<Self> {
+        let mut deadline = None;
+        while self.current().awaits_successor()
+            && Instant::now()
+                < *deadline.get_or_insert_with(|| Instant::now() + self.policy.timeout)
+        {
+            sleep(PAUSE).await;
+        }
+        self.current()
+    }
+
+    fn awaits_successor(&self) -> bool {
+        self.protocol.state.is_superseded()
+            && !self.is_closed()
+            && self.successor.as_ref().is_some_and(|it| lock(&it.refusal).is_none())
+    }
+
+    /// Like [`next`](Self::next), for a generator that may have been replaced. The successor is
+    /// tried only on a miss, so that it costs nothing until there is one.
     #[inline]
     pub(super) fn next_of_current(self: &Arc<Self>) -> Option<i64> {
         self.next().or_else(|| self.next_of_successor())

@@ -4,14 +4,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lamport_seq::recovery::{Recovery, RecoveryOptions};
-use lamport_seq::store::{Row, Store as _, WatermarkOptions};
+use lamport_seq::store::{Notices, Row, Store, WatermarkOptions};
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::{
     Advance, Catalog, Client, Definition, Error, Follower, LamportTimestamp, SequenceName, State,
     StoreHandle, TryNextError,
 };
 use test_support::faulty::orders;
-use tokio::time::{Instant, sleep};
+use test_support::{Intercepted, Interceptor, StoreResult};
+use tokio::time::{Instant, sleep, timeout};
 
 /// A store with an independent store, the sequence `orders` and the per-key sequence `tickets`.
 #[derive(Default)]
@@ -119,6 +120,38 @@ async fn s14_s20_a_stop_lasts_until_an_operator_recovers_and_keeps_the_floor() {
     }
     site.recover().await;
     assert_eq!(sequence.next_id().await.unwrap(), 90_001);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s20_a_call_waits_while_a_recovered_sequence_is_opened_again() {
+    /// Takes 100 ms for each serial read.
+    struct Slow(MemoryStore);
+    impl Interceptor for Slow {
+        fn inner(&self) -> &dyn Store {
+            &self.0
+        }
+        async fn read(&self, name: &SequenceName, deadline: Instant) -> StoreResult<Option<Row>> {
+            sleep(Duration::from_millis(100)).await;
+            self.0.read(name, deadline).await
+        }
+        fn notices(&self) -> Option<&dyn Notices> {
+            Some(&self.0)
+        }
+    }
+    let (site, _) = Site::start(false).await;
+    let client = Client::from_handle(Intercepted(Slow(site.rows.clone())).into()).await.unwrap();
+    let sequence = client.sequence("orders").await.unwrap();
+    site.operator().drop("orders").await.unwrap();
+    settle().await;
+    let revive = Advance::above(700).recreate(Definition::default());
+    site.operator().advance("orders", revive).await.unwrap();
+    let recovered = async {
+        while !sequence.can_reopen() {
+            sleep(Duration::from_millis(10)).await;
+        }
+    };
+    timeout(Duration::from_secs(10), recovered).await.unwrap();
+    assert_eq!(sequence.next_id().await.unwrap(), 701);
 }
 
 #[tokio::test(start_paused = true)]

@@ -163,9 +163,9 @@ impl Ids {
         self.open.get(name)
     }
 
-    /// Returns the state of a sequence of either kind if it is open.
+    /// Returns the state of a sequence of either kind if it is open and not being reopened.
     fn state(&self, name: &str) -> Option<State> {
-        let ordinary = self.get_open(name).map(|open| open.state());
+        let ordinary = self.get_open(name).filter(|it| !it.can_reopen()).map(|it| it.state());
         ordinary.or_else(|| self.per_key.get(name).map(|open| open.state()))
     }
 

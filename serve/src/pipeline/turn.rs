@@ -48,6 +48,10 @@ impl Turn {
         if let Some(previous) = &self.previous {
             previous.started.wait().await;
         }
+        if sequence.can_reopen() {
+            // Starting a call cannot wait until a recovered sequence is open again.
+            sequence.warm_up().await?;
+        }
         let _permit = ids.admit(sequence)?;
         let call = self.own.calls.start(sequence);
         let _ = self.own.started.set(());
