@@ -65,7 +65,7 @@ impl Client {
     }
 
     /// Like [`from_env`](Self::from_env), but uses the application's session of the `scylla` driver,
-    /// and the store in `keyspace`. The session is not reconfigured.
+    /// and the store in `keyspace` instead of `LSEQ_STORE`. The session is not reconfigured.
     ///
     /// Call this on the runtime that created the session. IDs can be reserved only while that runtime
     /// is running and not blocked.
@@ -198,7 +198,10 @@ impl Origin {
     fn read(self, config: &Config) -> Result<(Option<StoreHandle>, Settings), Error> {
         let (store, settings) = match self {
             #[cfg(feature = "cassandra")]
-            Self::Session(store) => (Some(store), Settings::default()),
+            Self::Session(store) => {
+                warn_about_other_keyspace(&store, config);
+                (Some(store), Settings::default())
+            }
             _ => {
                 let hint =
                     format!("set LSEQ_STORE, or pass a URL to `Client::connect`; {URL_HINT}");
@@ -208,6 +211,24 @@ impl Origin {
         };
         let watermarks = Watermarks::new(config, settings.file().is_some())?;
         Ok((store, Settings { watermarks, timeout: config.timeout()?, ..settings }))
+    }
+}
+
+/// Warns if the command would use another store than a session's client does.
+#[cfg(feature = "cassandra")]
+fn warn_about_other_keyspace(store: &StoreHandle, config: &Config) {
+    use crate::store::cql::{CqlOptions, CqlStore};
+
+    let used = store.downcast::<CqlStore>().map(CqlStore::keyspace);
+    if let Ok(Some(url)) = config.get("store")
+        && let Ok(configured) = CqlOptions::from_url(&url)
+        && Some(&*configured.keyspace) != used
+    {
+        tracing::warn!(
+            used,
+            configured = configured.keyspace,
+            "LSEQ_STORE is ignored, and names another keyspace than `Client::from_session`"
+        );
     }
 }
 

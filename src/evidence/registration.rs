@@ -100,8 +100,8 @@ impl Locations {
         );
         Err(refused(
             message,
-            "give this client the same --watermark-scope as the servers, or none if they have \
-             none; for a clone or a renamed store, see docs/reference/lost-writes.md",
+            "give this client the same --watermark-scope or LSEQ_WATERMARK_SCOPE as the servers, \
+             or none if they have none; for a clone or a renamed store, see docs/reference/lost-writes.md",
         ))
     }
 

@@ -195,7 +195,8 @@ impl Generator {
 pub(super) fn recovering(store: &StoreHandle, state: &SequenceState, stop: &Stop) -> Option<Error> {
     let names = [&stop.sequence, &parent_of(&stop.sequence)];
     // In this order, because a recovery supersedes the state before it leaves the queue.
-    let is_recovering =
-        names.iter().any(|name| store.recoveries().is_recovering(name)) || state.is_superseded();
+    let is_queued = names.iter().any(|name| store.recoveries().is_recovering(name));
+    // A drop is queued too, but only to be repeated.
+    let is_recovering = (is_queued && stop.cause.is_loss()) || state.is_superseded();
     is_recovering.then(|| Error::Recovering { sequence: state.sequence.clone() })
 }

@@ -169,6 +169,15 @@ async fn s27_a_dropped_sequence_stays_stopped_until_it_is_revived() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn s27_a_drop_is_not_reported_as_a_recovery() {
+    let (site, client) = Site::start(true).await;
+    let tickets = client.per_key("tickets").await.unwrap();
+    site.operator().drop("tickets").await.unwrap();
+    let error = tickets.next_id("acme").await.unwrap_err();
+    assert!(error.stop().is_some(), "{error}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn s10_a_sequence_does_not_continue_under_an_unexpected_definition() {
     let (site, client) = Site::start(false).await;
     let sequence = client.sequence("orders").expect(Definition::default()).await.unwrap();
