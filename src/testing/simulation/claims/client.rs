@@ -1,6 +1,7 @@
 //! The kinds of process that issue IDs.
 
 use std::collections::BTreeMap;
+use std::mem::take;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -111,12 +112,19 @@ impl<'a> Client<'a> {
 
     /// Reserves from each of `counters` that is in service.
     pub(super) async fn await_service(&mut self, counters: &[Counter]) {
-        let end = Instant::now() + RECOVERY_TIME;
+        let (mut end, mut may_restart) =
+            (Instant::now() + RECOVERY_TIME, self.role == Role::Legacy);
         for counter in counters.iter().copied() {
             while let Err(error) = self.call(counter, true).await
                 && counter != DROPPED
             {
-                if Instant::now() > end {
+                // Release 0.1.4 leaves a sequence stopped if the independent store lacks a burned
+                // range of it (S26), even after a newer client has repaired the row.
+                if Instant::now() > end && error.stop().is_some() && take(&mut may_restart) {
+                    self.scenario.count("release 0.1.4 restarted");
+                    *self = Self::start_on(self.scenario, self.role, self.host.clone());
+                    end = Instant::now() + RECOVERY_TIME;
+                } else if Instant::now() > end {
                     return self
                         .scenario
                         .monitor

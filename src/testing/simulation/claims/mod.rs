@@ -3,7 +3,8 @@
 //! In each round, all clients call at once while a database loses data. A run checks that:
 //!
 //! - no ID is issued twice, or beyond the final value of a dropped sequence;
-//! - no sequence stops, and every client gets IDs after the faults, without reopening anything;
+//! - no sequence stops, and every client gets IDs after the faults, without reopening anything.
+//!   Only a server of release 0.1.4 may need a restart;
 //! - keys have no gaps, unless a fault overlaps a call;
 //! - a client that lacks the independent store is refused;
 //! - a sequence stops for all clients once a host shows that both databases have lost data.
