@@ -7,6 +7,7 @@ mod info;
 mod journal;
 mod keys;
 mod known_names;
+mod last_known;
 mod leases;
 mod missing;
 mod operation;

@@ -13,6 +13,7 @@ use super::Client;
 use crate::error::{Error, invalid_setting};
 use crate::handle::StoreHandle;
 use crate::runtime::{self, TIMEOUT};
+use crate::sequence::{MIN_LOOKAHEAD, check_ahead};
 use crate::settings::{Config, Settings, URL_HINT, Watermarks};
 
 /// A builder that connects a [`Client`] when awaited.
@@ -36,6 +37,7 @@ pub struct ClientBuilder {
     config: Config,
     creates: bool,
     auto_recover: bool,
+    ahead: Duration,
 }
 
 #[derive(Clone)]
@@ -92,9 +94,9 @@ impl Client {
     /// Returns a builder for a handle that you have configured yourself, such as one with a custom
     /// store.
     ///
-    /// The client reads no variables, and only [`timeout`](ClientBuilder::timeout) and
-    /// [`auto_recover`](ClientBuilder::auto_recover) can be set. Its background work runs on the
-    /// runtime that awaits the builder.
+    /// The client reads no variables, and only [`timeout`](ClientBuilder::timeout),
+    /// [`ahead`](ClientBuilder::ahead) and [`auto_recover`](ClientBuilder::auto_recover) can be set.
+    /// Its background work runs on the runtime that awaits the builder.
     pub fn from_handle(store: StoreHandle) -> ClientBuilder {
         ClientBuilder::new(Ok(Origin::Handle(store)))
     }
@@ -102,7 +104,13 @@ impl Client {
 
 impl ClientBuilder {
     fn new(origin: Result<Origin, Error>) -> Self {
-        Self { origin, config: Config::default(), creates: false, auto_recover: false }
+        Self {
+            origin,
+            config: Config::default(),
+            creates: false,
+            auto_recover: false,
+            ahead: MIN_LOOKAHEAD,
+        }
     }
 
     fn set(mut self, key: &'static str, value: String) -> Self {
@@ -119,6 +127,13 @@ impl ClientBuilder {
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.config.given_timeout = Some(timeout);
         self
+    }
+
+    /// Sets how long each open sequence keeps issuing IDs while a database is down, as
+    /// `lseq serve --ahead` does. An hour suits production. This is the default for
+    /// [`SequenceBuilder::ahead`](crate::SequenceBuilder::ahead), which describes the costs.
+    pub fn ahead(self, time: Duration) -> Self {
+        Self { ahead: time, ..self }
     }
 
     /// Sets the URL of the independent store. `postgres://USER@HOST/DATABASE` and
@@ -166,7 +181,8 @@ impl ClientBuilder {
     }
 
     async fn connect(self) -> Result<Client, Error> {
-        let Self { origin, mut config, creates, auto_recover } = self;
+        let Self { origin, mut config, creates, auto_recover, ahead } = self;
+        check_ahead(ahead)?;
         let origin = origin?;
         if let Origin::Handle(store) = origin {
             if let Some(key) = config.given.keys().next() {
@@ -174,7 +190,10 @@ impl ClientBuilder {
                 return Err(invalid_setting(message, Some("configure the handle instead")));
             }
             let timeout = config.given_timeout.unwrap_or(TIMEOUT);
-            return Client::start(store, timeout, auto_recover, None).await;
+            return Ok(Client {
+                ahead,
+                ..Client::start(store, timeout, auto_recover, None).await?
+            });
         }
         let connect = async move {
             // Files may be slow pipes, and must not hold up the connections of other clients.
@@ -189,7 +208,7 @@ impl ClientBuilder {
             };
             Client::start(store, timeout, auto_recover, Some(Handle::current())).await
         };
-        runtime::in_background(Box::pin(connect)).await
+        Ok(Client { ahead, ..runtime::in_background(Box::pin(connect)).await? })
     }
 }
 

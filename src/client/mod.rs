@@ -17,7 +17,9 @@ use crate::evidence::Declaration;
 use crate::handle::StoreHandle;
 use crate::protocol::Follower;
 use crate::runtime::{self, ClientRng, OsEntropy};
-use crate::sequence::{PerKeySequenceBuilder, Sequence, SequenceBuilder, Supervisor};
+use crate::sequence::{
+    MIN_LOOKAHEAD, PerKeySequenceBuilder, Sequence, SequenceBuilder, Supervisor,
+};
 use crate::values::{InvalidName, SequenceName};
 
 /// How long a shutdown waits for the records of burned IDs to be written.
@@ -60,6 +62,7 @@ pub struct Client {
     store: StoreHandle,
     supervisor: Arc<Supervisor>,
     timeout: Duration,
+    ahead: Duration,
     /// Whether opening a missing sequence creates it.
     creates: bool,
 }
@@ -72,6 +75,7 @@ impl Client {
             store,
             supervisor: Supervisor::new(None).0,
             timeout: runtime::TIMEOUT,
+            ahead: MIN_LOOKAHEAD,
             creates: true,
         }
     }
@@ -87,6 +91,7 @@ impl Client {
     {
         Sequence::open(&self.store, name)
             .timeout(self.timeout)
+            .ahead(self.ahead)
             .supervised(&self.supervisor, self.creates)
     }
 
@@ -151,7 +156,7 @@ impl Client {
         let (supervisor, ended) = Supervisor::new(runtime);
         let work = join(follower.run(), resume(store.clone(), Arc::downgrade(&supervisor)));
         runtime::spawn(async move { drop(select(ended, Box::pin(work)).await) });
-        Ok(Self { store, supervisor, timeout, creates: false })
+        Ok(Self { store, supervisor, timeout, ahead: MIN_LOOKAHEAD, creates: false })
     }
 }
 

@@ -155,6 +155,11 @@ impl Guard {
         matches!(self.locations.declaration(), Declaration::Skip { .. }) && self.has_nodes()
     }
 
+    /// Returns whether this handle skips after a crash, although S33 does not limit what one can lose.
+    pub(crate) fn skips_without_waiting(&self) -> bool {
+        self.method() == Some(Method::Skip) && !self.is_declared()
+    }
+
     fn method(&self) -> Option<Method> {
         let method = match self.locations.declaration() {
             Declaration::None => *self.fallback.get()?,

@@ -8,8 +8,10 @@ use futures_util::future::join_all;
 use tokio::time::Instant;
 
 use super::locations::Locations;
+use super::registration::wrong_store;
 use super::report::{WatermarkFailure, WatermarkKind, WatermarkOrigin, WatermarkReport};
-use crate::store::StoreError;
+use super::state::WatermarkState;
+use crate::store::{DurableWatermark, Row, StoreError};
 use crate::values::SequenceName;
 
 /// The place in which one location keeps the keys of one sequence and store instance.
@@ -41,6 +43,21 @@ impl Locations {
         self.check_complete(&report.failures, deadline).await?;
         report.is_claimed = self.claims();
         Ok(report)
+    }
+
+    /// Returns the furthest row of a sequence or key that the independent store has for this store
+    /// instance. Fails if there is no such store.
+    pub(crate) async fn independent_row(
+        &self,
+        state: &WatermarkState,
+        deadline: Instant,
+    ) -> Result<Option<Row>, StoreError> {
+        let identity = self.identity_of(state, deadline).await?;
+        let location = self.independent().ok_or_else(wrong_store)?;
+        let scope = location.scope(&identity, state.parent_name());
+        let found = location.read(&scope, &state.name, deadline).await?.into_iter();
+        let own = found.filter(|it| it.instance == identity.instance);
+        Ok(own.max_by_key(DurableWatermark::position).map(|it| it.row))
     }
 
     /// Lists the sequences that have a watermark.

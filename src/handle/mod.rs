@@ -1,6 +1,7 @@
 //! The application's handle to a store, with the state of each sequence.
 
 mod connect;
+mod health;
 mod lease_watch;
 mod name_map;
 mod record_queue;
@@ -17,10 +18,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{self, Arc};
 use std::time::Duration;
 
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, Semaphore};
 use tokio::time::{Instant, timeout};
 
 pub use self::connect::Connect;
+use self::health::Health;
+pub(crate) use self::health::{OUTAGE_TIMEOUT, Outage};
 pub(crate) use self::lease_watch::LeaseObservation;
 use self::lease_watch::Watch;
 use self::name_map::NameMap;
@@ -39,6 +42,9 @@ use crate::evidence::{
 use crate::runtime::{Backoff, ClientRng, Clock, OsClock, OsEntropy, deadline, lock};
 use crate::store::{Nodes, Row, Store, StoreError, StoreFuture};
 use crate::values::SequenceName;
+
+/// How many reserves of each kind are filled at a time. This leaves SQL connections for callers.
+const BACKGROUND_SLOTS: usize = 2;
 
 /// A connection to a store, shared by every sequence that is opened through it. Cheap to clone.
 ///
@@ -64,6 +70,8 @@ struct Inner {
     locations: Arc<Locations>,
     guard: Guard,
     recoveries: Arc<Recoveries>,
+    health: Health,
+    background_slots: [Semaphore; 2],
     clock: Arc<dyn Clock>,
 }
 
@@ -131,6 +139,8 @@ impl StoreHandle {
                 guard: Guard::new(clock.clone(), locations.clone()),
                 locations,
                 recoveries: Arc::new(Recoveries::new(clock.clone())),
+                health: Health::default(),
+                background_slots: [BACKGROUND_SLOTS; 2].map(Semaphore::new),
                 clock,
             }),
             Task::new(),
@@ -292,6 +302,12 @@ impl StoreHandle {
 
     pub(crate) fn recoveries(&self) -> &Arc<Recoveries> {
         &self.0.recoveries
+    }
+
+    /// Limits the reservations that no caller waits for. Sequences that are in use have their own
+    /// slots, so that thousands of idle ones do not delay them.
+    pub(crate) fn background_slots(&self, is_in_use: bool) -> &Semaphore {
+        &self.0.background_slots[usize::from(is_in_use)]
     }
 
     /// Returns the latest automatic recovery of each sequence, sorted by name.

@@ -39,6 +39,8 @@ struct Progress {
     known: Option<Row>,
     /// IDs up to this one are no longer issued, because of an advance or a notice.
     floor: Option<i64>,
+    /// What the follower last saw in the row, which is only a hint (S4).
+    sampled: Option<LamportTimestamp>,
 }
 
 impl Progress {
@@ -107,9 +109,20 @@ impl SequenceState {
         self.lock().known
     }
 
+    pub(crate) fn set_sampled(&self, timestamp: LamportTimestamp) {
+        self.lock().sampled = Some(timestamp);
+    }
+
+    /// Like [`row`](Self::row), but includes the follower's samples. Use it only for reports.
+    pub(crate) fn furthest_row(&self) -> Option<Row> {
+        let Progress { known, sampled, .. } = *self.lock();
+        let known = known?;
+        Some(sampled.map_or(known, |timestamp| most_advanced(known, Row { timestamp, ..known })))
+    }
+
     /// Returns whether eviction would lose a position (S4), a stop (S5) or a floor (S14).
     pub(super) fn has_state(&self) -> bool {
-        let Progress { known, floor } = &*self.lock();
+        let Progress { known, floor, .. } = &*self.lock();
         known.is_some() || floor.is_some() || self.stop.get().is_some()
     }
 

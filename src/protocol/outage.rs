@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::handle::SequenceState;
+use super::Protocol;
+use crate::handle::{Outage, SequenceState};
 use crate::runtime::lock;
 use crate::store::StoreError;
 
@@ -16,20 +17,16 @@ pub(crate) struct OutageTracker {
     current: Mutex<Option<Box<Outage>>>,
 }
 
-/// The start time and latest error of an outage.
-#[derive(Clone, Debug)]
-pub(crate) struct Outage {
-    pub(crate) since: Instant,
-    pub(crate) cause: StoreError,
+impl Protocol {
+    /// Returns the outage that the handle's probes or this client's own requests have met.
+    pub(crate) fn current_outage(&self) -> Option<Outage> {
+        self.handle.outage().or_else(|| self.outage.lock().as_deref().cloned())
+    }
 }
 
 impl OutageTracker {
     fn lock(&self) -> MutexGuard<'_, Option<Box<Outage>>> {
         lock(&self.current)
-    }
-
-    pub(crate) fn current(&self) -> Option<Outage> {
-        self.lock().as_deref().cloned()
     }
 
     /// Records a failed request, and logs it if it starts an outage.
@@ -43,6 +40,7 @@ impl OutageTracker {
         // exact message, so it must not change.
         if is_first {
             let SequenceState { sequence, location, .. } = state;
+            let location = cause.watermark_place().unwrap_or(location);
             tracing::warn!(%sequence, %location, "the store does not answer as it should: {cause}");
         }
     }

@@ -58,17 +58,17 @@ impl Default for Adaptive {
 
 /// The maximum ratio between consecutive block sizes.
 const MAX_GROWTH: u64 = 8;
-/// The longest that an [`Adaptive`] block is sized to last.
-const MAX_DURATION: Duration = Duration::from_secs(60);
+/// The longest that an [`Adaptive`] block is sized to last. A longer lookahead needs a reserve.
+pub const MAX_BLOCK_TIME: Duration = Duration::from_secs(60);
 /// A block takes at most the remaining IDs divided by this.
-const REMAINING_DIVISOR: u64 = 1024;
+pub(super) const REMAINING_DIVISOR: u64 = 1024;
 /// How long demand must last before it counts in full as sustained load.
-const BURST_WINDOW: Duration = Duration::from_secs(30);
+pub(super) const BURST_WINDOW: Duration = Duration::from_secs(30);
 
 impl BlockPolicy for Adaptive {
     fn next_block(&self, usage: &Usage) -> u64 {
         let periods = u32::try_from(usage.conflicts).unwrap_or(u32::MAX).saturating_add(1);
-        adaptive_size(usage, &self.sizes, self.lasts.saturating_mul(periods).min(MAX_DURATION))
+        adaptive_size(usage, &self.sizes, self.lasts.saturating_mul(periods).min(MAX_BLOCK_TIME))
     }
 }
 
@@ -90,7 +90,7 @@ fn adaptive_size(usage: &Usage, sizes: &RangeInclusive<u64>, lasts: Duration) ->
     // The rate during a burst says little about future demand, so also average it over the burst
     // window. For blocks that last up to a minute, this allows twice the recently issued IDs.
     let sustained_rate = per_second(usage.recently_issued, BURST_WINDOW);
-    let burst_limit = ceil_to_u64(sustained_rate * lasts.max(MAX_DURATION).as_secs_f64());
+    let burst_limit = ceil_to_u64(sustained_rate * lasts.max(MAX_BLOCK_TIME).as_secs_f64());
     demand
         .min(burst_limit)
         .min(usage.last_block.saturating_mul(MAX_GROWTH))
@@ -129,7 +129,7 @@ pub(crate) fn size(policy: &dyn BlockPolicy, usage: &Usage, demand: u64, limit: 
 
 /// Rounds up to an integer, saturating. NaN becomes 0.
 #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the cast saturates")]
-fn ceil_to_u64(ids: f64) -> u64 {
+pub(super) fn ceil_to_u64(ids: f64) -> u64 {
     ids.ceil() as u64
 }
 
@@ -216,6 +216,6 @@ impl DemandTracker {
 }
 
 #[expect(clippy::cast_precision_loss, reason = "a rate is approximate")]
-fn per_second(ids: u64, time: Duration) -> f64 {
+pub(super) fn per_second(ids: u64, time: Duration) -> f64 {
     ids as f64 / time.as_secs_f64()
 }

@@ -9,8 +9,11 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::Sequence;
-use super::block_size::{Adaptive, BlockPolicy, Fixed, LookaheadPolicy, MIN_LOOKAHEAD};
+use super::block_size::{
+    Adaptive, BlockPolicy, Fixed, LookaheadPolicy, MAX_BLOCK_TIME, MIN_LOOKAHEAD,
+};
 use super::generator::{Generator, Policy};
+use super::reserve::Reserve;
 use super::supervisor::{Successor, Supervisor, recovering};
 use crate::catalog::Catalog;
 use crate::error::{Error, invalid};
@@ -146,14 +149,16 @@ impl SequenceBuilder {
     /// Sets how long buffered IDs should last during a store outage, from 3 seconds (the default)
     /// to 24 hours.
     ///
-    /// When the buffer would last less than `time` at the measured rate, the generator reserves a
-    /// block that lasts as long again. A restart therefore burns up to twice `time`'s worth of IDs.
-    /// Blocks stay within [`block_sizes`](Self::block_sizes): covering an hour at more than 290 IDs
-    /// per second needs a higher maximum.
+    /// Up to a minute, the generator prefetches as it is used. A short burst then leaves at most four
+    /// times its size buffered, plus one minimum block.
     ///
-    /// The buffer builds up as load is sustained. With `time` up to a minute, a short burst leaves
-    /// at most four times its size buffered, plus one minimum block. Above a minute, that factor
-    /// grows in proportion.
+    /// Above a minute, it keeps a *reserve* in the background from the moment it is opened: enough
+    /// for `time` at the recent rate, and at least one ID per second. A sequence with few IDs left
+    /// gets less. The reserve never exceeds twice a maximum that you set with
+    /// [`block_sizes`](Self::block_sizes). There is none for a strict sequence, with a fixed or custom
+    /// block size, or without prefetching.
+    ///
+    /// A restart burns the buffered IDs. See `docs/guides/production.md` for the costs and limits.
     pub fn ahead(mut self, time: Duration) -> Self {
         self.ahead = time;
         self
@@ -161,6 +166,9 @@ impl SequenceBuilder {
 
     /// Sets the timeout of each call, including opening, from 1 ms to 1 hour. Defaults to 10
     /// seconds.
+    ///
+    /// Once a [`Client`](crate::Client) has found a database down for this long, calls that find no
+    /// buffered ID wait only half a second.
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = timeout;
         self
@@ -264,6 +272,7 @@ impl SequenceBuilder {
                 .await?;
         }
         self.supervisor.iter().try_for_each(|supervisor| supervisor.add(&generator))?;
+        generator.keep_reserve();
         Ok(Sequence { generator })
     }
 
@@ -276,6 +285,8 @@ impl SequenceBuilder {
         self.accept(protocol.name(), &row)?;
         protocol.start_history(&self.recorder, &row, began);
         let mut generator = Generator::new(protocol, policy, &row);
+        let sizes = self.reserve_sizes().filter(|_| !generator.is_strict());
+        generator.reserve = sizes.map(|sizes| Box::new(Reserve::new(self.ahead, sizes)));
         if self.supervisor.is_some() {
             generator.successor = Some(Box::new(Successor::new(Self { create: false, ..self })));
         }
@@ -291,12 +302,21 @@ impl SequenceBuilder {
 
     pub(super) fn policy(&self) -> Result<Policy, Error> {
         let Self { prefetch, ahead, timeout, max_jump, is_labeled, .. } = *self;
-        if !LOOKAHEAD_RANGE.contains(&ahead) {
-            return Err(invalid(format!("lookahead {ahead:?} is not between 3 s and 24 h")));
-        }
+        check_ahead(ahead)?;
+        let ahead = if self.reserve_sizes().is_some() { MAX_BLOCK_TIME } else { ahead };
         let blocks = self.blocks.policy(ahead)?;
         let supervisor = self.supervisor.clone();
         Ok(Policy { blocks, prefetch, ahead, timeout, max_jump, is_labeled, supervisor })
+    }
+
+    /// Returns the block sizes of the reserve, if the options ask for one.
+    fn reserve_sizes(&self) -> Option<RangeInclusive<u64>> {
+        match &self.blocks {
+            _ if !self.prefetch || self.ahead <= MAX_BLOCK_TIME => None,
+            BlockSizing::Default => Some(BLOCK_SIZES),
+            BlockSizing::Between(sizes) => Some(sizes.clone()),
+            BlockSizing::Fixed(_) | BlockSizing::Policy(_) => None,
+        }
     }
 
     fn rng(&self) -> Result<ClientRng, Error> {
@@ -340,6 +360,13 @@ impl SequenceBuilder {
     }
 }
 
+pub(crate) fn check_ahead(ahead: Duration) -> Result<(), Error> {
+    if LOOKAHEAD_RANGE.contains(&ahead) {
+        return Ok(());
+    }
+    Err(invalid(format!("lookahead {ahead:?} is not between 3 s and 24 h")))
+}
+
 /// The default policy, shared to save an allocation per generator.
 static DEFAULT_POLICY: LazyLock<Arc<dyn BlockPolicy>> =
     LazyLock::new(|| Arc::new(Adaptive::default()));
@@ -380,7 +407,7 @@ impl IntoFuture for SequenceBuilder {
     type Output = Result<Sequence, Error>;
     type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send>>;
 
-    /// Opens the sequence, creating it if requested. No IDs are reserved yet.
+    /// Opens the sequence, creating it if requested. This does not wait for any IDs.
     ///
     /// Opening takes two serial reads, and reads the durable watermarks. Creating adds two
     /// conditional writes and two reads that need every replica, and raises the watermarks.

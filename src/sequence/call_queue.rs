@@ -86,11 +86,12 @@ impl Call<'_> {
 
     fn add_place(&mut self, joins: bool) {
         let generator = self.generator;
+        let timeout = Timeout::new(&generator.protocol, self.called, generator.policy.timeout);
         // Join under the lock, so that the order of the places is the order of their IDs.
         let mut places = lock(&self.queue.places);
         places.push_back(joins.then(|| Place {
             generator: generator.clone(),
-            joined: generator.join(1, self.called + generator.policy.timeout),
+            joined: generator.join(1, timeout.deadline),
         }));
         self.has_place = true;
     }

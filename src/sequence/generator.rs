@@ -11,6 +11,7 @@ use super::block_size::{BlockPolicy, DemandTracker, Fixed};
 use super::buffer::{Blocks, Buffer, BufferGuard};
 use super::in_flight::InFlight;
 use super::metrics::Metrics;
+use super::reserve::Reserve;
 use super::state::{Statistics, TryNextError};
 use super::supervisor::{Successor, Supervisor};
 use crate::error::Error;
@@ -26,7 +27,7 @@ pub(crate) struct Policy {
     pub(crate) blocks: Arc<dyn BlockPolicy>,
     /// Whether to reserve before a caller has to wait.
     pub(crate) prefetch: bool,
-    /// How long buffered IDs should last.
+    /// How long prefetched IDs should last, apart from a reserve.
     pub(crate) ahead: Duration,
     pub(crate) timeout: Duration,
     /// The largest jump that the application has confirmed (S12).
@@ -61,6 +62,7 @@ pub(crate) struct Generator {
     /// The number of local handles created so far.
     locals: AtomicU32,
     pub(crate) metrics: Metrics,
+    pub(super) reserve: Option<Box<Reserve>>,
     /// Present for an ordinary sequence of a client.
     pub(super) successor: Option<Box<Successor>>,
 }
@@ -86,6 +88,7 @@ impl Generator {
             closed,
             locals,
             metrics,
+            reserve: None,
             successor: None,
         }
     }
@@ -258,6 +261,7 @@ impl Generator {
             conflicts: counts.conflicts.load(Ordering::Relaxed),
             unknown: counts.unknown.load(Ordering::Relaxed),
             block_size,
+            reserve_time: self.reserve.as_ref().map(|reserve| reserve.time_of(buffer.len())),
         }
     }
 }

@@ -13,6 +13,7 @@ mod local;
 mod metrics;
 mod per_key;
 mod refill;
+mod reserve;
 mod state;
 mod supervisor;
 mod timeout;
@@ -22,9 +23,11 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-pub use self::block_size::{Adaptive, BlockPolicy, Usage};
+pub(crate) use self::block_size::MIN_LOOKAHEAD;
+pub use self::block_size::{Adaptive, BlockPolicy, MAX_BLOCK_TIME, Usage};
 use self::buffer::Blocks;
 pub use self::builder::SequenceBuilder;
+pub(crate) use self::builder::check_ahead;
 pub use self::call_queue::{Call, CallQueue};
 use self::generator::Generator;
 pub use self::local::LocalSequence;
@@ -339,7 +342,7 @@ impl Sequence {
         if generator.is_closed() {
             return State::Closed;
         }
-        if let Some(outage) = generator.protocol.outage.current() {
+        if let Some(outage) = generator.protocol.current_outage() {
             return State::Degraded { since: outage.since.into_std(), cause: outage.cause };
         }
         if generator.in_flight.is_busy() { State::Refilling } else { State::Ready }

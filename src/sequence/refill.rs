@@ -10,7 +10,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
 use tracing::Instrument as _;
 
-use super::block_size;
+use super::block_size::{self, BlockPolicy};
 use super::buffer::Blocks;
 use super::generator::Generator;
 use super::in_flight::{Joined, Outcome, Permit, Share};
@@ -126,17 +126,20 @@ impl Generator {
 
     /// Spawns a refill. S11: canceling a caller must not cancel a conditional write.
     pub(crate) fn spawn_refill(self: &Arc<Self>, permit: Permit, deadline: Instant) {
+        // Its task may have ended with the runtime that opened the sequence.
+        self.keep_reserve();
         let generator = self.clone();
         let span = tracing::debug_span!("refill", sequence = %self.protocol.name());
-        let refill = async move { generator.refill(permit, deadline).await };
+        let refill =
+            async move { generator.refill(permit, &*generator.policy.blocks, deadline).await };
         self.policy.spawn(Box::pin(refill.instrument(span)));
     }
 
     /// Reserves a block and notifies the waiting callers.
-    async fn refill(&self, permit: Permit, deadline: Instant) {
+    pub(super) async fn refill(&self, permit: Permit, blocks: &dyn BlockPolicy, deadline: Instant) {
         let began = Instant::now();
         permit.extend(self.protocol.handle.guard().max_wait());
-        let outcome = self.reserve_block(&permit, deadline).await;
+        let outcome = self.reserve_block(&permit, blocks, deadline).await;
         // Read these before waking the callers: locking the buffer can burn an ID that is being
         // taken concurrently.
         let (statistics, remaining) = (self.statistics(), self.remaining());
@@ -145,14 +148,19 @@ impl Generator {
         self.metrics.report(statistics, remaining);
     }
 
-    async fn reserve_block(&self, permit: &Permit, deadline: Instant) -> Outcome {
+    async fn reserve_block(
+        &self,
+        permit: &Permit,
+        blocks: &dyn BlockPolicy,
+        deadline: Instant,
+    ) -> Outcome {
         if self.is_strict() {
             permit.wait_for_joiners().await;
         }
         let issued = self.lock()?.issued();
         self.tracker().begin(issued);
         let conflicts = self.protocol.counts.conflicts.load(Ordering::Relaxed);
-        let request = |row: &Row| self.block_request(row, permit);
+        let request = |row: &Row| self.block_request(row, permit, blocks);
         let block = self.protocol.reserve(request, deadline).await?;
         let conflicts = self.protocol.counts.conflicts.load(Ordering::Relaxed) - conflicts;
         tracing::debug!(range = %block.range, conflicts, "reserved");
@@ -161,13 +169,13 @@ impl Generator {
     }
 
     /// Sizes the next block, given the current `row`.
-    fn block_request(&self, row: &Row, permit: &Permit) -> Request {
+    fn block_request(&self, row: &Row, permit: &Permit, blocks: &dyn BlockPolicy) -> Request {
         let (definition, value) = (row.definition(), row.timestamp.value);
         let floor = self.peek().last().value;
         let left = definition.remaining(definition.furthest(value, floor));
         let usage = self.tracker().usage(left);
         let demand = permit.demand();
-        let (blocks, limit) = (&*self.policy.blocks, definition.max_unconfirmed_jump(value));
+        let limit = definition.max_unconfirmed_jump(value);
         let wanted = block_size::size(blocks, &usage, demand.total(left), limit);
         // S12: `wanted` needs no confirmation, and the jump to the floor was checked when it was
         // set.
@@ -233,7 +241,7 @@ impl Generator {
             }
         }
         if Instant::now() < deadline && permit.demand().total(u64::MAX) > 0 {
-            self.refill(permit, deadline).await;
+            self.refill(permit, &*self.policy.blocks, deadline).await;
         } else {
             permit.finish(Ok(Share::default()));
         }

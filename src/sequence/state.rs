@@ -1,7 +1,7 @@
 //! A generator's statistics, health and non-blocking errors.
 
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use crate::error::{Error, Stop};
 use crate::store::StoreError;
@@ -26,6 +26,9 @@ pub struct Statistics {
     pub unknown: u64,
     /// The size of the latest block, or 0 before the first.
     pub block_size: u64,
+    /// How long the buffered IDs last at the recent rate, or at one ID per second if that is more.
+    /// `None` unless the generator keeps a [reserve](crate::SequenceBuilder::ahead).
+    pub reserve_time: Option<Duration>,
 }
 
 /// The error returned by [`Sequence::try_next_id`](crate::Sequence::try_next_id).

@@ -25,7 +25,12 @@ const PAUSE: Duration = Duration::from_millis(5);
 
 impl<'a> Timeout<'a> {
     pub(crate) fn new(protocol: &'a Protocol, began: Instant, timeout: Duration) -> Self {
-        Self { protocol, began, deadline: began + timeout, last: None }
+        Self {
+            protocol,
+            began,
+            deadline: began + protocol.handle.limit_timeout(timeout),
+            last: None,
+        }
     }
 
     /// Waits until the reservation ends or expires, or until this caller's deadline, whichever
@@ -67,14 +72,8 @@ impl<'a> Timeout<'a> {
     /// Builds the timeout error, caused by the last failure or an ongoing outage.
     fn timed_out(&mut self) -> Error {
         let state = &self.protocol.state;
-        let cause = self.last.take().or_else(|| {
-            let outage = self.protocol.outage.current()?;
-            Some(Error::Unavailable {
-                location: state.location.clone(),
-                waited: outage.since.elapsed(),
-                source: Some(outage.cause),
-            })
-        });
+        let outage = || Some(self.protocol.handle.unavailable(self.protocol.current_outage()?));
+        let cause = self.last.take().or_else(outage);
         let (sequence, waited) = (state.sequence.clone(), self.began.elapsed());
         Error::TimedOut { sequence, waited, source: cause.map(Arc::new) }
     }

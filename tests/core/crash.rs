@@ -134,6 +134,22 @@ impl WatermarkStore for Site {
     }
 }
 
+/// Without a declaration, nothing waits for the disk, so a crash must not lose a whole reserve.
+#[tokio::test(start_paused = true)]
+async fn s25_a_reserve_grows_by_less_than_the_margin_while_it_can_be_lost() {
+    let (site, store, _) = client().await;
+    let sequence = Sequence::open(&store, orders()).ahead(60 * MINUTE).await.unwrap();
+    for _ in 0..80 {
+        let before = site.row().await.timestamp.value;
+        for _ in 0..15 {
+            sequence.next_ids(500).await.unwrap();
+            sleep(Duration::from_secs(1)).await;
+        }
+        assert!(site.row().await.timestamp.value - before < 150_000);
+    }
+    assert!(sequence.buffered() > 500 * 3500, "{:?}", sequence.statistics());
+}
+
 /// Returns a site and a client of it that recovers automatically, and has issued ID 1.
 async fn client() -> (Arc<Site>, StoreHandle, Sequence) {
     client_of(Definition::default()).await

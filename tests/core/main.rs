@@ -25,6 +25,7 @@ mod per_key;
 mod records;
 mod recovery;
 mod refill;
+mod reserve;
 mod rollback;
 mod simulation;
 mod strict;

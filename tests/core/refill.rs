@@ -127,7 +127,8 @@ async fn an_hour_of_lookahead_covers_an_hour_long_outage() {
     assert_eq!(take(&sequence, 10, hour).await, 0);
     store.set_unavailable(false);
     assert_eq!(take(&sequence, 10, 4 * hour).await, 0);
-    assert!(store.swaps() - swaps < 12, "{:?}", sequence.statistics());
+    let reservations = sequence.statistics().reservations - u64::from(swaps);
+    assert!(reservations < 12, "{:?}", sequence.statistics());
     assert!(sequence.buffered() <= 2 * 10 * 3600 * 11 / 10, "{:?}", sequence.statistics());
 }
 

@@ -4,13 +4,13 @@ use std::future::pending;
 use std::sync::Arc;
 
 use futures_util::future::{join, select};
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 use super::Automatic;
 use crate::evidence::{DECLARATION_LIFETIME, Method};
 use crate::handle::StoreHandle;
 use crate::protocol::Follower;
-use crate::runtime::{Entropy, TIMEOUT};
+use crate::runtime::Entropy;
 
 impl Follower {
     /// Also recovers the handle's sequences after a crash, as `lseq serve --auto-recover` does.
@@ -48,9 +48,7 @@ impl StoreHandle {
 }
 
 async fn run(store: StoreHandle, entropy: Arc<dyn Entropy>) {
-    // Reservations report the failures.
-    let read_declaration = || store.check_independent_store(Instant::now() + TIMEOUT);
-    drop(read_declaration().await);
+    store.probe().await;
     loop {
         let method = store.guard().due_method();
         store.guard().reset(method);
@@ -67,7 +65,7 @@ async fn run(store: StoreHandle, entropy: Arc<dyn Entropy>) {
         let changed = async {
             while store.guard().due_method() == method {
                 sleep(DECLARATION_LIFETIME / 2).await;
-                drop(read_declaration().await);
+                store.probe().await;
             }
         };
         select(Box::pin(recover), Box::pin(changed)).await;

@@ -115,7 +115,7 @@ impl PerKeySequence {
     async fn cached_key(&self, parent: &Arc<Parent>, key: &Key) -> Result<Sequence, Error> {
         parent.protocol.state.check()?;
         let slot = lock(&self.0.cache).get(key, |generator| is_current(generator, parent));
-        let waited = self.0.policy.timeout;
+        let waited = self.0.store.limit_timeout(self.0.policy.timeout);
         let deadline = Instant::now() + waited;
         let opening = slot
             .generator
@@ -140,12 +140,11 @@ impl PerKeySequence {
     /// Returns the sequence's health, for use in readiness probes. Performs no I/O.
     pub fn state(&self) -> State {
         let parent = self.parent();
-        let Protocol { state, outage, .. } = &parent.protocol;
-        if let Err(cause) = state.check() {
+        if let Err(cause) = parent.protocol.state.check() {
             let is_recovering = self.classify(&parent, cause.clone().into()).is_retryable();
             return if is_recovering { State::Recovering } else { State::Stopped { cause } };
         }
-        outage.current().map_or(State::Ready, |outage| State::Degraded {
+        parent.protocol.current_outage().map_or(State::Ready, |outage| State::Degraded {
             since: outage.since.into_std(),
             cause: outage.cause,
         })

@@ -9,6 +9,7 @@
 pub mod faulty;
 mod interceptor;
 pub mod mock_cql;
+pub mod outage;
 pub mod per_key;
 mod topology;
 pub mod watermarks;

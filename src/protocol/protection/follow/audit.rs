@@ -69,6 +69,9 @@ async fn is_suspect(handle: &StoreHandle, name: &SequenceName) -> bool {
         Some(peek) => peek.await.map(|found| found.map(|timestamp| Row { timestamp, ..known })),
         None => store.read(name, deadline).await,
     };
+    if let (Ok(Some(row)), None) = (&found, &last_key) {
+        state.set_sampled(row.timestamp);
+    }
     match found {
         Ok(Some(row)) if row.is_awaiting_recovery() => true,
         Ok(row) => DurableWatermark::new(known, uuid::Uuid::nil()).contradicts(row.as_ref()),

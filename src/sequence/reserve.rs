@@ -1,0 +1,155 @@
+//! Keeps enough IDs buffered for a long outage, whether or not anybody calls the generator.
+//!
+//! The reserve consists of ordinary blocks, so every safety rule applies to it. This file only
+//! decides when to reserve them, and how large they are.
+
+use std::ops::RangeInclusive;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep_until, timeout_at};
+
+use super::block_size::{BURST_WINDOW, Fixed, REMAINING_DIVISOR, ceil_to_u64, per_second};
+use super::generator::Generator;
+use crate::evidence::MARGIN_IDS;
+use crate::runtime::lock;
+
+/// How often the buffer is compared with the demand.
+const INTERVAL: Duration = Duration::from_secs(1);
+/// The rate in IDs per second that a slower or unused sequence is prepared for.
+const MIN_RATE: f64 = 1.0;
+/// A generator may burn 1% of the remaining IDs for each day that it has been open. However often
+/// its process restarts, reserves then cost no more than that.
+const BURN_PERIOD: Duration = Duration::from_secs(100 * 24 * 3600);
+/// Twice the time for which a default Cassandra node can lose an acknowledged write.
+const LOSS_WINDOW: Duration = Duration::from_secs(30);
+
+/// The reserve of one generator.
+#[derive(Debug)]
+pub(crate) struct Reserve {
+    lasts: Duration,
+    /// The smallest reserve, and the largest block. The reserve holds at most two of those.
+    sizes: RangeInclusive<u64>,
+    opened: Instant,
+    state: Mutex<State>,
+    /// Held by the task that keeps the reserve.
+    task: Arc<tokio::sync::Mutex<()>>,
+}
+
+#[derive(Debug)]
+struct State {
+    /// The start of the previous and the current window, and the total issued at those times.
+    windows: [(Instant, u64); 2],
+    ids_per_second: f64,
+    /// When the last block was added.
+    added: Option<Instant>,
+    /// The IDs that writes with an unknown outcome may have burned.
+    in_doubt: u64,
+}
+
+impl Reserve {
+    pub(super) fn new(lasts: Duration, sizes: RangeInclusive<u64>) -> Self {
+        let opened = Instant::now();
+        let state =
+            State { windows: [(opened, 0); 2], ids_per_second: 0.0, added: None, in_doubt: 0 };
+        Self { lasts, sizes, opened, state: Mutex::new(state), task: Arc::default() }
+    }
+
+    /// Returns how long `ids` IDs last at the rate that the reserve is prepared for.
+    #[expect(clippy::cast_precision_loss, reason = "the time is an estimate")]
+    pub(super) fn time_of(&self, ids: u64) -> Duration {
+        Duration::from_secs(ceil_to_u64(ids as f64 / self.rate()))
+    }
+
+    fn rate(&self) -> f64 {
+        lock(&self.state).ids_per_second.max(MIN_RATE)
+    }
+
+    /// Updates the rate. It is averaged over at least one window, so a short burst counts for less.
+    fn measure(&self, issued: u64) {
+        let state = &mut *lock(&self.state);
+        if state.windows[1].0.elapsed() >= BURST_WINDOW {
+            state.windows = [state.windows[1], (Instant::now(), issued)];
+        }
+        let (since, before) = state.windows[0];
+        state.ids_per_second =
+            per_second(issued.saturating_sub(before), since.elapsed().max(BURST_WINDOW));
+    }
+
+    /// Returns the largest reserve that a sequence with `left` IDs can afford.
+    fn limit(&self, left: u64, burned: u64) -> u64 {
+        let age = self.opened.elapsed().max(INTERVAL).as_secs();
+        let earned = u128::from(left) * u128::from(age) / u128::from(BURN_PERIOD.as_secs());
+        let spent = burned.saturating_add(lock(&self.state).in_doubt);
+        let budget = u64::try_from(earned).unwrap_or(u64::MAX).saturating_sub(spent);
+        budget.min(left / REMAINING_DIVISOR).min(2 * self.sizes.end())
+    }
+
+    /// Returns the size of the block to add now, which may be 0.
+    fn next_block(&self, generator: &Generator) -> u64 {
+        let statistics = generator.statistics();
+        self.measure(statistics.given);
+        let needed = ceil_to_u64(self.rate() * self.lasts.as_secs_f64()).max(*self.sizes.start());
+        let limit = self.limit(generator.remaining(), statistics.burned);
+        if statistics.buffered >= needed.min(limit / 2) {
+            return 0;
+        }
+        // Add half as much again, so that reservations are rare.
+        let missing = needed.saturating_add(needed / 2).min(limit) - statistics.buffered;
+        let largest = if generator.protocol.handle.guard().skips_without_waiting() {
+            // S25: what all servers reserve just before a crash must stay within the margin.
+            let is_due = lock(&self.state).added.is_none_or(|at| at.elapsed() >= LOSS_WINDOW);
+            if is_due { MARGIN_IDS / 10 } else { 0 }
+        } else if statistics.buffered < MARGIN_IDS / 4 {
+            // S33: a larger block may wait for the disk, and callers need IDs in the meantime.
+            MARGIN_IDS / 3
+        } else {
+            u64::MAX
+        };
+        missing.min(largest).min(*self.sizes.end())
+    }
+}
+
+impl Generator {
+    /// Starts the task that keeps the reserve, unless there is no reserve or the task is running.
+    pub(super) fn keep_reserve(self: &Arc<Self>) {
+        let Some(reserve) = &self.reserve else { return };
+        let Ok(running) = reserve.task.clone().try_lock_owned() else { return };
+        let generator = Arc::downgrade(self);
+        self.policy.spawn(Box::pin(async move {
+            keep(generator).await;
+            drop(running);
+        }));
+    }
+
+    /// Adds a block if the reserve is low, unless other reserves keep the store busy until `end`.
+    async fn fill_reserve(&self, end: Instant) -> Option<()> {
+        let reserve = self.reserve.as_ref().filter(|reserve| reserve.next_block(self) > 0)?;
+        let is_in_use = lock(&reserve.state).ids_per_second > 0.0;
+        let slot = self.protocol.handle.background_slots(is_in_use).acquire();
+        let _slot = timeout_at(end, slot).await.ok()?;
+        let deadline = Instant::now() + self.policy.timeout;
+        let permit = self.in_flight.acquire(deadline).await?;
+        // The reservation that held the permit may have added enough.
+        let ids = Some(reserve.next_block(self)).filter(|ids| *ids > 0)?;
+        let unknown = || self.protocol.counts.unknown.load(Ordering::Relaxed);
+        let before = unknown();
+        self.refill(permit, &Fixed(ids), deadline).await;
+        let state = &mut *lock(&reserve.state);
+        state.added = Some(Instant::now());
+        state.in_doubt = state.in_doubt.saturating_add(ids.saturating_mul(unknown() - before));
+        Some(())
+    }
+}
+
+/// Runs until the generator is dropped, closed or stopped.
+async fn keep(weak: Weak<Generator>) {
+    while let Some(generator) = weak.upgrade().filter(|it| it.lock().is_ok()) {
+        let end = Instant::now() + INTERVAL;
+        // Boxed to keep the tasks of idle generators small.
+        Box::pin(generator.fill_reserve(end)).await;
+        drop(generator);
+        sleep_until(end).await;
+    }
+}

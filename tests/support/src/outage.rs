@@ -1,0 +1,160 @@
+//! A store and its declared independent store, either of which can go down.
+
+use std::sync::{Arc, Mutex};
+
+use futures::future::try_join_all;
+use lamport_seq::__private::{Claim, Claimed, Claims, Declaration};
+use lamport_seq::store::{
+    Change, DurableWatermark, Row, Store, StoreError, StoreErrorKind, StoreFuture, Swapped,
+    WatermarkOptions, WatermarkStore,
+};
+use lamport_seq::testing::MemoryStore;
+use lamport_seq::{Catalog, SequenceName, StoreHandle};
+use tokio::time::{Instant, sleep_until};
+
+use crate::{Intercepted, Interceptor, StoreResult};
+
+/// How a database responds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Link {
+    /// Normally.
+    Up,
+    /// With an immediate error.
+    Down,
+    /// Not before the request's deadline.
+    Frozen,
+}
+
+/// One of the two databases.
+#[derive(Clone)]
+struct Database {
+    url: &'static str,
+    memory: MemoryStore,
+    link: Arc<Mutex<Link>>,
+}
+
+/// A store at `cassandra://db1/lseq`, and its independent store at `postgres://sql1/lseq`.
+pub struct Databases {
+    store: Database,
+    independent: Database,
+}
+
+impl Databases {
+    /// Returns two empty databases, of which the first has declared the second.
+    pub async fn start() -> Self {
+        let [store, independent] = ["cassandra://db1/lseq", "postgres://sql1/lseq"].map(|url| {
+            Database { url, memory: MemoryStore::new(), link: Arc::new(Mutex::new(Link::Up)) }
+        });
+        let databases = Self { store, independent };
+        databases.catalog().declare(Declaration::Independent).await.unwrap();
+        databases
+    }
+
+    /// Returns the handle of a new process.
+    pub fn handle(&self) -> StoreHandle {
+        let options = WatermarkOptions::default().independent(Arc::new(self.independent.clone()));
+        StoreHandle::new(Intercepted(self.store.clone())).with_watermarks(options)
+    }
+
+    /// Returns an operator's catalog.
+    pub fn catalog(&self) -> Catalog {
+        Catalog::new(&self.handle())
+    }
+
+    /// Sets how each database responds.
+    pub fn set(&self, store: Link, independent: Link) {
+        *self.store.link.lock().unwrap() = store;
+        *self.independent.link.lock().unwrap() = independent;
+    }
+}
+
+impl Database {
+    async fn reach(&self, deadline: Instant) -> StoreResult<&MemoryStore> {
+        let link = *self.link.lock().unwrap();
+        match link {
+            Link::Up => return Ok(&self.memory),
+            Link::Down => {}
+            Link::Frozen => sleep_until(deadline).await,
+        }
+        Err(StoreError::new(StoreErrorKind::NotApplied, "no response"))
+    }
+}
+
+impl Interceptor for Database {
+    fn inner(&self) -> &dyn Store {
+        &self.memory
+    }
+
+    fn location(&self) -> String {
+        self.url.to_owned()
+    }
+
+    fn watermarks(&self) -> Option<Arc<dyn WatermarkStore>> {
+        Some(Arc::new(self.clone()))
+    }
+
+    async fn read(&self, name: &SequenceName, deadline: Instant) -> StoreResult<Option<Row>> {
+        self.reach(deadline).await?.read(name, deadline).await
+    }
+
+    async fn swap(
+        &self,
+        name: &SequenceName,
+        expected: &Row,
+        change: Change,
+        deadline: Instant,
+    ) -> StoreResult<Swapped> {
+        self.reach(deadline).await?.swap(name, expected, change, deadline).await
+    }
+}
+
+impl WatermarkStore for Database {
+    fn watermark_location(&self) -> String {
+        self.url.to_owned()
+    }
+
+    fn read_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        name: &'a SequenceName,
+        end: Instant,
+    ) -> StoreFuture<'a, Vec<DurableWatermark>> {
+        Box::pin(async move { self.reach(end).await?.read_watermarks(scope, name, end).await })
+    }
+
+    fn raise_watermark<'a>(
+        &'a self,
+        scope: &'a str,
+        name: &'a SequenceName,
+        to: DurableWatermark,
+        end: Instant,
+    ) -> StoreFuture<'a, ()> {
+        Box::pin(async move { self.reach(end).await?.raise_watermark(scope, name, to, end).await })
+    }
+
+    fn list_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        end: Instant,
+    ) -> StoreFuture<'a, Vec<SequenceName>> {
+        Box::pin(async move { self.reach(end).await?.list_watermarks(scope, end).await })
+    }
+
+    fn claims(&self) -> Option<&dyn Claims> {
+        Some(self)
+    }
+}
+
+impl Claims for Database {
+    fn claim<'a>(&'a self, claim: &'a Claim<'a>, end: Instant) -> StoreFuture<'a, Claimed> {
+        Box::pin(async move {
+            let stored = self.read_watermarks(claim.scope, claim.name, end).await?;
+            if stored.iter().any(|it| it.position() > claim.from) {
+                return Ok(None);
+            }
+            self.raise_watermark(claim.scope, claim.name, claim.watermark, end).await?;
+            let reads = claim.reads.iter().map(|(at, name)| self.read_watermarks(at, name, end));
+            try_join_all(reads).await.map(Some)
+        })
+    }
+}
