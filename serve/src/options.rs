@@ -48,7 +48,8 @@ pub struct Options {
     /// How long a request waits for an ID, 1 ms to 1 h. The default is 5 seconds.
     pub wait: Duration,
     /// How long the buffered IDs should last during a store outage, 3 s to 24 h. The default is one
-    /// minute. A restart burns up to twice that many IDs.
+    /// minute. With more, the server opens every sequence and keeps a
+    /// [reserve](lamport_seq::SequenceBuilder::ahead) for it. A restart burns the buffered IDs.
     pub ahead: Duration,
     /// How long to keep serving after shutdown is requested, so load balancers can react, up to 1
     /// h. The default is 5 seconds.

@@ -9,7 +9,7 @@ use lamport_seq::StoreHandle;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use crate::config::Config;
 use crate::credentials::{ReloadHandle, Reloader};
@@ -23,6 +23,8 @@ use crate::postgres::Postgres;
 use crate::redis::Redis;
 use crate::shared::Shared;
 
+/// How long readiness waits for all sequences to open. The rest are opened in the background.
+const OPEN_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long connections may keep allocating from keys after the listeners close.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long connections then have to send their last responses.
@@ -126,17 +128,20 @@ impl Server {
         let mut background = JoinSet::new();
         background.spawn(reloader.run());
         let (ids, (checked, is_checked)) = (shared.ids.clone(), oneshot::channel());
+        let (opened, is_opened) = oneshot::channel();
         background.spawn(async move {
             if let Some(error) = failure {
                 ids.wait_for_store(error).await;
             }
             let volumes = ids.volumes.watch(ids.store(), || _ = checked.send(()));
-            tokio::join!(volumes, ids.clone().retry_refused());
+            let reserves = ids.clone().keep_open(|| _ = opened.send(()));
+            tokio::join!(volumes, reserves, ids.clone().retry_refused());
         });
         let is_up = async {
             if is_checked.await.is_ok() {
                 let ids = shared.ids.clone();
                 let _ = tokio::spawn(async move { ids.warm_up().await }).await;
+                let _ = timeout(OPEN_TIMEOUT, is_opened).await;
                 stage.send_replace(Stage::Serving);
             }
             std::future::pending::<()>().await;

@@ -98,12 +98,14 @@ pub(super) async fn lookup(
     name: &str,
     key: Option<&str>,
 ) -> Result<Response, HttpError> {
-    let info = match key {
-        Some(key) => Box::pin(ids.lookup_key(name, key)).await,
-        None => ids.lookup(name).await,
-    };
-    match info {
-        Ok(info) => Ok(json(&describe(&info))),
+    match Box::pin(ids.describe(name, key)).await {
+        Ok(found) => {
+            let mut body = describe(&found.info);
+            if found.is_stale {
+                body["stale"] = true.into();
+            }
+            Ok(json(&body))
+        }
         Err(error) => Err(ids.explain(error, key.is_some()).await.into()),
     }
 }

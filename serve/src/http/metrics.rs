@@ -47,6 +47,11 @@ pub(super) fn render(
         .iter()
         .filter_map(|open| Some(([("sequence", open.name().as_str())], open.cached_keys()?)));
     gauge(&mut text, "lamport_seq_cached_keys", "Keys of a per-key sequence in memory.", cached);
+    let reserves = opened.iter().filter_map(|open| {
+        Some(([("sequence", open.name().as_str())], open.statistics().reserve_time?.as_secs()))
+    });
+    let help = "How long the buffered IDs last at the recent rate.";
+    gauge(&mut text, "lamport_seq_reserve_seconds", help, reserves);
     let fullness = full_percent(&opened, stored).into_iter();
     let fullness = fullness.map(|(name, percent)| ([("sequence", name.as_str())], percent / 100.0));
     let help = "The used share of the ID range, including values before the start.";
@@ -58,7 +63,7 @@ pub(super) fn render(
     per_sequence("lamport_seq_buffered_ids", "IDs buffered in memory.", |sequence| {
         sequence.statistics().buffered
     });
-    per_sequence("lamport_seq_degraded", "Whether reservations are failing.", |sequence| {
+    per_sequence("lamport_seq_degraded", "Whether IDs cannot be reserved.", |sequence| {
         matches!(sequence.state(), State::Degraded { .. }).into()
     });
     let refused = ids.refused();

@@ -122,7 +122,7 @@ impl From<OutOfMemory> for HttpError {
 
 impl From<AllocError> for HttpError {
     fn from(error: AllocError) -> Self {
-        let detail = error_chain(&error);
+        let detail = error.with_causes();
         let problem = match error.kind() {
             ErrorKind::NotFound => Self::of_kind("not_found", StatusCode::NOT_FOUND, detail),
             ErrorKind::Count | ErrorKind::Key => Self::new(StatusCode::BAD_REQUEST, detail),
@@ -135,15 +135,4 @@ impl From<AllocError> for HttpError {
         };
         Self { hint: error.hint(), ..problem }
     }
-}
-
-/// Formats an error and its sources on one line.
-fn error_chain(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        text = format!("{text}: {error}");
-        cause = error.source();
-    }
-    text
 }

@@ -122,6 +122,7 @@ impl Status {
             "used_percent": sequence.definition().used_percent(left),
             "full_percent": sequence.definition().full_percent(left),
             "buffered": statistics.buffered.to_string(),
+            "reserve_seconds": statistics.reserve_time.map(|time| time.as_secs()),
             "given": statistics.given.to_string(),
             "burned": statistics.burned.to_string(),
             "given_per_second": rate.map(|rate| rate.issued),

@@ -1,5 +1,7 @@
 //! Protocol-independent allocation errors.
 
+use std::error::Error as _;
+
 use lamport_seq::__private::Suggestion;
 use lamport_seq::store::StoreError;
 use lamport_seq::{Error, SequenceName};
@@ -96,6 +98,12 @@ impl AllocError {
             }
             Self::NameTaken { .. } | Self::ViewIsKey { .. } | Self::Ids(_) => ErrorKind::Stopped,
         }
+    }
+
+    /// Formats the error and its causes, which name the database that has failed, on one line.
+    pub(crate) fn with_causes(&self) -> String {
+        let causes = std::iter::successors(self.source(), |&cause| cause.source());
+        causes.fold(self.to_string(), |text, cause| format!("{text}: {cause}"))
     }
 
     /// Returns whether the sequence itself has stopped or was dropped (S5).

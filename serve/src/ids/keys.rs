@@ -151,7 +151,8 @@ impl Ids {
             }
             result
         };
-        Ok(self.per_key.get_or_open(name.as_str(), |_| false, Box::pin(opening)).await?)
+        let opened = self.per_key.get_or_open(name.as_str(), |_| false, Box::pin(opening));
+        Ok(self.store.unless_down(self.wait, opened).await?)
     }
 
     /// Admits an allocation. For a key, shutdown waits until the returned permit is dropped.

@@ -1,11 +1,13 @@
 //! ID allocation. All protocols share one generator per sequence, so a server issues IDs in order.
 
+mod describe;
 mod error;
 mod generator;
 mod keys;
 mod missing;
 mod open_map;
 mod refused;
+mod reserves;
 mod spellings;
 mod startup;
 mod volumes;
@@ -124,7 +126,8 @@ impl Ids {
             return Err(Error::KeyRequired { sequence }.into());
         }
         let opening = Box::pin(self.open_ordinary(&sequence));
-        Ok(self.open.get_or_open(name, |_| false, opening).await?)
+        let opened = self.open.get_or_open(name, |_| false, opening);
+        Ok(self.store.unless_down(self.wait, opened).await?)
     }
 
     async fn open_ordinary(&self, name: &SequenceName) -> Result<Sequence, Error> {
@@ -295,7 +298,7 @@ impl Ids {
         let ordinary = Box::pin(async {
             let sequence = self.allowed(name)?;
             self.state(name).map_or(Ok(()), |state| check_position(&sequence, state))?;
-            Ok(self.catalog().get(sequence).await?)
+            Ok(self.store.unless_down(self.wait, self.catalog().get(sequence)).await?)
         });
         match self.split(name) {
             Some((prefix, key)) => {

@@ -10,6 +10,8 @@ use super::{AllocError, Ids};
 
 const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// A smaller sequence gets no block until a request, because repeated restarts would use it up.
+const MIN_REMAINING: u64 = 1_000_000;
 
 impl Ids {
     /// Returns the client. Until that has succeeded once, checks the store and its protection.
@@ -55,7 +57,11 @@ impl Ids {
     pub(crate) async fn warm_up(&self) {
         for name in &self.only {
             let warm = async {
-                let Some(sequence) = self.preload(name).await? else { return Ok(()) };
+                let sequence = self.preload(name).await?;
+                let sequence = sequence.filter(|it| it.remaining() >= MIN_REMAINING);
+                let Some(sequence) = sequence.filter(|_| !self.keeps_reserves()) else {
+                    return Ok(());
+                };
                 Ok::<_, AllocError>(sequence.warm_up().await?)
             };
             if let Err(error) = warm.await {

@@ -75,7 +75,7 @@ impl PgError {
             ErrorKind::Unavailable => "53000",
             ErrorKind::Stopped => "XX001",
         };
-        Self { code, message: error.to_string().into(), hint: error.hint().map(Cow::Owned) }
+        Self { code, message: error.with_causes().into(), hint: error.hint().map(Cow::Owned) }
     }
 }
 

@@ -161,7 +161,7 @@ fn text(name: &[u8]) -> Result<&str, String> {
 #[expect(clippy::needless_pass_by_value, reason = "passed to `map_err`")]
 fn with_hint(error: AllocError) -> String {
     match error.hint() {
-        Some(hint) => format!("{error}; hint: {hint}"),
-        None => error.to_string(),
+        Some(hint) => format!("{}; hint: {hint}", error.with_causes()),
+        None => error.with_causes(),
     }
 }

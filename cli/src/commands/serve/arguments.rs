@@ -115,10 +115,9 @@ pub(crate) struct Args {
     /// How long a request waits for the store when no IDs are buffered [default: 5s]
     #[arg(long, value_name = "TIME", value_parser = duration::parse, hide_short_help = true)]
     wait: Option<Duration>,
-    /// Buffer enough IDs to outlast a store outage of this length; a restart burns up to twice that
-    /// many [default: 1m]
+    /// Buffer enough IDs to outlast a database outage of this length, such as 1h; a restart burns
+    /// them; see docs/guides/production.md#outages [default: 1m]
     #[arg(long, value_name = "TIME", value_parser = duration::of_any_length)]
-    #[arg(hide_short_help = true)]
     ahead: Option<Duration>,
     /// How long to keep serving after SIGTERM, so load balancers can react [default: 5s]
     #[arg(long, value_name = "TIME", value_parser = duration::of_any_length)]

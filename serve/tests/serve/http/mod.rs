@@ -5,6 +5,7 @@ mod ids;
 mod input;
 mod lifecycle;
 mod open_api;
+mod outage;
 mod status;
 
 use std::net::SocketAddr;

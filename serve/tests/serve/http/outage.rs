@@ -1,0 +1,84 @@
+//! Reserves and deployment checks while a database is down.
+
+use std::time::Duration;
+
+use lamport_seq::{Definition, PerKeySequence, Sequence};
+use lamport_seq_serve::Options;
+use test_support::outage::Databases;
+use test_support::outage::Link::{Down, Up};
+use tokio::time::{sleep, timeout};
+
+use super::{fetch, send};
+use crate::TestServer;
+
+/// Starts a server, and waits until it has opened its sequences without any request.
+async fn start(databases: &Databases) -> TestServer {
+    let (catalog, builder) = (databases.catalog(), Definition::builder);
+    catalog.create("invoices", builder().strict(true).build().unwrap()).await.unwrap();
+    catalog.create("seeded", builder().start_value(5001).build().unwrap()).await.unwrap();
+    catalog.create_per_key("tickets", Definition::default()).await.unwrap();
+    let (ahead, wait) = (Duration::from_secs(3600), Duration::from_secs(1));
+    let options = Options { ahead, wait, ..Options::default() };
+    let server = TestServer::with_store(databases.handle(), options).await;
+    await_metric(&server, r#"reserve_seconds{sequence="orders"} 5400"#).await;
+    await_metric(&server, r#"degraded{sequence="invoices"} 0"#).await;
+    await_metric(&server, r#"degraded{sequence="tickets"} 0"#).await;
+    server
+}
+
+async fn await_metric(server: &TestServer, line: &str) {
+    let appears = async {
+        while !fetch(server.http, "GET /metrics", "").await.body.contains(line) {
+            sleep(Duration::from_millis(50)).await;
+        }
+    };
+    timeout(Duration::from_secs(60), appears).await.expect(line);
+}
+
+#[tokio::test]
+async fn unused_sequences_are_served_and_other_requests_name_the_database() {
+    let databases = Databases::start().await;
+    let server = start(&databases).await;
+    databases.set(Up, Down);
+    await_metric(&server, r#"degraded{sequence="orders"} 1"#).await;
+    assert_eq!(fetch(server.http, "POST /v1/sequences/orders/ids", "").await.json()["id"], "1");
+    for path in ["invoices/ids", "tickets/ids?key=a", "seeded/ids"] {
+        let response = fetch(server.http, &format!("POST /v1/sequences/{path}"), "").await;
+        assert_eq!(response.status, 503);
+        assert!(response.problem().contains("postgres://sql1/lseq"), "{response:?}");
+    }
+    let reply =
+        send(server.redis, b"*2\r\n$4\r\nINCR\r\n$8\r\ninvoices\r\n*1\r\n$4\r\nQUIT\r\n").await;
+    assert!(reply.contains("postgres://sql1/lseq"), "{reply}");
+}
+
+#[tokio::test]
+async fn deployment_checks_see_the_reservations_of_others_in_either_database() {
+    for (store, independent) in [(Up, Down), (Down, Up)] {
+        let databases = Databases::start().await;
+        let (server, other) = (start(&databases).await, databases.handle());
+        let get = async |path| fetch(server.http, &format!("GET /v1/sequences/{path}"), "").await;
+        assert!(get("orders").await.json()["stale"].is_null());
+        PerKeySequence::open(&other, "tickets").await.unwrap().next_id("a").await.unwrap();
+        Sequence::open(&other, "invoices").await.unwrap().reserve(7).await.unwrap();
+        Sequence::open(&other, "orders").await.unwrap().reserve(100).await.unwrap();
+        databases.set(store, independent);
+        for (path, last) in [("orders", "5500"), ("invoices", "7"), ("tickets?key=a", "1")] {
+            let state = get(path).await.json();
+            assert!(state["last_reserved"] == last && state["stale"] == true, "{state}");
+        }
+        databases.set(Down, Down);
+        assert_eq!(get("orders").await.json()["stale"], true);
+        assert_eq!(get("missing").await.status, 503);
+    }
+}
+
+#[tokio::test]
+async fn a_seeded_sequence_stays_unused_until_an_application_checks_it() {
+    let databases = Databases::start().await;
+    let server = start(&databases).await;
+    await_metric(&server, "server_ready 1").await;
+    let state = fetch(server.http, "GET /v1/sequences/seeded", "").await.json();
+    assert_eq!(state["last_reserved"], "5000");
+    await_metric(&server, r#"reserve_seconds{sequence="seeded"} 5400"#).await;
+}
