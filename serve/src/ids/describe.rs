@@ -14,7 +14,7 @@ pub(crate) struct Description {
 }
 
 impl Ids {
-    /// Like [`lookup`](Self::lookup), but falls back on the last known state of an open sequence.
+    /// Like [`lookup`](Self::lookup), but falls back on the last known state during an outage.
     pub(crate) async fn describe(
         &self,
         name: &str,
@@ -26,17 +26,11 @@ impl Ids {
                 None => self.lookup(name).await,
             }
         });
-        let is_open = self.state(name).is_some();
-        let wait = if is_open { Duration::ZERO } else { self.wait };
+        let is_known = self.is_known(name);
+        let wait = if is_known { Duration::ZERO } else { self.wait };
         match self.store.unless_down(wait, lookup).await {
-            Ok(info) => {
-                // An application is about to use the sequence.
-                if !is_open && key.is_none() && !info.retired && self.keeps_reserves() {
-                    drop(self.preload(&info.name).await);
-                }
-                Ok(Description { info, is_stale: false })
-            }
-            Err(error) if is_open && error.kind() == ErrorKind::Unavailable => {
+            Ok(info) => Ok(Description { info, is_stale: false }),
+            Err(error) if is_known && error.kind() == ErrorKind::Unavailable => {
                 let info = self.last_known(name, key).await.ok_or(error)?;
                 Ok(Description { info, is_stale: true })
             }

@@ -67,6 +67,8 @@ pub(crate) struct Ids {
     /// The open sequences and views for which [`means_key`](Self::means_key) returned `false`.
     folded_names: RwLock<HashSet<Box<str>>>,
     refused: Mutex<BTreeMap<SequenceName, State>>,
+    /// The sequences that were read for a reserve, but had never issued an ID.
+    unused: Mutex<HashSet<Box<str>>>,
     auto_recover: bool,
     names: NameCache,
     pub(crate) volumes: Volumes,
@@ -94,6 +96,7 @@ impl Ids {
             key_writes: Semaphore::new(keys::WRITE_PERMITS as usize),
             folded_names: RwLock::default(),
             refused: Mutex::default(),
+            unused: Mutex::default(),
             auto_recover: config.auto_recover,
             names: NameCache::default(),
             volumes: Volumes::default(),

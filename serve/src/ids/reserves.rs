@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lamport_seq::__private::MAX_BLOCK_TIME;
+use lamport_seq::__private::{MAX_BLOCK_TIME, lock};
 use lamport_seq::SequenceName;
 use lamport_seq::store::{Row, StoreError};
 use tokio::task::JoinSet;
@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep};
 use super::{Ids, PAGE_SIZE};
 
 /// How often the store is searched for new sequences.
-const INTERVAL: Duration = Duration::from_secs(20);
+const INTERVAL: Duration = Duration::from_secs(30);
 /// How many sequences are opened at a time. This leaves SQL connections for requests.
 const CONCURRENCY: usize = 2;
 
@@ -28,17 +28,11 @@ impl Ids {
         if !self.keeps_reserves() {
             return on_opened();
         }
-        let mut listed = self.served_names().await.unwrap_or_default();
-        self.open_all(&listed).await;
+        self.open_all().await;
         on_opened();
         loop {
             sleep(INTERVAL).await;
-            // A new sequence waits for one interval, in which a script may still advance it.
-            self.open_all(&listed).await;
-            match self.served_names().await {
-                Ok(names) => listed = names,
-                Err(error) => tracing::warn!(%error, "cannot look for new sequences"),
-            }
+            self.open_all().await;
         }
     }
 
@@ -57,29 +51,43 @@ impl Ids {
     }
 
     /// Opens the sequences that are not open yet. The next pass repeats those that fail.
-    async fn open_all(self: &Arc<Self>, names: &HashSet<SequenceName>) {
+    async fn open_all(self: &Arc<Self>) {
+        let names = match self.served_names().await {
+            Ok(names) => names,
+            Err(error) => return tracing::warn!(%error, "cannot look for new sequences"),
+        };
         let mut tasks = JoinSet::new();
-        for name in names.iter().filter(|name| self.state(name.as_str()).is_none()) {
+        for name in names.into_iter().filter(|name| self.state(name.as_str()).is_none()) {
             if tasks.len() >= CONCURRENCY {
                 tasks.join_next().await;
             }
-            let (ids, name) = (self.clone(), name.clone());
-            tasks.spawn(async move {
-                let row = ids.store.store().read_quorum(&name, Instant::now() + ids.wait).await;
-                if row.is_ok_and(|row| row.is_some_and(|row| is_in_service(&row))) {
-                    drop(ids.preload(&name).await);
-                }
-            });
+            tasks.spawn(self.clone().open_ahead(name));
         }
         tasks.join_all().await;
     }
+
+    async fn open_ahead(self: Arc<Self>, name: SequenceName) -> Option<()> {
+        let row = self.store.store().read_quorum(&name, Instant::now() + self.wait).await;
+        let row = row.ok()?.filter(|row| !row.retired)?;
+        if !must_stay_unused(&row) {
+            self.preload(&name).await.ok()?;
+        } else if !self.is_known(name.as_str()) {
+            // The store handle remembers the row, for deployment checks during an outage.
+            self.client().await.ok()?.sequence(&name).await.ok()?;
+            lock(&self.unused).insert(name.as_str().into());
+        }
+        Some(())
+    }
+
+    /// Returns whether this server has read the sequence, with or without keeping it open.
+    pub(super) fn is_known(&self, name: &str) -> bool {
+        self.state(name).is_some() || lock(&self.unused).contains(name)
+    }
 }
 
-/// Returns `false` for a dropped sequence, and for an unused one that continues existing IDs.
-/// `lseq migrate` can move or undo a boundary only until an ID beyond it has been reserved.
-fn is_in_service(row: &Row) -> bool {
-    let may_be_seeded = row.timestamp.node.is_nil()
-        && !row.is_per_key()
-        && row.definition().start_value().unsigned_abs() > 1;
-    !row.retired && !may_be_seeded
+/// Returns whether a reserve would be the sequence's first reservation. It would hide from the
+/// deployment checks that the sequence starts among existing IDs, and `lseq migrate` could no longer
+/// move its boundary.
+fn must_stay_unused(row: &Row) -> bool {
+    row.timestamp.node.is_nil() && !row.is_per_key() && !row.definition().is_strict()
 }

@@ -15,7 +15,9 @@ use crate::TestServer;
 async fn start(databases: &Databases) -> TestServer {
     let (catalog, builder) = (databases.catalog(), Definition::builder);
     catalog.create("invoices", builder().strict(true).build().unwrap()).await.unwrap();
-    catalog.create("seeded", builder().start_value(5001).build().unwrap()).await.unwrap();
+    catalog.create("new", Definition::default()).await.unwrap();
+    let orders = Sequence::open(&databases.handle(), "orders");
+    orders.create_if_missing(Definition::default()).await.unwrap().reserve(1).await.unwrap();
     catalog.create_per_key("tickets", Definition::default()).await.unwrap();
     let (ahead, wait) = (Duration::from_secs(3600), Duration::from_secs(1));
     let options = Options { ahead, wait, ..Options::default() };
@@ -41,8 +43,8 @@ async fn unused_sequences_are_served_and_other_requests_name_the_database() {
     let server = start(&databases).await;
     databases.set(Up, Down);
     await_metric(&server, r#"degraded{sequence="orders"} 1"#).await;
-    assert_eq!(fetch(server.http, "POST /v1/sequences/orders/ids", "").await.json()["id"], "1");
-    for path in ["invoices/ids", "tickets/ids?key=a", "seeded/ids"] {
+    assert_eq!(fetch(server.http, "POST /v1/sequences/orders/ids", "").await.json()["id"], "2");
+    for path in ["invoices/ids", "tickets/ids?key=a", "new/ids"] {
         let response = fetch(server.http, &format!("POST /v1/sequences/{path}"), "").await;
         assert_eq!(response.status, 503);
         assert!(response.problem().contains("postgres://sql1/lseq"), "{response:?}");
@@ -63,7 +65,7 @@ async fn deployment_checks_see_the_reservations_of_others_in_either_database() {
         Sequence::open(&other, "invoices").await.unwrap().reserve(7).await.unwrap();
         Sequence::open(&other, "orders").await.unwrap().reserve(100).await.unwrap();
         databases.set(store, independent);
-        for (path, last) in [("orders", "5500"), ("invoices", "7"), ("tickets?key=a", "1")] {
+        for (path, last) in [("orders", "5501"), ("invoices", "7"), ("tickets?key=a", "1")] {
             let state = get(path).await.json();
             assert!(state["last_reserved"] == last && state["stale"] == true, "{state}");
         }
@@ -73,12 +75,17 @@ async fn deployment_checks_see_the_reservations_of_others_in_either_database() {
     }
 }
 
+/// A deployment check compares `last_reserved` with the IDs in its table.
 #[tokio::test]
-async fn a_seeded_sequence_stays_unused_until_an_application_checks_it() {
+async fn a_new_sequence_can_be_checked_but_has_no_reserve_until_its_first_id() {
     let databases = Databases::start().await;
     let server = start(&databases).await;
     await_metric(&server, "server_ready 1").await;
-    let state = fetch(server.http, "GET /v1/sequences/seeded", "").await.json();
-    assert_eq!(state["last_reserved"], "5000");
-    await_metric(&server, r#"reserve_seconds{sequence="seeded"} 5400"#).await;
+    for link in [Down, Up] {
+        databases.set(link, link);
+        let state = fetch(server.http, "GET /v1/sequences/new", "").await.json();
+        assert_eq!(state["last_reserved"], "0");
+    }
+    assert_eq!(fetch(server.http, "POST /v1/sequences/new/ids", "").await.json()["id"], "1");
+    await_metric(&server, r#"reserve_seconds{sequence="new"} 5"#).await;
 }
