@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use super::{CONCURRENT_READS, Catalog};
 use crate::error::Error;
@@ -20,15 +20,38 @@ impl Catalog {
         Ok(self.enter().await?.map_or(Duration::ZERO, |(_, delay)| delay))
     }
 
+    /// Waits for the skip of one sequence, and briefly for the others. A command that exits before
+    /// they have skipped leaves them to the next client.
+    #[doc(hidden)]
+    pub async fn await_skip_of(&self, name: &SequenceName) -> Result<(), Error> {
+        if let Some((_, delay)) = self.enter_for(Some(name)).await? {
+            let all = async {
+                while self.store.guard().may_skip_soon() {
+                    self.store.guard().changed().await;
+                }
+            };
+            drop(timeout(delay / 4, all).await);
+        }
+        Ok(())
+    }
+
     /// Like [`await_skip`](Self::await_skip), but also returns a ticket if the store skips.
     pub(crate) async fn enter(&self) -> Result<Option<(Ticket, Duration)>, Error> {
+        self.enter_for(None).await
+    }
+
+    /// Like [`enter`](Self::enter), but with a `name`, waits only for the skip of that sequence.
+    pub(crate) async fn enter_for(
+        &self,
+        name: Option<&SequenceName>,
+    ) -> Result<Option<(Ticket, Duration)>, Error> {
         let (store, guard, began) = (&self.store, self.store.guard(), Instant::now());
         if guard.has_nodes() {
             self.retry(|until| Box::pin(store.check_independent_store(until))).await?;
         }
         let mut skip_began = None::<Instant>;
         while guard.is_declared() {
-            let error = match store.active_guard(&self.entropy).admit(None) {
+            let error = match store.active_guard(&self.entropy).admit(name) {
                 Ok(ticket) => {
                     return Ok(
                         ticket.zip(Some(skip_began.map_or(Duration::ZERO, |it| it.elapsed())))

@@ -123,6 +123,8 @@ struct State {
     settled: Option<u64>,
     /// The sequences that were dealt with after the latest loss.
     released: BTreeSet<SequenceName>,
+    /// How often callers have asked for each sequence that was not available.
+    wanted: BTreeMap<SequenceName, u64>,
 }
 
 impl Guard {
@@ -205,7 +207,7 @@ impl Guard {
         *state = State { method, ticket: Ticket(state.ticket.0 + 1), ..State::default() };
     }
 
-    /// Waits for a new view or a release, but no longer than a [`TICK`].
+    /// Waits for a new view or the release of all sequences, but no longer than a [`TICK`].
     pub(crate) async fn changed(&self) {
         let _ = timeout(TICK, self.changes.notified()).await;
     }
@@ -221,9 +223,24 @@ impl Guard {
         let is_settled = state.settled == Some(state.losses);
         let is_released = name.is_some_and(|name| state.released.contains(name));
         if state.method == Some(Method::Skip) && !is_settled && !is_released {
+            drop(state);
+            name.inspect(|name| self.want(name));
             return Err(waiting("the cluster may have lost writes, and is being recovered"));
         }
         Ok(Some(state.ticket))
+    }
+
+    /// Tells automatic recovery that a caller waits for this sequence.
+    pub(crate) fn want(&self, name: &SequenceName) {
+        *self.lock().wanted.entry(name.clone()).or_default() += 1;
+    }
+
+    /// Removes the sequence that was asked for most often, once the losses are known.
+    pub(crate) fn take_wanted(&self) -> Option<(SequenceName, Losses)> {
+        let name = self.lock().wanted.iter().max_by_key(|(_, count)| **count)?.0.clone();
+        let losses = self.losses()?;
+        self.lock().wanted.remove(&name);
+        Some((name, losses))
     }
 
     /// Like [`admit`](Self::admit), but for a key, which cannot skip.
@@ -365,7 +382,8 @@ impl Guard {
     }
 
     pub(crate) fn is_released(&self, name: &SequenceName) -> bool {
-        self.lock().released.contains(name)
+        let state = self.lock();
+        state.settled == Some(state.losses) || state.released.contains(name)
     }
 
     /// Lets reservations of these sequences, or of all, continue after `losses`. Returns `false`,
@@ -378,8 +396,8 @@ impl Guard {
         state.released.extend(names.iter().cloned());
         if is_all {
             state.settled = Some(losses.count);
+            self.changes.notify_waiters();
         }
-        self.changes.notify_waiters();
         true
     }
 }

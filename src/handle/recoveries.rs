@@ -64,11 +64,15 @@ impl Recoveries {
 
     /// Returns the stopped sequences that are due to be examined.
     pub(crate) fn due(&self) -> BTreeSet<SequenceName> {
+        let mut stopped = lock(&self.state).stopped.clone();
+        stopped.retain(|name| self.is_due(name));
+        stopped
+    }
+
+    pub(crate) fn is_due(&self, name: &SequenceName) -> bool {
         let (state, now) = (lock(&self.state), self.clock.elapsed());
-        let is_due = |name: &&SequenceName| {
-            state.refused.get(*name).is_none_or(|at| now.saturating_sub(*at) > PAUSE_AFTER_REFUSAL)
-        };
-        state.stopped.iter().filter(is_due).cloned().collect()
+        let is_over = |at: &Duration| now.saturating_sub(*at) > PAUSE_AFTER_REFUSAL;
+        state.stopped.contains(name) && state.refused.get(name).is_none_or(is_over)
     }
 
     pub(crate) fn is_stopped(&self, name: &SequenceName) -> bool {

@@ -1,18 +1,21 @@
 //! Recovers the sequences of a store handle without an operator (S24 to S26).
 //!
 //! The guard finds possible losses, `skip.rs` and `evidence.rs` plan and apply the recovery of one
-//! sequence, and this file decides when. A sequence that cannot be recovered is stopped.
+//! sequence, this file decides when, and `schedule.rs` in which order. A sequence that cannot be
+//! recovered is stopped.
 
 mod evidence;
 mod progress;
+mod schedule;
 mod skip;
 mod task;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 
 use futures_util::future::join;
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use tokio::sync::SemaphorePermit;
 use tokio::time::sleep;
 use uuid::Uuid;
 
@@ -22,12 +25,10 @@ use crate::error::{Error, Suggestion};
 use crate::evidence::{Entry, Guard, Kind, Losses, Method, TICK, Verdict};
 use crate::handle::{Recoveries, StoreHandle};
 use crate::protocol::resume_recovered;
-use crate::runtime::{ClientRng, Entropy, Tag};
+use crate::runtime::{Entropy, Tag};
 use crate::store::NoticeKind;
 use crate::values::SequenceName;
 
-/// How many sequences are recovered at a time.
-const CONCURRENCY: usize = 8;
 /// How often a recovery is tried, since that of another client can interfere with it.
 const ATTEMPTS: u32 = 4;
 
@@ -37,6 +38,8 @@ enum Outcome {
     Kept { is_synced: bool },
     /// The method does not apply to the sequence.
     Ignored,
+    /// There is no row to skip.
+    Missing,
     /// The sequence has moved past its evidence, by this margin.
     Moved(u64),
     /// The sequence is left to an operator, for this reason.
@@ -48,9 +51,17 @@ struct Automatic {
     store: StoreHandle,
     entropy: Arc<dyn Entropy>,
     method: Method,
+    /// The sequences that are being recovered.
+    active: Mutex<BTreeSet<SequenceName>>,
+    /// Whether a stopped sequence had to move, so that others have probably lost writes too.
+    has_moved: AtomicBool,
 }
 
 impl Automatic {
+    fn new(store: StoreHandle, entropy: Arc<dyn Entropy>, method: Method) -> Self {
+        Self { store, entropy, method, active: Mutex::default(), has_moved: AtomicBool::default() }
+    }
+
     fn guard(&self) -> &Guard {
         self.store.guard()
     }
@@ -60,6 +71,10 @@ impl Automatic {
     }
 
     async fn work(&self) {
+        join(self.serve_callers(), self.sweep_when_due()).await;
+    }
+
+    async fn sweep_when_due(&self) {
         let (mut saved, mut registered) = (BTreeMap::new(), None);
         loop {
             if let Some(losses) = self.guard().losses() {
@@ -121,60 +136,98 @@ impl Automatic {
             return Ok(());
         }
         self.save_nodes(losses, saved).await?;
-        // No new crash explains these stops, so the margin may not cover their cause.
-        let pass = |name, _| async move { self.pass_lost_skip(&name).await };
-        let (outcomes, result) = self.recover_each(self.queue().due(), pass).await;
-        if outcomes.values().any(|outcome| matches!(outcome, Outcome::Moved(_))) {
-            self.wait_for_sync(losses, &[]).await;
-        }
-        self.conclude(outcomes, false).await;
-        result
+        self.sweep(self.queue().due(), losses).await
     }
 
-    /// Skips the sequences that this handle uses, and the others while those wait for the disk.
+    /// Skips the sequences that this handle uses, and the others as soon as they are listed.
     async fn skip_all(&self, losses: &Losses) -> Result<(), Error> {
-        let skip = async |mut names: BTreeSet<_>| {
-            names.retain(|name| !self.guard().is_released(name));
-            let skip = |name, is_last| async move { self.skip(&name, losses, is_last).await };
-            self.recover_each(names, skip).await
-        };
         let used = BTreeSet::from_iter(self.store.tracked_names());
-        let (outcomes, skipped) = skip(used.clone()).await;
         let others = async {
             let (names, listed) = self.names().await;
-            let (outcomes, skipped) = skip(&names - &used).await;
-            self.release(outcomes, losses).await.and(listed).and(skipped)
+            self.sweep(&names - &used, losses).await.and(listed)
         };
-        let (released, others) = join(self.release(outcomes, losses), others).await;
-        skipped.and(released).and(others)?;
+        let (skipped, others) = join(self.sweep(used.clone(), losses), others).await;
+        skipped.and(others)?;
         self.guard().release(losses, &[], true);
         Ok(())
     }
 
-    /// Lets sequences continue once their skips are on disk. A stop must be on disk too, before
-    /// the verdict is all that holds its sequence back.
+    /// S26: recovers the stopped sequences. After any loss, also examines the others.
+    async fn continue_if_due(&self, losses: &Losses) -> Result<(), Error> {
+        let stopped = self.queue().due();
+        let result = self.sweep(stopped.clone(), losses).await;
+        let has_loss = self.has_moved.swap(false, Ordering::Relaxed)
+            || (losses.count > 0 && !self.guard().is_settled(losses));
+        // S31: with claims, reconciliation examines the others.
+        if !has_loss || self.method == Method::Claims {
+            return result;
+        }
+        let (names, listed) = self.names().await;
+        result.and(listed).and(self.sweep(&names - &stopped, losses).await)?;
+        self.guard().release(losses, &[], true);
+        Ok(())
+    }
+
+    fn must_skip(&self, name: &SequenceName, losses: &Losses) -> bool {
+        self.method == Method::Skip && losses.count > 0 && !self.guard().is_released(name)
+    }
+
+    /// Does whatever one sequence needs. Gives up `permit` before it waits for the disk.
+    async fn recover(
+        &self,
+        name: &SequenceName,
+        losses: &Losses,
+        permit: Option<SemaphorePermit<'_>>,
+    ) -> Result<(), Error> {
+        let (must_skip, was_stopped) = (self.must_skip(name, losses), self.queue().is_due(name));
+        if self.method != Method::Skip {
+            let catalog = self.catalog(0);
+            let outcome =
+                self.examine(name, |is_last| evidence::recover(&catalog, name, is_last)).await?;
+            let has_moved = was_stopped && matches!(outcome, Outcome::Moved(_));
+            self.has_moved.fetch_or(has_moved, Ordering::Relaxed);
+            self.conclude(name, outcome, was_stopped).await;
+        } else if must_skip && !self.guard().is_outdated(losses.ticket) {
+            let outcome = self.examine(name, |is_last| self.skip(name, losses, is_last)).await?;
+            drop(permit);
+            self.release(name, outcome, losses).await?;
+        } else if was_stopped && self.guard().confirm(losses.ticket).unwrap_or(false) {
+            // No new crash explains this stop, so the margin may not cover its cause.
+            let outcome = self.examine(name, |_| self.pass_lost_skip(name)).await?;
+            drop(permit);
+            if matches!(outcome, Outcome::Moved(_)) {
+                self.wait_for_sync(losses, &[]).await;
+            }
+            self.conclude(name, outcome, false).await;
+        }
+        Ok(())
+    }
+
+    /// Lets a sequence continue once its skip is on disk. A stop must be on disk too, before the
+    /// verdict is all that holds the sequence back.
     async fn release(
         &self,
-        outcomes: BTreeMap<SequenceName, Outcome>,
+        name: &SequenceName,
+        outcome: Outcome,
         losses: &Losses,
     ) -> Result<(), Error> {
-        let may_be_unsynced = |outcome: &Outcome| {
-            !matches!(outcome, Outcome::Ignored | Outcome::Kept { is_synced: true })
-        };
-        let unsynced = outcomes.iter().filter(|(_, outcome)| may_be_unsynced(outcome));
-        let unsynced: Vec<_> = unsynced.map(|(name, _)| name.clone()).collect();
-        if !unsynced.is_empty() {
-            self.wait_for_sync(losses, &unsynced).await;
+        let mut names = std::slice::from_ref(name);
+        match outcome {
+            // A sequence that is created before all have skipped would have to skip too.
+            Outcome::Missing => names = &[],
+            Outcome::Ignored | Outcome::Kept { is_synced: true } => {}
+            _ => {
+                self.wait_for_sync(losses, names).await;
+                if self.guard().is_outdated(losses.ticket) {
+                    return Ok(());
+                }
+                // S25: the next reservation hides the skip, so other clients must find it recorded.
+                self.save_skip(name, losses).await?;
+            }
         }
-        if self.guard().is_outdated(losses.ticket) {
-            return Ok(());
-        }
-        // S25: the next reservation hides the skip, so other clients must find it recorded.
-        let saves = stream::iter(unsynced).map(|name| self.save_skip(name, losses));
-        saves.buffer_unordered(CONCURRENCY).try_collect::<()>().await?;
         // A crash during the wait may not have been seen yet, but a reservation waits for that.
-        if self.guard().release(losses, &outcomes.keys().cloned().collect::<Vec<_>>(), false) {
-            self.conclude(outcomes, true).await;
+        if self.guard().release(losses, names, false) {
+            self.conclude(name, outcome, true).await;
         }
         Ok(())
     }
@@ -186,28 +239,6 @@ impl Automatic {
         {
             sleep(TICK).await;
         }
-    }
-
-    /// S26: recovers the stopped sequences. After any loss, also examines the others.
-    async fn continue_if_due(&self, losses: &Losses) -> Result<(), Error> {
-        let catalog = &self.catalog(0);
-        let recover =
-            |name, is_last| async move { evidence::recover(catalog, &name, is_last).await };
-        let stopped = self.queue().due();
-        let (outcomes, result) = self.recover_each(stopped.clone(), recover).await;
-        let has_loss = outcomes.values().any(|outcome| matches!(outcome, Outcome::Moved(_)))
-            || (losses.count > 0 && !self.guard().is_settled(losses));
-        self.conclude(outcomes, true).await;
-        // S31: with claims, reconciliation examines the others.
-        if !has_loss || self.method == Method::Claims {
-            return result;
-        }
-        let (names, listed) = self.names().await;
-        let (outcomes, swept) = self.recover_each(&names - &stopped, recover).await;
-        self.conclude(outcomes, false).await;
-        result.and(listed).and(swept)?;
-        self.guard().release(losses, &[], true);
-        Ok(())
     }
 
     /// Returns a catalog whose writes show that they belong to an automatic recovery at `time`.
@@ -224,44 +255,33 @@ impl Automatic {
         (names, listed)
     }
 
-    /// Recovers sequences concurrently. Omits those that the store was unavailable for, and returns
-    /// that error too. `recover` is told whether the attempt is the last.
-    async fn recover_each<F: Future<Output = Result<Outcome, Error>>>(
+    /// Repeats `attempt`, which is told whether it is the last, and refuses the sequence if that
+    /// keeps failing. Fails only if the store is unavailable.
+    async fn examine<F: Future<Output = Result<Outcome, Error>>>(
         &self,
-        names: BTreeSet<SequenceName>,
-        recover: impl Fn(SequenceName, bool) -> F,
-    ) -> (BTreeMap<SequenceName, Outcome>, Result<(), Error>) {
-        let (recover, mut names) = (&recover, Vec::from_iter(names));
-        // Clients that work in the same order would contend for every row.
-        let start = ClientRng::draw(self.entropy.clone()).map_or(0, |rng| rng.below(names.len()));
-        names.rotate_left(start);
-        let recoveries = stream::iter(names).map(|name| async move {
-            let outcome = with_retries(&name, recover).await?;
-            if self.method == Method::Skip && matches!(outcome, Outcome::Refused(_)) {
-                self.catalog(0).stop(&name).await?;
+        name: &SequenceName,
+        attempt: impl Fn(bool) -> F,
+    ) -> Result<Outcome, Error> {
+        let mut attempts = 1;
+        let outcome = loop {
+            match Box::pin(attempt(attempts == ATTEMPTS)).await {
+                Err(error) if error.is_retryable() || error.is_unknown() => return Err(error),
+                Err(_) if attempts < ATTEMPTS => sleep(TICK * attempts).await,
+                Err(error) => break Outcome::Refused(reason_of(error)),
+                Ok(outcome) => break outcome,
             }
-            Ok((name, outcome))
-        });
-        let mut recoveries = recoveries.buffer_unordered(CONCURRENCY);
-        let (mut outcomes, mut failures) = (BTreeMap::new(), Vec::new());
-        // Further sequences would only wait as long for the store.
-        while failures.len() < 2 * CONCURRENCY
-            && let Some(result) = recoveries.next().await
-        {
-            match result {
-                Ok((name, outcome)) => {
-                    self.report(&name, &outcome);
-                    outcomes.insert(name, outcome);
-                }
-                Err(error) => failures.push(error),
-            }
+            attempts += 1;
+        };
+        if self.method == Method::Skip && matches!(outcome, Outcome::Refused(_)) {
+            self.catalog(0).stop(name).await?;
         }
-        (outcomes, failures.pop().map_or(Ok(()), Err))
+        self.report(name, &outcome);
+        Ok(outcome)
     }
 
     fn report(&self, sequence: &SequenceName, outcome: &Outcome) {
         match outcome {
-            Outcome::Kept { .. } | Outcome::Ignored => {}
+            Outcome::Kept { .. } | Outcome::Ignored | Outcome::Missing => {}
             Outcome::Moved(skipped) => {
                 self.queue().add_recovered(sequence, *skipped);
                 tracing::warn!(%sequence, skipped, "recovered the sequence automatically");
@@ -274,44 +294,24 @@ impl Automatic {
         }
     }
 
-    /// Notifies the followers of the sequences that have moved (S20). Those that were stopped here
-    /// before their recovery `may_resume` even if another client has done the work.
-    async fn conclude(&self, outcomes: BTreeMap<SequenceName, Outcome>, may_resume: bool) {
-        let conclusions = stream::iter(outcomes).map(|(name, outcome)| async move {
-            let is_recovered = match outcome {
-                Outcome::Moved(_) => true,
-                Outcome::Kept { .. } if !may_resume => return,
-                Outcome::Kept { .. } => self.queue().is_recovering(&name),
-                Outcome::Ignored => {
-                    return self.queue().finish(&name, self.queue().is_stopped(&name));
-                }
-                Outcome::Refused(_) => return self.queue().finish(&name, true),
-            };
-            if is_recovered {
-                resume_recovered(&self.store, &name, self.entropy.clone()).await;
-                // Without the notice, a client that has not opted in stays stopped.
-                drop(self.catalog(0).post(NoticeKind::Change, &name).await);
+    /// Notifies the followers of a sequence that has moved (S20). One that was stopped here before
+    /// its recovery `may_resume` even if another client has done the work.
+    async fn conclude(&self, name: &SequenceName, outcome: Outcome, may_resume: bool) {
+        let is_recovered = match outcome {
+            Outcome::Moved(_) => true,
+            Outcome::Kept { .. } if !may_resume => return,
+            Outcome::Kept { .. } => self.queue().is_recovering(name),
+            Outcome::Ignored | Outcome::Missing => {
+                return self.queue().finish(name, self.queue().is_stopped(name));
             }
-            self.queue().finish(&name, false);
-        });
-        conclusions.buffer_unordered(CONCURRENCY).collect::<()>().await;
-    }
-}
-
-/// Repeats the recovery of a sequence, and refuses it if that keeps failing.
-async fn with_retries<F: Future<Output = Result<Outcome, Error>>>(
-    name: &SequenceName,
-    recover: impl Fn(SequenceName, bool) -> F,
-) -> Result<Outcome, Error> {
-    let mut attempts = 1;
-    loop {
-        match recover(name.clone(), attempts == ATTEMPTS).await {
-            Err(error) if error.is_retryable() || error.is_unknown() => return Err(error),
-            Err(_) if attempts < ATTEMPTS => sleep(TICK * attempts).await,
-            Err(error) => return Ok(Outcome::Refused(reason_of(error))),
-            outcome => return outcome,
+            Outcome::Refused(_) => return self.queue().finish(name, true),
+        };
+        if is_recovered {
+            Box::pin(resume_recovered(&self.store, name, self.entropy.clone())).await;
+            // Without the notice, a client that has not opted in stays stopped.
+            drop(self.catalog(0).post(NoticeKind::Change, name).await);
         }
-        attempts += 1;
+        self.queue().finish(name, false);
     }
 }
 

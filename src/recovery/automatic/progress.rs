@@ -26,14 +26,22 @@ impl Automatic {
         {
             return Ok(true);
         }
-        let recorded =
-            catalog.with_journal(|journal| journal.read_nodes(losses.nodes.keys())).await?;
-        let is_recorded = |(id, node): (&Uuid, &NodeStatus)| {
-            recorded.get(id).is_some_and(|recorded| recorded.started == node.started)
-        };
         // The nodes of a loss that was only presumed have no new start time.
-        let is_restart = recorded.values().any(|node| node.started >= losses.at);
-        Ok(is_restart && losses.nodes.iter().all(is_recorded))
+        let Some(restarted) = losses.nodes.iter().find(|(_, node)| node.started >= losses.at)
+        else {
+            return Ok(false);
+        };
+        // Until a client has finished, one read gives the answer for a cluster of any size.
+        for nodes in [&BTreeMap::from([(*restarted.0, *restarted.1)]), &losses.nodes] {
+            let recorded = catalog.with_journal(|journal| journal.read_nodes(nodes.keys())).await?;
+            let is_recorded = |(id, node): (&Uuid, &NodeStatus)| {
+                recorded.get(id).is_some_and(|recorded| recorded.started == node.started)
+            };
+            if !nodes.iter().all(is_recorded) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// Records the nodes whose entries differ from the `saved` ones. S25: a client that finds them
@@ -55,8 +63,12 @@ impl Automatic {
     }
 
     /// Records that the skip or the stop of one sequence is on disk.
-    pub(super) async fn save_skip(&self, name: SequenceName, losses: &Losses) -> Result<(), Error> {
+    pub(super) async fn save_skip(
+        &self,
+        name: &SequenceName,
+        losses: &Losses,
+    ) -> Result<(), Error> {
         let entry = Entry { time: losses.time_of_skip(), ..Entry::default() };
-        self.catalog(0).with_journal(|journal| journal.write(Kind::Skip, &name, entry)).await
+        self.catalog(0).with_journal(|journal| journal.write(Kind::Skip, name, entry)).await
     }
 }

@@ -24,7 +24,11 @@ impl Automatic {
         let catalog = self.catalog(losses.time_of_skip()).on_fresh_handle();
         // With less evidence, a skip is still safer than none.
         let options = RecoveryOptions::default().ignore_unreadable(true).own_watermarks(true);
-        let mut plan = catalog.plan_recovery(name, &options.clone().complete(true)).await?;
+        let mut plan = match catalog.plan_recovery(name, &options.clone().complete(true)).await {
+            // A caller can ask for any name.
+            Err(Error::IsKey { .. }) => return Ok(Outcome::Ignored),
+            plan => plan?,
+        };
         // S25: read this after the row, which a client that has finished may have moved again.
         let is_synced = self.was_recovered_elsewhere(name, losses).await?;
         if is_synced && plan.action != Action::Keep {
@@ -35,9 +39,10 @@ impl Automatic {
             return Ok(Outcome::Ignored);
         }
         // Keys and missing rows stop if a watermark shows a loss.
-        let Some(row) = plan.evidence.row.filter(|row| !row.is_per_key()) else {
+        let Some(row) = plan.evidence.row else { return Ok(Outcome::Missing) };
+        if row.is_per_key() {
             return Ok(Outcome::Ignored);
-        };
+        }
         let last_skip = Tag::of(row.timestamp.node).recovery_time();
         let is_skipped = is_synced || last_skip.is_some_and(|time| losses.is_covered_by(time));
         let margin = if is_skipped { 0 } else { margin(&catalog, &plan).await? };

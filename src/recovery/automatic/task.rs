@@ -55,7 +55,7 @@ async fn run(store: StoreHandle, entropy: Arc<dyn Entropy>) {
         store.recoveries().set_enabled(method.is_some());
         let recover = async {
             let Some(method) = method else { return pending().await };
-            let recovery = Automatic { store: store.clone(), entropy: entropy.clone(), method };
+            let recovery = Automatic::new(store.clone(), entropy.clone(), method);
             if method == Method::Claims {
                 join(recovery.catalog(0).keep_reconciled(), recovery.work()).await;
             } else {
