@@ -160,7 +160,8 @@ impl Catalog {
             Err(Error::DefinitionMismatch { sequence, expected: definition, found })
         });
         let is_new = create.await?;
-        self.cover(self.enter().await.map_err(Error::after_change)?, &name).await.map(|()| is_new)
+        let entered = self.enter_for(Some(&name)).await.map_err(Error::after_change)?;
+        self.cover(entered, &name).await.map(|()| is_new)
     }
 
     /// Returns the state of a sequence, even a dropped one, after comparing its row with its

@@ -14,7 +14,7 @@ use super::block_size::{
 };
 use super::generator::{Generator, Policy};
 use super::reserve::Reserve;
-use super::supervisor::{Successor, Supervisor, recovering};
+use super::supervisor::{Successor, Supervisor, prioritize, recovering};
 use crate::catalog::Catalog;
 use crate::error::{Error, invalid};
 use crate::handle::StoreHandle;
@@ -109,6 +109,7 @@ impl SequenceBuilder {
         supervisor.check_open(name)?;
         let (state, _) = self.store.track(name);
         open.await.map_err(|error| {
+            prioritize(&self.store, name, &error);
             error.stop().and_then(|stop| recovering(&self.store, &state, stop)).unwrap_or(error)
         })
     }
@@ -262,7 +263,7 @@ impl SequenceBuilder {
         // S25: until a skip is done, the row may be behind its watermarks.
         let catalog = Catalog { entropy: self.entropy.clone(), ..Catalog::new(&self.store) };
         let catalog = catalog.timeout(self.timeout);
-        let entered = catalog.enter().await?;
+        let entered = catalog.enter_for(self.name.as_ref().ok()).await?;
         self.store.guard().warn_if_unprotected();
         let deadline = entered.map_or(deadline, |(_, delay)| deadline + delay);
         let generator = runtime::detached(location, deadline, self.clone().start(deadline)).await?;

@@ -333,7 +333,7 @@ impl Sequence {
     pub fn state(&self) -> State {
         let generator = self.current();
         if let Err(cause) = generator.protocol.check_stop() {
-            return match generator.classify(cause.clone().into()) {
+            return match generator.explain(cause.clone().into()) {
                 Error::Recovering { .. } => State::Recovering,
                 Error::Stopped(cause) => State::Stopped { cause },
                 _ => State::Stopped { cause },

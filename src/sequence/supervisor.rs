@@ -177,8 +177,14 @@ impl Generator {
         }
     }
 
-    /// Replaces a stop that will end without an operator with a retryable error.
+    /// Like [`explain`](Self::explain), for the error of a caller who needs IDs.
     pub(super) fn classify(&self, error: Error) -> Error {
+        prioritize(&self.protocol.handle, self.protocol.root().name(), &error);
+        self.explain(error)
+    }
+
+    /// Replaces a stop that will end without an operator with a retryable error.
+    pub(super) fn explain(&self, error: Error) -> Error {
         let Some(stop) = error.stop().filter(|_| self.policy.supervisor.is_some()) else {
             return error;
         };
@@ -187,6 +193,13 @@ impl Generator {
             return refusal;
         }
         recovering(&self.protocol.handle, &self.protocol.root().state, stop).unwrap_or(error)
+    }
+}
+
+/// Has a sequence recovered before the others, if a caller's `error` is a stop.
+pub(super) fn prioritize(store: &StoreHandle, name: &SequenceName, error: &Error) {
+    if error.stop().is_some() {
+        store.guard().want(name);
     }
 }
 

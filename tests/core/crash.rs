@@ -33,6 +33,7 @@ struct Site {
     polls: AtomicI64,
     syncs_every_write: AtomicBool,
     is_proxy: AtomicBool,
+    is_slow: AtomicBool,
     restarts_on_read: AtomicBool,
     restarts_on_write: AtomicBool,
 }
@@ -67,6 +68,17 @@ struct Node(Arc<Site>);
 impl Interceptor for Node {
     fn inner(&self) -> &dyn Store {
         &self.0.rows
+    }
+
+    async fn read(
+        &self,
+        name: &SequenceName,
+        deadline: Instant,
+    ) -> Result<Option<Row>, StoreError> {
+        if self.0.is_slow.load(Relaxed) {
+            sleep(Duration::from_millis(200)).await;
+        }
+        self.0.rows.read(name, deadline).await
     }
 
     fn watermarks(&self) -> Option<Arc<dyn WatermarkStore>> {
@@ -513,4 +525,109 @@ async fn an_unprotected_handle_warns_once_if_its_cluster_can_lose_writes() {
         }
         assert_eq!(log.text().matches("can lose writes").count(), expected, "{}", log.text());
     }
+}
+
+/// Opens `count` sequences, each of which issues ID 1. Returns them with their rows before that.
+async fn open_many(site: &Site, store: &StoreHandle, count: usize) -> Vec<(Sequence, Row)> {
+    let mut opened = Vec::new();
+    for number in 0..count {
+        let open = Sequence::open(store, format!("s{number}")).timeout(10 * MINUTE);
+        let sequence = open.create_if_missing(Definition::default()).await.unwrap();
+        let old = site.rows.read(sequence.name(), Instant::now() + MINUTE).await.unwrap().unwrap();
+        sequence.reserve(1).await.unwrap();
+        opened.push((sequence, old));
+    }
+    opened
+}
+
+/// Loses the reservations of `opened`, and makes every later read of a row take time.
+fn crash(site: &Site, opened: &[(Sequence, Row)]) {
+    for (sequence, old) in opened {
+        site.rows.tamper(sequence.name(), Some(*old));
+    }
+    site.restart();
+    site.is_slow.store(true, Relaxed);
+}
+
+/// Compares a caller's wait in a store with few sequences to that in one with many.
+async fn assert_wait_does_not_grow(wait: impl AsyncFn(usize) -> Duration) {
+    let (few, many) = (wait(4).await, wait(200).await);
+    assert!(many < few + Duration::from_secs(6), "{few:?} with few, {many:?} with many");
+}
+
+/// Returns how long four callers of a running client wait after a crash.
+async fn wait_of_callers(options: WatermarkOptions, count: usize) -> Duration {
+    let site = Arc::default();
+    let store = connect(&site).with_watermarks(options);
+    let follower = tokio::spawn(Follower::new(&store).await.auto_recover().run());
+    let opened = open_many(&site, &store, count).await;
+    crash(&site, &opened);
+    // The recovery of all sequences is under way when the callers arrive.
+    sleep(Duration::from_secs(3)).await;
+    let began = Instant::now();
+    let calls = opened.iter().step_by(count / 4).map(async |(sequence, _)| {
+        let mut reserved = sequence.reserve(1).await;
+        while reserved.is_err() && began.elapsed() < 10 * MINUTE {
+            sleep(Duration::from_millis(100)).await;
+            reserved = if sequence.can_reopen() {
+                Sequence::open(&store, sequence.name()).await.unwrap().reserve(1).await
+            } else {
+                sequence.reserve(1).await
+            };
+        }
+        assert!(reserved.unwrap().first() > 1);
+    });
+    futures::future::join_all(calls).await;
+    follower.abort();
+    began.elapsed()
+}
+
+#[tokio::test(start_paused = true)]
+async fn s25_a_caller_does_not_wait_for_other_sequences() {
+    assert_wait_does_not_grow(|count| wait_of_callers(WatermarkOptions::default(), count)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn s26_a_caller_does_not_wait_for_other_sequences() {
+    let options = || WatermarkOptions::default().independent(Arc::new(MemoryStore::new()));
+    assert_wait_does_not_grow(|count| wait_of_callers(options(), count)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn s25_a_command_does_not_wait_for_other_sequences_and_leaves_them_due() {
+    assert_wait_does_not_grow(async |count| {
+        let site = undeclared().await;
+        let opened = open_many(&site, &connect(&site), count).await;
+        Catalog::new(&connect(&site)).declare(SKIP).await.unwrap();
+        crash(&site, &opened);
+        drop(opened);
+        let mut longest = Duration::ZERO;
+        // Each sequence skips exactly once, whichever command gets to it.
+        for (name, expected) in [("s0", 1_000_002), ("s1", 1_000_002), ("s0", 1_000_003)] {
+            let began = Instant::now();
+            let sequence = Sequence::open(&connect(&site), name).await.unwrap();
+            assert_eq!(sequence.reserve(1).await.unwrap().first(), expected);
+            longest = longest.max(began.elapsed());
+        }
+        longest
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn s25_a_request_during_the_skip_stops_neither_a_key_nor_a_new_sequence() {
+    let site = undeclared().await;
+    let catalog = Catalog::new(&connect(&site));
+    catalog.create_per_key("tickets", Definition::default()).await.unwrap();
+    let tickets = PerKeySequence::open(&connect(&site), "tickets").await.unwrap();
+    tickets.next_id("a").await.unwrap();
+    catalog.declare(Declaration::Skip { allows_keys: true }).await.unwrap();
+    drop((catalog, tickets));
+    crash(&site, &[]);
+    let (store, bounded) = (connect(&site), Definition::builder().max_value(9).build().unwrap());
+    Sequence::open(&store, "tickets:a").await.unwrap_err();
+    let new = Sequence::open(&store, "new").create_if_missing(bounded).await.unwrap();
+    assert_eq!(new.next_id().await.unwrap(), 1);
+    let stops = site.table.list_watermarks("journal/margins", Instant::now() + MINUTE).await;
+    assert_eq!(stops.unwrap(), []);
 }

@@ -91,7 +91,7 @@ impl Args {
                  earlier reservations; check its path and its volume unless this is its first use",
             );
         }
-        let client = client.after_skip()?;
+        client.wait(client.catalog().await_skip_of(&target.name))?;
         let job = Job {
             args: &self,
             target: client.wait(target.resolve(&client.catalog()))?,

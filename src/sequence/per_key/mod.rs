@@ -12,7 +12,7 @@ use tokio::time::{Instant, timeout_at};
 pub use self::builder::PerKeySequenceBuilder;
 use self::cache::Cache;
 use super::generator::{Generator, Policy};
-use super::supervisor::recovering;
+use super::supervisor::{prioritize, recovering};
 use super::{Sequence, State, Statistics};
 use crate::error::Error;
 use crate::handle::StoreHandle;
@@ -100,7 +100,10 @@ impl PerKeySequence {
     pub async fn key(&self, key: &str) -> Result<Sequence, Error> {
         let (key, parent) = (Key::new(key)?, self.parent());
         self.0.policy.supervisor.iter().try_for_each(|it| it.check_open(self.name()))?;
-        self.cached_key(&parent, &key).await.map_err(|error| self.classify(&parent, error))
+        self.cached_key(&parent, &key).await.map_err(|error| {
+            prioritize(&self.0.store, self.name(), &error);
+            self.classify(&parent, error)
+        })
     }
 
     /// For a client, replaces a stop that is being recovered with a retryable error.
