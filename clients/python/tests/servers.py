@@ -155,6 +155,12 @@ def batch(*ranges: tuple[object, object, object]) -> dict[str, object]:
     return {"ranges": members, "strict": False, "max_count": 10000}
 
 
+def state(last: int, increment: int = 1, **members: object) -> dict[str, object]:
+    definition = {"start_value": str(increment), "increment_by": str(increment), "strict": False}
+    usual = {"definition": definition, "per_key": False, "dropped": False}
+    return {"last_reserved": str(last), **usual, **members}
+
+
 def wait_until(condition: Callable[[], object]) -> None:
     deadline = time.monotonic() + PATIENT
     while not condition():

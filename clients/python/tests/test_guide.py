@@ -3,6 +3,7 @@
 import os
 import re
 import shutil
+import socket
 import sqlite3
 import subprocess
 import sys
@@ -14,7 +15,7 @@ import pytest
 import redis
 
 from guide import PAGE, TESTS, blocks, build_application
-from servers import Store, redis_server
+from servers import Scripted, Store, batch, http, redis_server, sends, state
 
 RENAME = """
 from django.db import migrations
@@ -98,6 +99,23 @@ def test_first_row(application: Application) -> None:
 
 def test_django(application: Application) -> None:
     application.python("-m", "pytest", "-p", "no:django", "--tb=short", "use_django.py")
+
+
+def test_the_django_check_during_an_outage(application: Application) -> None:
+    def respond(peer: socket.socket) -> bool:
+        if server.last_request.startswith(b"POST"):
+            return sends(http(batch((9000, 9000, 1))))(peer)
+        # Behind a load balancer, only every third request reaches the replica that knows more.
+        last = 0 if len(server.requests) % 3 else 9000
+        return sends(http(state(last, stale=True, per_key=b"invoice" in server.last_request)))(peer)
+
+    application.manage("makemigrations", "shop")
+    application.manage("migrate", "shop")
+    rows = "Order.objects.create(); Invoice.objects.create(tenant=Tenant.objects.create())"
+    application.manage("shell", "--command", rows)
+    with Scripted(respond) as server:
+        application.edit("settings.py", application.server.url, server.url)
+        application.manage("check", "--deploy", "--tag=lseq")
 
 
 def test_the_django_check_follows_renames(application: Application) -> None:

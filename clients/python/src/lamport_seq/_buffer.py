@@ -55,7 +55,8 @@ class Buffer:
                 if (value := self.take()) is not None:
                     return value
                 if not has_turn:
-                    raise unavailable(self._name, "timed out waiting for a refill")
+                    reason = self._transport.explain("timed out waiting for a refill")
+                    raise unavailable(self._name, reason)
                 if not self.is_strict:
                     return self._request_first(deadline)
             finally:

@@ -200,10 +200,13 @@ class Sequence:
             limit = batch.max_count
         return ids
 
-    def _state(self, key: Key | None = None) -> State:
-        """Reads the stored state of the sequence or of a key, without taking an ID."""
+    def _state(self, key: Key | None = None, *, stored: int | None = None) -> State:
+        """Reads the stored state of the sequence or of a key, without taking an ID.
+
+        Tries other servers while the state is stale and does not cover the ID `stored`.
+        """
         text = None if key is None else spell(key)
-        return self._client._session().transport.read(self._name, text, self._deadline())
+        return self._client._session().transport.read(self._name, text, stored, self._deadline())
 
     async def _in_thread(self, call: Callable[[float], _T]) -> _T:
         # The deadline includes any wait for a thread.

@@ -50,7 +50,10 @@ class Batch:
 
 @dataclass(frozen=True)
 class State:
-    """What the store holds for a sequence or a key."""
+    """What the store holds for a sequence or a key.
+
+    It is `stale` during an outage, when the sequence may be beyond `last_reserved`.
+    """
 
     last_reserved: int
     start: int
@@ -58,6 +61,11 @@ class State:
     strict: bool
     per_key: bool
     dropped: bool
+    stale: bool
+
+    def covers(self, value: int) -> bool:
+        """Returns whether `value` precedes every ID that has not been reserved."""
+        return (value - self.last_reserved - self.increment) * self.increment < 0
 
 
 @dataclass(frozen=True)
@@ -154,16 +162,27 @@ def parse_batch(response: Response, count: int) -> Batch:
     raise ValueError("the JSON lacks a required member")
 
 
-def parse_state(response: Response) -> State:
-    """Returns the state of a sequence or key. Raises the same errors as `parse_batch`."""
+def parse_state(response: Response, stored: int | None = None) -> State:
+    """Returns the state of a sequence or key. Raises the same errors as `parse_batch`.
+
+    A stale state that does not cover the ID `stored` proves nothing, and raises Unavailable.
+    """
     match _parse_body(response):
         case {
             "last_reserved": last,
             "definition": {"start_value": start, "increment_by": step, "strict": bool(strict)},
             "per_key": bool(per_key),
             "dropped": bool(dropped),
+            **others,
         }:
-            return State(_integer(last), _integer(start), _integer(step), strict, per_key, dropped)
+            numbers = _integer(last), _integer(start), _integer(step)
+            state = State(*numbers, strict, per_key, dropped, stale=others.get("stale") is True)
+            if state.stale and stored is not None and not state.covers(stored):
+                raise Unavailable(
+                    f"cannot check the stored ID {stored} while a database is down, because "
+                    f"this server knows the sequence only up to {state.last_reserved}"
+                )
+            return state
     raise ValueError("the JSON lacks a required member")
 
 

@@ -19,6 +19,8 @@ _T = TypeVar("_T")
 MAX_REQUESTS = 64
 # The pause in seconds after every server has failed once more.
 _PAUSE = 0.05
+# For this many seconds, a server's reason for a failure also explains calls that time out.
+_REPORT_AGE = 60.0
 
 
 class Transport(Protocol):
@@ -27,8 +29,11 @@ class Transport(Protocol):
     def fetch(self, name: str, count: int, key: str | None, deadline: float) -> Batch:
         """Returns `count` IDs."""
 
-    def read(self, name: str, key: str | None, deadline: float) -> State:
-        """Returns the stored state of a sequence or key."""
+    def read(self, name: str, key: str | None, stored: int | None, deadline: float) -> State:
+        """Returns the stored state of a sequence or key. A stale one covers the ID `stored`."""
+
+    def explain(self, reason: str) -> str:
+        """Adds what a server has recently reported to the reason for a timeout."""
 
     def close(self) -> None:
         """Closes the idle connections."""
@@ -42,15 +47,22 @@ class HttpTransport:
         self._attempt_timeout = timeout / len(servers)
         self._preferred = randbelow(len(servers))
         self._turns = threading.Semaphore(MAX_REQUESTS)
+        self._last_report = ("", 0.0)
 
     def fetch(self, name: str, count: int, key: str | None, deadline: float) -> Batch:
         """Returns `count` IDs."""
         parse = partial(parse_batch, count=count)
         return self._call(name, "POST", target(name, count, key), parse, deadline)
 
-    def read(self, name: str, key: str | None, deadline: float) -> State:
-        """Returns the stored state of a sequence or key."""
-        return self._call(name, "GET", target(name, None, key), parse_state, deadline)
+    def read(self, name: str, key: str | None, stored: int | None, deadline: float) -> State:
+        """Returns the stored state of a sequence or key. A stale one covers the ID `stored`."""
+        parse = partial(parse_state, stored=stored)
+        return self._call(name, "GET", target(name, None, key), parse, deadline)
+
+    def explain(self, reason: str) -> str:
+        """Adds what a server has recently reported to the reason for a timeout."""
+        report, expires = self._last_report
+        return f"{reason}; {report}" if report and monotonic() < expires else reason
 
     def close(self) -> None:
         """Closes the idle connections."""
@@ -66,9 +78,10 @@ class HttpTransport:
         rollback could issue duplicates of a sequence that another has stopped.
         """
         if not self._turns.acquire(timeout=max(0.0, deadline - monotonic())):
-            raise unavailable(name, f"timed out behind {MAX_REQUESTS} other requests")
+            raise unavailable(name, self.explain(f"timed out behind {MAX_REQUESTS} other requests"))
         failures: dict[str, str] = {}
         untrusted: set[Pool] = set()
+        is_explained = False
         first = index = self._preferred
         try:
             while (now := monotonic()) < deadline:
@@ -79,7 +92,12 @@ class HttpTransport:
                 except ssl.SSLCertVerificationError as error:
                     failures[pool.server.url] = str(error)
                     untrusted.add(pool)
-                except (OSError, Unavailable) as error:
+                except Unavailable as error:
+                    failures[pool.server.url] = str(error)
+                    is_explained = True
+                    report = f"{pool.server.url} recently reported: {error}"
+                    self._last_report = (report, monotonic() + _REPORT_AGE)
+                except OSError as error:
                     failures.setdefault(pool.server.url, str(error))
                 except ValueError as error:
                     failures.setdefault(pool.server.url, f"invalid response: {error}")
@@ -95,7 +113,7 @@ class HttpTransport:
                 f"cannot verify the server's certificate ({reasons}); check that it is valid for "
                 "the host in the URL, and pass the certificate of its issuer as `ca_file`"
             )
-        raise unavailable(name, reasons or "timed out")
+        raise unavailable(name, reasons if is_explained else self.explain(reasons or "timed out"))
 
 
 def unavailable(name: str, reason: str) -> Unavailable:

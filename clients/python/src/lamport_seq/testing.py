@@ -47,8 +47,11 @@ class _Counters:
             self._last[name, key] += count
         return Batch(list(range(first, first + count)), strict=True, max_count=count)
 
-    def read(self, name: str, key: str | None, deadline: float) -> State:
+    def read(self, name: str, key: str | None, stored: int | None, deadline: float) -> State:
         raise IdError("a FakeClient stores no sequences; use it only in tests")
+
+    def explain(self, reason: str) -> str:
+        return reason
 
     def close(self) -> None:
         pass

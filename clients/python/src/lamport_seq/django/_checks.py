@@ -10,7 +10,7 @@ from django.core.exceptions import FieldError, ImproperlyConfigured
 from django.db import DatabaseError, connections, router
 from django.db.models import Max, Min, Model, QuerySet
 
-from .._errors import IdError, NotFound
+from .._errors import IdError, NotFound, Unavailable
 from .._protocol import State
 from ._declarations import COLUMNS, Column
 from ._renames import as_migrated
@@ -128,7 +128,7 @@ def _behind(column: Column, state: State, rows: "QuerySet[Model]") -> str | None
         return None
     # Read the sequence after the rows, because the application may be inserting.
     sequence = client().sequence(column.sequence)
-    unreserved = sequence._state().last_reserved + state.increment
+    unreserved = sequence._state(stored=furthest).last_reserved + state.increment
     if (furthest - unreserved) * state.increment >= 0:
         return f"it continues at {unreserved}, but the table has {furthest}"
     # A server may hold a block of IDs that are in the table. Only taking one can show that.
@@ -147,8 +147,12 @@ def _key_behind(column: Column, state: State, rows: "QuerySet[Model]") -> str | 
         if key is None or furthest is None:
             continue
         try:
-            unreserved = sequence._state(key).last_reserved + state.increment
+            unreserved = sequence._state(key, stored=furthest).last_reserved + state.increment
         except NotFound:
+            if state.stale:
+                raise Unavailable(
+                    f"the key {str(key)!r} cannot be read while a database is down; try again"
+                ) from None
             unreserved = state.start
         if (furthest - unreserved) * state.increment >= 0:
             return f"the key {str(key)!r} continues at {unreserved}, but the table has {furthest}"

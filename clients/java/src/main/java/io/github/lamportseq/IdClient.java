@@ -46,9 +46,11 @@ public interface IdClient extends AutoCloseable {
      *
      * @param name the name given to {@code lseq create}
      * @param storedIds IDs that are in use, such as the table's smallest and largest
-     * @return the last reserved ID, or nothing from an implementation that cannot check
+     * @return the last reserved ID that the server knows, or nothing from an implementation that
+     *     cannot check
      * @throws IdException if the sequence is missing, dropped, stopped, per-key or behind a stored
-     *     ID, or if no server answers
+     *     ID, or if no server answers. While a database is down, a stored ID beyond what every
+     *     server knows causes {@link IdException.Unavailable}.
      */
     default OptionalLong check(String name, long... storedIds) {
         return OptionalLong.empty();

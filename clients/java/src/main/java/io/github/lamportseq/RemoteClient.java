@@ -66,9 +66,7 @@ final class RemoteClient implements IdClient, BufferedSequence.Scheduler {
 
     @Override
     public OptionalLong check(String name, long... storedIds) {
-        Position position = servers.position(name, deadline());
-        position.check(name, storedIds);
-        return OptionalLong.of(position.lastReserved());
+        return OptionalLong.of(servers.check(name, storedIds, deadline()));
     }
 
     @Override

@@ -17,8 +17,22 @@ import java.util.concurrent.TimeUnit;
 /** Sends the requests of the HTTP API, and fails over between servers. */
 final class Servers {
     private interface Parser<T> {
-        T parse(Response response) throws ProtocolException;
+        T parse(Response response) throws IOException;
     }
+
+    /** A server's own reason why it cannot complete a call now, although another server may. */
+    static final class Outage extends IOException {
+        private static final long serialVersionUID = 1;
+
+        Outage(String reason) {
+            super(reason);
+        }
+    }
+
+    private record Report(String text, Deadline expiry) {}
+
+    /** For this long, a server's reason for a failure also explains calls that time out. */
+    private static final Duration REPORT_AGE = Duration.ofMinutes(1);
 
     /** The pause after every server has failed once more. */
     private static final long PAUSE_NANOS = Duration.ofMillis(50).toNanos();
@@ -30,6 +44,8 @@ final class Servers {
 
     /** The index of the server to try first. It starts at random, to spread clients evenly. */
     private volatile int preferred;
+
+    private volatile Report lastReport;
 
     Servers(Settings settings, BufferedSequence.Scheduler scheduler) {
         pools = settings.servers().stream().map(url -> new Pool(url, settings, scheduler)).toList();
@@ -51,9 +67,14 @@ final class Servers {
         });
     }
 
-    Position position(String name, Deadline deadline) {
-        return call("GET", "/v1/sequences/" + encode(name), "described `" + name + "`", deadline,
-                response -> Position.parse(response.body()));
+    /** Returns the last reserved ID from the first server that can check {@code storedIds}. */
+    long check(String name, long[] storedIds, Deadline deadline) {
+        String path = "/v1/sequences/" + encode(name);
+        return call("GET", path, "described `" + name + "`", deadline, response -> {
+            Position position = Position.parse(response.body());
+            position.check(name, storedIds);
+            return position.lastReserved();
+        });
     }
 
     void ping(Deadline deadline) {
@@ -84,7 +105,13 @@ final class Servers {
                 } catch (IOException failure) {
                     // Behind a load balancer, these connections may lead to the same failed server.
                     pool.closeIdle();
-                    failures.putIfAbsent(pool, failure);
+                    if (failure instanceof Outage) {
+                        failures.put(pool, failure);
+                        String text = pool + " recently reported: " + failure.getMessage();
+                        lastReport = new Report(text, Deadline.after(REPORT_AGE));
+                    } else {
+                        failures.putIfAbsent(pool, failure);
+                    }
                     preferred = (server + 1) % pools.size();
                 }
                 if ((attempt + 1) % pools.size() == 0) {
@@ -101,8 +128,14 @@ final class Servers {
         } catch (InterruptedException interrupted) {
             throw interrupted();
         }
+        boolean explained = failures.values().stream().anyMatch(Outage.class::isInstance);
         throw new IdException.Unavailable("no server " + goal + " in time" + describe(failures)
-                + "; check the servers, then try again");
+                + (explained ? "" : recentReport()) + "; check the servers, then try again");
+    }
+
+    private String recentReport() {
+        Report report = lastReport;
+        return report != null && report.expiry().nanosLeft() > 0 ? " (" + report.text() + ")" : "";
     }
 
     /** Restores the thread's interrupt status, and returns the exception for its caller. */
@@ -137,7 +170,7 @@ final class Servers {
                 case 500 -> kind.equals("refused")
                         ? new IdException(message)
                         : new IdException.Stopped(message);
-                default -> throw new IOException(detail);
+                default -> throw new Outage(detail);
             };
         }
         throw new ProtocolException(

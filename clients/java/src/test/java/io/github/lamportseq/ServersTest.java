@@ -148,6 +148,56 @@ class ServersTest {
         }
     }
 
+    private static String position(long last, int increment, boolean stale) {
+        return response(200, JSON, """
+                {"last_reserved": "%d", "definition": {"increment_by": "%d"},
+                 "dropped": false, "per_key": false, "stale": %b}
+                """.formatted(last, increment, stale));
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {1, -1})
+    void aStalePositionCountsOnlyIfItCoversTheStoredIds(int sign) throws IOException {
+        var responses = List.of(
+                position(100 * sign, sign, true),
+                position(100 * sign, sign, true),
+                position(200 * sign, sign, true),
+                position(200 * sign, sign, true),
+                position(200 * sign, sign, false)).iterator();
+        try (var one = new StubServer(responses::next);
+                var two = new StubServer(responses::next);
+                var ids = IdClient.builder(one.url(), two.url()).timeout(PATIENT).build()) {
+            assertEquals(100 * sign, ids.check("orders", sign, 100 * sign).orElseThrow());
+            assertEquals(200 * sign, ids.check("orders", sign, 101 * sign).orElseThrow());
+            var thrown = assertThrows(IdException.class, () -> ids.check("orders", 201 * sign));
+            assertTrue(thrown.getMessage().contains("behind"), thrown.getMessage());
+            assertFalse(responses.hasNext());
+        }
+    }
+
+    @Test
+    void aTableBeyondEveryStalePositionCannotBeChecked() throws IOException {
+        try (var server = new StubServer(() -> position(100, 1, true));
+                var ids = IdClient.builder(server.url()).timeout(Duration.ofMillis(500)).build()) {
+            assertThrows(IdException.Unavailable.class, () -> ids.check("orders", 101));
+        }
+    }
+
+    @Test
+    void aRecentReasonExplainsATimeout() throws IOException {
+        String down = response(503, PROBLEM, "{\"kind\":\"unavailable\",\"detail\":\"no quorum\"}");
+        try (var server = new StubServer(List.of(TRUNCATED, down, GOOD).iterator()::next)) {
+            Settings settings = IdClient.builder(server.url()).timeout(PATIENT).settings();
+            try (var client = new RemoteClient(settings)) {
+                Servers servers = new Servers(settings, client);
+                servers.allocate("a", null, 1, Deadline.after(PATIENT));
+                var thrown = assertThrows(IdException.Unavailable.class,
+                        () -> servers.allocate("a", null, 1, Deadline.after(Duration.ZERO)));
+                assertTrue(thrown.getMessage().contains("no quorum"), thrown.getMessage());
+            }
+        }
+    }
+
     @Test
     void anInterruptEndsTheCallAndIsPreserved() throws IOException {
         Thread caller = Thread.currentThread();
