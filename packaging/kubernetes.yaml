@@ -37,6 +37,8 @@ spec:
           args:
             - serve
             - --auto-recover
+            # Keep enough IDs in memory for a database outage of this length. A restart burns them.
+            - --ahead=1h
             # For Redis or PostgreSQL clients, add --redis=0.0.0.0:7379 or --postgres=0.0.0.0:7432,
             # and add that port to the Service.
             - --http=0.0.0.0:7080

@@ -98,10 +98,48 @@ tests:
       - alertname: LseqReservationsFailing
         eval_time: 30s
         exp_alerts:
-          - exp_labels: {severity: critical, job: lseq, sequence: orders}
+          - exp_labels: {severity: critical, job: lseq}
             exp_annotations:
-              summary: A server cannot reserve IDs of orders.
+              summary: A server cannot reserve IDs for 1 of its sequences.
               description: Requests fail once its buffer is empty. Read its log, and run `lseq doctor`.
+
+  - name: an outage raises one alert, and another when 20 minutes are left
+    interval: 1m
+    input_series:
+      - {series: 'lamport_seq_degraded{job="lseq", instance="a", sequence="orders"}', values: 1x50 0}
+      - {series: 'lamport_seq_degraded{job="lseq", instance="a", sequence="users"}', values: 1x50 0}
+      - {series: 'lamport_seq_degraded{job="lseq", instance="b", sequence="orders"}', values: 1x50 0}
+      - {series: 'lamport_seq_degraded{job="lseq", instance="b", sequence="users"}', values: 1x50 0}
+      - {series: 'lamport_seq_reserve_seconds{job="lseq", instance="a", sequence="orders"}', values: 3600-60x51}
+      - {series: 'lamport_seq_reserve_seconds{job="lseq", instance="a", sequence="users"}', values: 3660-60x51}
+      - {series: 'lamport_seq_reserve_seconds{job="lseq", instance="b", sequence="orders"}', values: 3720-60x51}
+    alert_rule_test:
+      - alertname: LseqReservationsFailing
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: lseq}
+            exp_annotations:
+              summary: A server cannot reserve IDs for 2 of its sequences.
+              description: Requests fail once its buffer is empty. Read its log, and run `lseq doctor`.
+      - {alertname: LseqReserveLow, eval_time: 40m45s, exp_alerts: []}
+      - alertname: LseqReserveLow
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: lseq}
+            exp_annotations:
+              summary: A server runs out of IDs in 15m 0s.
+              description: Do not restart the servers. Bring back the database that their logs name.
+      - {alertname: LseqReserveLow, eval_time: 51m, exp_alerts: []}
+
+  - name: a short reserve raises no alert while its server can reserve more
+    interval: 1m
+    input_series:
+      - {series: 'lamport_seq_degraded{job="lseq", instance="a", sequence="orders"}', values: 0x5}
+      - {series: 'lamport_seq_degraded{job="lseq", instance="b", sequence="orders"}', values: 1x5}
+      - {series: 'lamport_seq_reserve_seconds{job="lseq", instance="a", sequence="orders"}', values: 60x5}
+      - {series: 'lamport_seq_reserve_seconds{job="lseq", instance="b", sequence="orders"}', values: 3600x5}
+    alert_rule_test:
+      - {alertname: LseqReserveLow, eval_time: 5m, exp_alerts: []}
 
   - name: a sequence is nearly full
     interval: 1m

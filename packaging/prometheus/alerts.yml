@@ -20,13 +20,25 @@ groups:
           description: Check the servers' logs, and that Prometheus can scrape them.
 
       - alert: LseqReservationsFailing
-        expr: max without (instance) (lamport_seq_degraded) == 1
+        # An outage affects every sequence, so one alert counts them.
+        expr: count without (sequence) (max without (instance) (lamport_seq_degraded) == 1)
         # Half of the default `--ahead`, so that the alert fires before the buffers are empty.
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "A server cannot reserve IDs of {{ $labels.sequence }}."
+          summary: "A server cannot reserve IDs for {{ $value }} of its sequences."
           description: Requests fail once its buffer is empty. Read its log, and run `lseq doctor`.
+
+      - alert: LseqReserveLow
+        # A small sequence can have a short reserve on a healthy server.
+        expr: >-
+          min without (instance, sequence)
+          (lamport_seq_reserve_seconds < 20 * 60 and lamport_seq_degraded == 1)
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "A server runs out of IDs in {{ $value | humanizeDuration }}."
+          description: Do not restart the servers. Bring back the database that their logs name.
 
       - alert: LseqSequenceRecovered
         # The second part covers a recovery before the first scrape of the sequence.
