@@ -99,6 +99,12 @@ fn every_deployment_recovers_automatically() {
 }
 
 #[test]
+fn production_deployments_keep_a_reserve_of_an_hour() {
+    assert_eq!(values(CONFIGURATION, "ahead = "), [r#""1h""#]);
+    assert!(arguments(KUBERNETES).contains(&"--ahead=1h"));
+}
+
+#[test]
 fn dockerfile_exposes_the_default_ports() {
     assert_eq!(values(IMAGE, "EXPOSE"), [PORTS.join(" ")]);
     assert_eq!(values(IMAGE, "ENTRYPOINT"), ["[\"lseq\"]"]);
