@@ -41,6 +41,9 @@ pub(crate) enum Check {
 pub(crate) enum Bench {
     /// Measure the time per buffered ID in Rust
     HotPath(Arguments),
+    /// Count failed requests and repeated IDs while databases fail
+    /// (LSEQ outage|nextval|scale|change); requires `cluster up --stock --backend maven`
+    Availability(Arguments),
     /// Measure the Java client (LSEQ cost|compare|wait|outage|balancers)
     Java(Arguments),
     /// Measure the Python client (bench|compare LSEQ)
@@ -91,6 +94,7 @@ impl Bench {
             Self::HotPath(given) => {
                 (cargo::command(&["bench", "-p", "lamport-seq-bench", "--bench=hot_path"]), given)
             }
+            Self::Availability(given) => (script("xtask/availability/run"), given),
             Self::Java(given) => (script("clients/java/bench/run"), given),
             Self::Python(given) => (script("clients/python/tools/run"), given),
             Self::Redis(given) => (python("xtask/redis-bench/versus_redis.py"), given),
