@@ -19,14 +19,6 @@ pub(super) struct RecordSearch<'a> {
     pub(super) deadline: Instant,
 }
 
-impl RecordPage {
-    /// Selects the furthest records of a day, by reading against the sequence's direction.
-    pub(super) fn furthest(day: u32, definition: Definition, limit: u32) -> Self {
-        let is_rising = definition.increment_by() < 0;
-        Self { day, from: if is_rising { i64::MIN } else { i64::MAX }, is_rising, limit }
-    }
-}
-
 impl RecordSearch<'_> {
     /// Searches every day, because the latest record is not the furthest after a loss.
     pub(super) async fn furthest(&self) -> Result<Option<Record>, StoreError> {

@@ -14,6 +14,7 @@ use super::block_size::{BURST_WINDOW, Fixed, REMAINING_DIVISOR, ceil_to_u64, per
 use super::generator::Generator;
 use crate::evidence::MARGIN_IDS;
 use crate::runtime::lock;
+use crate::store::{RecordKind, RecordPage, day};
 
 /// How often the buffer is compared with the demand.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -24,6 +25,8 @@ const MIN_RATE: f64 = 1.0;
 const BURN_PERIOD: Duration = Duration::from_secs(100 * 24 * 3600);
 /// Twice the time for which a default Cassandra node can lose an acknowledged write.
 const LOSS_WINDOW: Duration = Duration::from_secs(30);
+/// How many reservation records show the load on other servers.
+const RECENT_RECORDS: u32 = 50;
 
 /// The reserve of one generator.
 #[derive(Debug)]
@@ -42,6 +45,9 @@ struct State {
     /// The start of the previous and the current window, and the total issued at those times.
     windows: [(Instant, u64); 2],
     ids_per_second: f64,
+    /// The largest block that any client has buffered recently, and the row's value at that search.
+    largest_block: u64,
+    searched: Option<i64>,
     /// When the last block was added.
     added: Option<Instant>,
     /// The IDs that writes with an unknown outcome may have burned.
@@ -51,8 +57,14 @@ struct State {
 impl Reserve {
     pub(super) fn new(lasts: Duration, sizes: RangeInclusive<u64>) -> Self {
         let opened = Instant::now();
-        let state =
-            State { windows: [(opened, 0); 2], ids_per_second: 0.0, added: None, in_doubt: 0 };
+        let state = State {
+            windows: [(opened, 0); 2],
+            ids_per_second: 0.0,
+            largest_block: 0,
+            searched: None,
+            added: None,
+            in_doubt: 0,
+        };
         Self { lasts, sizes, opened, state: Mutex::new(state), task: Arc::default() }
     }
 
@@ -90,7 +102,10 @@ impl Reserve {
     fn next_block(&self, generator: &Generator) -> u64 {
         let statistics = generator.statistics();
         self.measure(statistics.given);
-        let needed = ceil_to_u64(self.rate() * self.lasts.as_secs_f64()).max(*self.sizes.start());
+        let needed = ceil_to_u64(self.rate() * self.lasts.as_secs_f64());
+        // Another server's load may move here at any time. Half of its block lasts for a quarter of
+        // the time, and is too little for two idle servers to make each other's reserves grow.
+        let needed = needed.max(lock(&self.state).largest_block / 2).max(*self.sizes.start());
         let limit = self.limit(generator.remaining(), statistics.burned);
         if statistics.buffered >= needed.min(limit / 2) {
             return 0;
@@ -125,10 +140,23 @@ impl Generator {
 
     /// Adds a block if the reserve is low, unless other reserves keep the store busy until `end`.
     async fn fill_reserve(&self, end: Instant) -> Option<()> {
-        let reserve = self.reserve.as_ref().filter(|reserve| reserve.next_block(self) > 0)?;
+        let reserve = self.reserve.as_ref()?;
+        let value = self.protocol.state.furthest_row().map(|row| row.timestamp.value);
+        let has_moved = lock(&reserve.state).searched != value;
+        if reserve.next_block(self) == 0 && !has_moved {
+            return None;
+        }
         let is_in_use = lock(&reserve.state).ids_per_second > 0.0;
         let slot = self.protocol.handle.background_slots(is_in_use).acquire();
         let _slot = timeout_at(end, slot).await.ok()?;
+        if has_moved {
+            let largest = self.largest_recent_block(reserve.lasts).await;
+            let state = &mut *lock(&reserve.state);
+            (state.largest_block, state.searched) = (largest.unwrap_or(0), value);
+        }
+        if reserve.next_block(self) == 0 {
+            return None;
+        }
         let deadline = Instant::now() + self.policy.timeout;
         let permit = self.in_flight.acquire(deadline).await?;
         // The reservation that held the permit may have added enough.
@@ -140,6 +168,22 @@ impl Generator {
         state.added = Some(Instant::now());
         state.in_doubt = state.in_doubt.saturating_add(ids.saturating_mul(unknown() - before));
         Some(())
+    }
+
+    /// Searches the latest reservation records within `period` for the largest buffered block.
+    async fn largest_recent_block(&self, period: Duration) -> Option<u64> {
+        let (records, definition) = (self.protocol.store.records()?, self.known_row().definition());
+        let now = self.protocol.handle.clock().time_of_day();
+        let (since, mut found) = (now.saturating_sub(period), Vec::new());
+        for day in day(since)..=day(now) {
+            let page = RecordPage::furthest(day, definition, RECENT_RECORDS);
+            let deadline = Instant::now() + self.policy.timeout;
+            found.extend(records.read_records(self.protocol.name(), page, deadline).await.ok()?);
+        }
+        // A range that went to one caller says nothing about the load.
+        found.retain(|it| it.kind == RecordKind::Reserved && it.given != it.last && it.at >= since);
+        let step = definition.increment_by().unsigned_abs();
+        found.iter().map(|it| it.last.abs_diff(it.first) / step).max()
     }
 }
 

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::{Row, StoreFuture, Swapped};
-use crate::values::{LamportTimestamp, SequenceName};
+use crate::values::{Definition, LamportTimestamp, SequenceName};
 
 /// A generator's report of what happened to a range of IDs.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -102,6 +102,14 @@ pub struct RecordPage {
     pub is_rising: bool,
     /// The maximum number of records.
     pub limit: u32,
+}
+
+impl RecordPage {
+    /// Selects the furthest records of a day, by reading against the sequence's direction.
+    pub(crate) fn furthest(day: u32, definition: Definition, limit: u32) -> Self {
+        let is_rising = definition.increment_by() < 0;
+        Self { day, from: if is_rising { i64::MIN } else { i64::MAX }, is_rising, limit }
+    }
 }
 
 /// The reservation record storage of a [`Store`](super::Store).

@@ -100,6 +100,25 @@ async fn a_call_without_a_reserve_fails_quickly_and_names_the_database() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn idle_and_restarted_servers_are_prepared_for_the_load_of_another() {
+    let store = memory();
+    let busy = open(&store, i64::MAX).await.unwrap();
+    let start = async || {
+        let client = Client::from_handle(store.fresh()).ahead(HOUR).await.unwrap();
+        client.sequence("orders").await.unwrap()
+    };
+    let standby = start().await;
+    load(&[(busy.clone(), 1000)], 60).await;
+    // This is no load.
+    open(&store, i64::MAX).await.unwrap().reserve(1 << 40).await.unwrap();
+    let restarted = start().await;
+    sleep(60 * SECOND).await;
+    for ids in [standby.buffered(), restarted.buffered()] {
+        assert!((200 * 600..busy.buffered()).contains(&ids), "{ids}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn restarts_burn_at_most_a_hundredth_of_a_sequence_per_day() {
     for max in [10, 32_767, 999_999, i32::MAX.into()] {
         for uptime in [2, 60, 864] {

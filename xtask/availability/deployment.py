@@ -45,6 +45,11 @@ class Deployment(ExitStack):
             self.lseq("init", f"--rf={min(3, len(self.nodes.hosts))}")
             done.touch()
 
+    def create(self, name: str, *options: str) -> None:
+        """Creates a sequence and takes its first ID, before which it has no reserve."""
+        self.lseq("create", name, *options)
+        self.lseq("alloc", name)
+
     def start_servers(self, *options: str) -> float:
         """Returns the seconds until both are ready."""
         for server in self.servers:

@@ -19,7 +19,7 @@ class Application:
     def __init__(self, deployment: Deployment, peak: int) -> None:
         self._deployment = deployment
         for sequence in ("idle", "slow", "busy", "peak", "strict --strict"):
-            deployment.lseq("create", *sequence.split())
+            deployment.create(*sequence.split())
         self.client = deployment.client()
         self.idle = Load("idle", 0, lambda: self.take("idle"))
         self.busy = Load("busy", 20, self._take_ten)

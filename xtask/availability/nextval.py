@@ -48,7 +48,7 @@ class Pool:
 def compare(deployment: Deployment, options: Namespace) -> None:
     postgres = deployment.postgres
     postgres.query("CREATE SEQUENCE native")
-    deployment.lseq("create", "buffered")
+    deployment.create("buffered")
     deployment.lseq("create", "strict", "--strict")
     deployment.start_servers()
     deployment.wait_for_reserves(["buffered"])

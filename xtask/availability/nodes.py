@@ -76,12 +76,12 @@ class Nodes:
         rows = _query(self.hosts[0], f"SELECT name FROM {keyspace}.counters", "ALL")
         return {name for (name,) in rows}
 
-    def copy_sequence(self, keyspace: str, unused: str, names: list[str]) -> None:
+    def copy_sequence(self, keyspace: str, model: str, names: list[str]) -> None:
         """Creates sequences with plain writes, which is fast but safe only while no client runs."""
         identities = [{"name": name, "created": str(uuid4())} for name in names]
         with _session(self.hosts[0], "ALL") as session:
             for table in (f"{keyspace}.sequences", f"{keyspace}.counters"):
-                [(row,)] = session.execute(f"SELECT JSON * FROM {table} WHERE name = %s", [unused])
+                [(row,)] = session.execute(f"SELECT JSON * FROM {table} WHERE name = %s", [model])
                 insert = session.prepare(f"INSERT INTO {table} JSON ? DEFAULT UNSET")
                 cells = {key: value for key, value in json.loads(row).items() if value is not None}
                 copies = [[json.dumps(cells | identity)] for identity in identities]

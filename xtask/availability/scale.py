@@ -58,8 +58,10 @@ def _create(deployment: Deployment, strict: list[str], buffered: list[str]) -> N
         raise Failure("the store has more sequences than requested; use another --directory")
     for names, options in ((strict, ["--strict"]), (buffered, [])):
         if missing := [name for name in names if name not in existing]:
-            deployment.lseq("create", missing[0], *options)
+            deployment.create(missing[0], *options)
             nodes.copy_sequence(keyspace, missing[0], missing[1:])
+    # This gives the copies their watermarks.
+    deployment.lseq("init")
     note("the sequences exist")
 
 
