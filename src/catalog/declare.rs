@@ -3,6 +3,7 @@
 use super::{Catalog, PAGE_SIZE};
 use crate::error::Error;
 use crate::evidence::{DECLARATION_LIFETIME, Declaration};
+use crate::store::Listed;
 
 impl Catalog {
     /// Makes every client of the store obey `declaration`, and returns whether that is a change.
@@ -24,19 +25,23 @@ impl Catalog {
         }
         // S24: a crash must not lose the declaration, or the first record of the nodes.
         if let Some((ticket, _)) = self.enter().await.map_err(Error::after_change)? {
-            let mut names = Vec::new();
-            loop {
-                let page =
-                    self.list_rows(names.last(), PAGE_SIZE).await.map_err(Error::after_change)?;
-                if page.is_empty() {
-                    break;
-                }
-                names.extend(page.into_iter().map(|listed| listed.name));
-            }
+            let rows = self.all_rows().await.map_err(Error::after_change)?;
+            let names = rows.into_iter().map(|listed| listed.name).collect::<Vec<_>>();
             // A crash before the ticket was taken may have lost the declaration.
             self.retry(|until| Box::pin(locations.declare(declaration, random, until))).await?;
             self.await_disk(ticket, names).await.map_err(Error::after_change)?;
         }
         Ok(is_new)
+    }
+
+    pub(crate) async fn all_rows(&self) -> Result<Vec<Listed>, Error> {
+        let mut rows = Vec::<Listed>::new();
+        loop {
+            let page = self.list_rows(rows.last().map(|it| &it.name), PAGE_SIZE).await?;
+            if page.is_empty() {
+                return Ok(rows);
+            }
+            rows.extend(page);
+        }
     }
 }

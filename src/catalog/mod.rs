@@ -115,8 +115,8 @@ impl Catalog {
 
     /// Creates a sequence.
     ///
-    /// This takes two conditional writes, and reads that need every replica. It also reads and
-    /// raises the durable watermarks.
+    /// This takes two conditional writes, and reads that need every replica unless the store has
+    /// declared an independent store. It also reads and raises the durable watermarks.
     ///
     /// # Errors
     ///

@@ -40,6 +40,8 @@ pub(super) struct Declared {
     began: Option<Instant>,
     /// When the latest successful check began, and whether that was for a reservation.
     passed: Option<(Instant, bool)>,
+    /// The tag that was declared at that check, or nil if there was none.
+    accepted: Option<Uuid>,
 }
 
 impl Declared {
@@ -56,6 +58,19 @@ impl Declared {
         is_due
     }
 
+    /// Ends a check with `error`. If only a later declaration has made the settings wrong, callers
+    /// may retry, because a restarted client can serve them.
+    fn fail(&mut self, error: StoreError, required: Option<Entry>) -> StoreError {
+        self.expire();
+        let is_outdated = self.accepted.zip(required).is_some_and(|(tag, it)| tag != it.tag);
+        if !is_outdated || error.is_transient() {
+            return error;
+        }
+        let message = "the store's independent store has changed since this client started";
+        StoreError::new(StoreErrorKind::NotApplied, message)
+            .with_hint("restart this client with the new LSEQ_WATERMARK_STORE")
+    }
+
     /// Makes the next request check the client's settings from the start.
     pub(super) fn expire(&mut self) {
         self.passed = None;
@@ -65,12 +80,16 @@ impl Declared {
 impl Locations {
     /// Returns the declaration as of the last [check](Self::check_settings).
     pub(crate) fn declaration(&self) -> Declaration {
-        lock(&self.declared).entry.map(Entry::to_declaration).unwrap_or_default()
+        self.assumed.or(lock(&self.declared).entry.map(Entry::to_declaration)).unwrap_or_default()
     }
 
     /// Returns whether the declared independent store was at `url`.
     pub(crate) fn is_declared_at(&self, url: &str) -> bool {
         lock(&self.declared).entry.is_some_and(|entry| entry.tag.as_u64_pair().0 == crc(url))
+    }
+
+    pub(crate) fn is_suspended(&self) -> bool {
+        lock(&self.declared).entry.is_some_and(Entry::is_suspended)
     }
 
     /// Returns whether ranges must be claimed in the independent store (S29).
@@ -86,6 +105,9 @@ impl Locations {
         journal: Journal<'_>,
         reserves: bool,
     ) -> Result<(), StoreError> {
+        if self.assumed.is_some() {
+            return Ok(());
+        }
         let (began, name) = (Instant::now(), &Kind::Protection.name());
         if !lock(&self.declared).begin_check(reserves) {
             return Ok(());
@@ -102,7 +124,7 @@ impl Locations {
         let claimed = entry.filter(|entry| entry.to_declaration() == Declaration::Independent);
         if let Some(required) = claimed.or(registration.map(|found| found.entry)) {
             let checked = self.check_registered(required, journal, reserves).await;
-            checked.inspect_err(|_| lock(&self.declared).expire())?;
+            checked.map_err(|error| lock(&self.declared).fail(error, claimed))?;
         }
         if reserves {
             // This client is protected even if it cannot write every location.
@@ -113,7 +135,11 @@ impl Locations {
                 drop(self.write_declaration(entry, journal).await);
             }
         }
-        lock(&self.declared).passed = Some((began, reserves));
+        let (mut declared, entry) = (lock(&self.declared), entry.unwrap_or_default());
+        if entry.is_suspended() {
+            return Err(declared.fail(suspended(StoreErrorKind::NotApplied), None));
+        }
+        (declared.passed, declared.accepted) = (Some((began, reserves)), Some(entry.tag));
         Ok(())
     }
 
@@ -124,13 +150,13 @@ impl Locations {
         *known
     }
 
-    async fn write_declaration(
+    pub(crate) async fn write_declaration(
         &self,
         entry: Entry,
         journal: Journal<'_>,
     ) -> Result<(), StoreError> {
         let name = &Kind::Protection.name();
-        if entry.to_declaration() == Declaration::Independent {
+        if entry.to_declaration() == Declaration::Independent && !entry.is_suspended() {
             // Release 0.1.4 reads only this entry.
             journal.write(Kind::Registration, name, entry).await?;
         }
@@ -148,6 +174,9 @@ impl Locations {
         let (declared, registered) =
             try_join(journal.read(Kind::Protection, name), journal.read(Kind::Registration, name))
                 .await?;
+        if declared.is_some_and(Entry::is_suspended) {
+            return Err(suspended(StoreErrorKind::Refused));
+        }
         let claimed = declared.filter(|entry| entry.to_declaration() == Declaration::Independent);
         let required = claimed.or(registered.filter(|entry| entry.is_open));
         let tag = match wanted {
@@ -155,7 +184,7 @@ impl Locations {
             Declaration::Skip { .. } if required.is_some() => {
                 return Err(refused(
                     "the store requires an independent store, so its protection was not changed",
-                    "to give that up, stop every client and add `--watermark-store off`",
+                    "to give that up, add `--watermark-store off`",
                 ));
             }
             Declaration::Skip { allows_keys } => Entry::skip_tag(allows_keys),
@@ -168,17 +197,14 @@ impl Locations {
         lock(&self.declared).expire();
         self.check_settings(journal, false).await?;
         if self.declaration() != wanted {
-            return Err(refused(
-                "another operator has chosen a different protection at the same time",
-                "agree on one, and run the command again",
-            ));
+            return Err(conflict());
         }
         Ok(declared.unwrap_or_default().tag != tag)
     }
 
     /// Returns the tag under which this client's independent store is to be declared. Its first half
     /// is the checksum of the URL, which tells a store that was lost from a wrong one.
-    async fn choose_tag(
+    pub(crate) async fn choose_tag(
         &self,
         required: Option<Entry>,
         random: Uuid,
@@ -208,6 +234,18 @@ impl Locations {
     }
 }
 
-pub(super) fn refused(message: impl Into<String>, hint: impl Into<String>) -> StoreError {
+pub(super) fn conflict() -> StoreError {
+    refused(
+        "another operator has chosen a different protection at the same time",
+        "agree on one, and run the command again",
+    )
+}
+
+pub(super) fn suspended(kind: StoreErrorKind) -> StoreError {
+    StoreError::new(kind, "an operator is changing the store's protection")
+        .with_hint("wait for that `init` command or, if it was interrupted, run it again")
+}
+
+pub(crate) fn refused(message: impl Into<String>, hint: impl Into<String>) -> StoreError {
     StoreError::new(StoreErrorKind::Refused, message).with_hint(hint)
 }

@@ -7,14 +7,16 @@ use tokio::time::{Instant, sleep_until};
 use uuid::Uuid;
 
 use super::Instances;
-use super::declaration::Declared;
+use super::declaration::{Declaration, Declared};
 use super::location::Location;
 use super::options::WatermarkOptions;
 use super::report::{WatermarkKind, WatermarkOrigin, WatermarkReport};
 use super::state::{KeyWatermark, WatermarkState, WriteTime};
 use crate::runtime::{self, TIMEOUT, lock};
 use crate::store::watermark::crc;
-use crate::store::{DurableWatermark, Row, Store, StoreError, StoreIdentity, Upkeep};
+use crate::store::{
+    DurableWatermark, Row, Store, StoreError, StoreIdentity, Upkeep, WatermarkStore,
+};
 use crate::values::SequenceName;
 
 /// Whether a call may be coalesced with others.
@@ -37,6 +39,7 @@ pub(crate) struct Locations {
     /// The store's identity when it was last read, with its default scope.
     identity: Mutex<Option<StoreIdentity>>,
     pub(super) declared: Mutex<Declared>,
+    pub(super) assumed: Option<Declaration>,
     last_raised: Mutex<Option<SequenceName>>,
     /// The sequences and keys with a scheduled background write.
     scheduled: Mutex<Vec<Arc<WatermarkState>>>,
@@ -47,13 +50,13 @@ impl Locations {
         let own = store.watermarks().map(|own| Location::optional(WatermarkKind::Store, own));
         let all = own.map(Arc::new).into_iter().chain(options.locations).collect();
         let (identity, declared, last_raised, scheduled) = Default::default();
-        let scope = options.scope;
-        Self { store, all, scope, identity, declared, last_raised, scheduled }
+        let (scope, assumed) = (options.scope, options.assumed);
+        Self { store, all, scope, identity, declared, assumed, last_raised, scheduled }
     }
 
     pub(crate) fn options(&self) -> WatermarkOptions {
         let locations = self.all.iter().filter(|location| !location.is_own()).cloned().collect();
-        WatermarkOptions { locations, scope: self.scope.clone() }
+        WatermarkOptions { locations, scope: self.scope.clone(), assumed: self.assumed }
     }
 
     /// Returns the store's own table.
@@ -63,6 +66,10 @@ impl Locations {
 
     pub(super) fn independent(&self) -> Option<&Location> {
         self.all.iter().map(AsRef::as_ref).find(|it| it.origin.kind == WatermarkKind::Independent)
+    }
+
+    pub(crate) fn independent_store(&self) -> Option<&dyn WatermarkStore> {
+        self.independent().map(|it| &*it.store)
     }
 
     pub(crate) fn origins(&self) -> Vec<WatermarkOrigin> {
@@ -85,7 +92,7 @@ impl Locations {
     }
 
     /// Returns the store's identity, with the scope that these locations use for it.
-    pub(super) async fn identity(&self, deadline: Instant) -> Result<StoreIdentity, StoreError> {
+    pub(crate) async fn identity(&self, deadline: Instant) -> Result<StoreIdentity, StoreError> {
         let StoreIdentity { scope, instance } = self.default_identity(deadline).await?;
         Ok(StoreIdentity { scope: self.scope.clone().unwrap_or(scope), instance })
     }

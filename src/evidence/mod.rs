@@ -19,13 +19,14 @@ mod registration;
 mod report;
 mod restarts;
 mod state;
+mod suspension;
 mod verdict;
 
 pub(crate) use self::checkpoint::MARGIN_IDS;
 pub(crate) use self::claims::CLAIM_WAIT;
 pub(crate) use self::decisions::Decisions;
-pub(crate) use self::declaration::DECLARATION_LIFETIME;
 pub use self::declaration::Declaration;
+pub(crate) use self::declaration::{DECLARATION_LIFETIME, refused};
 pub(crate) use self::guard::{Guard, MIN_RESTART, Ticket};
 pub(crate) use self::guard::{Losses, Method, TICK};
 pub(crate) use self::inspect::KeySource;

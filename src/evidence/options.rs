@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::Declaration;
 use super::location::Location;
 use super::report::WatermarkKind;
 use crate::store::WatermarkStore;
@@ -32,6 +33,7 @@ use crate::store::WatermarkStore;
 pub struct WatermarkOptions {
     pub(super) locations: Vec<Arc<Location>>,
     pub(super) scope: Option<String>,
+    pub(super) assumed: Option<Declaration>,
 }
 
 impl WatermarkOptions {
@@ -68,6 +70,11 @@ impl WatermarkOptions {
             *location = Arc::new(Location::optional(WatermarkKind::Host, location.store.clone()));
         }
         self
+    }
+
+    /// Replaces the store's declaration, for the operator who is changing it (S34).
+    pub(crate) fn assume(self, declaration: Declaration) -> Self {
+        Self { assumed: Some(declaration), ..self }
     }
 
     fn with(mut self, location: Location) -> Self {

@@ -8,23 +8,24 @@
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::declaration::refused;
+use super::declaration::{refused, suspended};
 use super::journal::{Entry, Found, Journal, Kind, name_of};
 use super::locations::Locations;
 use crate::error::Suggestion;
 use crate::runtime::lock;
-use crate::store::StoreError;
 use crate::store::watermark::crc;
+use crate::store::{StoreError, StoreErrorKind};
 
 impl Locations {
     /// Fails unless this client has the independent store and the scope of `registration`. The
     /// first client that `reserves` registers its scope.
-    pub(super) async fn check_registered(
+    pub(crate) async fn check_registered(
         &self,
         registration: Entry,
         journal: Journal<'_>,
         reserves: bool,
     ) -> Result<(), StoreError> {
+        let registration = registration.with_suspension(false);
         let name = &name_of(registration.tag);
         // Only the registered store has the entry of the scope.
         if self.check_scope(registration, journal).await? {
@@ -42,6 +43,17 @@ impl Locations {
             self.check_scope(registration, journal).await?;
         }
         Ok(())
+    }
+
+    /// Returns whether `entry` declares this client's independent store, at its present URL.
+    pub(crate) async fn holds(
+        &self,
+        entry: Entry,
+        journal: Journal<'_>,
+    ) -> Result<bool, StoreError> {
+        let url = self.independent().map(|it| crc(&it.origin.location));
+        Ok(url == Some(entry.tag.as_u64_pair().0)
+            && journal.read(Kind::Registered, &name_of(entry.tag)).await?.is_some())
     }
 
     /// Registers the independent store under `tag` with this client's scope, unless it is
@@ -73,8 +85,11 @@ impl Locations {
     /// finds no registration, because other hosts may have one that the store has lost.
     pub(crate) async fn unregister(&self, deadline: Instant) -> Result<(), StoreError> {
         let (journal, name) = (self.journal(deadline), &Kind::Registration.name());
-        let declared = journal.read(Kind::Protection, name).await?.map(Entry::to_declaration);
-        if !matches!(declared, Some(super::Declaration::Skip { .. })) {
+        let declared = journal.read(Kind::Protection, name).await?.unwrap_or_default();
+        if declared.is_suspended() {
+            return Err(suspended(StoreErrorKind::Refused));
+        }
+        if !matches!(declared.to_declaration(), super::Declaration::Skip { .. }) {
             journal.set(Kind::Protection, name, false, Uuid::nil()).await?;
         }
         journal.set(Kind::Registration, name, false, Uuid::nil()).await.map(drop)

@@ -93,10 +93,7 @@ impl Protocol {
     ) -> Result<Option<Row>, Error> {
         self.name().check_new()?;
         self.check_not_key(&mut Retry::until(deadline)).await?;
-        // S6: serial reads reach only a majority. If any replica has the sequence, it must not
-        // restart.
-        let mut retry = Retry::until(deadline);
-        if !self.retry_read(&mut retry, |p, until| p.store.confirm_absent(p.name(), until)).await? {
+        if !self.confirm_absent(deadline).await? {
             // The data may belong to a concurrent creation.
             return match self.find(deadline).await? {
                 Some(_) => Ok(None),
@@ -115,6 +112,22 @@ impl Protocol {
         }
         self.raise_watermarks(&row, deadline).await?;
         Ok(Some(row))
+    }
+
+    /// S6: serial reads reach only a majority. If any replica has the sequence, it must not restart.
+    /// Claims prevent that too (S29), so with them a replica that does not respond is left out.
+    async fn confirm_absent(&self, deadline: Instant) -> Result<bool, Error> {
+        if self.locations.claims() {
+            match self.store.confirm_absent(self.name(), creation_grace(deadline)).await {
+                Ok(is_absent) => return Ok(is_absent),
+                Err(error) if error.is_transient() => {
+                    return Ok(self.find(deadline).await?.is_none());
+                }
+                Err(_) => {}
+            }
+        }
+        let mut retry = Retry::until(deadline);
+        self.retry_read(&mut retry, |p, until| p.store.confirm_absent(p.name(), until)).await
     }
 
     /// Writes the creation record and row atomically. Returns whether this call created them, or

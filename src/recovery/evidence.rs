@@ -8,8 +8,8 @@ use super::source::{Observation, Source, Unreadable};
 use crate::catalog::Catalog;
 use crate::error::{Error, StopCause};
 use crate::evidence::{
-    Decisions, Entry, FoundWatermark, Instances, Verdict, WatermarkKind, WatermarkOrigin,
-    WatermarkReport,
+    Decisions, Declaration, Entry, FoundWatermark, Instances, Verdict, WatermarkKind,
+    WatermarkOrigin, WatermarkReport,
 };
 use crate::runtime::deadline;
 use crate::store::{Change, DurableWatermark, Record, Row};
@@ -59,6 +59,8 @@ pub struct Evidence {
     pub(super) has_saved_keys: bool,
     /// Whether the independent store has the furthest evidence of every key.
     pub(super) are_keys_independent: bool,
+    /// Whether the store declares skipping, so that its clients need no independent store (S34).
+    skips: bool,
     /// The watermarks that belong to this sequence.
     pub(super) applicable: Vec<FoundWatermark>,
 }
@@ -104,7 +106,7 @@ impl Evidence {
             let definition = self.definition.unwrap_or_default();
             self.contradictions().all(|seen| !definition.is_beyond(seen.value, timestamp.value))
         };
-        !has_all || !self.unreadable.is_empty()
+        self.skips || !has_all || !self.unreadable.is_empty()
     }
 
     /// Returns whether a rolled-back key has stopped this per-key sequence for all clients (S19).
@@ -242,6 +244,7 @@ impl Catalog {
             has_key_values: false,
             has_saved_keys: false,
             are_keys_independent: false,
+            skips: matches!(self.store.declaration(), Declaration::Skip { .. }),
             applicable,
         };
         evidence.is_per_key = evidence.shows_per_key(options);

@@ -8,6 +8,7 @@ mod claim;
 mod concern;
 mod dropped;
 mod evidence;
+mod handover;
 mod heartbeat;
 mod inventory;
 mod key_report;

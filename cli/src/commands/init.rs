@@ -38,8 +38,9 @@ const FIRST_SEQUENCE_NOTE: &str = if cfg!(feature = "migrate") {
 ///
 /// If --watermark-store names a PostgreSQL, MySQL or MariaDB database, also creates the table
 /// `lseq_watermarks` there, fills it from the store, and reports that on standard error. Clients
-/// without that database are then refused. `--watermark-store off` lifts this requirement: stop
-/// every client first, and see docs/reference/lost-writes.md.
+/// without that database are then refused. `--watermark-store off --protection skip` lifts this
+/// requirement. Clients can keep running while you add, replace or remove that database; restart
+/// them afterward, as docs/reference/lost-writes.md describes.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"Examples:
   lseq init --store sqlite:ids.db
@@ -111,7 +112,7 @@ impl Args {
         }
         #[cfg(feature = "sql")]
         if let Some(table) = table {
-            if !self.dry_run {
+            if !self.dry_run && !request.is_replacement {
                 let client = context.connect_with(settings.clone(), false)?;
                 protection::identify(&client)?;
                 table.check_allowed(&client)?;

@@ -9,6 +9,9 @@ use crate::runtime::{Clock as _, OsClock};
 use crate::store::{DurableWatermark, NodeStatus, Row, StoreIdentity};
 use crate::values::{LamportTimestamp, SequenceName};
 
+/// Marks the tag of a suspended declaration. The variant of a UUID leaves this bit clear.
+const SUSPENDED: u128 = 1 << 62;
+
 /// What an entry is about. Unless stated otherwise, it is named after a sequence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
@@ -84,11 +87,7 @@ impl Kind {
     }
 
     /// Returns the scope of these entries in a location, or `None` if it keeps none.
-    pub(in crate::evidence) fn scope(
-        self,
-        location: WatermarkKind,
-        store: &StoreIdentity,
-    ) -> Option<String> {
+    pub(crate) fn scope(self, location: WatermarkKind, store: &StoreIdentity) -> Option<String> {
         let ((prefix, place), StoreIdentity { scope, instance }) = (self.layout(), store);
         match (place, location) {
             (Place::Store, WatermarkKind::Store)
@@ -159,18 +158,28 @@ impl Entry {
     }
 
     /// Returns the tag that declares [`Declaration::Skip`].
-    pub(in crate::evidence) fn skip_tag(allows_keys: bool) -> Uuid {
+    pub(crate) fn skip_tag(allows_keys: bool) -> Uuid {
         Uuid::from_u128(1 + u128::from(allows_keys))
     }
 
     /// Returns the protection that this entry declares. Any tag but those of
     /// [`skip_tag`](Self::skip_tag) names a registration, so an unknown one refuses the client.
-    pub(in crate::evidence) fn to_declaration(self) -> Declaration {
-        match self.tag.as_u128() {
+    pub(crate) fn to_declaration(self) -> Declaration {
+        match self.tag.as_u128() & !SUSPENDED {
             _ if !self.is_open => Declaration::None,
             tag @ (1 | 2) => Declaration::Skip { allows_keys: tag == 2 },
             _ => Declaration::Independent,
         }
+    }
+
+    /// Returns whether an operator is replacing this declaration (S34).
+    pub(crate) fn is_suspended(self) -> bool {
+        self.tag.as_u128() & SUSPENDED != 0
+    }
+
+    pub(in crate::evidence) fn with_suspension(self, is_suspended: bool) -> Self {
+        let bit = if is_suspended { SUSPENDED } else { 0 };
+        Self { tag: Uuid::from_u128(self.tag.as_u128() & !SUSPENDED | bit), ..self }
     }
 
     /// Returns the time since the entry last changed.
@@ -179,7 +188,7 @@ impl Entry {
     }
 
     /// Returns the watermark that stores this entry. Its value only grows, like the entry's time.
-    pub(super) fn encode(self, kind: Kind) -> DurableWatermark {
+    pub(in crate::evidence) fn encode(self, kind: Kind) -> DurableWatermark {
         let value = match kind {
             Kind::Skip => self.time,
             _ => self.time.saturating_mul(2).saturating_add(self.is_open.into()),

@@ -69,6 +69,7 @@ impl Protection<'_> {
                 .await?
                 .is_some_and(|row| row.timestamp == new.timestamp);
         protocol.raise_at(Urgency::Claimed, new, deadline).await?;
-        Ok(is_owned)
+        // S34: an operator who replaces the independent store does not see a late claim.
+        Ok(is_owned && !self.has_new_declaration(deadline).await?)
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::checker::explore::Counterexample;
 use crate::checker::suite::{Case, Outcome, Scenario, Section};
-use crate::{claims, crash, keys, lease, moves, rollback, sequence};
+use crate::{changes, claims, crash, keys, lease, moves, rollback, sequence};
 
 /// Renders the page. Fails with the name of a case whose expected violation was not found.
 pub fn render() -> Result<String, &'static str> {
@@ -18,6 +18,8 @@ pub fn render() -> Result<String, &'static str> {
     sections(moves::SUITE.sections, &mut parts)?;
     parts.push(include_str!("claims/preface.md").to_owned());
     sections(claims::SUITE.sections, &mut parts)?;
+    parts.push(include_str!("changes/preface.md").to_owned());
+    sections(changes::SUITE.sections, &mut parts)?;
     parts.push(include_str!("lease/preface.md").to_owned());
     sections(lease::SUITE.sections, &mut parts)?;
     sections(lease::quorum::SUITE.sections, &mut parts)?;

@@ -1,7 +1,9 @@
 //! Model checking for the `lamport-seq` protocols.
 //!
-//! The [`sequence`], [`rollback`], [`keys`], [`crash`], [`moves`], [`claims`] and [`lease`] models
-//! are explored exhaustively. The [`checker`] verifies their invariants under the rules of
+//! The [`sequence`], [`rollback`], [`keys`], [`crash`], [`moves`], [`claims`], [`changes`] and
+//! [`lease`] models are explored exhaustively.
+//!
+//! The [`checker`] verifies their invariants under the rules of
 //! `docs/design.md`, then breaks each rule in turn and finds the shortest counterexample. The
 //! [`document`] module renders the counterexamples as `verification/counterexamples.md`, which also
 //! states the models' limits.
@@ -18,6 +20,7 @@
 //! | `cases` | Rule variants and their expected outcomes |
 //! | `trace` | The text of counterexamples |
 
+pub mod changes;
 pub mod checker;
 pub mod claims;
 pub mod crash;

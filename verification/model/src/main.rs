@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use clap::Parser;
 use lamport_seq_model::checker::report::{check_case, check_setup};
 use lamport_seq_model::checker::suite::{Case, Scenario, Suite};
-use lamport_seq_model::{claims, crash, document, keys, lease, moves, rollback, sequence};
+use lamport_seq_model::{changes, claims, crash, document, keys, lease, moves, rollback, sequence};
 
 /// Model-check the protocol under its rules, then with each rule broken in turn
 #[derive(Parser)]
@@ -52,7 +52,7 @@ fn main() -> ExitCode {
     } else if args.crashes {
         run(&crash::SUITE, &args)
     } else if args.claims {
-        run(&claims::SUITE, &args)
+        [run(&claims::SUITE, &args), run(&changes::SUITE, &args)].concat()
     } else if args.leases {
         [run(&lease::SUITE, &args), run(&lease::quorum::SUITE, &args)].concat()
     } else {
@@ -63,6 +63,7 @@ fn main() -> ExitCode {
             run(&crash::SUITE, &args),
             run(&moves::SUITE, &args),
             run(&claims::SUITE, &args),
+            run(&changes::SUITE, &args),
         ]
         .concat()
     };

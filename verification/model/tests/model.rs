@@ -7,7 +7,7 @@ use lamport_seq_model::checker::report::{check_case, check_setup};
 use lamport_seq_model::checker::suite::{Case, Outcome, Scenario, Suite};
 use lamport_seq_model::lease::{self, quorum};
 use lamport_seq_model::sequence::setup::Setup;
-use lamport_seq_model::{claims, crash, document, keys, moves, rollback, sequence};
+use lamport_seq_model::{changes, claims, crash, document, keys, moves, rollback, sequence};
 
 fn assert_passes((report, passed): (String, bool)) {
     assert!(passed, "{report}");
@@ -97,6 +97,11 @@ fn claim_properties_hold() {
 }
 
 #[test]
+fn change_properties_hold() {
+    assert_holds(&changes::SUITE);
+}
+
+#[test]
 fn claim_counterexamples_disappear_under_the_unmodified_rules() {
     for case in claims::SUITE.cases().filter(|case| case.rules.is_some()) {
         assert!(case.setup.exhaust(None).violations.is_empty(), "{}", case.name);
@@ -152,6 +157,7 @@ fn case_names_are_unique_and_only_known_limitations_use_unmodified_rules() {
         names(&crash::SUITE),
         names(&moves::SUITE),
         names(&claims::SUITE),
+        names(&changes::SUITE),
     ]
     .into_iter()
     .unzip();
@@ -197,6 +203,7 @@ fn the_design_links_to_every_case() {
         names(&crash::SUITE).0,
         names(&moves::SUITE).0,
         names(&claims::SUITE).0,
+        names(&changes::SUITE).0,
     ]
     .concat()
     {

@@ -1,9 +1,9 @@
 //! Declares how a store is protected against lost writes, and fills its independent store.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use lamport_seq::__private::Declaration;
-use lamport_seq::__private::settings::{Config, Independent, Settings};
+use lamport_seq::__private::settings::{Config, Independent, Settings, read_password};
 use lamport_seq::__private::text;
 use lamport_seq::Error;
 use lamport_seq::store::StoreErrorKind;
@@ -17,6 +17,9 @@ use crate::failure::Failure;
 use crate::key_report::counted;
 use crate::progress::Progress;
 
+const UNREAD: &str = "the old independent store was not read; if the store has lost writes too, \
+                      follow docs/guides/recovery.md before you restart the clients";
+
 #[derive(Debug, clap::Args)]
 pub(super) struct ProtectionArgs {
     /// How every client must deal with lost writes; see docs/guarantee.md [default: `independent`
@@ -26,6 +29,13 @@ pub(super) struct ProtectionArgs {
     /// With `--protection skip`, accept that a crash can repeat the numbers of keys
     #[arg(long, requires = "protection")]
     allow_unsafe_keys: bool,
+    /// Copy the independent store at this URL to --watermark-store, which replaces it. Pass `lost`
+    /// if the old database is permanently gone
+    #[arg(long, value_name = "URL", conflicts_with = "protection")]
+    replace_watermark_store: Option<String>,
+    /// Read the password of the old independent store from this file [default: that of the new one]
+    #[arg(long, value_name = "FILE", requires = "replace_watermark_store")]
+    old_password_file: Option<PathBuf>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -44,7 +54,8 @@ pub(super) struct Request {
     pub(super) independent: Option<Independent>,
     /// Whether the store is to need no independent store any more.
     pub(super) is_removal: bool,
-    /// The independent store that the environment or the configuration file still names in that case.
+    pub(super) is_replacement: bool,
+    /// The independent store that is removed or replaced, unless it is lost.
     former: Option<Independent>,
 }
 
@@ -64,9 +75,15 @@ impl ProtectionArgs {
         }
         let mut others = config.clone();
         others.given.remove("watermark_store");
-        let has_former = is_removal && !is_off(&others);
-        let former = has_former.then(|| Independent::new(&others).ok()?).flatten();
-        Ok(Request { wanted: self.wanted(independent.as_ref())?, independent, is_removal, former })
+        let old = self.replace_watermark_store.as_ref();
+        others.given.extend(old.map(|url| ("watermark_store", url.clone())));
+        if let Some(file) = &self.old_password_file {
+            others.given.insert("watermark_password", read_password(file, super::TIMEOUT)?);
+        }
+        let has_former = old.map_or(is_removal && !is_off(&others), |url| url != "lost");
+        let former = if has_former { Independent::new(&others)? } else { None };
+        let wanted = self.wanted(independent.as_ref())?;
+        Ok(Request { wanted, independent, is_removal, is_replacement: old.is_some(), former })
     }
 
     /// Returns the protection that the operator has chosen, if any.
@@ -75,7 +92,8 @@ impl ProtectionArgs {
             Some(Independent::Store(store)) => (false, store.file().is_some()),
             independent => (independent.is_some(), false),
         };
-        match self.protection {
+        let implied = self.replace_watermark_store.as_ref().map(|_| Protection::Independent);
+        match self.protection.or(implied) {
             Some(Protection::Skip) => {
                 Ok(Some(Declaration::Skip { allows_keys: self.allow_unsafe_keys }))
             }
@@ -102,9 +120,9 @@ pub(super) fn apply(
     settings: &Settings,
     request: Request,
 ) -> anyhow::Result<()> {
-    let Request { mut wanted, independent, is_removal, former } = request;
+    let Request { mut wanted, independent, is_removal, is_replacement, former } = request;
     if is_removal {
-        remove_independent(context, settings, former)?;
+        remove_independent(context, settings, former.clone(), wanted.unwrap_or_default())?;
     }
     if let Some(Independent::Store(file)) = &independent
         && let Some(path) = file.file()
@@ -137,6 +155,10 @@ pub(super) fn apply(
     if matches!(wanted, Declaration::Skip { .. }) {
         context.printer.note("waiting until the protection is on disk");
     }
+    let former =
+        is_replacement.then(|| connect_to_replaced(context, settings, former)).transpose()?;
+    let old = former.as_ref().map(|it| it.catalog().timeout(timeout));
+    client.wait(catalog.hand_over(old.as_ref(), wanted)).map_err(unfinished)?;
     client.wait(catalog.declare(wanted)).map_err(unfinished)?;
     if wanted == Declaration::Independent {
         let mut progress = Progress::new(context.printer, "{spinner} {human_pos} {msg}, {per_sec}");
@@ -152,6 +174,9 @@ pub(super) fn apply(
         Declaration::Skip { .. } => "every client must skip ahead after a crash",
         Declaration::None => "each client follows its own settings after lost writes",
     });
+    if is_removal || is_replacement {
+        context.printer.note("restart the clients one at a time with the new settings");
+    }
     Ok(())
 }
 
@@ -160,31 +185,61 @@ fn remove_independent(
     context: &Context,
     settings: &Settings,
     former: Option<Independent>,
+    wanted: Declaration,
 ) -> anyhow::Result<()> {
     let has_url = former.is_some();
     let client = context.connect_with(settings.clone(), false)?;
-    let repair = || {
-        let former = connect(context, settings, former)?;
-        anyhow::Ok(former.wait(former.catalog().timeout(former.timeout()).reconcile(|_| ()))?)
-    };
     let is_declared = claims(&client)?;
     // The store may have lost the declaration too, so any independent store is asked.
-    match (is_declared || has_url).then(repair) {
-        Some(Err(error)) if is_declared && has_url => {
+    let former = connect(context, settings, former).and_then(|former| {
+        let deadline = Instant::now() + former.timeout();
+        match former.wait(former.store.check_independent_store(deadline)) {
+            Err(error) if has_url && !former.store.is_suspended() => Err(error.into()),
+            _ => Ok(former),
+        }
+    });
+    let former = match &former {
+        Err(error) if is_declared => {
             let message = format!("cannot repair the store from its independent store: {error:#}");
             let hint = "it is still required; use the clients' watermark settings or, if that \
                         database is permanently lost, remove its URL from your settings";
             return Err(Failure::refused(message).hint(hint).into());
         }
-        Some(Err(_)) => context.printer.warning(
-            "the independent store was not read; if the store has lost writes since clients last \
-             ran, follow docs/guides/recovery.md before you start them",
-        ),
-        _ => {}
+        former => former.as_ref().ok().filter(|_| has_url),
+    };
+    if former.is_none() && (is_declared || has_url) {
+        context.printer.warning(UNREAD);
     }
+    let timeout = settings.timeout.unwrap_or(super::TIMEOUT);
+    let [old, new] = [former.unwrap_or(&client), &client].map(|it| it.catalog().timeout(timeout));
+    client.wait(new.hand_over(Some(&old), wanted)).map_err(unfinished)?;
     client.wait(client.store.register_independent_store(client.timeout()))?;
     context.printer.note("clients no longer need an independent store");
     Ok(())
+}
+
+fn connect_to_replaced(
+    context: &Context,
+    settings: &Settings,
+    former: Option<Independent>,
+) -> Result<Client, Failure> {
+    if former.is_none() {
+        context.printer.warning(UNREAD);
+    }
+    let client = connect(context, settings, former).and_then(|client| {
+        // Other errors concern the declaration, which the replacement checks itself.
+        let (_, mut failures) =
+            client.wait(client.store.list_watermarks(client.timeout())).unwrap_or_default();
+        failures.pop().map_or(Ok(client), |failure| Err(failure.error.into()))
+    });
+    client.map_err(|error| {
+        let message =
+            format!("cannot read the old independent store, so it was not replaced: {error:#}");
+        Failure::refused(message).hint(
+            "check its URL and --old-password-file; only if that database is permanently gone, \
+             pass `lost` instead of its URL",
+        )
+    })
 }
 
 fn connect(
@@ -201,7 +256,7 @@ fn connect(
 fn claims(client: &Client) -> anyhow::Result<bool> {
     identify(client)?;
     match client.wait(client.store.check_independent_store(Instant::now() + client.timeout())) {
-        Err(error) if error.kind() != StoreErrorKind::Refused => {
+        Err(error) if error.kind() != StoreErrorKind::Refused && !client.store.is_suspended() => {
             let message = "the store is initialized, but its protection cannot be read";
             Err(Failure::new(Exit::Unknown, message)
                 .source(error)

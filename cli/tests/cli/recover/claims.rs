@@ -6,15 +6,16 @@ use super::hosts::on;
 use super::journal::{restore_from, serve};
 use crate::env::{TestEnv, finish, ids, wait_until};
 
-const VARIABLE: &str = "LSEQ_WATERMARK_STORE";
-const URL: &str = "sqlite:independent.db";
+pub(super) const VARIABLE: &str = "LSEQ_WATERMARK_STORE";
+pub(super) const URL: &str = "sqlite:independent.db";
 const DECLARE: [&str; 2] = ["init", "--protection=independent"];
-const REQUIRED: &str = "requires an independent store";
-const EMPTY: &str = "DELETE FROM counters; DELETE FROM sequences; DELETE FROM watermarks";
+pub(super) const REQUIRED: &str = "requires an independent store";
+pub(super) const EMPTY: &str =
+    "DELETE FROM counters; DELETE FROM sequences; DELETE FROM watermarks";
 
 /// Returns a store that has issued the IDs 1 to 5 of a sequence and of a key on the host `a`. Both
 /// databases have a backup from just after the first ID.
-fn used() -> TestEnv {
+pub(super) fn used() -> TestEnv {
     let env = TestEnv::embedded().with(VARIABLE, URL);
     env.ok(&DECLARE);
     env.ok(&on("a", "alloc orders --create"));
@@ -27,13 +28,13 @@ fn used() -> TestEnv {
     env
 }
 
-fn restore(env: &TestEnv, database: &str) {
+pub(super) fn restore(env: &TestEnv, database: &str) {
     restore_from(env, &format!("{database}.old"), &format!("{database}.db"));
 }
 
 /// Asserts that a host without evidence continues after 5. Only the key has no gap.
 #[track_caller]
-fn assert_continues(env: &TestEnv) {
+pub(super) fn assert_continues(env: &TestEnv) {
     assert_eq!(env.ok(&["alloc", "orders"]), "7\n");
     assert_eq!(env.ok(&["alloc", "tickets:acme"]), "6\n");
 }
@@ -212,7 +213,8 @@ fn running_server_obeys_a_new_declaration() {
     assert_eq!(server.client().id(), 1);
     let env = env.with(VARIABLE, URL);
     env.ok(&DECLARE);
-    test_support::assert_contains!(server.client().request("INCR orders"), VARIABLE);
+    let (status, body) = server.post("/v1/sequences/orders/ids");
+    assert!(status == 503 && body.contains("restart this client"), "{status} {body}");
 }
 
 #[test]

@@ -1,6 +1,8 @@
 //! End-to-end tests of `lseq recover`.
 
 mod backups;
+#[cfg(all(unix, feature = "serve"))]
+mod changes;
 mod claims;
 mod commands;
 pub(crate) mod docs;

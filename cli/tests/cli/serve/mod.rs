@@ -106,6 +106,11 @@ impl Served {
         client.request(&format!("GET {path} HTTP/1.0\r\n"))
     }
 
+    /// Sends a POST request, and returns the status and body.
+    pub(crate) fn post(&self, path: &str) -> (u16, String) {
+        Client::connect(self.http).http(&format!("POST {path}"), "")
+    }
+
     /// Scrapes `/metrics` and returns the value of `lamport_seq_server_{name}`.
     fn metric(&self, password: &str, name: &str) -> Option<u64> {
         let (_, body) = Client::connect(self.http).http("GET /metrics", password);

@@ -11,7 +11,7 @@ mod trace;
 
 use self::model::ClaimModel;
 use self::setup::Feature::{
-    Host, Init, Key, Legacy, Move, NewTables, Reconcile, Split, Timeouts, Unconfigured,
+    Creation, Host, Init, Key, Legacy, Move, NewTables, Reconcile, Split, Timeouts, Unconfigured,
 };
 use self::setup::{Flaw, Losses, Setup};
 use crate::checker::suite::{Scenario, Suite};
@@ -21,13 +21,14 @@ use crate::checker::trace::Trace;
 pub const SUITE: Suite<Setup> =
     Suite { exhaustive: &setups(3), quick: &setups(2), sections: &cases::SECTIONS };
 
-const fn setups(ids: u8) -> [Setup; 13] {
+const fn setups(ids: u8) -> [Setup; 14] {
     [
         Setup::new(ids + 1, Losses::None, &[Key, Reconcile]),
         Setup::new(ids, Losses::Store, &[Split, Move]),
         Setup::new(ids, Losses::Store, &[Timeouts, Reconcile, Host]),
         Setup::new(ids, Losses::Store, &[NewTables, Move]),
         Setup::new(ids, Losses::Store, &[Key, NewTables, Split]),
+        Setup::new(ids, Losses::Store, &[Creation, Split]),
         Setup::new(ids, Losses::Independent, &[Split, Timeouts, Move]),
         Setup::new(ids, Losses::InTurn, &[Reconcile, Move]),
         Setup::new(ids, Losses::InTurn, &[Reconcile, Split]),

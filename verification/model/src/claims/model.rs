@@ -19,6 +19,7 @@ pub(super) enum Action {
     Move { copy: usize },
     Reconcile { copy: usize },
     Deliver { copy: usize },
+    Create { copy: usize },
     TimeOut(usize),
     Abandon(usize),
     Declare,
@@ -67,6 +68,7 @@ impl Model for ClaimModel {
             actions.extend([0, 1].map(|index| Action::Client { index, copy }));
             actions.extend(self.with(Feature::Move).then_some(Action::Move { copy }));
             actions.extend(self.with(Feature::Reconcile).then_some(Action::Reconcile { copy }));
+            actions.extend(self.with(Feature::Creation).then_some(Action::Create { copy }));
             actions.extend(state.delayed.map(|_| Action::Deliver { copy }));
         }
         for (index, client) in state.clients.iter().enumerate() {
@@ -87,6 +89,9 @@ impl Model for ClaimModel {
             Action::Deliver { copy } => {
                 let range = state.delayed.take()?;
                 self.store_claim(state.independent(copy), range, None);
+            }
+            Action::Create { copy } => {
+                Some(state.row(copy)).filter(|it| it.value == 0)?.lineage ^= 1
             }
             Action::TimeOut(index) => {
                 state.delayed = Some(state.clients[index].range);

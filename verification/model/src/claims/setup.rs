@@ -93,6 +93,8 @@ pub enum Feature {
     Split,
     /// A restore can change the lineage of the sequence.
     NewTables,
+    /// A missing row can be created again with another identity, whatever other replicas have.
+    Creation,
     /// A claim can time out, and arrive later or never.
     Timeouts,
     /// An operator moves the sequence to another store.
@@ -146,6 +148,7 @@ impl fmt::Display for Setup {
                 Feature::Key => "a key",
                 Feature::Split => "splits",
                 Feature::NewTables => "restores into new tables",
+                Feature::Creation => "creation from a majority",
                 Feature::Timeouts => "timeouts",
                 Feature::Move => "a move",
                 Feature::Reconcile => "reconciliation",

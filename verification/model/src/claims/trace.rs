@@ -19,6 +19,7 @@ impl Trace for ClaimModel {
             }
             Action::TimeOut(index) => return format!("{}'s claim times out.", client_name(index)),
             Action::Abandon(index) => return format!("{} gives up.", client_name(index)),
+            Action::Create { .. } => "A client creates the sequence again.",
             Action::Deliver { .. } => "The delayed claim arrives.",
             Action::Move { .. } => match after.mover {
                 Mover::Idle | Mover::Recording(_) => "The move reads the watermarks.",

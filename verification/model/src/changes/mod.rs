@@ -1,0 +1,124 @@
+//! The model of a change of protection while clients run (S34).
+
+mod model;
+
+use std::fmt;
+
+use self::model::{ChangeModel, UNIQUE};
+use crate::checker::suite::{Case, Outcome, Scenario, Suite};
+use crate::checker::trace::Trace;
+
+/// What the operator does with the independent store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Change {
+    /// It takes over from skipping.
+    Add,
+    /// Another one takes over.
+    Replace,
+    /// Skipping takes over.
+    Remove,
+}
+
+/// A deviation from S34.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Flaw {
+    /// The old independent store is not told of the change.
+    OldStoreUntold,
+    /// The command does not wait for the clients to notice the suspension.
+    SuspensionUnawaited,
+    /// A client does not check the declaration after its claim.
+    LateClaimOwned,
+    /// The new independent store is filled from the repaired store.
+    CopiedThroughStore,
+    /// The command does not wait for the disk.
+    Unsynced,
+}
+
+const CHANGES: [Change; 3] = [Change::Add, Change::Replace, Change::Remove];
+
+/// All checks of changes.
+pub const SUITE: Suite<Change> = Suite {
+    exhaustive: &CHANGES,
+    quick: &CHANGES,
+    sections: &[("Changes: required rules", &CASES)],
+};
+
+const CASES: [Case<Change>; 6] = [
+    case(
+        "old-store-untold",
+        Change::Replace,
+        Flaw::OldStoreUntold,
+        "the old independent store is not told of the change",
+    ),
+    case(
+        "suspension-unawaited",
+        Change::Replace,
+        Flaw::SuspensionUnawaited,
+        "the command does not wait for the clients to notice the suspension",
+    ),
+    case(
+        "late-claim-owned",
+        Change::Replace,
+        Flaw::LateClaimOwned,
+        "a client does not check the declaration after its claim",
+    ),
+    case(
+        "copied-through-store",
+        Change::Replace,
+        Flaw::CopiedThroughStore,
+        "the new independent store is filled from the repaired store",
+    ),
+    case(
+        "addition-unsynced",
+        Change::Add,
+        Flaw::Unsynced,
+        "claims begin before the IDs that depend on a skip are on disk",
+    ),
+    case(
+        "removal-unsynced",
+        Change::Remove,
+        Flaw::Unsynced,
+        "skipping begins before the claimed IDs are on disk",
+    ),
+];
+
+const fn case(
+    name: &'static str,
+    setup: Change,
+    flaw: Flaw,
+    description: &'static str,
+) -> Case<Change> {
+    Case {
+        name,
+        rule: "S34",
+        description,
+        rules: Some(flaw),
+        setup,
+        outcome: Outcome::Violates(UNIQUE),
+    }
+}
+
+impl Scenario for Change {
+    type Rules = Option<Flaw>;
+
+    const DESIGN: Option<Flaw> = None;
+
+    fn model(self, flaw: Option<Flaw>) -> impl Trace {
+        ChangeModel { change: self, flaw }
+    }
+
+    fn smaller(self) -> Self {
+        self
+    }
+}
+
+impl fmt::Display for Change {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let verb = match self {
+            Self::Add => "added",
+            Self::Replace => "replaced",
+            Self::Remove => "removed",
+        };
+        write!(f, "2 clients, 3 IDs; the independent store is {verb}")
+    }
+}

@@ -1,0 +1,264 @@
+//! The state machine of a change of protection.
+
+use stateright::{Model, Property};
+
+use super::{Change, Flaw};
+use crate::checker::trace::{Trace, client_name};
+
+pub(super) const UNIQUE: &str = "no ID is issued twice";
+const IDS: u8 = 3;
+
+/// The indexes of the two clients, and of their independent stores.
+const OLD: usize = 0;
+const NEW: usize = 1;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+enum Declared {
+    #[default]
+    Old,
+    Suspended,
+    New,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) struct Database {
+    value: u8,
+    declared: Declared,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+enum Client {
+    #[default]
+    Idle,
+    Reserving,
+    Claiming(u8),
+    Checking(u8),
+}
+
+/// The command's next step.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+enum Command {
+    #[default]
+    Suspend,
+    Wait,
+    Transfer,
+    Sync,
+    Choose,
+    Declare,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) struct State {
+    store: Database,
+    disk: Database,
+    independents: [Database; 2],
+    clients: [Client; 2],
+    command: Command,
+    /// Whether client A can still act on an earlier read of the declaration.
+    is_cached: bool,
+    /// Ghost state: the last ID that was issued under skipping.
+    skipped: u8,
+    /// Ghost state: for each client, one bit for each issued ID.
+    issued: [u8; 2],
+    has_duplicate: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Action {
+    Client(usize),
+    Command,
+    Kill,
+    Lose(Database),
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct ChangeModel {
+    pub(super) change: Change,
+    pub(super) flaw: Option<Flaw>,
+}
+
+impl ChangeModel {
+    fn has(&self, flaw: Flaw) -> bool {
+        self.flaw == Some(flaw)
+    }
+
+    fn skips(&self, index: usize) -> bool {
+        self.change == [Change::Add, Change::Remove][index]
+    }
+
+    fn may_reserve(state: &mut State, index: usize) -> bool {
+        let declared = state.store.declared.max(state.independents[index].declared);
+        if index == NEW {
+            return declared == Declared::New;
+        }
+        state.is_cached |= declared == Declared::Old;
+        state.is_cached
+    }
+
+    fn step_client(&self, state: &mut State, index: usize) -> Option<(Client, String)> {
+        let (client, watermark) = (state.clients[index], state.independents[index].value);
+        Some(match client {
+            Client::Idle if !Self::may_reserve(state, index) => return None,
+            Client::Idle => (Client::Reserving, "reads the declaration".to_owned()),
+            Client::Reserving => {
+                let floor = if self.skips(index) { state.skipped } else { watermark };
+                let id = Some(state.store.value.max(floor) + 1).filter(|id| *id <= IDS)?;
+                state.store.value = id;
+                let next =
+                    if self.skips(index) { Client::Checking(id) } else { Client::Claiming(id) };
+                (next, format!("reserves ID {id}"))
+            }
+            Client::Claiming(id) if watermark < id => {
+                state.independents[index].value = id;
+                (Client::Checking(id), format!("claims ID {id}"))
+            }
+            Client::Checking(id)
+                if Self::may_reserve(state, index) || self.has(Flaw::LateClaimOwned) =>
+            {
+                state.has_duplicate = (state.issued[OLD] | state.issued[NEW]) & (1 << id) != 0;
+                state.issued[index] |= 1 << id;
+                if self.skips(index) {
+                    state.skipped = id;
+                }
+                (Client::Idle, format!("ISSUES ID {id}"))
+            }
+            Client::Claiming(id) | Client::Checking(id) => (Client::Idle, format!("BURNS ID {id}")),
+        })
+    }
+
+    fn step_command(&self, state: &mut State) -> (Command, &'static str) {
+        let State { store, independents: [old, new], .. } = state;
+        let tells_old = !self.skips(OLD) && !self.has(Flaw::OldStoreUntold);
+        match state.command {
+            Command::Suspend if store.declared.max(old.declared) == Declared::New => {
+                (Command::Declare, "finds the new declaration")
+            }
+            Command::Suspend => {
+                *store = Database {
+                    value: store.value.max(state.skipped),
+                    declared: Declared::Suspended,
+                };
+                if tells_old {
+                    old.declared = Declared::Suspended;
+                }
+                let waits = !self.has(Flaw::SuspensionUnawaited);
+                (if waits { Command::Wait } else { Command::Transfer }, "suspends the declaration")
+            }
+            Command::Wait => {
+                state.is_cached = false;
+                (
+                    if self.skips(OLD) { Command::Sync } else { Command::Transfer },
+                    "waits for the clients",
+                )
+            }
+            Command::Transfer if self.skips(NEW) || self.has(Flaw::CopiedThroughStore) => {
+                store.value = store.value.max(old.value);
+                (Command::Sync, "repairs the store")
+            }
+            Command::Transfer => {
+                new.value = new.value.max(old.value);
+                (Command::Choose, "copies the old independent store")
+            }
+            Command::Sync if self.has(Flaw::CopiedThroughStore) => {
+                new.value = new.value.max(store.value);
+                (Command::Choose, "fills the new independent store")
+            }
+            Command::Sync if self.has(Flaw::Unsynced) => (Command::Choose, "ignores the disk"),
+            Command::Sync => {
+                state.disk = *store;
+                (Command::Choose, "waits for the disk")
+            }
+            Command::Choose => {
+                let decider = if tells_old { old } else { store };
+                decider.declared = Declared::New;
+                (Command::Declare, "ends the suspension")
+            }
+            Command::Declare => {
+                store.declared = Declared::New;
+                if !self.skips(NEW) {
+                    new.declared = Declared::New;
+                }
+                (Command::Suspend, "writes the new declaration everywhere")
+            }
+        }
+    }
+
+    fn step(&self, mut state: State, action: Action) -> Option<(State, String)> {
+        let text = match action {
+            Action::Client(index) => {
+                let (next, text) = self.step_client(&mut state, index)?;
+                state.clients[index] = next;
+                format!("{} {text}.", client_name(index))
+            }
+            Action::Command => {
+                let (next, text) = self.step_command(&mut state);
+                state.command = next;
+                format!("The command {text}.")
+            }
+            Action::Kill => {
+                state.command = Command::Suspend;
+                "The command is KILLED.".to_owned()
+            }
+            Action::Lose(earlier) => {
+                state.store = earlier;
+                // S24: whoever watches the nodes starts over.
+                for index in [OLD, NEW].into_iter().filter(|index| self.skips(*index)) {
+                    state.clients[index] = Client::Idle;
+                    if !matches!(state.command, Command::Choose | Command::Declare) {
+                        state.command = Command::Suspend;
+                    }
+                }
+                "The store GOES BACK.".to_owned()
+            }
+        };
+        Some((state, text))
+    }
+}
+
+impl Model for ChangeModel {
+    type State = State;
+    type Action = Action;
+
+    fn init_states(&self) -> Vec<State> {
+        vec![State::default()]
+    }
+
+    fn actions(&self, state: &State, actions: &mut Vec<Action>) {
+        let State { store, disk, has_duplicate: false, .. } = *state else { return };
+        actions.extend([Action::Client(OLD), Action::Client(NEW), Action::Command, Action::Kill]);
+        for declared in [Declared::Old, Declared::Suspended, Declared::New] {
+            if (disk.declared..=store.declared).contains(&declared) {
+                let lose = |value| Action::Lose(Database { value, declared });
+                actions.extend((disk.value..=store.value).map(lose));
+            }
+        }
+    }
+
+    fn next_state(&self, state: &State, action: Action) -> Option<State> {
+        self.step(*state, action).map(|(state, _)| state)
+    }
+
+    fn properties(&self) -> Vec<Property<Self>> {
+        vec![
+            Property::<Self>::always(UNIQUE, |_, state| !state.has_duplicate),
+            Property::<Self>::sometimes("both clients issue IDs", |_, state| {
+                !state.issued.contains(&0)
+            }),
+        ]
+    }
+}
+
+impl Trace for ChangeModel {
+    fn describe_step(&self, before: &State, action: Action, _: &State) -> String {
+        self.step(*before, action).expect("the step should be possible").1
+    }
+
+    fn describe_store(&self, state: &State) -> String {
+        let State { store, independents: [old, new], .. } = state;
+        format!("row={} ({:?}) old={} new={}", store.value, store.declared, old.value, new.value)
+    }
+
+    fn describe_violation(&self, _: &State) -> String {
+        "An ID was issued twice".to_owned()
+    }
+}
