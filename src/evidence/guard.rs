@@ -364,6 +364,10 @@ impl Guard {
     /// Returns the losses so far, or `None` while a further one cannot be ruled out.
     pub(crate) fn losses(&self) -> Option<Losses> {
         let state = self.lock();
+        // S34: a change of protection fails after a new loss, and leaves it to the old protection.
+        if self.locations.assumed.is_some() && state.settled.is_some_and(|it| it != state.losses) {
+            return None;
+        }
         let is_known = if self.watches() {
             self.check_view(&state).is_ok()
         } else {

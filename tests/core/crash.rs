@@ -1,5 +1,7 @@
 //! Automatic recovery (S24, S25, S32, S33) at moments that the simulation rarely reaches.
 
+mod handover;
+
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
