@@ -231,7 +231,7 @@ impl Protocol {
                 self.outage.succeeded(&self.state);
                 retry.conflicts = retry.conflicts.saturating_add(1);
                 self.counts.conflicts.fetch_add(1, Ordering::Relaxed);
-                self.turns.lost(began.elapsed(), &self.rng);
+                self.turns.lost(began.elapsed());
                 let found = found.inspect(|found| self.turns.saw(found.node, &self.rng));
                 // S1: never use a write that was reported as not applied.
                 Ok(match found.and_then(|found| hinted(row, found)) {

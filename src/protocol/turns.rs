@@ -5,6 +5,11 @@
 //! before it. Retrying after a random delay would not be fair: the winner knows the row's value and
 //! sees no conflict, so it would keep winning.
 //!
+//! Clients that start together have not seen each other's tags. After a conflict, a client
+//! therefore also leaves time for unknown rivals, in proportion to the distance between the
+//! writer's tag and its own. Even the first round then follows the order of the tags, so most
+//! clients see the rival just before them.
+//!
 //! Turns only delay writes. Uniqueness does not depend on them.
 
 use std::collections::BTreeMap;
@@ -28,8 +33,8 @@ const INITIAL_LATENCY: Duration = Duration::from_millis(10);
 const TURN_LATENCIES: u32 = 6;
 /// The most turns that a client waits for while none of them is taken.
 const MAX_MISSED_TURNS: u32 = 24;
-/// The longest delay after a conflict.
-const MAX_BACKOFF: Duration = Duration::from_secs(5);
+/// A conflict that took longer than this indicates a fault rather than more rivals.
+const MAX_CONGESTION: Duration = Duration::from_secs(2);
 
 /// Decides when this client may write.
 #[derive(Debug, Default)]
@@ -49,11 +54,15 @@ struct State {
     is_busy: bool,
     /// The number of conflicts in the current reservation.
     conflicts: u32,
-    /// The highest latency of those conflicts. It grows with the number of clients that wrote at
+    /// The highest latency of recent conflicts. It grows with the number of clients that wrote at
     /// once, so it measures contention before their tags are known.
     congestion: Duration,
-    /// The end of the backoff after a conflict.
-    not_before: Option<Instant>,
+    /// The writer that the latest poll of the current reservation showed.
+    writer: Option<Tag>,
+    /// How often rivals have passed over this client in the current reservation.
+    passes: i32,
+    /// Whether to retry at once if the current write conflicts.
+    may_retry: bool,
 }
 
 /// Another client that writes the row.
@@ -73,14 +82,20 @@ impl Default for State {
             is_busy: false,
             conflicts: 0,
             congestion: Duration::ZERO,
-            not_before: None,
+            writer: None,
+            passes: 0,
+            may_retry: false,
         }
     }
 }
 
 impl State {
-    fn backoff(&self) -> Duration {
-        self.not_before.map_or(Duration::ZERO, |end| end.saturating_duration_since(Instant::now()))
+    /// Returns the time to leave for unknown rivals within this `distance` between tags.
+    fn backoff(&self, distance: f64) -> Duration {
+        // Each round shortens it more for a client that was passed over than for one that wrote.
+        let backoff = self.congestion.mul_f64(3.0 * distance * 0.3_f64.powi(self.passes));
+        // A very short delay is not worth another poll.
+        backoff.saturating_sub(self.latency / 4)
     }
 }
 
@@ -105,8 +120,12 @@ impl Turns {
     pub(crate) fn begin(&self) {
         let mut state = self.lock();
         state.rivals.retain(|_, rival| rival.seen.elapsed() < RIVAL_EXPIRY);
-        state.is_busy = state.last_write.is_some_and(|last| last.elapsed() < 2 * state.latency);
-        (state.conflicts, state.congestion) = (0, Duration::ZERO);
+        let pause = state.last_write.map_or(Duration::MAX, |last| last.elapsed());
+        state.is_busy = pause < 2 * state.latency;
+        if state.rivals.is_empty() || (!state.is_busy && pause > state.congestion) {
+            state.congestion = Duration::ZERO;
+        }
+        (state.conflicts, state.writer, state.passes, state.may_retry) = (0, None, 0, false);
     }
 
     /// Records that `node` wrote the row.
@@ -121,26 +140,22 @@ impl Turns {
         }
     }
 
-    /// Records a conflict and its latency, and starts a random backoff in proportion to it.
-    pub(crate) fn lost(&self, took: Duration, rng: &ClientRng) {
+    /// Records a conflict and its latency.
+    pub(crate) fn lost(&self, took: Duration) {
         let mut state = self.lock();
         state.conflicts = state.conflicts.saturating_add(1);
-        state.congestion = state.congestion.max(took);
-        let backoff = (3 * took).min(MAX_BACKOFF).mul_f64(rng.fraction());
-        state.not_before = Some(Instant::now() + backoff);
+        state.congestion = state.congestion.max(took.min(MAX_CONGESTION));
     }
 
     /// Records a successful reservation and its latency.
     pub(crate) fn won(&self, took: Duration) {
-        let (now, mut state) = (Instant::now(), self.lock());
+        let mut state = self.lock();
         if self.skips_turns(&state) {
             state.rivals.clear();
-            state.not_before = None;
-        } else {
-            // Yield to the clients that are still backing off, whose tags nobody has seen.
-            state.not_before = Some(now + state.congestion.min(MAX_BACKOFF));
         }
-        state.last_write = Some(now);
+        // Keep some backoff for a few rounds, so that clients that were passed over can join.
+        state.congestion = state.congestion.mul_f64(0.4);
+        state.last_write = Some(Instant::now());
         // A round yields only one sample, so adapt quickly. Clamp it, since a fault may have
         // inflated it.
         state.latency = (state.latency + took.min(state.latency * 4)) / 2;
@@ -149,7 +164,7 @@ impl Turns {
     /// Returns whether this client must poll the row before it writes.
     pub(crate) fn is_contended(&self) -> bool {
         let state = self.lock();
-        let is_alone = state.rivals.is_empty() && state.backoff().is_zero();
+        let is_alone = state.rivals.is_empty() && state.congestion.is_zero();
         !is_alone && !self.skips_turns(&state)
     }
 
@@ -165,30 +180,34 @@ impl Turns {
         rng: &ClientRng,
     ) -> Option<Duration> {
         let mut state = self.lock();
-        let (backoff, pace) = (state.backoff(), state.latency + state.congestion / 10);
-        if !backoff.is_zero() {
-            // Keep polling, to learn the tags of the rivals.
-            return Some(backoff.min(2 * pace));
+        if std::mem::take(&mut state.may_retry) {
+            return None;
         }
+        let previous = state.writer.replace(writer).filter(|previous| *previous != writer);
+        state.passes += i32::from(previous.is_some_and(|it| is_between(it, rng.tag(), writer)));
+        let backoff = state.backoff(writer.distance_to(rng.tag()));
         let State { rivals, latency, is_busy, congestion, .. } = &mut *state;
         let is_ahead = |tag: &Tag| is_between(writer, *tag, rng.tag());
         let count = |rivals: usize| u32::try_from(rivals).unwrap_or(u32::MAX);
         let ahead = count(rivals.keys().filter(|tag| is_ahead(tag)).count());
         let turn = *latency * TURN_LATENCIES;
-        // Rivals that do not know this client yet pass over it. A write out of turn introduces it.
-        if ahead == 0 || waited > turn * (count(rivals.len()) + 4) + 3 * *congestion {
-            return None;
-        }
         // After a pause, the rivals that this client remembers have probably gone.
-        if unchanged >= turn * ahead.min(if *is_busy { MAX_MISSED_TURNS } else { 1 }) {
+        let due = backoff + turn * ahead.min(if *is_busy { MAX_MISSED_TURNS } else { 1 });
+        // A write out of turn is the last resort, because it disturbs the order for everyone.
+        let max_wait = turn * (count(rivals.len()) + 4) + 24 * *congestion;
+        if unchanged >= due {
             rivals.retain(|tag, rival| {
                 !is_ahead(tag) || !std::mem::replace(&mut rival.has_missed_turn, true)
             });
-            return None;
+        } else if waited <= max_wait {
+            // Sleep through most of the turns ahead, because polls take capacity from the writers.
+            let delay = latency.mul_f64((0.9 * (f64::from(ahead) - 1.0)).max(0.5)) + backoff / 2;
+            let left = due.saturating_sub(unchanged);
+            return Some(delay.mul_f64(0.8 + 0.4 * rng.fraction()).min(left));
         }
-        // Sleep through most of the turns ahead, because polls take capacity from the writers.
-        let distance = (0.9 * f64::from(ahead - 1)).max(0.5);
-        Some(pace.mul_f64(distance * (0.8 + 0.4 * rng.fraction())))
+        // A rival that has passed over this client does not know it, and may write now as well.
+        state.may_retry = state.passes > 0;
+        None
     }
 }
 
@@ -253,10 +272,30 @@ mod tests {
         let own = client(1);
         let turns = busy(&own, &[1]);
         assert!(!turns.is_contended());
-        turns.lost(Duration::from_secs(100), &own);
+        turns.lost(Duration::from_secs(100));
         assert!(turns.is_contended());
-        tokio::time::advance(MAX_BACKOFF).await;
+        assert!(turns.next_poll(own.tag(), ZERO, ZERO, &own).is_some());
+        assert_eq!(turns.next_poll(own.tag(), 3 * MAX_CONGESTION, ZERO, &own), None);
+        turns.begin();
         assert!(!turns.is_contended());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn after_a_conflict_the_client_nearest_to_the_writer_goes_first() {
+        let may_write = [250, 50, 150].map(client).map(|own| {
+            let turns = Turns::default();
+            turns.lost(TURN);
+            [1, 2].map(|n| turns.next_poll(client(180).tag(), n * TURN, ZERO, &own).is_none())
+        });
+        assert_eq!(may_write, [[true, true], [false, true], [false, false]]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_client_that_was_passed_over_retries_once() {
+        let own = client(3);
+        let turns = busy(&own, &[1, 2, 4]);
+        let may_write = |writer| turns.next_poll(client(writer).tag(), ZERO, ZERO, &own).is_none();
+        assert_eq!([2, 4, 2, 4, 1].map(may_write), [true, false, true, true, false]);
     }
 
     #[tokio::test(start_paused = true)]

@@ -121,6 +121,8 @@ async fn clients_that_start_at_once_take_turns() {
         let (began, round) = (Instant::now(), RESERVATION * count);
         // The order is not settled until the clients have seen each other's tags.
         let first = longest_wait(&clients).await;
+        let conflicts: u64 = clients.iter().map(|client| client.statistics().conflicts).sum();
+        assert!(conflicts < 5 * u64::from(count), "{count} clients had {conflicts} conflicts");
         assert!(first < 6 * round, "{count} clients waited up to {first:?} at the start");
         let later = longest_wait(&clients).await;
         assert!(later < 2 * round, "{count} clients waited up to {later:?}");
