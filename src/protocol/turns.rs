@@ -144,6 +144,10 @@ impl Turns {
     pub(crate) fn lost(&self, took: Duration) {
         let mut state = self.lock();
         state.conflicts = state.conflicts.saturating_add(1);
+        // Many clients wrote at once again, so this one needs its full backoff.
+        if took > (state.congestion / 2).max(state.latency * TURN_LATENCIES) {
+            (state.passes, state.may_retry) = (0, false);
+        }
         state.congestion = state.congestion.max(took.min(MAX_CONGESTION));
     }
 
