@@ -55,6 +55,7 @@
 //! | S31 | Servers refill an independent store that has lost writes | `recovery/reconcile.rs`, `recovery/heartbeat.rs` |
 //! | S32 | Every client obeys the protection that the store declares | `evidence/declaration.rs`, `catalog/skipping.rs` |
 //! | S33 | If it declares skipping, IDs beyond the margin are issued only once they are on disk | `evidence/checkpoint.rs` |
+//! | S34 | Reservations are suspended while an operator changes the protection | `recovery/handover.rs`, `evidence/suspension.rs` |
 
 mod await_turn;
 mod confirm;
