@@ -178,7 +178,12 @@ impl Scenario {
         self.catalog().declare(Declaration::Independent).await?;
         self.catalog().reconcile(|_| ()).await?;
         self.independent.back_up();
-        if !matches!(client.call(counter, true).await, Err(Error::Refused { .. })) {
+        // S34: the callers of a running client may retry, because a restarted one can serve them.
+        let running = client.call(counter, true).await;
+        let started = Client::start(self, Role::Unconfigured).call(counter, true).await;
+        if !running.is_err_and(|it| it.is_retryable())
+            || !matches!(started, Err(Error::Refused { .. }))
+        {
             self.monitor
                 .report("a client without the independent store was not refused".to_owned());
         }

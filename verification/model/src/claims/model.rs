@@ -91,7 +91,7 @@ impl Model for ClaimModel {
                 self.store_claim(state.independent(copy), range, None);
             }
             Action::Create { copy } => {
-                Some(state.row(copy)).filter(|it| it.value == 0)?.lineage ^= 1
+                Some(state.row(copy)).filter(|it| it.value == 0)?.lineage ^= 1;
             }
             Action::TimeOut(index) => {
                 state.delayed = Some(state.clients[index].range);
