@@ -74,6 +74,12 @@ impl Catalog {
 
         let watcher = self.assuming(if current == Independent { wanted } else { current });
         let entered = watcher.enter().await?;
+        let is_addition = current != Independent && wanted == Independent;
+        let heartbeat = if is_addition {
+            Some(watcher.begin_addition(random, is_resumed).await?)
+        } else {
+            None
+        };
         let suspended = former.with_journal(|it| old.suspend(entry, it)).await?;
         sleep(DECLARATION_LIFETIME).await;
         repair().await?;
@@ -86,8 +92,13 @@ impl Catalog {
             self.with_journal(|it| new.check_registered(Entry { tag, ..entry }, it, true)).await?;
         }
         watcher.leave(entered, Vec::from_iter(self.created_names().await?)).await?;
+        let is_intact = match heartbeat {
+            Some(heartbeat) => self.assuming(Independent).finish_addition(heartbeat).await?,
+            None => true,
+        };
         let next = former.with_journal(|it| old.choose_successor(suspended, tag, it)).await?;
-        self.with_journal(|it| new.write_declaration(next, it)).await
+        self.with_journal(|it| new.write_declaration(next, it)).await?;
+        if is_intact { Ok(()) } else { Err(self.restored_during_addition()) }
     }
 
     /// Returns a catalog that follows `declaration`, whatever the journal says.
@@ -121,8 +132,7 @@ impl Catalog {
                 continue;
             };
             let message = format!("`{name}` {problem}, so the independent store was not removed");
-            let location = self.store.location_arc().clone();
-            return Err(Error::Refused { location, source: refused(message, hint) });
+            return Err(self.store.refused(refused(message, hint)));
         }
         // Once another operator has declared skipping, a restart does need a skip.
         let entry = self.read_entry(Kind::Protection, &Kind::Protection.name()).await?;

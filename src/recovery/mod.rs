@@ -3,6 +3,7 @@
 //! A `Recovery` compares every row with the surviving evidence of reserved IDs, and moves the rows
 //! past that evidence. See `docs/guides/recovery.md` for the procedures.
 
+mod addition;
 mod automatic;
 mod claim;
 mod concern;

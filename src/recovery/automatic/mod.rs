@@ -353,7 +353,7 @@ impl Catalog {
     }
 
     /// Makes every client refuse a sequence until an operator has recovered it (S25).
-    async fn stop(&self, name: &SequenceName) -> Result<(), Error> {
+    pub(super) async fn stop(&self, name: &SequenceName) -> Result<(), Error> {
         if !self.read_entry(Kind::Margin, name).await?.is_some_and(|entry| entry.is_open) {
             self.set_entry(Kind::Margin, name, true, Uuid::nil()).await?;
         }

@@ -44,6 +44,36 @@ async fn s34_a_crash_during_an_addition_is_skipped() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_restore_during_an_addition_stops_the_sequences_until_they_get_a_margin() {
+    let (site, (_directory, options)) = (declared().await, independent().await);
+    let old = site.row().await;
+    alloc(&site, 1000).await;
+    let restore = async {
+        sleep(Duration::from_secs(12)).await;
+        site.set_back(old);
+        site.table.clear_watermarks();
+    };
+    let (added, ()) = tokio::join!(add(&site, &options), restore);
+    assert!(matches!(added, Err(Error::Refused { .. })), "{added:?}");
+    let store = connect(&site).with_watermarks(options);
+    assert!(Sequence::open(&store.fresh(), orders()).await.unwrap_err().stop().is_some());
+    Recovery::new(&Catalog::new(&store), RecoveryOptions::default()).execute().await.unwrap();
+    let sequence = Sequence::open(&store.fresh(), orders()).await.unwrap();
+    assert!(sequence.next_id().await.unwrap() > 1_000_000);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_addition_is_refused_while_a_sequence_needs_a_recovery() {
+    let (site, (_directory, options)) = (declared().await, independent().await);
+    let old = site.row().await;
+    alloc(&site, 1000).await;
+    site.set_back(old);
+    let error = add(&site, &options).await.unwrap_err();
+    assert!(format!("{error:?}").contains("`orders` has lost writes"), "{error:?}");
+    assert!(Sequence::open(&connect(&site), orders()).await.unwrap_err().stop().is_some());
+}
+
+#[tokio::test(start_paused = true)]
 async fn s34_a_crash_during_a_removal_keeps_the_independent_store() {
     let (site, (_directory, options)) = (undeclared().await, independent().await);
     let (store, old) = (add(&site, &options).await.unwrap(), site.row().await);
