@@ -204,3 +204,10 @@ fn simulations_cover_all_faults_and_find_no_violations() {
     ];
     assert!(happened.iter().eq(&faults), "{happened:?}");
 }
+
+/// In this run, a second crash overlaps the examination of a sequence that has already skipped.
+#[test]
+fn s25_a_further_crash_does_not_make_a_recovery_refuse_its_sequence() {
+    let run = lamport_seq::testing::simulation::crashes::run(1199);
+    assert!(run.is_clean(), "{run}");
+}

@@ -182,18 +182,20 @@ impl Automatic {
         let (must_skip, was_stopped) = (self.must_skip(name, losses), self.queue().is_due(name));
         if self.method != Method::Skip {
             let catalog = self.catalog(0);
-            let outcome =
-                self.examine(name, |is_last| evidence::recover(&catalog, name, is_last)).await?;
+            let outcome = self
+                .examine(name, losses, |is_last| evidence::recover(&catalog, name, is_last))
+                .await?;
             let has_moved = was_stopped && matches!(outcome, Outcome::Moved(_));
             self.has_moved.fetch_or(has_moved, Ordering::Relaxed);
             self.conclude(name, outcome, was_stopped).await;
         } else if must_skip && !self.guard().is_outdated(losses.ticket) {
-            let outcome = self.examine(name, |is_last| self.skip(name, losses, is_last)).await?;
+            let outcome =
+                self.examine(name, losses, |is_last| self.skip(name, losses, is_last)).await?;
             drop(permit);
             self.release(name, outcome, losses).await?;
         } else if was_stopped && self.guard().confirm(losses.ticket).unwrap_or(false) {
             // No new crash explains this stop, so the margin may not cover its cause.
-            let outcome = self.examine(name, |_| self.pass_lost_skip(name)).await?;
+            let outcome = self.examine(name, losses, |_| self.pass_lost_skip(name)).await?;
             drop(permit);
             if matches!(outcome, Outcome::Moved(_)) {
                 self.wait_for_sync(losses, &[]).await;
@@ -256,10 +258,11 @@ impl Automatic {
     }
 
     /// Repeats `attempt`, which is told whether it is the last, and refuses the sequence if that
-    /// keeps failing. Fails only if the store is unavailable.
+    /// keeps failing. Fails only if the store is unavailable, or may have crashed since `losses`.
     async fn examine<F: Future<Output = Result<Outcome, Error>>>(
         &self,
         name: &SequenceName,
+        losses: &Losses,
         attempt: impl Fn(bool) -> F,
     ) -> Result<Outcome, Error> {
         let mut attempts = 1;
@@ -273,6 +276,10 @@ impl Automatic {
             attempts += 1;
         };
         if self.method == Method::Skip && matches!(outcome, Outcome::Refused(_)) {
+            // What a further crash has lost is for the next skip to pass.
+            if !self.guard().confirm(losses.ticket).unwrap_or(false) {
+                return Err(self.catalog(0).not_on_disk());
+            }
             self.catalog(0).stop(name).await?;
         }
         self.report(name, &outcome);
