@@ -16,7 +16,7 @@ spec:
       automountServiceAccountToken: false
       containers:
         - name: init
-          image: lseq:0.1.4
+          image: lseq:0.1.5
           args:
             - init
             # Remove this line if you set LSEQ_WATERMARK_STORE.

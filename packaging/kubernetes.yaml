@@ -33,7 +33,7 @@ spec:
             matchLabels: {app: lseq}
       containers:
         - name: lseq
-          image: lseq:0.1.4
+          image: lseq:0.1.5
           args:
             - serve
             - --auto-recover
