@@ -64,7 +64,7 @@ pub mod __private {
     pub use crate::plan::is_clock;
     pub use crate::rules::{assumptions, is_enforced, tables};
     pub use crate::source::locks;
-    pub use crate::steps::{is_low, rollback_warnings};
+    pub use crate::steps::{extension_warnings, is_low, rollback_warnings};
 }
 
 /// Parser entry points for the fuzz targets in `verification/fuzz/`.

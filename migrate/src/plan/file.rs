@@ -67,6 +67,8 @@ struct Entry {
     #[serde(default)]
     clock: bool,
     #[serde(default)]
+    strict: bool,
+    #[serde(default)]
     shards: Vec<ShardPosition>,
 }
 
@@ -116,8 +118,10 @@ pub(super) fn parse(text: &str) -> Result<Plan, String> {
 fn planned(name: String, entry: Entry) -> Result<(Planned, Details), String> {
     let name = SequenceName::new(name).map_err(|error| error.to_string())?;
     let increment_by = entry.increment_by.unwrap_or(1);
-    let mut definition =
-        Definition::builder().start_value(entry.start_value).increment_by(increment_by);
+    let mut definition = Definition::builder()
+        .start_value(entry.start_value)
+        .increment_by(increment_by)
+        .strict(entry.strict);
     if let Some(id) = entry.min_value {
         definition = definition.min_value(id);
     }
@@ -233,8 +237,12 @@ fn line(planned: &Planned, details: &Details) -> String {
     if let Some(counter) = &supply.counter {
         members.push(format!("counter = {}", value(counter)));
     }
-    if let Some(CounterTable { column, block }) = &details.counter_table {
-        members.push(format!("counter_table = {{ column = {}, block = {block} }}", value(column)));
+    if let Some(table) = &details.counter_table {
+        let (column, pool) = (value(&table.column), table.pool());
+        members.push(format!("counter_table = {{ column = {column}, pool_size = {pool} }}"));
+    }
+    if definition.is_strict() {
+        members.push("strict = true".to_owned());
     }
     if details.is_clock {
         members.push("clock = true".to_owned());

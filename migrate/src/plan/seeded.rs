@@ -268,6 +268,14 @@ impl Plan {
         }
     }
 
+    /// Returns the plan in the file, if a concurrent run has added a range to it.
+    pub(crate) fn with_new_ranges(&self, timeout: Duration) -> Option<Self> {
+        let latest = self.file.is_file().then(|| Self::read(&self.file, timeout).ok())??;
+        let is_extended = |planned| latest.ranges(planned).len() > self.ranges(planned).len();
+        (latest.sequences == self.sequences && self.sequences.iter().any(is_extended))
+            .then_some(latest)
+    }
+
     /// Reloads `[seeded]` from the file, and returns whether a concurrent run has changed it.
     pub(crate) fn refresh(&mut self, timeout: Duration) -> bool {
         match Self::read(&self.file, timeout) {

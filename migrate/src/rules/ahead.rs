@@ -1,5 +1,6 @@
 //! Detects IDs that are ahead of their counter, and so cannot be its values.
 
+use super::limits::is_closed;
 use crate::error::Error;
 use crate::plan::Planned;
 use crate::source::{Database, Feed, Limit, Reading, Survey};
@@ -50,7 +51,9 @@ pub(crate) async fn check_ids_follow_counter(
     let ahead = ids_ahead_of_counter(source, planned, survey, reading).await;
     let Some(evidence) = ahead.map_err(|error| error.in_one_line())? else { return Ok(()) };
     let counter = planned.supply.without_columns();
-    if source.holds(&counter, Fence::Counter, Limit::Close(planned.last_of_source())).await {
+    if source.holds(&counter, Fence::Counter, Limit::Close(planned.last_of_source())).await
+        || is_closed(source, planned).await
+    {
         return Ok(());
     }
     Err(format!(

@@ -1,10 +1,11 @@
 //! Asks where a key's IDs come from if the catalog does not prove it, and applies the answers.
 
 use std::collections::BTreeSet;
+use std::num::NonZeroU32;
 
 use lamport_seq::__private::Suggestion;
 
-use super::{counter_tables, some_of};
+use super::{counter_tables, history, some_of};
 use crate::error::{Error, Problem};
 use crate::plan::{Plan, Rows, Sharding};
 use crate::source::{Feed, Found, Survey};
@@ -40,6 +41,10 @@ pub struct Decisions {
     pub rows: Option<Rows>,
     /// How the source's shards divide each ID space.
     pub sharding: Option<Sharding>,
+    /// The most IDs that the application takes from a counter table at once. Required if there is one.
+    pub pool_size: Option<NonZeroU32>,
+    /// Keys whose sequences must be strict, because the application sorts by them.
+    pub strict: Vec<String>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -108,6 +113,7 @@ impl Decisions {
         for (key, answer) in named {
             apply_to_named(key, answer, plan, survey)?;
         }
+        history::ignore(plan, survey);
         // A key keeps the first answer that applies to it, so the counters go first.
         general.sort_by_key(|(_, answer)| !matches!(answer, Answer::Counter(_)));
         let settles_rest = general.iter().any(|(_, answer)| !matches!(answer, Answer::Counter(_)));
@@ -115,6 +121,22 @@ impl Decisions {
             apply_to_rest(answer, plan, survey)?;
         }
         if settles_rest { Ok(()) } else { self.check_other_tables(plan, survey) }
+    }
+
+    /// Returns whether the operator wants a strict sequence for a supply.
+    pub(crate) fn is_strict(&self, supply: &Supply) -> bool {
+        self.strict.iter().any(|key| selects(key, supply))
+    }
+
+    /// Fails if a key in `strict` belongs to none of the new supplies.
+    pub(crate) fn check_strict(&self, new: &[Found]) -> Result<(), Error> {
+        match self.strict.iter().find(|key| !new.iter().any(|found| selects(key, &found.supply))) {
+            Some(key) => Err(invalid(format!(
+                "`{key}` in --strict matches no new entry: it is misspelled, undecided or already \
+                 in the plan"
+            ))),
+            None => Ok(()),
+        }
     }
 
     /// Fails if a named counter may also feed keys that the scope excludes, because its fence would
@@ -158,7 +180,12 @@ fn apply_to_named(
     let tables = counter_tables::likely(survey).filter(|_| answer == Answer::Ignored);
     let tables = tables.filter(|own| is_named(key, &own[..2]) && !columns.contains(own));
     counters.extend(tables.map(|own| dotted(&own)));
-    if columns.is_empty() && counters.is_empty() {
+    let is_repeated = answer == Answer::Ignored
+        && survey
+            .found
+            .iter()
+            .any(|own| plan.scope.ignores(&own.supply) && selects(key, &own.supply));
+    if columns.is_empty() && counters.is_empty() && !is_repeated {
         return Err(invalid(format!(
             "`{key}` matches no key that needs this decision: it is misspelled or already decided. \
              If it is part of a composite key, add it to the `columns` of its counter's entry. If \
@@ -202,9 +229,16 @@ fn decide(
     match answer {
         Answer::Counter(pattern) => {
             let counter = counter_name(pattern, column);
-            return Ok(join(column, &counter, survey)?
-                || (add_counter_table(column, &counter, plan, survey)?
-                    && join(column, &counter, survey)?));
+            // Schemas for tenants repeat every name, so the key's own schema comes first.
+            for counter in [dotted(&[column[0].clone(), counter.clone()]), counter] {
+                if join(column, &counter, survey)?
+                    || (add_counter_table(column, &counter, plan, survey)?
+                        && join(column, &counter, survey)?)
+                {
+                    return Ok(true);
+                }
+            }
+            return Ok(false);
         }
         Answer::Clock(last) => {
             let has_key = |found: &&mut Found| found.supply.columns.contains(column);
@@ -290,6 +324,11 @@ fn join(column: &ColumnPath, counter: &str, survey: &mut Survey) -> Result<bool,
 
 fn counter_name(pattern: &str, [_, table, column]: &ColumnPath) -> String {
     pattern.replace("{table}", table).replace("{column}", column)
+}
+
+/// Returns whether `key` names a column, a table or the counter of a supply.
+fn selects(key: &str, supply: &Supply) -> bool {
+    key == ALL || supply.paths().any(|path| is_named(key, path) || is_named(key, &path[..2]))
 }
 
 /// Returns whether `name` is `path`, with or without its schema.

@@ -60,7 +60,11 @@ pub fn assumptions(plan: &Plan) -> Vec<String> {
         Sharding::Interleaved => "each shard has its own offset".to_owned(),
         Sharding::Ranges => "each shard has its own range of IDs".to_owned(),
     });
-    entries.chain(lists).chain(explicit).chain(stay).chain(sharding).collect()
+    let pools = plan.details.iter().filter_map(|(name, details)| {
+        let pool = details.counter_table.as_ref()?.pool();
+        Some(format!("`{name}` has no pool of more than {pool} IDs"))
+    });
+    entries.chain(lists).chain(pools).chain(explicit).chain(stay).chain(sharding).collect()
 }
 
 /// Returns whether stored code could write target IDs to an entry without the operator knowing.
@@ -91,7 +95,9 @@ fn supply_problem(plan: &Plan, found: &Found, survey: &Survey) -> Option<Problem
         );
         return Some(Problem::new(&found.supply, problem));
     }
-    Some(Problem::new(&planned.name, range_problem(planned, found)?))
+    // Once the sequence exists, `verify` compares its own range with the column.
+    let problem = range_problem(planned, found).filter(|_| plan.seed_record(planned).is_none())?;
+    Some(Problem::new(&planned.name, problem))
 }
 
 /// Describes a supply that no single plan entry covers, and how to add it.
@@ -156,7 +162,7 @@ pub(crate) fn range_problem(planned: &Planned, found: &Found) -> Option<String> 
     };
     let problem = format!(
         "the column's range ends at {end} but the sequence's at {last}: set `{name} = {end}` in \
-         the plan entry or, if it is already seeded, widen the column"
+         the plan entry, or widen the column"
     );
     (planned.fence == Fence::Counter && planned.direction().is_beyond(last, end)).then_some(problem)
 }

@@ -22,7 +22,7 @@ pub(crate) async fn pending_statements(
     // while the counter's fence bounds their IDs, which it does not if they are ahead of it.
     if matches!(limit, Limit::Reopen { .. } | Limit::Extend { .. })
         && batches.len() > 1
-        && !source.read(supply).await?.is_ahead(planned.direction())
+        && (*fence == Fence::Counter || !source.read(supply).await?.is_ahead(planned.direction()))
     {
         batches.reverse();
     }
@@ -82,16 +82,29 @@ fn has_something_to_fence(Planned { supply, fence, .. }: &Planned, source: &mut 
 
 /// Returns whether the source enforces anything for the entry, as opposed to the operator's word.
 pub fn is_enforced(planned: &Planned, source: &mut Source) -> bool {
-    source.has_counters() && has_something_to_fence(planned, &mut source.databases[0])
+    has_fence(planned, &mut source.databases[0])
+}
+
+/// Like [`is_enforced`], for one database.
+pub(crate) fn has_fence(planned: &Planned, source: &mut Database) -> bool {
+    source.has_counters() && has_something_to_fence(planned, source)
 }
 
 /// Returns whether `cutover` has closed the source of this plan entry.
 pub(crate) async fn is_closed(source: &mut Database, planned: &Planned) -> bool {
     let has_nothing_to_close = !source.has_counters()
         || (source.is_postgres() && !has_something_to_fence(planned, source));
-    let close = Limit::Close(planned.last_of_source());
-    !has_nothing_to_close
-        && pending_statements(source, planned, close).await.is_ok_and(|left| left.is_empty())
+    if has_nothing_to_close {
+        return false;
+    }
+    let boundary = planned.last_of_source();
+    let pending = pending_statements(source, planned, Limit::Close(boundary)).await;
+    if pending.is_ok_and(|left| left.is_empty()) {
+        return true;
+    }
+    // After a reset or a deletion there is something to close again, but the seal still holds.
+    let seal = source.seal(&planned.supply, planned.fence, boundary).await;
+    matches!(seal, Ok(Some(left)) if left.is_empty())
 }
 
 /// Returns whether the entry has a table fence that its tables enforce, whatever its counter does.

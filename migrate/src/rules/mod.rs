@@ -17,6 +17,7 @@ pub(crate) mod counter_tables;
 mod decisions;
 mod effects;
 mod findings;
+mod history;
 pub(crate) mod limits;
 mod link;
 pub(crate) mod shards;

@@ -3,16 +3,20 @@
 //! To pass the target's IDs, interleaved shards all advance, each keeping its offset. Of shards with
 //! separate ranges only the furthest does: the others would land on its IDs, and they cannot reach
 //! the target's without crossing its range first. Treating either kind as the other causes
-//! duplicates, and neither the catalog nor the rows can tell them apart.
+//! duplicates. The catalog and the rows can contradict an answer, but cannot prove it.
 
 use std::collections::BTreeSet;
 
+use crate::error::Error;
 use crate::plan::{ShardPosition, Sharding};
 use crate::source::{Database, Found, Reading, Survey};
 use crate::supply::Supply;
 
 /// A shard with another's IDs this close ahead of its counter has no range of its own.
 const NEARBY: u64 = 100;
+
+/// How many rows of each shard must agree with interleaving. Older ones may predate it.
+const NEWEST_ROWS: usize = 3;
 
 /// One supply in one shard.
 pub(crate) struct Part<'a> {
@@ -36,6 +40,12 @@ pub(crate) async fn positions(
     let mut last = None;
     match (sharding, &counters) {
         (_, None) => {}
+        (Sharding::Interleaved, Some(_)) if first.supply.counter.is_none() => {
+            let tables = parts.iter_mut().map(|part| (&mut *part.source, &part.supply)).collect();
+            if let Some(evidence) = against_interleaving(tables, [i64::MIN, i64::MAX]).await? {
+                return Err(mismatch(&evidence));
+            }
+        }
         (Sharding::Interleaved, Some(counters)) => check_offsets(parts, first, counters)?,
         (Sharding::Ranges, Some(counters)) => {
             check_ranges(parts, first, counters).await?;
@@ -49,12 +59,51 @@ pub(crate) async fn positions(
     Ok(parts.iter().map(position).collect())
 }
 
-/// Fails unless the sequences have one increment and different offsets. Those of an auto-increment
-/// column are settings of the application's sessions, which cannot be read.
-fn check_offsets(parts: &[Part<'_>], first: &Found, counters: &[i64]) -> Result<(), String> {
-    if first.supply.counter.is_none() {
-        return Ok(());
+/// Returns the evidence that auto-increment counters do not interleave. Their increment and offsets
+/// are settings of the application's sessions, so only the newest rows within `range` show them.
+pub(crate) async fn against_interleaving(
+    mut tables: Vec<(&mut Database, &Supply)>,
+    range: [i64; 2],
+) -> Result<Option<String>, String> {
+    if !tables[0].0.is_mysql() {
+        return Ok(Some("cannot interleave, because SQLite always counts by 1".to_owned()));
     }
+    let failure = |error: Error| error.in_one_line();
+    let mut newest = Vec::new();
+    for index in 0..tables.len() {
+        let (source, supply) = &mut tables[index];
+        let mut own = Vec::new();
+        for id in
+            source.largest_ids(&supply.columns[0], range, NEWEST_ROWS).await.map_err(failure)?
+        {
+            // A row that several shards have is from before they were split.
+            let mut copies = 0;
+            for (source, supply) in &mut tables {
+                copies += usize::from(
+                    source.has_rows(&supply.columns[0], [id, id], 1).await.map_err(failure)?,
+                );
+            }
+            own.extend((copies == 1).then_some(id));
+        }
+        newest.push(own);
+    }
+    // The increment divides every distance within a shard, and none between two shards.
+    let distances = newest.iter().flat_map(|ids| ids.windows(2)).map(|ids| ids[0].abs_diff(ids[1]));
+    let step = distances.fold(0, common_divisor);
+    let mut offsets = BTreeSet::new();
+    let mut last_ids = newest.iter().filter_map(|ids| ids.first());
+    let is_possible = step == 0
+        || (step >= newest.len() as u64
+            && last_ids.all(|id| offsets.insert(id.unsigned_abs() % step)));
+    Ok((!is_possible).then(|| format!("do not interleave: the newest IDs are {newest:?}")))
+}
+
+fn common_divisor(a: u64, b: u64) -> u64 {
+    if b == 0 { a } else { common_divisor(b, a % b) }
+}
+
+/// Fails unless the sequences have one increment and different offsets.
+fn check_offsets(parts: &[Part<'_>], first: &Found, counters: &[i64]) -> Result<(), String> {
     let mut offsets = BTreeSet::new();
     for (Part { survey, supply, .. }, counter) in parts.iter().zip(counters) {
         let own = survey.found.iter().find(|found| found.supply.counter == supply.counter);

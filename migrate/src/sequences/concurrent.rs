@@ -3,9 +3,6 @@
 use lamport_seq::Error;
 use tokio::task::JoinSet;
 
-/// Requests mostly wait for disk syncs, which the store batches, so high concurrency pays off.
-const MAX_IN_FLIGHT: usize = 64;
-
 pub(super) fn is_unavailable(error: &Error) -> bool {
     matches!(error, Error::Unavailable { .. })
 }
@@ -15,6 +12,7 @@ pub(super) fn is_unavailable(error: &Error) -> bool {
 /// After a fatal error, requests in flight still finish and the remaining items yield `None`.
 pub(super) async fn run_concurrently<T, A, E, F>(
     items: impl ExactSizeIterator<Item = T>,
+    max_in_flight: usize,
     call: impl Fn(T) -> F,
     is_fatal: impl Fn(&E) -> bool,
     on_progress: impl Fn(usize),
@@ -28,7 +26,7 @@ where
     let (mut items, mut done) = (items.enumerate(), 0);
     let (mut calls, mut may_continue) = (JoinSet::new(), true);
     loop {
-        while may_continue && calls.len() < MAX_IN_FLIGHT {
+        while may_continue && calls.len() < max_in_flight {
             let Some((index, item)) = items.next() else { break };
             let call = call(item);
             calls.spawn(async move { (index, call.await) });

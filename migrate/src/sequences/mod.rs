@@ -64,10 +64,16 @@ impl Sequences {
             let (catalog, name) = (catalog.clone(), planned.name.clone());
             async move { StoredSequence::get(&catalog, &name).await }
         };
-        run_concurrently(planned, call, is_unavailable, |done| {
+        run_concurrently(planned, self.max_in_flight(), call, is_unavailable, |done| {
             self.progress("sequences", done, total);
         })
         .await
+    }
+
+    /// Returns how many requests to send at once. A cluster batches their disk syncs, whereas SQLite
+    /// runs one at a time while the timeouts of the others pass.
+    fn max_in_flight(&self) -> usize {
+        if self.store.location().starts_with("sqlite:") { 4 } else { 64 }
     }
 
     fn progress(&self, unit: &'static str, done: usize, total: usize) {

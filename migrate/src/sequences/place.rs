@@ -32,6 +32,8 @@ pub(crate) enum PriorState {
     Absent,
     Dropped,
     Active,
+    /// Active, and recorded in the plan. It may have been widened since.
+    Seeded,
 }
 
 /// The writes that the operator has allowed.
@@ -55,7 +57,7 @@ impl Sequences {
             let (catalog, planned) = (catalog.clone(), planned.clone());
             async move { place(&catalog, &planned, before, mode).await }
         };
-        run_concurrently(planned, call, is_unavailable, |done| {
+        run_concurrently(planned, self.max_in_flight(), call, is_unavailable, |done| {
             self.progress("sequences", done, total);
         })
         .await
@@ -92,7 +94,7 @@ async fn place(
         found => Some(found?),
     };
     if let Some(found) = &found {
-        check_definition(found, planned)?;
+        check_definition(found, planned, before)?;
     }
     // S12: the reviewed plan confirms the jump, and its starts were checked against the columns.
     let mut advance = Advance::above(planned.last_of_source()).max_jump(u64::MAX);
@@ -131,19 +133,26 @@ pub(crate) fn is_missing(error: &Error) -> bool {
     error.stop().is_some_and(|stop| stop.cause == StopCause::Missing)
 }
 
-fn check_definition(found: &SequenceInfo, planned: &Planned) -> Result<(), Error> {
-    if suits(&found.definition, planned) {
+fn check_definition(
+    found: &SequenceInfo,
+    planned: &Planned,
+    before: PriorState,
+) -> Result<(), Error> {
+    // Behind a table fence, the source stores no target IDs.
+    let may_be_wider = before == PriorState::Seeded || planned.fence == Fence::Table;
+    if suits(&found.definition, planned)
+        && (may_be_wider || is_compatible(&found.definition, &planned.definition))
+    {
         return Ok(());
     }
     let (sequence, expected) = (found.name.clone(), planned.definition);
     Err(Error::DefinitionMismatch { sequence, expected, found: found.definition })
 }
 
-/// Returns whether a sequence can serve a plan entry. Behind a table fence, the source stores no
-/// target IDs, so the sequence may have been widened beyond the entry's bounds.
-pub(crate) fn suits(found: &Definition, Planned { definition, fence, .. }: &Planned) -> bool {
-    is_compatible(found, definition)
-        || (*fence == Fence::Table && found.increment_by() == definition.increment_by())
+/// Returns whether a sequence has the increment and the order that a plan entry needs.
+pub(crate) fn suits(found: &Definition, Planned { definition, .. }: &Planned) -> bool {
+    found.increment_by() == definition.increment_by()
+        && (found.is_strict() || !definition.is_strict())
 }
 
 /// Returns whether `found` has the increment of `wanted` and ends within its bounds.

@@ -1,51 +1,115 @@
 //! Counters that the application keeps in a table, as Hibernate does on MySQL.
 //!
-//! The table's column gets a table fence, so that no update takes it past the boundary. All of its
-//! rows count as one counter.
+//! The table's column gets a table fence, so that no update takes any row to the target's IDs.
 
-use super::{Batch, Catalog as _, Database, Driver, Limit, dispatch};
+use super::{Batch, Catalog as _, Database, Driver, Gap, Limit, Reading, dispatch};
 use crate::error::Error;
 use crate::supply::{ColumnPath, Fence, Supply};
 
+/// How many IDs are skipped if a plan does not state the pool size.
+const UNSTATED_POOL: u32 = 1_000_000;
+
 /// The settings of a plan entry whose `counter` is a table.
-#[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct CounterTable {
     /// The column that holds the next ID.
     pub(crate) column: String,
-    /// The most IDs that the application takes at once. A pooling ORM issues the IDs before the
-    /// value that it reads, so the counter must resume this far beyond the target's IDs.
+    /// The most IDs that the application takes at once, according to the operator.
+    pub(crate) pool_size: Option<std::num::NonZeroU32>,
+    /// The estimate of release 0.1.4, which can be too low.
+    #[serde(default)]
     pub(crate) block: u32,
 }
 
+impl CounterTable {
+    /// Returns how far beyond the target's IDs the counter must resume, because a pooling ORM issues
+    /// the IDs before the value that it reads.
+    pub(crate) fn pool(&self) -> u32 {
+        self.pool_size.map_or(self.block.max(UNSTATED_POOL), u32::from)
+    }
+}
+
+/// What the maxima in a [`Reading`] hide about a counter table.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct CounterRows {
+    /// The value of the row that is furthest behind.
+    pub(crate) lowest: i64,
+    /// The sum of all rows, which grows with each of them.
+    pub(crate) counted: i128,
+    /// The sum of the largest IDs of all tables, which also grows while a pool is used up.
+    pub(crate) stored: i128,
+}
+
 impl Database {
-    /// Returns the column and block size of the supply's counter, if that is a table.
+    /// Returns the column and pool size of the supply's counter, if that is a table.
     pub(crate) fn counter_table(&self, supply: &Supply) -> Option<(ColumnPath, u32)> {
-        let counter @ [schema, table] = supply.counter.as_ref()?;
-        let CounterTable { column, block } = self.counter_tables.get(counter)?;
-        Some(([schema, table, column].map(String::clone), *block))
+        let counter @ [schema, name] = supply.counter.as_ref()?;
+        let table = self.counter_tables.get(counter)?;
+        Some(([schema, name, &table.column].map(String::clone), table.pool()))
+    }
+
+    async fn counter_rows(&mut self, column: &ColumnPath) -> Result<Vec<i64>, Error> {
+        let (table, value) = (self.name(&column[..2]), self.name(column));
+        self.select(&value, &format!("{table} WHERE {value} IS NOT NULL")).await
+    }
+
+    pub(super) async fn read_counter_table(
+        &mut self,
+        counter: &ColumnPath,
+        keys: &[ColumnPath],
+    ) -> Result<Reading, Error> {
+        let (mut reading, mut stored) = (Reading::default(), 0);
+        for key in keys {
+            let key = Supply::of(key.clone());
+            let own = dispatch!(self, database => database.read(&key).await)?;
+            stored += i128::from(own.stored.unwrap_or(0));
+            reading = reading.max(own);
+        }
+        let values = self.counter_rows(counter).await?.into_iter();
+        let counted = values.clone().map(i128::from).sum();
+        let rows = values.clone().min().map(|lowest| CounterRows { lowest, counted, stored });
+        Ok(Reading { rows, ..reading.max(Reading::new(Some(values.max().unwrap_or(0)), None)) })
     }
 
     pub(super) async fn limit_counter_table(
         &mut self,
         column: ColumnPath,
-        block: u32,
+        pool: u32,
         limit: Limit,
     ) -> Result<Vec<Batch>, Error> {
+        let values = self.counter_rows(&column).await?;
+        // The pool before a value must not reach into a gap either. Rows that an earlier extension
+        // left closer to one must be able to go on.
+        let widen = |&[low, high]: &Gap| {
+            let stays = |value: &i64| *value > high && !matches!(limit, Limit::Extend { .. });
+            let values = values.iter().copied().filter(stays);
+            [low, values.fold(high.saturating_add(pool.into()), i64::min) - 1]
+        };
+        let gaps: Vec<_> = self.gaps.get(&column).into_iter().flatten().map(widen).collect();
         let table = Supply::of(column.clone());
-        let mut batches = dispatch!(self, database => database.statements(&table, Fence::Table, limit, &[]).await)?;
-        let (Limit::Reopen { last, .. } | Limit::Extend { last, .. }) = limit else {
+        let mut batches = dispatch!(self, database => database.statements(&table, Fence::Table, limit, &gaps).await)?;
+        let (Limit::Reopen { last, boundary } | Limit::Extend { last, boundary }) = limit else {
             return Ok(batches);
         };
-        let resume = last.saturating_add(block.into());
-        let value = dispatch!(self, database => database.read(&table).await)?.stored;
+        let resume = last.saturating_add(pool.into());
         if let Some(Batch { statements, .. }) = batches.first_mut()
-            && value.is_some_and(|value| value < resume)
+            && values.iter().any(|value| *value < resume)
         {
+            let (table, value) = (self.name(&column[..2]), self.name(&column[2..]));
             // The old fence would reject the update, which must still run under the table's lock.
-            let is_locked = statements.last().is_some_and(|last| last == "UNLOCK TABLES");
-            let raise = dispatch!(self, database => database.raise(&column, resume));
-            statements.insert(statements.len() - usize::from(is_locked), raise);
+            let unlock = statements.pop_if(|last| last == "UNLOCK TABLES");
+            statements
+                .push(format!("UPDATE {table} SET {value} = {resume} WHERE {value} < {resume}"));
+            if let (Driver::MySql(mysql), Limit::Reopen { .. }) = (&mut self.driver, limit)
+                && unlock.is_some()
+            {
+                // Each statement commits alone, and a killed step must leave a fence.
+                let [create, drop] = mysql.temporary_fence(&column, boundary, resume).await?;
+                statements.insert(1, create);
+                statements.push(drop);
+            }
+            statements.extend(unlock);
         }
         Ok(batches)
     }

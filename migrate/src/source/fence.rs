@@ -3,6 +3,7 @@
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
+use super::seal::{SEAL, Seal};
 use super::{Gap, Limit, Reading};
 use crate::supply::Fence;
 
@@ -159,6 +160,11 @@ pub(super) trait Dialect {
     /// Returns whether an installed fence is complete and still guards the column.
     fn is_intact(&self, trigger: &FenceTrigger, all: &FenceTriggers) -> bool;
     fn drop(&self, trigger: &str) -> String;
+    /// Orders the statements that replace triggers, so that the table always has a fence.
+    fn replace(&self, create: Vec<String>, drop: Vec<String>) -> Vec<String> {
+        [create, drop].concat()
+    }
+    fn seal(&self, seal: Seal, boundary: i64) -> String;
     /// Returns statements that drop this table's fence triggers from other tables, where a rename
     /// left them.
     fn drop_strays(&self) -> Vec<String> {
@@ -182,11 +188,10 @@ impl Table {
             (Some(counter), Some(last)) => Some(counter.min(last)),
             (counter, _) => counter,
         };
-        Reading { counter, stored: self.largest }
+        Reading::new(counter, self.largest)
     }
 
-    /// Returns the statements that enforce `limit`. The new trigger is created before the old ones
-    /// are dropped, so the table stays fenced.
+    /// Returns the statements that enforce `limit`.
     pub(super) fn statements(
         &self,
         table: &str,
@@ -231,11 +236,6 @@ impl Table {
         let new = FenceTrigger::new(&format!("{marker}{table}"), rejects, last);
         let boundary =
             self.triggers.closed_boundary().filter(|_| rejects != Rejects::BeyondBoundary);
-        let (same, old): (Vec<_>, Vec<_>) = self
-            .triggers
-            .main
-            .iter()
-            .partition(|trigger| trigger.name.eq_ignore_ascii_case(&new.name));
         // A table that is closed while in use may have gained rows since its largest ID was read.
         let allowed = if let Limit::Close(boundary) = limit { boundary } else { last };
         let mut statements = dialect.check(allowed, boundary);
@@ -247,18 +247,25 @@ impl Table {
         {
             statements.push(dialect.check_counter(boundary));
         }
-        // Rejected rows may have taken the counter beyond the new range, so it is set either way.
+        let helpers = self.triggers.helpers.iter().map(|(name, _)| dialect.drop(name));
+        let old = helpers.chain(dialect.drop_strays()).chain(self.triggers.main.iter().map(drop));
+        statements.extend(dialect.replace(dialect.create(&new), old.collect()));
+        // The counter moves last, because the new fence accepts both ranges. Rejected rows may have
+        // taken it beyond the new one, so it is set either way.
         if let (Limit::Extend { last, .. }, Some(counter)) = (limit, self.counter)
             && (counter < last || self.triggers.last().is_some_and(|fence| fence <= last))
         {
             statements.extend(dialect.advance(last));
         }
-        statements.extend(same.into_iter().map(drop));
-        statements.extend(self.triggers.helpers.iter().map(|(name, _)| dialect.drop(name)));
-        statements.extend(dialect.drop_strays());
-        statements.extend(dialect.create(&new));
-        statements.extend(old.into_iter().map(drop));
         dialect.exclusively(statements)
+    }
+
+    /// Returns the statements that seal the table, unless it is sealed.
+    pub(super) fn seal(&self, seal: Seal, boundary: i64, dialect: &dyn Dialect) -> Vec<String> {
+        if self.triggers.has_helper(SEAL, NO_BOUNDARY) {
+            return Vec::new();
+        }
+        dialect.exclusively(vec![dialect.seal(seal, boundary)])
     }
 
     /// Advances the counter to `last` and drops the fence. Triggers beyond both `last` and
@@ -311,6 +318,9 @@ mod tests {
         }
         fn drop(&self, name: &str) -> String {
             format!("drop {name}")
+        }
+        fn seal(&self, seal: Seal, _: i64) -> String {
+            format!("seal {seal:?}")
         }
         fn advance(&self, last: i64) -> Vec<String> {
             vec![format!("raise {last}")]

@@ -7,9 +7,12 @@ mod counter_table;
 mod csv;
 mod fence;
 mod file;
+mod lock;
 mod mysql;
 mod options;
 mod postgres;
+mod query;
+mod seal;
 #[cfg(feature = "sqlite")]
 mod sqlite;
 mod survey;
@@ -31,9 +34,12 @@ use self::csv::Csv;
 #[cfg(fuzzing)]
 pub(crate) use self::csv::problem_of_list;
 pub(crate) use self::fence::NO_BOUNDARY;
+pub(crate) use self::lock::Lock;
 use self::mysql::MySql;
 pub use self::options::{Progress, SourceOptions};
 use self::postgres::Postgres;
+use self::query::Condition;
+use self::seal::Seal;
 #[cfg(feature = "sqlite")]
 use self::sqlite::Sqlite;
 pub(crate) use self::survey::{Feed, Found, Reading, Survey};
@@ -54,6 +60,7 @@ pub struct Source {
 /// A connection to one database of a source.
 pub(crate) struct Database {
     driver: Driver,
+    url: String,
     pub(crate) options: SourceOptions,
     /// The URL without its scheme, user and parameters.
     pub(crate) address: String,
@@ -87,7 +94,8 @@ trait Catalog {
     /// Finds all counters and ID columns from the catalog, without scanning tables.
     async fn survey(&mut self) -> Result<Survey, Error>;
 
-    /// Reads the counter and the furthest stored ID of a supply.
+    /// Reads the furthest stored ID of a supply, and then its counter. In the other order, new rows
+    /// would seem to be ahead of the counter.
     async fn read(&mut self, supply: &Supply) -> Result<Reading, Error>;
 
     /// Returns whether a column has at least `count` rows between two IDs, inclusive.
@@ -127,11 +135,32 @@ trait Catalog {
     /// application queries queue behind the request.
     async fn run(&mut self, batch: &Batch, wait: Duration) -> Result<(), Error>;
 
-    /// Returns the statement that raises every value in a column to at least `value`.
-    fn raise(&self, [schema, table, column]: &ColumnPath, value: i64) -> String {
-        let names = [schema, table].into_iter().filter(|name| !name.is_empty());
-        let table = names.map(|name| quoted(name)).collect::<Vec<_>>().join(".");
-        format!("UPDATE {table} SET {0} = {value} WHERE {0} < {value}", quoted(column))
+    /// Returns the statements that seal a column, unless it is sealed.
+    fn seal(
+        &mut self,
+        _column: &ColumnPath,
+        _seal: Seal,
+        _boundary: i64,
+    ) -> impl Future<Output = Result<Vec<String>, Error>> {
+        ready(Ok(Vec::new()))
+    }
+
+    /// Runs a query that returns one bigint in each row.
+    fn integers(&mut self, _sql: &str) -> impl Future<Output = Result<Vec<i64>, Error>> {
+        ready(Ok(Vec::new()))
+    }
+
+    /// Returns the partition bounds and constraints that may limit a column, other than fences.
+    fn conditions(
+        &mut self,
+        _column: &ColumnPath,
+    ) -> impl Future<Output = Result<Vec<Condition>, Error>> {
+        ready(Ok(Vec::new()))
+    }
+
+    /// Takes the [`Lock`] for as long as this connection lasts, unless another connection has it.
+    fn try_lock(&mut self) -> impl Future<Output = Result<bool, Error>> {
+        ready(Ok(true))
     }
 
     /// Checks privileges without changing anything. Databases with transactional DDL run the
@@ -193,13 +222,10 @@ impl Database {
         supply: &'a Supply,
     ) -> BoxFuture<'a, Result<Reading, Error>> {
         Box::pin(async {
-            let Some((column, _)) = self.counter_table(supply) else {
-                return dispatch!(self, database => database.read(supply).await);
-            };
-            let (table, keys) = (Supply::of(column), supply.without_counter());
-            let counter = dispatch!(self, database => database.read(&table).await)?.stored;
-            let reading = dispatch!(self, database => database.read(&keys).await)?;
-            Ok(reading.max(Reading { counter: Some(counter.unwrap_or(0)), stored: None }))
+            match self.counter_table(supply) {
+                Some((column, _)) => self.read_counter_table(&column, &supply.columns).await,
+                None => dispatch!(self, database => database.read(supply).await),
+            }
         })
     }
 
@@ -239,10 +265,9 @@ impl Database {
             let gaps = supply.columns.first().and_then(|column| self.gaps.get(column));
             let gaps = gaps.cloned().unwrap_or_default();
             let (mut batches, rest) = match self.counter_table(supply) {
-                Some((column, block)) => (
-                    self.limit_counter_table(column, block, limit).await?,
-                    supply.without_counter(),
-                ),
+                Some((column, pool)) => {
+                    (self.limit_counter_table(column, pool, limit).await?, supply.without_counter())
+                }
                 None => (Vec::new(), supply.clone()),
             };
             batches.extend(
@@ -264,20 +289,25 @@ impl Database {
         matches!(self.driver, Driver::Postgres(_))
     }
 
+    /// Returns whether the source is MySQL or MariaDB.
+    pub(crate) fn is_mysql(&self) -> bool {
+        matches!(self.driver, Driver::MySql(_))
+    }
+
     /// Returns whether the counters can be read and modified directly. False for a CSV source.
     pub(crate) fn has_counters(&self) -> bool {
         !matches!(self.driver, Driver::Csv(_))
     }
 
-    /// Describes the copies of a table fence at `boundary` that a rollback cannot remove.
+    /// Describes the copies of a table fence at any of `boundaries` that no step can remove.
     pub(crate) async fn other_copies(
         &mut self,
         column: &ColumnPath,
-        boundary: i64,
+        boundaries: &[i64],
         is_planned: impl Fn(&ColumnPath) -> bool,
     ) -> Result<Vec<String>, Error> {
         let Driver::Postgres(postgres) = &mut self.driver else { return Ok(Vec::new()) };
-        postgres.other_copies(column, boundary, is_planned).await
+        postgres.other_copies(column, boundaries, is_planned).await
     }
 
     pub(crate) fn progress(&self, unit: &'static str, done: u64, total: u64) {

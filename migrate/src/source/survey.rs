@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::analysis::Analysis;
+use super::counter_table::CounterRows;
 use crate::direction::Direction;
 use crate::plan::Planned;
 use crate::supply::{ColumnPath, CounterPath, Fence, Supply, dotted};
@@ -187,9 +188,20 @@ pub(crate) struct Reading {
     pub(crate) counter: Option<i64>,
     /// The furthest ID in the columns, or `None` if they are empty.
     pub(crate) stored: Option<i64>,
+    /// The rows of the counter, if it is a table and has any.
+    pub(crate) rows: Option<CounterRows>,
 }
 
 impl Reading {
+    pub(crate) fn new(counter: Option<i64>, stored: Option<i64>) -> Self {
+        Self { counter, stored, rows: None }
+    }
+
+    /// Returns the counter, or the row of a counter table that is furthest behind.
+    pub(crate) fn nearest_counter(&self) -> Option<i64> {
+        self.rows.map(|rows| rows.lowest).or(self.counter)
+    }
+
     /// Returns the high-water mark. Both inputs are needed: only the counter remembers deleted
     /// rows, and only the columns show explicit IDs.
     pub(crate) fn furthest(&self, direction: Direction) -> i64 {
@@ -204,7 +216,7 @@ impl Reading {
 
     /// Combines the readings of two ascending supplies.
     pub(super) fn max(self, other: Self) -> Self {
-        Self { counter: self.counter.max(other.counter), stored: self.stored.max(other.stored) }
+        Self::new(self.counter.max(other.counter), self.stored.max(other.stored))
     }
 }
 
@@ -214,7 +226,8 @@ mod tests {
 
     #[test]
     fn the_larger_of_counter_and_columns_counts() {
-        let furthest = |counter, stored, direction| Reading { counter, stored }.furthest(direction);
+        let furthest =
+            |counter, stored, direction| Reading::new(counter, stored).furthest(direction);
         assert_eq!(furthest(Some(3), Some(2), Direction::Ascending), 3);
         assert_eq!(furthest(Some(3), Some(20), Direction::Ascending), 20);
         assert_eq!(furthest(Some(-3), Some(-20), Direction::Descending), -20);

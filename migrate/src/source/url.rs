@@ -68,7 +68,7 @@ fn address(rest: &str) -> String {
 }
 
 impl Database {
-    async fn open(url: &str, options: SourceOptions) -> Result<Self, Error> {
+    pub(super) async fn open(url: &str, options: SourceOptions) -> Result<Self, Error> {
         let (kind, rest) = split(url)?;
         let timeout = options.timeout;
         let driver = match kind.as_str() {
@@ -82,7 +82,14 @@ impl Database {
             _ => return Err(invalid("unsupported source URL scheme")),
         };
         let (counter_tables, gaps) = (BTreeMap::new(), BTreeMap::new());
-        Ok(Self { driver, options, address: address(rest), counter_tables, gaps })
+        Ok(Self {
+            driver,
+            options,
+            url: url.to_owned(),
+            address: address(rest),
+            counter_tables,
+            gaps,
+        })
     }
 }
 

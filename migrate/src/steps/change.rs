@@ -8,7 +8,7 @@ use super::shard::Shard;
 use crate::error::Error;
 use crate::plan::Planned;
 use crate::rules::limits::pending_statements;
-use crate::source::{Batch, Database, Limit, flatten};
+use crate::source::{Batch, Limit, flatten};
 
 /// Options for steps that modify the source.
 #[derive(Clone, Copy, Debug)]
@@ -28,17 +28,24 @@ impl Default for Change {
 }
 
 impl Change {
-    /// Returns the statements that enforce `limit` for an entry, and runs them unless this is a dry
-    /// run. In a plan with shards, a comment before the first statement names the shard.
+    /// Returns the statements that enforce `limit` for an entry. Unless this is a dry run, runs
+    /// them and checks the result. In a plan with shards, a comment before the first statement names
+    /// the shard.
     pub(super) async fn set(
         self,
         shard: &mut Shard<'_>,
+        entry: usize,
         planned: &Planned,
         limit: Limit,
     ) -> Result<Vec<String>, String> {
-        let statements = self.apply(shard.source, planned, limit).await;
+        let statements = self.apply(shard, planned, limit).await;
         let mut statements =
             flatten(statements.map_err(|error| shard.locate(error.in_one_line()))?);
+        if self.execute {
+            let done = if statements.is_empty() { "" } else { "the change was applied, but " };
+            let checked = shard.check_result(entry, limit).await;
+            checked.map_err(|problem| shard.locate(format!("{done}{problem}")))?;
+        }
         if let Some(first) = statements.first_mut().filter(|_| shard.index.is_some()) {
             *first = format!("-- {}\n{first}", one_line(shard.locate("").trim_end()));
         }
@@ -47,21 +54,34 @@ impl Change {
 
     async fn apply(
         self,
-        source: &mut Database,
+        shard: &mut Shard<'_>,
         planned: &Planned,
         limit: Limit,
     ) -> Result<Vec<Batch>, Error> {
-        let batches = pending_statements(source, planned, limit).await?;
-        if !self.execute || batches.is_empty() {
-            return Ok(batches);
+        let mut batches = pending_statements(shard.source, planned, limit).await?;
+        self.run(shard, planned, &batches).await?;
+        if let Limit::Close(boundary) = limit
+            && let Some(seal) = shard.source.seal(&planned.supply, planned.fence, boundary).await?
+        {
+            let sealed = self.run(shard, planned, &seal).await;
+            sealed.map_err(|error| {
+                error.after("the counter is closed, but a reset could reopen it")
+            })?;
+            batches.extend(seal);
         }
-        let Err(error) = source.run(&batches, self.lock_timeout, false).await else {
-            return Ok(batches);
-        };
-        // A concurrent run may have applied the same limit.
-        match pending_statements(source, planned, limit).await {
-            Ok(remaining) if remaining.is_empty() => Ok(remaining),
-            _ => Err(error.about(&planned.supply)),
-        }
+        Ok(batches)
+    }
+
+    async fn run(
+        self,
+        shard: &mut Shard<'_>,
+        planned: &Planned,
+        batches: &[Batch],
+    ) -> Result<(), Error> {
+        // A dry run has no lock.
+        let Some(lock) = shard.lock.as_mut().filter(|_| !batches.is_empty()) else { return Ok(()) };
+        lock.check().await?;
+        let result = shard.source.run(batches, self.lock_timeout, false).await;
+        result.map_err(|error| error.about(&planned.supply))
     }
 }

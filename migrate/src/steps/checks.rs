@@ -4,20 +4,20 @@ use std::time::Duration;
 
 use lamport_seq::__private::Suggestion;
 use lamport_seq::__private::text::shell_word;
-use lamport_seq::Error as StoreError;
+use lamport_seq::{Error as StoreError, SequenceInfo};
 
 use super::measure::Measured;
 use super::shard::{Shard, measure_entries};
 use crate::error::{Error, ErrorKind, with_hint};
-use crate::plan::{Plan, Planned};
-use crate::rules::limits::{is_closed, tables_hold};
+use crate::plan::{Plan, Planned, Sharding};
+use crate::rules::limits::tables_hold;
 use crate::rules::range_problem;
+use crate::rules::shards::against_interleaving;
 use crate::sequences::{Lookup, STORE_UNAVAILABLE, Sequences, StoredSequence, suits};
-use crate::source::{Database, Reading, Survey};
-use crate::supply::Fence;
+use crate::source::{Database, Found, Survey};
 
-/// The target's value and the measurement of each shard, or the problem with a plan entry.
-type Checked = Result<(i64, Vec<Measured>), String>;
+/// The target sequence and the measurement of each shard, or the problem with a plan entry.
+type Checked = Result<(SequenceInfo, Vec<Measured>), String>;
 
 /// Checks every plan entry against the source and the store. The results are in plan order.
 pub(super) async fn check_entries(
@@ -37,7 +37,8 @@ pub(super) async fn check_entries(
                     |error| shard.locate(read_failure(&shard.plan.sequences[entry], error));
                 all.push(measured.map_err(failure)?);
             }
-            let value = value(plan, &plan.sequences[entry], lookup, sequences.store.location())?;
+            let target = target(plan, &plan.sequences[entry], lookup, sequences.store.location())?;
+            let value = target.timestamp.value;
             let roll_back = Suggestion::RollBack(&plan.file);
             for (shard, measured) in shards.iter_mut().zip(&mut all) {
                 let (planned, source) = shard.entry(entry);
@@ -47,7 +48,7 @@ pub(super) async fn check_entries(
                 crossing
                     .map_err(|problem| shard.locate(format!("{problem}, after {roll_back}")))?;
             }
-            Ok((value, all))
+            Ok((target, all))
         };
         entries.push(checked.await);
     }
@@ -60,17 +61,30 @@ pub(super) fn furthest(planned: &Planned, measured: &[Measured]) -> i64 {
     each.reduce(|a, b| planned.direction().furthest(a, b)).unwrap_or(planned.furthest)
 }
 
-/// Returns whether an extended counter was set back, so that nothing keeps it from the target's IDs
-/// before its range.
-pub(super) async fn is_set_back(shard: &mut Shard<'_>, entry: usize, reading: Reading) -> bool {
-    let planned = &shard.plan.sequences[entry];
-    let direction = planned.direction();
-    let mut ranges = shard.plan.ranges(planned).iter();
-    let range = ranges.find(|[_, last]| *last == planned.last_of_source());
-    let is_before = range.zip(reading.counter).is_some_and(|([first, _], counter)| {
-        direction.is_beyond(*first, direction.after(counter, 1))
-    });
-    is_before && planned.fence == Fence::Counter && !is_closed(shard.source, planned).await
+/// Fails if the rows show that the auto-increment counters of an entry do not interleave as the plan
+/// says. Advancing them all would then make them issue the same IDs.
+pub(super) async fn check_sharding(shards: &mut [Shard<'_>], entry: usize) -> Result<(), String> {
+    let Shard { plan, survey, source, .. } = &shards[0];
+    let planned = &plan.sequences[entry];
+    if plan.sharding != Some(Sharding::Interleaved)
+        || planned.accepted.is_some()
+        || !source.has_counters()
+        || !survey.of(planned).any(Found::is_auto_increment)
+    {
+        return Ok(());
+    }
+    let last = planned.last_of_source();
+    let range = plan.ranges(planned).iter().copied().find(|range| range[1] == last);
+    let tables = shards.iter_mut().map(|shard| shard.entry(entry));
+    let tables = tables.map(|(planned, source)| (source, &planned.supply)).collect();
+    match against_interleaving(tables, range.unwrap_or([i64::MIN, last])).await? {
+        Some(evidence) => Err(format!(
+            "its counters {evidence}. If each shard has its own range, set `sharding = \"ranges\"` in \
+             the plan, and `keeps_range = true` for all but the furthest shard of each entry. If \
+             the rows were moved between shards, set `accepted = \"...\"` in the entry"
+        )),
+        None => Ok(()),
+    }
 }
 
 /// Fails if the source has issued an ID beyond its boundary.
@@ -100,7 +114,7 @@ pub(super) fn read_failure(planned: &Planned, error: Error) -> String {
     )
 }
 
-/// Rejects a sequence whose range exceeds its column's. The range cannot change after seeding.
+/// Rejects a sequence whose range exceeds its column's.
 pub(super) fn check_bounds(planned: &Planned, survey: &Survey) -> Result<(), String> {
     let mut own = survey.found.iter().filter(|found| planned.supply.covers(&found.supply));
     own.find_map(|found| range_problem(planned, found)).map_or(Ok(()), Err)
@@ -121,8 +135,13 @@ pub(super) fn check_ranges(plan: &Plan, planned: &Planned, value: i64) -> Result
     }
 }
 
-/// Returns the value of a target sequence after checking that it matches its plan entry.
-fn value(plan: &Plan, planned: &Planned, lookup: Lookup, location: &str) -> Result<i64, String> {
+/// Returns a target sequence after checking that it matches its plan entry.
+fn target(
+    plan: &Plan,
+    planned: &Planned,
+    lookup: Lookup,
+    location: &str,
+) -> Result<SequenceInfo, String> {
     let StoredSequence { info, identity } = match lookup {
         Some(Ok(known)) => known,
         Some(Err(StoreError::NotFound { .. })) if plan.seed_record(planned).is_some() => {
@@ -160,6 +179,6 @@ fn value(plan: &Plan, planned: &Planned, lookup: Lookup, location: &str) -> Resu
             "the sequence is at {value} but must start at {start}: run {}",
             Suggestion::Seed(&plan.file)
         )),
-        checked => checked.map(|()| value),
+        checked => checked.map(|()| info),
     }
 }

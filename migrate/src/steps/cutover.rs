@@ -95,7 +95,7 @@ pub async fn cutover_with(
              and target IDs",
         ));
     }
-    let mut shards = Shard::all(plan, source).await?;
+    let mut shards = Shard::locked(plan, source, change, *over).await?;
     let sequences = Sequences::checked(store, &shards[0].source.options).await?;
     let mut blockers: Vec<_> = shards.iter().flat_map(Shard::coverage_problems).collect();
     blockers.extend(sequences.orphaned(plan).await);
@@ -151,7 +151,7 @@ pub async fn cutover_with(
             for shard in &mut shards {
                 let own = shard.plan.sequences[entry].clone();
                 let limit = limit(&own, closed.filled_by.is_some());
-                closed.statements.extend(change.set(shard, &own, limit).await?);
+                closed.statements.extend(change.set(shard, entry, &own, limit).await?);
             }
             Ok(closed)
         };

@@ -130,7 +130,10 @@ pub async fn extend_with(
         || decisions.sharding.is_some_and(|sharding| Some(sharding) != plan.sharding)
     {
         return Err(Error::invalid("--rows or --shards differs from what the plan states")
-            .with_hint("nothing was added: leave it out, or use another plan for these tables"));
+            .with_hint(
+            "nothing was added: leave it out, or use another plan for these tables. To move rows \
+             that have stayed so far, see \"Finishing\" in docs/guides/migration.md",
+));
     }
     let (mut added, columns) = Draft::new(plan, source, options, decisions).await?.finish().await?;
     plan.add(&added.plan, &columns, &added.review, source.options().timeout)?;

@@ -7,7 +7,7 @@ use futures_util::future::try_join_all;
 use lamport_seq::SequenceName;
 
 use super::checks::read_failure;
-use super::generators::{self, MIN_BLOCK};
+use super::generators;
 use super::measure::{Measured, measure};
 use super::propose::{Wishes, names, propose};
 use super::shard::Shard;
@@ -27,6 +27,7 @@ type Columns = Vec<(SequenceName, ColumnPath)>;
 pub(super) struct Draft<'a> {
     existing: &'a Plan,
     options: &'a Discover,
+    decisions: &'a Decisions,
     /// The settings of `existing` and the operator's answers, with only the new entries.
     plan: Plan,
     review: Review,
@@ -43,7 +44,7 @@ impl<'a> Draft<'a> {
         existing: &'a Plan,
         source: &'a mut Source,
         options: &'a Discover,
-        decisions: &Decisions,
+        decisions: &'a Decisions,
     ) -> Result<Self, Error> {
         if existing.shards.is_empty() == existing.sharding.is_some() {
             return Err(Error::invalid("--shards and a repeated --source need each other").with_hint(
@@ -91,7 +92,8 @@ impl<'a> Draft<'a> {
                 found.fence = Fence::Table;
             }
         }
-        Ok(Self { existing, options, plan, review, shards, found, columns })
+        decisions.check_strict(&found)?;
+        Ok(Self { existing, options, decisions, plan, review, shards, found, columns })
     }
 
     /// Measures the supplies and proposes their entries.
@@ -102,8 +104,7 @@ impl<'a> Draft<'a> {
         let measured = self.measure(&found, over).await?;
         let Shard { survey, source, .. } = &mut self.shards[0];
         let parts: Vec<_> = found.iter().map(|found| named_part(source, survey, found)).collect();
-        let taken = self.existing.sequences.iter().map(|own| own.name.clone()).collect();
-        let names = names(parts.iter(), taken);
+        let names = names(&parts, &self.existing.sequences);
         let others = other_counters(&found, &measured, survey);
         let tables = generators::unexplained_tables(&self.plan, &found, source, survey).await;
         let mut proposals = Vec::new();
@@ -169,7 +170,7 @@ impl<'a> Draft<'a> {
             for found in found {
                 let supply = plan.supply_in(index, &found.supply);
                 let column = found.counter_column.clone();
-                let table = column.map(|column| CounterTable { column, block: MIN_BLOCK });
+                let table = column.map(|column| CounterTable { column, ..CounterTable::default() });
                 shard.source.counter_tables.extend(supply.counter.clone().zip(table));
                 supplies.push((supply, found.direction()));
             }
@@ -212,14 +213,25 @@ impl<'a> Draft<'a> {
             others,
             headroom: self.options.head_room,
             per_day: all.iter().map(Measured::per_day).fold(0.0, f64::max),
+            is_strict: self.decisions.is_strict(&found.supply),
             is_wide: self.plan.rows == Some(Rows::Move) && found.fence == Fence::Table,
         };
         let (planned, mut remarks) = propose(name, found, &measured, wishes)?;
         if self.plan.rows.is_none() && found.fence == Fence::Counter {
             remarks.extend(found.rejections.iter().cloned());
         }
+        let start = planned.definition.start_value();
+        let last = shards.iter().position(|shard| !shard.keeps_range).unwrap_or(0);
+        let own = Planned { supply: self.plan.supply_in(last, &planned.supply), ..planned.clone() };
+        if let Err(problem) = self.shards[last].check_accepts(&own, start).await {
+            if self.plan.rows == Some(Rows::Stay) {
+                self.review.missing.push(format!("{}: {problem}", planned.name));
+            } else {
+                remarks.push(format!("after `extend` or `rollback`, {problem}"));
+            }
+        }
         let details = Details {
-            counter_table: generators::counter_table(found, all.iter().map(|own| own.reading)),
+            counter_table: generators::counter_table(found, self.decisions.pool_size)?,
             is_clock: found.clock.is_some(),
             shards,
         };

@@ -42,7 +42,7 @@ pub async fn fence(
     change: Change,
     over: Duration,
 ) -> Result<Report<Fenced>, Error> {
-    let mut shards = Shard::all(plan, source).await?;
+    let mut shards = Shard::locked(plan, source, change, over).await?;
     let sequences = Sequences::checked(store, &shards[0].source.options).await?;
     let mut report = Report::new();
     let checked = check_entries(&mut shards, plan, &sequences, over).await?;
@@ -51,10 +51,12 @@ pub async fn fence(
             let (mut statements, mut headrooms) = (Vec::new(), Vec::new());
             for (shard, measured) in shards.iter_mut().zip(status?.1) {
                 let own = shard.plan.sequences[entry].clone();
+                // A problem in one shard must not leave the others without a fence.
                 statements
-                    .extend(change.set(shard, &own, Limit::Fence(own.last_of_source())).await?);
+                    .push(change.set(shard, entry, &own, Limit::Fence(own.last_of_source())).await);
                 headrooms.push((own.left(measured.furthest), measured));
             }
+            let statements = statements.into_iter().collect::<Result<Vec<_>, _>>()?.concat();
             headrooms.sort_by_key(|(left, measured)| measured.urgency(*left));
             let (left, measured) = headrooms[0];
             Ok::<_, String>(Fenced { sequence: planned.name.clone(), statements, left, measured })

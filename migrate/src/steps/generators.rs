@@ -3,15 +3,13 @@
 //! Headroom beyond a key's own largest ID is no use to either, because they move while the key's
 //! table is quiet. `discover` therefore refuses to treat their keys as independent.
 
+use std::num::NonZeroU32;
+
 use crate::plan::{Plan, Planned};
 use crate::rules::counter_tables;
 use crate::source::{CounterTable, Database, Found, Reading, Survey};
 use crate::supply::{ColumnPath, Fence, Supply, dotted};
 
-/// The fewest IDs that an application is assumed to take from a counter table at once.
-pub(super) const MIN_BLOCK: u32 = 1000;
-/// A counter table that is further than this ahead of its rows has lost them to deletions.
-const MAX_BLOCK: u32 = 1_000_000;
 /// The milliseconds from 1970 to 2001. Counters seldom get this far, and finer clocks have.
 const CLOCK_IDS: i64 = 1_000_000_000_000;
 
@@ -35,14 +33,21 @@ pub(super) fn is_independent(found: &Found) -> bool {
     found.lacks_counter() && found.clock.is_none()
 }
 
-/// Describes a supply's counter table. A pooling ORM keeps it a whole pool ahead of the rows.
+/// Describes a supply's counter table. Nothing in the database shows the size of its pools.
 pub(super) fn counter_table(
     found: &Found,
-    readings: impl Iterator<Item = Reading>,
-) -> Option<CounterTable> {
-    let lead = readings.filter_map(|own| own.counter?.checked_sub(own.stored?)).max().unwrap_or(0);
-    let block = u32::try_from(lead.max(0)).unwrap_or(MAX_BLOCK).clamp(MIN_BLOCK, MAX_BLOCK);
-    Some(CounterTable { column: found.counter_column.clone()?, block })
+    pool_size: Option<NonZeroU32>,
+) -> Result<Option<CounterTable>, String> {
+    let Some(column) = found.counter_column.clone() else { return Ok(None) };
+    if pool_size.is_none() {
+        return Err(format!(
+            "how many IDs does the application take from {} at once? Repeat --counter with \
+             `--pool-size N`, where N is the largest allocationSize of any entity, or 1 without \
+             pooling. A larger number is safe, but a smaller one causes duplicates",
+            found.supply.without_columns()
+        ));
+    }
+    Ok(Some(CounterTable { column, pool_size, block: 0 }))
 }
 
 /// Reads the likely counter tables that the operator has said nothing about.

@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use lamport_seq::{Sequence, SequenceName, StoreHandle};
 
-use super::checks::{check_entries, is_set_back};
+use super::checks::{check_entries, check_sharding};
 use super::propose::default_headroom;
 use super::resumption::why_manual;
 use super::shard::Shard;
-use super::watch::{is_low, watch_entry};
+use super::watch::{Watched, is_low};
 use super::{Change, Measured, Report};
 use crate::error::{Error, with_hint};
 use crate::plan::{Plan, Planned};
@@ -65,19 +65,26 @@ pub async fn add_headroom(
     options: &Headroom,
 ) -> Result<Report<Extended>, Error> {
     let chosen = plan.chosen(&options.only)?;
-    let mut shards = Shard::all(plan, source).await?;
+    let mut shards = Shard::locked(plan, source, change, options.over).await?;
+    plan.seeded.clone_from(&shards[0].plan.seeded);
     let sequences = Sequences::checked(store, &shards[0].source.options).await?;
     let mut report = Report::new();
     let checked = check_entries(&mut shards, plan, &sequences, options.over).await?;
     for (entry, status) in checked.into_iter().enumerate().filter(|(own, _)| chosen.contains(own)) {
         let extended = async {
-            let (value, measured) = status?;
+            let (target, measured) = status?;
+            let value = target.timestamp.value;
+            check_sharding(&mut shards, entry).await?;
             let shards = shards.iter_mut().zip(measured);
             let mut shards: Vec<_> =
                 shards.filter(|(shard, _)| !shard.has_own_range(entry)).collect();
             let Some(need) = Need::of(plan, entry, &mut shards, options).await? else {
                 return Ok(None);
             };
+            for (shard, measured) in &mut shards {
+                let planned = shard.check_move(entry, measured.reading, value).await;
+                planned.map_err(|problem| shard.locate(problem))?;
+            }
             let range = need.reserve(plan, entry, value, &sequences, change).await?;
             need.grant(plan, entry, &mut shards, range, change).await.map(Some)
         };
@@ -92,6 +99,8 @@ pub async fn add_headroom(
 struct Need {
     /// How many IDs to reserve.
     ids: u64,
+    /// The fewest IDs that are of any use to the counter.
+    fewest: u64,
     /// The last ID that the columns can store.
     end: i64,
     /// Why only the operator can move the generator.
@@ -108,10 +117,10 @@ impl Need {
     ) -> Result<Option<Self>, String> {
         let (planned, is_named) = (&plan.sequences[entry], !options.only.is_empty());
         let direction = planned.direction();
-        let (mut is_needed, mut per_day, mut skipped) = (is_named, 0.0_f64, 0);
-        let mut need = Self { ids: 0, end: direction.after(0, u64::MAX), manual: None };
+        let (mut is_needed, mut per_day, mut skipped) = (is_named, 0.0_f64, 0_u64);
+        let mut need = Self { ids: 0, fewest: 1, end: direction.after(0, u64::MAX), manual: None };
         for (shard, measured) in shards.iter_mut() {
-            let watched = watch_entry(shard, entry, *measured).await;
+            let watched = Watched::new(&planned.name, &shard.position(entry, *measured).await);
             match (watched.is_closed, is_named) {
                 (true, true) => return Err(shard.locate("the source is closed by `cutover`")),
                 (true, false) => return Ok(None),
@@ -119,7 +128,7 @@ impl Need {
             }
             let is_soon = measured.days(watched.left).is_some_and(|own| own < options.days.into());
             is_needed |= is_soon || is_low(plan, &watched);
-            is_needed |= is_set_back(shard, entry, measured.reading).await;
+            is_needed |= shard.is_set_back(entry, measured.reading).await;
             per_day = per_day.max(measured.per_day());
             let manual = why_manual(shard, entry, measured.reading).await;
             need.manual = need.manual.or(manual.map_err(|own| shard.locate(own.in_one_line()))?);
@@ -130,11 +139,14 @@ impl Need {
             let own = &shard.plan.sequences[entry];
             need.end = direction.nearest(need.end, end_of_columns(own, &shard.survey));
             // A counter skips some IDs at the start of its range, to keep its offset and its pools.
-            let block = shard.source.counter_table(&own.supply).map(|(_, block)| block.into());
-            let steps =
-                shard.survey.overlapping(&own.supply).map(|own| own.increment_by.unsigned_abs());
-            skipped =
-                steps.map(|step| (step - 1).saturating_mul(2)).chain(block).fold(skipped, u64::max);
+            let pool = shard.source.counter_table(&own.supply).map(|(_, pool)| pool.into());
+            let step = shard.increment(entry);
+            skipped = skipped.max(pool.unwrap_or((step - 1).saturating_mul(2)));
+            // A sequence needs several values between its bounds.
+            if own.supply.counter.is_some() {
+                need.fewest =
+                    need.fewest.max(pool.unwrap_or(step.saturating_mul(2).saturating_add(1)));
+            }
         }
         if !is_needed {
             return Ok(None);
@@ -152,7 +164,9 @@ impl Need {
             can_fence.map_err(|error| shard.locate(error.in_one_line()))?;
         }
         let ids = options.ids.unwrap_or_else(|| default_headroom(per_day, need.end));
-        Ok(Some(Self { ids: ids.saturating_add(skipped), ..need }))
+        let [ids, fewest] =
+            [ids.max(need.fewest), need.fewest].map(|own| own.saturating_add(skipped));
+        Ok(Some(Self { ids, fewest, ..need }))
     }
 
     /// Reserves a range from the sequence, which is at `value`, and records it.
@@ -177,8 +191,11 @@ impl Need {
                 self.end
             )
         };
-        if ids == 0 || definition.increment_by() != direction.unit() {
-            return Err(if ids == 0 { full(value) } else { "its sequence must count by 1".into() });
+        if ids < self.fewest {
+            return Err(full(value));
+        }
+        if definition.increment_by() != direction.unit() {
+            return Err("its sequence must count by 1".into());
         }
         if !change.execute {
             return Ok([direction.after(value, 1), direction.after(value, ids)]);
@@ -212,6 +229,7 @@ impl Need {
         let (mut statements, mut has_gap) = (Vec::new(), false);
         for (shard, measured) in shards {
             shard.set_gaps(&plan.gaps(planned, Some(range)), entry);
+            shard.plan.seeded.clone_from(&plan.seeded);
             let own = &shard.plan.sequences[entry];
             has_gap |= own.last_of_source() != before;
             // IDs that are computed from a counter would pass the new range if it jumped there.
@@ -222,8 +240,9 @@ impl Need {
                 own.supply.clone()
             };
             let own = Planned { supply, ..own.clone() };
-            let changed =
-                change.set(shard, &own, Limit::Extend { last: before, boundary: last }).await;
+            let changed = change
+                .set(shard, entry, &own, Limit::Extend { last: before, boundary: last })
+                .await;
             statements.extend(changed.map_err(|problem| {
                 format!("{problem}. To finish, run this step again with `--only {}`", planned.name)
             })?);

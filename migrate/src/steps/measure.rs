@@ -25,7 +25,12 @@ pub struct Measured {
 }
 
 impl Measured {
-    fn new(earlier: Reading, reading: Reading, over: Duration, direction: Direction) -> Self {
+    pub(super) fn new(
+        earlier: Reading,
+        reading: Reading,
+        over: Duration,
+        direction: Direction,
+    ) -> Self {
         // Track the counter and the column separately: a manually inserted high ID would hide
         // counter movement.
         let moved = |from: Option<i64>, to: Option<i64>| match (from, to) {
@@ -40,7 +45,12 @@ impl Measured {
             (1.., Some(stored), Some(last)) => Some(direction.furthest(stored, last)),
             _ => earlier.stored,
         };
-        let moved = counted.max(moved(stored, reading.stored));
+        // Any row of a counter table may be the busy one, and so may any of its tables.
+        let by_row = earlier.rows.zip(reading.rows).map_or(0, |(from, to)| {
+            let has_new_ids = to.stored > from.stored && reading.stored.is_some();
+            u64::try_from(to.counted - from.counted).unwrap_or(0).max(has_new_ids.into())
+        });
+        let moved = counted.max(moved(stored, reading.stored)).max(by_row);
         Self { earlier, reading, furthest: reading.furthest(direction), moved, over }
     }
 
@@ -154,8 +164,7 @@ mod tests {
     #[test]
     fn counter_and_column_are_measured_separately() {
         let moved = |earlier: (i64, i64), later: (i64, i64)| {
-            let reading =
-                |(counter, stored)| Reading { counter: Some(counter), stored: Some(stored) };
+            let reading = |(counter, stored)| Reading::new(Some(counter), Some(stored));
             let over = Duration::from_secs(1);
             Measured::new(reading(earlier), reading(later), over, Direction::Ascending).moved
         };
@@ -163,11 +172,11 @@ mod tests {
         assert_eq!(moved((9000, 10), (9000, 30)), 20, "explicit IDs count as traffic");
         assert_eq!(moved((10, 10), (10, 10)), 0);
         assert_eq!(moved((9000, 10), (9001, 9001)), 1, "the counter was far ahead of the rows");
-        let empty = Reading { counter: None, stored: None };
-        let first = Reading { counter: None, stored: Some(-5) };
+        let empty = Reading::new(None, None);
+        let first = Reading::new(None, Some(-5));
         assert_eq!(Measured::new(empty, first, Duration::ZERO, Direction::Ascending).moved, 1);
-        let far = Reading { counter: Some(9000), stored: None };
-        let row = Reading { counter: Some(9003), stored: Some(9003) };
+        let far = Reading::new(Some(9000), None);
+        let row = Reading::new(Some(9003), Some(9003));
         assert_eq!(Measured::new(far, row, Duration::ZERO, Direction::Ascending).moved, 3);
     }
 }

@@ -9,12 +9,14 @@ mod fence;
 mod generators;
 mod headroom;
 mod measure;
+mod position;
 mod propose;
 mod resumption;
 mod rollback;
 mod seed;
 mod shard;
 mod verify;
+mod warnings;
 mod watch;
 
 pub use self::change::Change;
@@ -23,9 +25,10 @@ pub use self::discover::{Discover, Discovery, discover, discover_with, extend, e
 pub use self::fence::{Fenced, fence};
 pub use self::headroom::{Extended, Headroom, add_headroom};
 pub use self::measure::Measured;
-pub use self::rollback::{Returned, rollback, rollback_warnings};
+pub use self::rollback::{Returned, rollback};
 pub use self::seed::{Seed, Seeded, seed};
 pub use self::verify::{Verified, verify};
+pub use self::warnings::{extension_warnings, rollback_warnings};
 pub use self::watch::{Watched, is_low, watch};
 pub use crate::error::Problem;
 use crate::error::{Error, ErrorKind};

@@ -32,6 +32,7 @@ pub(super) struct Wishes {
     pub(super) per_day: f64,
     /// Whether the target may issue IDs that do not fit in the source's columns.
     pub(super) is_wide: bool,
+    pub(super) is_strict: bool,
 }
 
 /// Returns a plan entry for `found` and its review notes, or the reason why none is possible.
@@ -39,7 +40,7 @@ pub(super) fn propose(
     name: SequenceName,
     found: &Found,
     measured: &Measured,
-    Wishes { others, headroom, per_day, is_wide }: Wishes,
+    Wishes { others, headroom, per_day, is_wide, is_strict }: Wishes,
 ) -> Result<(Planned, Vec<String>), String> {
     let (direction, furthest, end) = (found.direction(), measured.furthest, found.end_of_columns());
     let (min, max) = if is_wide { (i64::MIN, i64::MAX) } else { found.bounds };
@@ -67,6 +68,7 @@ pub(super) fn propose(
     let start = direction.after(from, wanted + 1);
     let definition = Definition::builder()
         .start_value(start)
+        .strict(is_strict)
         .increment_by(direction.unit())
         .min_value(if direction.unit() > 0 { start.min(1) } else { min })
         .max_value(if direction.unit() > 0 { max } else { start.max(-1) })
@@ -122,13 +124,11 @@ fn remarks(found: &Found, measured: &Measured, end: i64, left: u64) -> Vec<Strin
     remarks
 }
 
-/// Names each supply after its table, qualifying the name if it is ambiguous or in `taken`.
-pub(super) fn names<'s>(
-    supplies: impl Iterator<Item = &'s Supply> + Clone,
-    mut taken: BTreeSet<SequenceName>,
-) -> Vec<SequenceName> {
+/// Names each supply after its table, qualifying the name if it is ambiguous or in use.
+pub(super) fn names(supplies: &[Supply], existing: &[Planned]) -> Vec<SequenceName> {
+    let mut taken: BTreeSet<_> = existing.iter().map(|planned| planned.name.clone()).collect();
     let mut uses: BTreeMap<String, usize> = BTreeMap::new();
-    for supply in supplies.clone() {
+    for supply in supplies.iter().chain(existing.iter().map(|planned| &planned.supply)) {
         // Count a name once per supply, even if two of its candidates are equal.
         for candidate in BTreeSet::from(candidates(supply)) {
             *uses.entry(candidate).or_default() += 1;
@@ -142,6 +142,7 @@ pub(super) fn names<'s>(
         names.find(|name| taken.insert(name.clone()))
     };
     supplies
+        .iter()
         .map(|supply| name(supply).unwrap_or_else(|| unreachable!("numbered names never run out")))
         .collect()
 }

@@ -21,6 +21,8 @@ pub(super) struct Resumption {
     manual: Option<String>,
     /// The last ID that the columns can store.
     end: i64,
+    /// How far beyond the target's IDs the counter resumes.
+    pool: u64,
     is_postgres: bool,
 }
 
@@ -45,6 +47,7 @@ impl Resumption {
             stays: shard.has_own_range(entry) && !has_left_range,
             manual: has_left_range.then(|| LEFT_RANGE.to_owned()),
             end: end_of_columns(planned, &shard.survey),
+            pool: shard.source.counter_table(&planned.supply).map_or(1, |(_, pool)| pool.into()),
             is_postgres: shard.source.is_postgres(),
         };
         if info.retired && resumption.has_resumed(shard.source, planned, reading, info).await {
@@ -55,6 +58,9 @@ impl Resumption {
             resumption.manual = why_manual(shard, entry, reading).await.map_err(failure)?;
         }
         let limit = resumption.limit(planned, info)?;
+        if let Some(last) = resumption.last(info) {
+            shard.check_move(entry, reading, last).await?;
+        }
         let batches = pending_statements(shard.source, planned, limit).await.map_err(failure)?;
         if change.execute && !info.retired {
             let rehearsed = shard.source.run(&batches, change.lock_timeout, true).await;
@@ -82,7 +88,7 @@ impl Resumption {
     /// the last reserved ID, so that an earlier note does not count.
     pub(super) fn limit(&self, planned: &Planned, info: &SequenceInfo) -> Result<Limit, String> {
         let Some(last) = self.last(info) else { return Ok(self.reopen(planned, info)) };
-        if !planned.direction().is_beyond(self.end, last) {
+        if planned.direction().distance(last, self.end) < self.pool {
             return Err(format!(
                 "the target has reserved IDs up to {last}, but the source's columns end at {}: \
                  widen them and their counter, then retry",
@@ -113,12 +119,12 @@ impl Resumption {
         reading: Reading,
         info: &SequenceInfo,
     ) -> bool {
-        let Some(last) = self.last(info) else {
-            let (counter, fence) = (planned.supply.without_columns(), planned.last_of_source());
-            let is_bounded = counter.counter.is_some()
-                && source.holds(&counter, Fence::Counter, Limit::Fence(fence)).await;
-            return !is_bounded && !has_fenced_table(source, planned).await;
-        };
+        let (counter, last) = (planned.supply.without_columns(), self.last(info));
+        let fence = Limit::Fence(last.unwrap_or(planned.last_of_source()));
+        if counter.counter.is_some() && source.holds(&counter, Fence::Counter, fence).await {
+            return false;
+        }
+        let Some(last) = last else { return !has_fenced_table(source, planned).await };
         let furthest = reading.counter.or(reading.stored);
         if furthest.is_none_or(|id| planned.direction().is_beyond(last, id)) {
             return false;
@@ -144,10 +150,11 @@ pub(super) async fn why_manual(
     if !shard.source.has_counters() {
         return Ok(Some("it is a CSV source".to_owned()));
     }
+    let is_set_back = shard.is_set_back(entry, reading).await;
     let planned = &shard.plan.sequences[entry];
-    if reading.counter == Some(0) && shard.source.counter_table(&planned.supply).is_some() {
+    if reading.rows.is_none() && shard.source.counter_table(&planned.supply).is_some() {
         return Ok(Some("its counter table may have no row".to_owned()));
     }
     let ahead = ids_ahead_of_counter(shard.source, planned, &shard.survey, reading).await?;
-    Ok(manual_generator(planned, &shard.survey, reading).or(ahead))
+    Ok(manual_generator(planned, &shard.survey, reading).or(ahead.filter(|_| !is_set_back)))
 }

@@ -1,21 +1,21 @@
 //! The `rollback` step: returns ID allocation to the source.
 
 use std::fmt::Display;
+use std::time::Duration;
 
 use lamport_seq::__private::{Declaration, Suggestion};
 use lamport_seq::recovery::Observation;
 use lamport_seq::{Error as StoreError, SequenceInfo, SequenceName, StopCause, StoreHandle};
 
-use super::checks::check_ranges;
+use super::checks::{check_ranges, check_sharding};
 use super::resumption::Resumption;
 use super::shard::Shard;
 use super::{Change, Report};
 use crate::error::{Error, Problem};
 use crate::plan::{Plan, Planned};
-use crate::rules::{dependents, other_generators};
+use crate::rules::dependents;
 use crate::sequences::{Sequences, StoredSequence, is_unused};
 use crate::source::{Database, Source};
-use crate::supply::{ColumnPath, Fence, Supply, dotted};
 
 /// The result of [`rollback()`] for one sequence.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,7 +51,7 @@ pub async fn rollback(
     only: &[SequenceName],
 ) -> Result<Report<Returned>, Error> {
     let chosen = plan.chosen(only)?;
-    let mut shards = Shard::all(plan, source).await?;
+    let mut shards = Shard::locked(plan, source, change, Duration::ZERO).await?;
     let sequences = Sequences::checked(store, &shards[0].source.options).await?;
     let mut report = Report::new();
     let waiting = |entry: usize| dependents(&plan.sequences[entry], plan, &shards[0].survey);
@@ -73,43 +73,6 @@ pub async fn rollback(
     }
     report.problems.extend(sequences.orphaned(plan).await);
     Ok(report)
-}
-
-/// Lists what a rollback of the sequences in `only` leaves for the operator to do.
-///
-/// # Errors
-///
-/// The errors of [`rollback()`].
-pub async fn rollback_warnings(
-    plan: &Plan,
-    source: &mut Source,
-    only: &[SequenceName],
-) -> Result<Vec<Problem>, Error> {
-    let (chosen, mut warnings) = (plan.chosen(only)?, Vec::new());
-    for shard in Shard::all(plan, source).await? {
-        let mut found: Vec<_> = other_generators(&shard.plan, &shard.survey).into_iter().collect();
-        let is_planned = |own: &ColumnPath| shard.plan.entry_of(&Supply::of(own.clone())).is_some();
-        for &entry in &chosen {
-            let planned = &shard.plan.sequences[entry];
-            if shard.has_own_range(entry)
-                && planned.fence == Fence::Table
-                && shard.source.generates_ids(&planned.supply)
-            {
-                let warning = "it stays in its own range, which a row with a target ID would make \
-                    it leave: copy such rows only to the shard with the last range";
-                found.push(Problem::new(&planned.name, warning));
-            }
-            for column in planned.supply.columns.iter().filter(|_| planned.fence == Fence::Table) {
-                let copies =
-                    shard.source.other_copies(column, planned.last_of_source(), is_planned);
-                // The rollback itself reports a table that cannot be read.
-                let copies = copies.await.unwrap_or_default();
-                found.extend(copies.into_iter().map(|copy| Problem::new(&dotted(column), copy)));
-            }
-        }
-        warnings.extend(found.into_iter().map(|problem| shard.locate_problem(problem)));
-    }
-    Ok(warnings)
 }
 
 /// Returns the first of `entries` that has not been rolled back, in this run or an earlier one.
@@ -147,6 +110,9 @@ async fn roll_back_entry(
     check_evidence(plan, planned, &stored.info, sequences).await?;
     let refused = |shard: &Shard<'_>, problem: String| Problem::new(name, shard.locate(problem));
     // Do not drop the sequence unless every shard can resume.
+    if !is_unused(&stored.info) {
+        check_sharding(shards, entry).await.map_err(|problem| Problem::new(name, problem))?;
+    }
     let mut resumptions = Vec::new();
     for shard in shards.iter_mut() {
         let resumption = Resumption::prepare(shard, entry, &stored.info, change).await;
@@ -181,7 +147,7 @@ async fn roll_back_entry(
             // The sequence may have reserved more IDs before it was dropped.
             let limit =
                 resumption.limit(&own, &info).map_err(|why| unfinished(shard.locate(why)))?;
-            statements.extend(change.set(shard, &own, limit).await.map_err(unfinished)?);
+            statements.extend(change.set(shard, entry, &own, limit).await.map_err(unfinished)?);
         }
         let last = last_used_id(&own, shard.source, &info).await;
         let last = last.map_err(|error| refused(shard, error.in_one_line()))?;

@@ -87,7 +87,7 @@ pub async fn seed(
         let new: Vec<_> = ready.iter().filter(|ready| ready.is_new(plan)).collect();
         sequences.save_pending(plan, new.iter().map(|ready| &ready.planned))?;
     }
-    let planned = ready.iter().map(|ready| (&ready.planned, ready.before()));
+    let planned = ready.iter().map(|ready| (&ready.planned, ready.prior));
     let results = sequences.place(planned, WriteMode { execute, recreate }).await;
     let mut placed = Vec::new();
     for (ready, result) in ready.iter().zip(results) {
@@ -118,6 +118,7 @@ struct Ready<'b> {
     left: u64,
     /// The stored sequence before seeding.
     before: &'b Lookup,
+    prior: PriorState,
 }
 
 /// Returns the entries whose sequence the plan can claim and whose boundary the source has not
@@ -141,7 +142,19 @@ async fn ready<'b>(
                 furthest = planned.direction().furthest(furthest, own);
                 left = left.min(shard.plan.sequences[entry].left(own));
             }
-            Ok::<_, String>(Ready { planned: planned.clone(), furthest, left, before: lookup })
+            let prior = match lookup {
+                Some(Err(StoreError::NotFound { .. })) => PriorState::Absent,
+                Some(Ok(stored)) if stored.info.retired => PriorState::Dropped,
+                _ if plan.seed_record(planned).is_some() => PriorState::Seeded,
+                _ => PriorState::Active,
+            };
+            Ok::<_, String>(Ready {
+                planned: planned.clone(),
+                furthest,
+                left,
+                before: lookup,
+                prior,
+            })
         };
         match checked.await {
             Ok(checked) => ready.push(checked),
@@ -169,7 +182,9 @@ async fn check_shard(
     let measured = measured.without_target_ids(shard.source, own, reserved);
     let boundary = check_crossing(shard.source, own, &measured).await;
     boundary.map_err(|problem| explain_crossing(plan, &planned, lookup, problem))?;
-    check_bounds(&planned, &shard.survey)?;
+    if plan.seed_record(&planned).is_none() {
+        check_bounds(&planned, &shard.survey)?;
+    }
     // The end of a shard's own range would look like another plan's fence.
     if !shard.has_own_range(entry) {
         check_ownership(plan, &planned, lookup, measured.furthest, adopt, shard.source).await?;
@@ -204,19 +219,11 @@ impl Ready<'_> {
         }
     }
 
-    fn before(&self) -> PriorState {
-        match self.before {
-            Some(Err(StoreError::NotFound { .. })) => PriorState::Absent,
-            Some(Ok(stored)) if stored.info.retired => PriorState::Dropped,
-            _ => PriorState::Active,
-        }
-    }
-
     fn seeded(&self, placed: Placed) -> Seeded {
         let Self { planned, furthest, left, .. } = self;
         let direction = planned.direction();
         // The source has already advanced past every ID of a dropped sequence.
-        let may_overlap = self.before() != PriorState::Dropped
+        let may_overlap = self.prior != PriorState::Dropped
             && matches!(placed, Placed::Advanced { before, first }
             if !direction.is_beyond(first, direction.nearest(before, *furthest)));
         Seeded {

@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 
+use super::Change;
 use super::measure::{Measured, measure};
 use crate::error::{Error, Problem};
 use crate::plan::{Plan, Planned};
 use crate::rules::findings;
 use crate::rules::limits::pending_statements;
-use crate::source::{Database, Gap, Limit, Source, Survey};
+use crate::source::{Database, Gap, Limit, Lock, Source, Survey};
 use crate::supply::Fence;
 
 pub(super) struct Shard<'s> {
@@ -22,6 +23,8 @@ pub(super) struct Shard<'s> {
     pub(super) survey: Survey,
     /// The position among the plan's shards, or `None` if it has no others.
     pub(super) index: Option<usize>,
+    /// Held by a step that changes the database.
+    pub(super) lock: Option<Lock>,
 }
 
 impl<'s> Shard<'s> {
@@ -34,13 +37,40 @@ impl<'s> Shard<'s> {
         Ok(shards)
     }
 
+    /// Like [`all`](Self::all), but first locks each database, unless this is a dry run. It waits long
+    /// enough for another step that also measures the source for `over`.
+    pub(super) async fn locked(
+        plan: &Plan,
+        source: &'s mut Source,
+        change: Change,
+        over: Duration,
+    ) -> Result<Vec<Self>, Error> {
+        if !change.execute {
+            return Self::all(plan, source).await;
+        }
+        // This sorts the databases, so two steps cannot wait for each other.
+        plan.check_source(source).await?;
+        let mut locks = Vec::new();
+        for database in &mut source.databases {
+            locks.push(database.lock(change.lock_timeout.saturating_add(over)).await?);
+        }
+        // The step that had the lock may have recorded a range.
+        let latest = plan.with_new_ranges(source.options().timeout);
+        let mut shards = Self::all(latest.as_ref().unwrap_or(plan), source).await?;
+        for (shard, lock) in shards.iter_mut().zip(locks) {
+            shard.lock = Some(lock);
+        }
+        Ok(shards)
+    }
+
     /// Like [`all`](Self::all), but keeps the whole schema.
     pub(super) async fn unscoped(plan: &Plan, source: &'s mut Source) -> Result<Vec<Self>, Error> {
         plan.check_source(source).await?;
         let mut shards = Vec::new();
         for (index, source) in source.databases.iter_mut().enumerate() {
             let (own, index) = (plan.of_shard(index), (!plan.shards.is_empty()).then_some(index));
-            let mut shard = Self { plan: own, source, survey: Survey::default(), index };
+            let mut shard =
+                Self { plan: own, source, survey: Survey::default(), index, lock: None };
             let opened = shard.open(plan).await;
             opened.map_err(|error| shard.not_read(error))?;
             shards.push(shard);
@@ -67,8 +97,10 @@ impl<'s> Shard<'s> {
 
     /// Makes new fences of an entry reject the target's IDs between the source's ranges.
     pub(super) fn set_gaps(&mut self, gaps: &[Gap], entry: usize) {
-        let columns = self.plan.sequences[entry].supply.columns.iter();
-        self.source.gaps.extend(columns.map(|column| (column.clone(), gaps.to_vec())));
+        let supply = &self.plan.sequences[entry].supply;
+        let counter = self.source.counter_table(supply).map(|(column, _)| column);
+        let columns = supply.columns.iter().cloned().chain(counter);
+        self.source.gaps.extend(columns.map(|column| (column, gaps.to_vec())));
     }
 
     /// Moves an entry's boundary to the end of the range that this database is in. That need not be
@@ -105,6 +137,12 @@ impl<'s> Shard<'s> {
         let positions = &self.plan.details(&self.plan.sequences[entry]).shards;
         let position = self.index.and_then(|index| positions.get(index));
         position.is_some_and(|position| position.keeps_range)
+    }
+
+    /// Returns how many IDs one value of an entry's counter covers.
+    pub(super) fn increment(&self, entry: usize) -> u64 {
+        let found = self.survey.overlapping(&self.plan.sequences[entry].supply);
+        found.map(|found| found.increment_by.unsigned_abs()).max().unwrap_or(1)
     }
 
     /// Returns an entry as this database enforces it, and the connection.

@@ -2,18 +2,16 @@
 
 use std::time::Duration;
 
-use lamport_seq::__private::Suggestion;
-use lamport_seq::{SequenceName, StoreHandle};
+use lamport_seq::{SequenceInfo, SequenceName, StoreHandle};
 
-use super::Report;
-use super::checks::{check_entries, furthest, is_set_back};
+use super::checks::{check_entries, check_sharding, furthest};
 use super::shard::Shard;
+use super::{Measured, Report};
 use crate::error::Error;
-use crate::plan::{Plan, Planned};
-use crate::rules::check_ids_follow_counter;
-use crate::rules::limits::pending_statements;
+use crate::plan::{Plan, Rows};
+use crate::rules::{check_ids_follow_counter, end_of_columns};
 use crate::sequences::Sequences;
-use crate::source::{Database, Limit, Reading, Source};
+use crate::source::Source;
 use crate::supply::Fence;
 
 /// A plan entry whose sequence and fence passed verification.
@@ -50,8 +48,7 @@ pub async fn verify(
     let mut fences = vec![Ok(()); plan.sequences.len()];
     for shard in &mut shards {
         for (entry, fence) in fences.iter_mut().enumerate().filter(|(_, fence)| fence.is_ok()) {
-            let (planned, source) = shard.entry(entry);
-            *fence = check_fence(plan, planned, source).await.map_err(|why| shard.locate(why));
+            *fence = shard.check_fence(entry).await.map_err(|why| shard.locate(why));
         }
     }
     report.problems.extend(sequences.orphaned(plan).await);
@@ -59,14 +56,15 @@ pub async fn verify(
     for (entry, (checked, fence)) in checked.into_iter().zip(fences).enumerate() {
         let planned = &plan.sequences[entry];
         let verified = async {
-            let (value, measured) = checked?;
+            let (target, measured) = checked?;
             fence?;
             for (shard, measured) in shards.iter_mut().zip(&measured) {
-                check_counter(shard, entry, measured.reading)
+                check_shard(shard, entry, *measured, &target)
                     .await
                     .map_err(|why| shard.locate(why))?;
             }
-            let furthest = furthest(planned, &measured);
+            check_sharding(&mut shards, entry).await?;
+            let (value, furthest) = (target.timestamp.value, furthest(planned, &measured));
             Ok::<_, String>(Verified { sequence: planned.name.clone(), value, furthest })
         };
         let verified = verified.await;
@@ -75,36 +73,37 @@ pub async fn verify(
     Ok(report)
 }
 
-/// Fails if the bound on an entry's counter does not keep its IDs apart from the target's.
-async fn check_counter(
+/// Checks the next IDs of both sides against one database.
+async fn check_shard(
     shard: &mut Shard<'_>,
     entry: usize,
-    reading: Reading,
+    measured: Measured,
+    target: &SequenceInfo,
 ) -> Result<(), String> {
-    if is_set_back(shard, entry, reading).await {
-        return Err(format!(
-            "its counter was set back, and would issue the target's IDs before its range: run {}",
-            Suggestion::Extend(&shard.plan.file)
-        ));
-    }
+    let position = shard.position(entry, measured).await;
+    shard.check_position(entry, &position).await?;
     // Rows of the later ranges may have moved here. The shard with the last range is checked.
     if shard.has_own_range(entry) {
         return Ok(());
     }
-    let planned = &shard.plan.sequences[entry];
-    check_ids_follow_counter(shard.source, planned, &shard.survey, reading).await
-}
-
-async fn check_fence(plan: &Plan, planned: &Planned, source: &mut Database) -> Result<(), String> {
-    let limit = Limit::Fence(planned.last_of_source());
-    match pending_statements(source, planned, limit).await {
-        Ok(statements) if statements.is_empty() => Ok(()),
-        // A table fence, which the first release always installed, is stricter and also suffices.
-        Ok(_) if source.holds(&planned.supply, Fence::Table, limit).await => Ok(()),
-        Ok(_) => Err(format!(
-            "the source is not fenced, or only in part; run {}",
-            Suggestion::Fence(&plan.file)
-        )),
-        Err(error) => Err(error.in_one_line()),
+    let planned = &shard.plan.sequences[entry].clone();
+    check_ids_follow_counter(shard.source, planned, &shard.survey, measured.reading).await?;
+    // After the cutover, the rows may have moved to another database.
+    if planned.fence == Fence::Table || position.is_closed {
+        return Ok(());
+    }
+    let (direction, end) = (planned.direction(), end_of_columns(planned, &shard.survey));
+    let last = direction.furthest(target.definition.min_value(), target.definition.max_value());
+    if direction.is_beyond(last, end) {
+        return Err(format!(
+            "the sequence ends at {last}, but its columns at {end}: widen them, or cut over and \
+             move the rows"
+        ));
+    }
+    match shard.plan.rows {
+        Some(Rows::Stay) => {
+            shard.check_accepts(planned, direction.after(target.timestamp.value, 1)).await
+        }
+        _ => Ok(()),
     }
 }

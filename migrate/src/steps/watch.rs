@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use lamport_seq::SequenceName;
 
+use super::position::Position;
 use super::shard::{Shard, measure_entries};
-use super::{Measured, Report};
+use super::{Measured, Problem, Report};
 use crate::error::Error;
 use crate::plan::Plan;
-use crate::rules::limits::is_closed;
 use crate::source::Source;
 
 /// The result of [`watch()`] for one sequence.
@@ -42,7 +42,15 @@ pub async fn watch(
             let mut all = Vec::new();
             for (shard, measured) in shards.iter_mut().zip(readings) {
                 let measured = measured.map_err(|error| shard.locate(error.in_one_line()))?;
-                all.push(watch_entry(shard, entry, measured).await);
+                let position = shard.position(entry, measured).await;
+                let name = &plan.sequences[entry].name;
+                // The result itself shows an exhausted source.
+                if position.left > 0
+                    && let Err(problem) = shard.check_position(entry, &position).await
+                {
+                    report.problems.push(Problem::new(name, shard.locate(problem)));
+                }
+                all.push(Watched::new(name, &position));
             }
             all.sort_by_key(|own| {
                 (own.is_closed, !is_low(plan, own), own.measured.urgency(own.left))
@@ -55,23 +63,13 @@ pub async fn watch(
     Ok(report)
 }
 
-pub(super) async fn watch_entry(
-    shard: &mut Shard<'_>,
-    entry: usize,
-    measured: Measured,
-) -> Watched {
-    let planned = &shard.plan.sequences[entry];
-    let is_closed = is_closed(shard.source, planned).await;
-    let found = shard.survey.overlapping(&planned.supply);
-    let increment = found.map(|found| found.increment_by.unsigned_abs()).max().unwrap_or(1);
-    // This step does not read the store, so it assumes that stored IDs beyond the boundary came from
-    // the target.
-    let end = planned.direction().after(0, u64::MAX);
-    let measured = measured.without_target_ids(shard.source, planned, end);
-    let left = planned.left(measured.furthest);
-    // The fence rejects a value unless its whole increment fits.
-    let left = if left < increment { 0 } else { left };
-    Watched { sequence: planned.name.clone(), left, measured, is_closed }
+impl Watched {
+    pub(super) fn new(
+        name: &SequenceName,
+        &Position { measured, left, is_closed }: &Position,
+    ) -> Self {
+        Self { sequence: name.clone(), left, measured, is_closed }
+    }
 }
 
 /// Returns whether an open source has no more than a tenth of its headroom left. Unlike the rate,

@@ -1,6 +1,7 @@
 //! `lseq migrate discover`
 
 use std::io;
+use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -57,6 +58,16 @@ pub(crate) struct Args {
     /// {table} and {column} in COUNTER stand for the names of each key, as in '*={table}_seq'.
     #[arg(long = "counter", value_name = "KEYS=COUNTER", value_parser = parse_counter)]
     counters: Vec<(String, String)>,
+    /// The most IDs that the application takes from a counter table at once; required with one
+    ///
+    /// In JPA, this is the largest allocation size of any entity. A larger number is safe.
+    #[arg(long, value_name = "N")]
+    pool_size: Option<NonZeroU32>,
+    /// Give these keys strict sequences, whose IDs follow the order of requests (repeatable)
+    ///
+    /// Use this where the application sorts by key to find the newest row. Each ID then waits for the store.
+    #[arg(long, value_name = "KEYS", value_delimiter = ',')]
+    strict: Vec<String>,
     /// These keys take their IDs from a clock, which may issue them up to the given ID (repeatable)
     #[arg(long = "clock", value_name = "KEYS=LAST_ID", value_parser = parse_clock)]
     clocks: Vec<(String, i64)>,
@@ -105,6 +116,7 @@ impl Args {
         let mut decisions = Decisions::default();
         (decisions.counters, decisions.clocks) = (counters.collect(), clocks.collect());
         (decisions.independent, decisions.ignored) = (self.independent, self.ignored);
+        (decisions.pool_size, decisions.strict) = (self.pool_size, self.strict);
         decisions.sharding = self
             .shards
             .map(|how| if how == "ranges" { Sharding::Ranges } else { Sharding::Interleaved });
@@ -130,6 +142,12 @@ impl Args {
             printer.note(
                 "the sequences are bigints, so the columns that receive their IDs must be too; \
                  rollback refuses a sequence that has outgrown its column in the source",
+            );
+        }
+        if discovery.plan.sequences.iter().any(|planned| !planned.definition.is_strict()) {
+            printer.note(
+                "a newer row can get a smaller ID; if code sorts by a key to find the newest row, \
+                 set `strict = true` in its entry before you seed the plan",
             );
         }
         for hidden in &discovery.hidden {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use lamport_seq::SequenceName;
+use lamport_seq_migrate::__private::extension_warnings;
 use lamport_seq_migrate::{Extended, Headroom, add_headroom};
 use serde_json::json;
 
@@ -67,6 +68,15 @@ impl Args {
                 format!("{sequence}: the source would get a range such as {first} to {last}")
             };
             outcome.answer(text, &object);
+        }
+        let extended: Vec<_> = report.done.iter().map(|own| own.sequence.clone()).collect();
+        match client.wait(extension_warnings(&plan, &mut source, &extended)) {
+            Ok(warnings) => {
+                warnings.iter().for_each(|warning| printer.warning(&warning.to_string()))
+            }
+            Err(error) => {
+                outcome.error(&format!("cannot look for copied fences: {}", error.in_one_line()))
+            }
         }
         note_locks(context, &mut source, report.done.iter().map(|own| &own.statements));
         outcome.note_dry_run();

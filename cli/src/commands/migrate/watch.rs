@@ -14,7 +14,7 @@ use crate::exit::Exit;
 /// Show the source's remaining headroom
 ///
 /// Changes nothing. Suitable for cron: exits with 1 if a tenth of the headroom or less is left, or it
-/// will be exhausted within --days.
+/// will be exhausted within --days, or the source's next ID is outside its range or its partitions.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 With --json: {\"sequence\":..,\"furthest\":..,\"left\":..,\"per_day\":..,\"days_left\":..}
@@ -66,6 +66,10 @@ impl Args {
                 outcome.error(&format!("{sequence}: {left} IDs left, {lasts}"));
             }
         }
-        outcome.exit("headroom is low", &hint)
+        if report.problems.is_empty() {
+            outcome.exit("headroom is low", &hint)
+        } else {
+            outcome.exit("the source needs attention", "nothing was changed: fix the errors above")
+        }
     }
 }

@@ -30,7 +30,7 @@ fn a_derived_key_cannot_generate_a_target_id() {
     }
     assert_contains!(insert(&env, "profiles").unwrap_err(), "IDs beyond 5 are fenced off");
     assert_eq!(insert(&env, "photos"), Ok(1));
-    env.ok(&VERIFY);
+    env.verify_exhausted();
     env.ok(&CUTOVER);
     change(&env, "INSERT INTO people VALUES (6, 'c'); INSERT INTO profiles VALUES (6, 1);");
     for table in ["profiles", "photos"] {

@@ -1,12 +1,11 @@
 //! `lseq migrate extend`: more IDs for a source while both sides keep running.
 
 use super::engine::{Engine, Shop, on_every_engine};
-use super::{CUTOVER, FENCE, SEED, VERIFY};
+use super::{CUTOVER, FENCE, SEED, VERIFY, WATCH};
 
 const ORDERS: &str = "CREATE TABLE orders (id SERIAL, n int); INSERT INTO orders (n) VALUES (1)";
 const EXTEND: [&str; 8] =
     ["migrate", "extend", "plan.toml", "--headroom", "20", "--measure", "1ms", "--execute"];
-const WATCH: [&str; 5] = ["migrate", "watch", "plan.toml", "--measure", "1ms"];
 
 on_every_engine!(
     exhausted_source_goes_on,
@@ -74,7 +73,9 @@ fn interrupted_extension_is_repeated(engine: Engine) {
     // The range was reserved and recorded, but the source was not changed.
     shop.alloc("orders", 20);
     shop.env().edit_plan("last_of_source = 11", "last_of_source = 11, ranges = [[17, 36]]");
-    shop.env().fence_and_verify();
+    for step in [&FENCE[..], &VERIFY] {
+        shop.env().fails(1, "the source has no IDs left", step);
+    }
     assert_eq!(shop.insert(1), 0);
     shop.env().fails(1, "0 IDs left", &WATCH);
     shop.env().ok(&EXTEND);
@@ -85,6 +86,10 @@ fn interrupted_extension_is_repeated(engine: Engine) {
 fn counter_that_was_set_back_is_reported(engine: Engine) {
     let mut shop = exhausted(engine, "stay");
     shop.env().ok(&EXTEND);
+    if engine == Engine::Postgres {
+        // Release 0.1.4 set no lower bound.
+        shop.session.run("ALTER SEQUENCE orders_id_seq MINVALUE 1").unwrap();
+    }
     shop.skip_to(12);
     shop.env().fails(1, "its counter was set back", &VERIFY);
     shop.env().ok(&EXTEND);

@@ -2,8 +2,8 @@
 
 use test_support::assert_contains;
 
+use super::CUTOVER;
 use super::engine::{Engine, Shop, on_every_engine};
-use super::{CUTOVER, VERIFY};
 
 const HIBERNATE: &str = "CREATE TABLE hibernate_sequence (next_val bigint);
     INSERT INTO hibernate_sequence VALUES (5000100);
@@ -28,7 +28,10 @@ fn pool(shop: &mut Shop) -> Option<[i64; 2]> {
 fn counter_table_is_shared(engine: Engine) {
     for rows in ["move", "stay"] {
         let mut shop = Shop::new(engine, HIBERNATE);
-        shop.env().plan_with("200", &["--rows", rows, "--counter", "*=hibernate_sequence"]);
+        shop.env().plan_with(
+            "200",
+            &["--rows", rows, "--counter", "*=hibernate_sequence", "--pool-size=50"],
+        );
         shop.env().seed_and_fence();
         let mut target = shop.alloc(SEQUENCE, 3);
         assert_eq!(target[0], 5_000_301);
@@ -67,7 +70,11 @@ fn counter_table_is_no_independent_key(engine: Engine) {
     env.fails(1, "looks like a counter table", &[&discover[..], &["-o", "plan.toml"]].concat());
     assert!(!env.plan().contains("start_value ="), "{}", env.plan());
     env.ok(&[&discover[..], &["--ignore", SEQUENCE]].concat());
-    env.ok(&[&ADD[..], &["--counter", "country,orders=hibernate_sequence.next_val"]].concat());
+    env.ok(&[
+        &ADD[..],
+        &["--counter", "country,orders=hibernate_sequence.next_val", "--pool-size=50"],
+    ]
+    .concat());
     env.seed_and_fence();
 }
 
@@ -77,7 +84,8 @@ fn empty_counter_table_is_not_reported_as_advanced() {
     let sql =
         "CREATE TABLE orders_seq (next_val bigint); CREATE TABLE orders (id bigint PRIMARY KEY)";
     let shop = Shop::new(Engine::Sqlite, sql);
-    shop.env().plan_with("200", &["--rows", "stay", "--counter", "*={table}_seq"]);
+    shop.env()
+        .plan_with("200", &["--rows", "stay", "--counter", "*={table}_seq", "--pool-size=50"]);
     shop.env().seed_and_fence();
     shop.alloc("orders", 1);
     shop.env().fails(1, "its counter table may have no row", &super::ROLLBACK);
@@ -98,5 +106,5 @@ fn clock_needs_a_boundary(engine: Engine) {
     assert_contains!(env.ok(&["migrate", "watch", "plan.toml", "--measure", "1ms"]), "its clock");
     assert_eq!(shop.alloc("likes", 1), [1_800_000_000_001]);
     assert!(shop.accepts("likes", 1_800_000_000_000) && !shop.accepts("posts", 1_800_000_000_001));
-    shop.env().ok(&VERIFY);
+    shop.env().verify_exhausted();
 }

@@ -189,7 +189,7 @@ fn sources_no_id_origin_causes_duplicates() {
             "{table}: the fence rejected nothing"
         );
     }
-    database.env.ok(&VERIFY);
+    database.env.verify_exhausted();
     database.env.fails(1, "because an expression computes its IDs", &ROLLBACK);
 }
 

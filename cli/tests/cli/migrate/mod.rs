@@ -5,6 +5,7 @@ mod applications;
 mod busy;
 mod cluster;
 mod copied_fences;
+mod counter_rows;
 mod derived_keys;
 mod discover;
 mod engine;
@@ -26,6 +27,8 @@ mod privileges;
 mod proxy;
 mod random;
 mod recovery;
+mod resets;
+mod results;
 mod rollback;
 mod round_trip;
 mod rules;
@@ -41,6 +44,7 @@ mod triggers;
 mod walkthrough;
 mod watch;
 pub(crate) mod watermark_store;
+mod whole_application;
 
 use std::collections::BTreeMap;
 
@@ -53,6 +57,17 @@ const SEED: [&str; 4] = ["migrate", "seed", "plan.toml", "--execute"];
 const FENCE: [&str; 8] =
     ["migrate", "fence", "plan.toml", "--measure", "1ms", "--execute", "--lock-timeout", "2m"];
 const VERIFY: [&str; 3] = ["migrate", "verify", "plan.toml"];
+const WATCH: [&str; 5] = ["migrate", "watch", "plan.toml", "--measure", "1ms"];
+const EXTEND_ORDERS: [&str; 8] = [
+    "migrate",
+    "extend",
+    "plan.toml",
+    "--only=orders",
+    "--headroom=1000",
+    "--measure=1ms",
+    "--execute",
+    "--lock-timeout=2m",
+];
 const CUTOVER: [&str; 8] =
     ["migrate", "cutover", "plan.toml", "--measure", "1ms", "--execute", "--lock-timeout", "2m"];
 const ROLLBACK: [&str; 6] =
@@ -103,6 +118,16 @@ impl TestEnv {
     fn seed_and_fence(&self) {
         self.ok(&SEED);
         self.fence_and_verify();
+    }
+
+    /// Asserts that `verify` finds nothing but sources that have used up their headroom.
+    fn verify_exhausted(&self) {
+        let output = self.run(&VERIFY);
+        let exhausted = output.matches("the source has no IDs left").count();
+        test_support::assert_contains!(
+            output,
+            &format!("verification failed: {exhausted} problem")
+        );
     }
 
     fn fence_and_verify(&self) {

@@ -49,7 +49,7 @@ fn every_step_refuses_a_restored_store_until_it_is_recovered() {
     assert_every_step_fails(&env, "`lseq recover`");
     assert_eq!(insert(&env, 9), [11, 12, 13, 14, 15], "the fence must still hold");
     env.ok(&RECOVER);
-    env.ok(&VERIFY);
+    env.verify_exhausted();
     assert_rolls_back_beyond(&env, LAST);
 }
 

@@ -137,7 +137,7 @@ fn sources_keys_of_one_counter_share_a_bounded_entry() {
         let insert = format!("INSERT INTO click VALUES ({next})");
         exhaust(&mut session, &insert);
         assert!(session.ids("SELECT max(id) FROM click")[0] + 4 < first);
-        env.ok(&VERIFY);
+        env.verify_exhausted();
         env.ok(&CUTOVER);
         assert_contains!(env.ok(&CUTOVER), "already closed");
         env.ok(&VERIFY);
@@ -170,7 +170,7 @@ fn sources_closed_mariadb_sequence_resumes_where_it_was() {
         session.run(&format!("SELECT nextval({sequence})")).unwrap_err();
     }
     env.ok(&ROLLBACK);
-    assert_eq!(session.ids("SELECT nextval(ids)"), [4]);
+    assert_eq!(session.ids("SELECT nextval(ids)"), [6], "the seal takes two values");
     session.run("SELECT nextval(unused)").unwrap();
 }
 
@@ -309,8 +309,8 @@ fn sources_fence_bounds_the_counter_of_an_earlier_table_fence() {
     session.run("ALTER SEQUENCE orders_id_seq NO MAXVALUE").unwrap();
     env.fails(1, "run `lseq migrate fence --execute plan.toml`", &VERIFY);
     session.run("SELECT setval('orders_id_seq', 112)").unwrap();
-    env.fence_and_verify();
-    assert_contains!(env.ok(&VERIFY), "the source at 112\n");
+    env.fails(1, "the change was applied, but the source has no IDs left", &FENCE);
+    env.verify_exhausted();
     session.run("SELECT nextval('orders_id_seq')").unwrap_err();
 }
 

@@ -30,6 +30,7 @@ const EXTEND: [&str; 10] = [
 
 on_every_engine!(
     ranges_stay_apart,
+    ranges_are_not_accepted_as_interleaved,
     every_shard_must_be_read,
     second_database_is_asked_about_its_id_space,
 );
@@ -139,6 +140,21 @@ fn ranges_stay_apart(engine: Engine) {
     shards.assert_unique(&target);
     if engine == Engine::Postgres {
         assert_eq!(shards.0[0].values("pg_sequence", "seqmax"), [1000]);
+    }
+}
+
+fn ranges_are_not_accepted_as_interleaved(engine: Engine) {
+    let shards = ranges(engine);
+    let discover = ["migrate", "discover", "--headroom=20", "--shards=interleaved"];
+    shards.with(&discover, |shop, arguments| shop.env().fails(1, "Correct --shards", arguments));
+    // Release 0.1.4 wrote such a plan for auto-increment counters.
+    if engine != Engine::Postgres {
+        shards.0[0].env().edit_plan("sharding = \"ranges\"", "sharding = \"interleaved\"");
+        shards.0[0].env().edit_plan(", keeps_range = true", "");
+        shards.0[0].alloc("orders", 1);
+        for step in [&VERIFY[..], &EXTEND, &ROLLBACK] {
+            shards.with(step, |shop, arguments| shop.env().fails(1, "not interleave", arguments));
+        }
     }
 }
 

@@ -69,7 +69,7 @@ fn the_source_stops_at_the_fence() {
     assert_eq!(env.ok(&["alloc", "orders"]), "5004\n");
     let refused = insert(&env, "orders").unwrap_err();
     assert_eq!(refused, "lseq migrate: IDs beyond 5003 are fenced off; see `lseq migrate cutover`");
-    env.ok(&VERIFY);
+    env.verify_exhausted();
 }
 
 /// Within a statement, SQLite advances its counter even for skipped rows and for rows that a

@@ -30,7 +30,7 @@ fn a_trigger_cannot_generate_ids_beyond_the_boundary() {
     }
     let message = try_change(&env, "UPDATE orders SET paid = 1").unwrap_err();
     assert_contains!(message, "IDs beyond 5 are fenced off");
-    env.ok(&VERIFY);
+    env.verify_exhausted();
 }
 
 #[test]
@@ -170,7 +170,7 @@ fn sources_an_upsert_cannot_move_a_row_beyond_the_boundary() {
         let refused = (0..9).find_map(|_| session.run(upsert).err()).unwrap();
         assert_contains!(refused, "cannot update an ID to a value beyond 6");
         assert_eq!(session.ids("SELECT id FROM orders"), [6]);
-        database.env.ok(&VERIFY);
+        database.env.verify_exhausted();
     }
 }
 
@@ -223,7 +223,7 @@ fn sources_splitting_a_period_cannot_cross_the_boundary() {
     };
     assert!((10..20).any(|day| session.run(&split(day)).is_err()));
     assert_eq!(session.ids("SELECT count(*) FROM rents WHERE id > 6"), [0]);
-    database.env.ok(&VERIFY);
+    database.env.verify_exhausted();
 }
 
 /// The server keeps a rejected row if an enclosing trigger catches the error.

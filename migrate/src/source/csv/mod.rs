@@ -69,7 +69,7 @@ impl Catalog for Csv {
                 entries.iter().find(|entry| entry.table == *table && entry.column == *column);
             let entry = entry
                 .ok_or_else(|| Error::refused(format!("{path} has no row for {table}.{column}")))?;
-            reading = reading.max(Reading { counter: entry.counter, stored: entry.max_id });
+            reading = reading.max(Reading::new(entry.counter, entry.max_id));
         }
         Ok(reading)
     }

@@ -6,6 +6,7 @@ use crate::source::Gap;
 use crate::source::fence::{
     Dialect, FenceTrigger, FenceTriggers, INSERT_GUARD, Rejects, UPDATE_GUARD, truncate_name,
 };
+use crate::source::seal::{MESSAGE, SEAL, Seal};
 use crate::supply::ColumnPath;
 
 /// Generates fence SQL for one column. `schema`, `table` and `column` are already quoted.
@@ -23,6 +24,8 @@ pub(super) struct MySqlDialect {
     /// Whether an application trigger can change an ID after the fence has checked it.
     pub(super) is_overridden: bool,
     pub(super) gaps: Vec<Gap>,
+    /// The lowercase names that a new trigger must avoid, because it is created beside the old ones.
+    pub(super) taken: Vec<String>,
 }
 
 impl MySqlDialect {
@@ -36,6 +39,7 @@ impl MySqlDialect {
             is_current,
             is_overridden: false,
             gaps: Vec::new(),
+            taken: Vec::new(),
             schema: quoted(schema),
             unquoted: [schema.clone(), table.clone()],
         }
@@ -49,9 +53,26 @@ impl MySqlDialect {
         format!(
             "CREATE TRIGGER {} {when} ON {} FOR EACH ROW \
              IF {condition} THEN SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = '{message}'; END IF",
-            quoted(name),
+            quoted(&self.unused(name)),
             quoted(table)
         )
+    }
+
+    fn unused(&self, name: &str) -> String {
+        let mut name = name.to_owned();
+        while self.taken.contains(&name.to_lowercase()) {
+            name = truncate_name(&format!("{name}~"));
+        }
+        name
+    }
+
+    /// Returns the statements that create and drop a trigger which keeps a counter table out of the
+    /// IDs between `boundary` and `resume`.
+    pub(super) fn temporary_fence(&self, boundary: i64, resume: i64) -> [String; 2] {
+        let name = self.unused(&self.helper("lseq_until_", boundary));
+        let condition = format!("NEW.{0} > {boundary} AND NEW.{0} < {resume}", self.column);
+        let message = "lseq migrate: a rollback was interrupted; run it again";
+        [self.trigger(&name, "BEFORE UPDATE", &condition, message), Dialect::drop(self, &name)]
     }
 
     /// Returns the name of a supporting trigger for the fence at `last`.
@@ -131,6 +152,11 @@ impl Dialect for MySqlDialect {
         format!("DROP TRIGGER {}.{}", self.schema, quoted(trigger))
     }
 
+    fn seal(&self, seal: Seal, boundary: i64) -> String {
+        let (when, condition) = seal.trigger(&self.column);
+        self.trigger(&self.helper(SEAL, boundary), when, &condition, MESSAGE)
+    }
+
     fn advance(&self, last: i64) -> Vec<String> {
         vec![format!("ALTER TABLE {} AUTO_INCREMENT = {}", self.table, last.saturating_add(1))]
     }
@@ -142,7 +168,7 @@ impl Dialect for MySqlDialect {
 }
 
 /// Quotes an identifier.
-pub(super) fn quoted(name: &str) -> String {
+pub(in crate::source) fn quoted(name: &str) -> String {
     format!("`{}`", name.replace('`', "``"))
 }
 

@@ -16,10 +16,10 @@ use std::time::Duration;
 use sqlx::MySql as Engine;
 use sqlx::mysql::{MySqlConnectOptions, MySqlRow};
 
-use self::dialect::quoted;
+pub(super) use self::dialect::quoted;
 use super::analysis::Cascade;
 use super::connection::{Connection, first, get};
-use super::{Batch, Catalog, Gap, Identity, Limit, NO_BOUNDARY, Reading, Survey};
+use super::{Batch, Catalog, Condition, Gap, Identity, Limit, NO_BOUNDARY, Reading, Seal, Survey};
 use crate::error::{Error, ErrorKind};
 use crate::supply::{ColumnPath, Fence, Supply};
 
@@ -203,13 +203,15 @@ impl Catalog for MySql {
 
     async fn read(&mut self, supply: &Supply) -> Result<Reading, Error> {
         let mut reading = Reading::default();
-        for column in &supply.columns {
+        let mut columns = supply.columns.clone();
+        columns.sort_by_key(|column| self.generates_ids(&Supply::of(column.clone())));
+        for column in &columns {
             let (table, _) = self.table(column).await?;
             reading = reading.max(table.reading());
         }
         if let Some(path) = &supply.counter {
             let counter = Some(self.sequence(path).await?.last_covered_id());
-            reading = reading.max(Reading { counter, stored: None });
+            reading = reading.max(Reading::new(counter, None));
         }
         Ok(reading)
     }
@@ -273,9 +275,27 @@ impl Catalog for MySql {
         self.check_trigger_privilege(batch).await
     }
 
-    fn raise(&self, path: &ColumnPath, value: i64) -> String {
-        let [schema, table, column] = path.each_ref().map(|name| quoted(name));
-        format!("UPDATE {schema}.{table} SET {column} = {value} WHERE {column} < {value}")
+    async fn seal(
+        &mut self,
+        column: &ColumnPath,
+        seal: Seal,
+        boundary: i64,
+    ) -> Result<Vec<String>, Error> {
+        let (table, dialect) = self.table(column).await?;
+        Ok(table.seal(seal, boundary, &dialect))
+    }
+
+    async fn integers(&mut self, sql: &str) -> Result<Vec<i64>, Error> {
+        self.rows(sql).await?.iter().map(|row| get(row, 0)).collect()
+    }
+
+    async fn conditions(&mut self, column: &ColumnPath) -> Result<Vec<Condition>, Error> {
+        self.limits(column).await
+    }
+
+    async fn try_lock(&mut self) -> Result<bool, Error> {
+        let sql = "SELECT 1 FROM DUAL WHERE GET_LOCK(LEFT(CONCAT('lseq ', DATABASE()), 64), 0)";
+        Ok(!self.connection.rows(sql.to_owned()).await?.is_empty())
     }
 
     fn locks(&self, _: &[String]) -> &'static str {

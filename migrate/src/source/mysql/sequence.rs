@@ -19,6 +19,7 @@ pub(super) struct Sequence {
     /// The start value, moved to the offset of the values if `RESTART WITH` has changed that.
     start: i64,
     is_start_moved: bool,
+    minimum: i64,
     end: i64,
     pub(super) increment: i64,
     cycles: bool,
@@ -35,6 +36,7 @@ impl MySql {
             "IF(increment = 0, @@auto_increment_increment, increment)",
             "cycle_option",
             "start_value",
+            "minimum_value",
         ];
         let fields = fields.map(|field| format!("CAST({field} AS CHAR)")).join(", ");
         let row = self.row(&format!("SELECT {fields} FROM {name}")).await?;
@@ -49,6 +51,7 @@ impl MySql {
             lowest_end: number(1)?.max(start),
             start,
             is_start_moved: start != original,
+            minimum: number(6)?,
             end,
             increment,
             cycles: number(4)? != 0,
@@ -60,6 +63,31 @@ impl MySql {
             ));
         }
         Ok(sequence)
+    }
+
+    /// Returns the statement that leaves a closed sequence only its next value, and the IDs that an
+    /// application could make of that.
+    pub(in crate::source) async fn seal_sequence(
+        &mut self,
+        path: &CounterPath,
+        boundary: i64,
+    ) -> Result<(Vec<String>, [i64; 2]), Error> {
+        let sequence = self.sequence(path).await?;
+        let Sequence { ref name, minimum, start, end, increment, .. } = sequence;
+        let ids =
+            |first: i64, end: i64| [first - (increment - 1), boundary.min(end + (increment - 1))];
+        if minimum > 1 && end - minimum <= increment {
+            return Ok((Vec::new(), ids(minimum, end)));
+        }
+        // The last value that still leaves room for a `MAXVALUE` within the fence.
+        let latest = Direction::Descending.align(boundary - increment, start, increment);
+        let first = sequence.resume_after(i64::MIN).min(latest);
+        let end = (first + 1).max(end.min(sequence.next - 1));
+        let statement = format!(
+            "ALTER SEQUENCE {name} MINVALUE {first} MAXVALUE {end} START WITH {first} RESTART WITH {}",
+            end + 1
+        );
+        Ok((vec![statement], ids(first, end)))
     }
 }
 
@@ -104,13 +132,17 @@ impl Sequence {
             }
             Limit::Extend { last, boundary } => {
                 let (end, resume) = (fence_end(boundary), self.resume_after(last));
-                vec![format!("{} RESTART WITH {resume}", end_at(end))]
+                vec![format!(
+                    "ALTER SEQUENCE {name} MINVALUE {resume} MAXVALUE {end} NOCYCLE START WITH \
+                     {resume} RESTART WITH {resume}"
+                )]
             }
             Limit::Reopen { last, boundary } => {
                 let is_behind = self.next < last.saturating_add(self.increment);
                 let is_limited = self.end <= boundary.max(last) && (is_behind || !self.cycles);
                 let mut changes = Vec::new();
                 changes.extend(is_limited.then(|| "NO MAXVALUE".to_owned()));
+                changes.extend((is_limited && self.minimum > 1).then(|| "NO MINVALUE".to_owned()));
                 // A restart at a value that the sequence can still reach could move it backward.
                 if is_behind || (is_limited && self.next > self.end) {
                     changes.push(format!("RESTART WITH {}", self.resume_after(last)));

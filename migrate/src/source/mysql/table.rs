@@ -3,9 +3,9 @@
 use super::MySql;
 use super::dialect::{MySqlDialect, literal, quoted};
 use crate::error::Error;
-use crate::source::bigint;
 use crate::source::connection::get;
 use crate::source::fence::{FenceTriggers, Table};
+use crate::source::{Condition, bigint};
 use crate::supply::ColumnPath;
 
 /// A fence trigger found in the catalog.
@@ -52,11 +52,54 @@ impl MySql {
             let text: Option<String> = get(&row, index)?;
             text.map(|text| bigint(&text)).transpose()
         };
-        let counter = number(0)?.map(|next| next.saturating_sub(1));
-        let state = Table { triggers, counter, largest: number(1)?, largest_generated: number(2)? };
+        let (next, largest) = (number(0)?, number(1)?);
+        // The server may read the counter before the rows.
+        let counter = next.map(|next| next.saturating_sub(1).max(largest.unwrap_or(0)));
+        let state = Table { triggers, counter, largest, largest_generated: number(2)? };
         let is_current = found.iter().all(|trigger| trigger.refers_to(column));
-        let dialect = MySqlDialect::new(path, self.label(table, column), is_current);
+        let mut dialect = MySqlDialect::new(path, self.label(table, column), is_current);
+        let renamed = self.fences.iter().filter(|(name, on)| on != table && name.ends_with('~'));
+        let taken = found.iter().map(|own| &own.name).chain(renamed.map(|(name, _)| name));
+        dialect.taken = taken.map(|name| name.to_lowercase()).collect();
         Ok((state, dialect))
+    }
+
+    /// See [`MySqlDialect::temporary_fence`].
+    pub(in crate::source) async fn temporary_fence(
+        &mut self,
+        path: &ColumnPath,
+        boundary: i64,
+        resume: i64,
+    ) -> Result<[String; 2], Error> {
+        Ok(self.table(path).await?.1.temporary_fence(boundary, resume))
+    }
+
+    /// Returns the end of a table's last range partition, and its `CHECK` constraints.
+    pub(super) async fn limits(&mut self, path: &ColumnPath) -> Result<Vec<Condition>, Error> {
+        let table = is_table(path, "TABLE_SCHEMA", "TABLE_NAME");
+        let last = format!(
+            "PARTITIONS WHERE {table} AND PARTITION_METHOD LIKE 'RANGE%' ORDER BY \
+             PARTITION_ORDINAL_POSITION DESC LIMIT 1"
+        );
+        let last = self.catalog(["PARTITION_EXPRESSION", "PARTITION_DESCRIPTION"], &last).await?;
+        let bounded = last.iter().filter(|[_, end]| end != "MAXVALUE");
+        let bounds = bounded
+            .map(|[key, end]| ["its partition bounds".to_owned(), format!("({key}) < ({end})")]);
+        let schema = literal(&path[0]);
+        let own = if self.is_mariadb {
+            is_table(path, "CONSTRAINT_SCHEMA", "TABLE_NAME")
+        } else {
+            format!(
+                "CONSTRAINT_SCHEMA = {schema} AND CONSTRAINT_NAME IN (SELECT CONSTRAINT_NAME FROM \
+                 information_schema.TABLE_CONSTRAINTS WHERE {table} AND ENFORCED = 'YES')"
+            )
+        };
+        let from = format!("CHECK_CONSTRAINTS WHERE {own}");
+        let bounds: Vec<_> = bounds.collect();
+        let checks = self.catalog(["CONSTRAINT_NAME", "CHECK_CLAUSE"], &from).await?.into_iter();
+        // The catalog does not preserve the escaping of strings, so those are never run.
+        let checks = checks.map(|[name, sql]| [format!("constraint {name}"), sql]);
+        Ok(checks.chain(bounds).filter(|[_, sql]| !sql.contains(['\'', ';'])).collect())
     }
 
     /// Returns the fence triggers of a column. Includes triggers that refer to a renamed or dropped

@@ -2,6 +2,7 @@
 
 use super::{closed_marker, literal, number_in_text, path};
 use crate::direction::Direction;
+use crate::source::seal::{SEAL, Seal};
 use crate::source::{Gap, quoted};
 use crate::supply::ColumnPath;
 
@@ -44,14 +45,44 @@ pub(super) struct Checks<'c> {
     column: &'c ColumnPath,
     is_text: bool,
     fences: Vec<Constraint>,
+    seals: Vec<Constraint>,
     pub(super) gaps: &'c [Gap],
 }
 
 impl<'c> Checks<'c> {
     pub(super) fn new(column: &'c ColumnPath, is_text: bool, constraints: Vec<Constraint>) -> Self {
         let is_fence = |constraint: &Constraint| boundary_in_name(&constraint.name).is_some();
-        let fences = constraints.into_iter().filter(is_fence).collect();
-        Self { column, is_text, fences, gaps: &[] }
+        let (fences, mut seals): (_, Vec<_>) = constraints.into_iter().partition(is_fence);
+        seals.retain(|constraint| constraint.name.starts_with(SEAL));
+        Self { column, is_text, fences, seals, gaps: &[] }
+    }
+
+    /// Returns the SQL for the column's value as a number.
+    fn id(&self) -> String {
+        let column = quoted(&self.column[2]);
+        if self.is_text { number_in_text(&column) } else { column }
+    }
+
+    /// Returns the statement that adds a constraint. It is `NOT VALID` to avoid scanning the rows.
+    fn add(&self, prefix: &str, boundary: i64, condition: &str) -> String {
+        let [schema, table, column] = self.column;
+        let (table, name) = (path([schema, table]), quoted(&name(prefix, column, boundary)));
+        format!("ALTER TABLE {table} ADD CONSTRAINT {name} CHECK ({condition}) NOT VALID")
+    }
+
+    /// Returns the statement that seals the column, unless it is sealed.
+    pub(super) fn seal(&self, seal: Seal, boundary: i64) -> Option<String> {
+        let condition = match seal {
+            Seal::Updates => format!("{} IS NULL", self.id()),
+            Seal::Ids([low, high]) => format!("{} NOT BETWEEN {low} AND {high}", self.id()),
+            Seal::MissingId => return None,
+        };
+        self.seals.is_empty().then(|| self.add(SEAL, boundary, &condition))
+    }
+
+    pub(super) fn unseal(&self) -> impl Iterator<Item = String> {
+        let local = self.seals.iter().filter(|seal| !seal.is_inherited);
+        local.map(|seal| drop_constraint(self.column, &seal.name))
     }
 
     /// Returns the statements that fence the table at `last`, or remove the fence for `None`.
@@ -66,20 +97,14 @@ impl<'c> Checks<'c> {
 
     /// Returns the statements that replace any fence with one at `last`.
     ///
-    /// The new constraint is added before the old one is dropped. It is `NOT VALID` to avoid
-    /// scanning existing rows, which are known to be within the boundary.
+    /// The new constraint is added before the old one is dropped.
     pub(super) fn replace(&self, direction: Direction, last: i64) -> Vec<String> {
-        let [schema, table, column] = self.column;
         let operator = if direction == Direction::Ascending { "<=" } else { ">=" };
-        let id = if self.is_text { number_in_text(&quoted(column)) } else { quoted(column) };
+        let id = self.id();
         let gaps = self.gaps.iter().filter(|[low, _]| direction.is_beyond(last, *low));
         let gaps = gaps.map(|[low, high]| format!(" AND {id} NOT BETWEEN {low} AND {high}"));
-        let create = format!(
-            "ALTER TABLE {} ADD CONSTRAINT {} CHECK ({id} {operator} {last}{}) NOT VALID",
-            path([schema, table]),
-            quoted(&name(column, last)),
-            gaps.collect::<Vec<_>>().concat()
-        );
+        let gaps = gaps.collect::<Vec<_>>().concat();
+        let create = self.add(PREFIX, last, &format!("{id} {operator} {last}{gaps}"));
         // Drop broken fences first, because one may have the name of the new constraint.
         let broken = self.drop(|constraint| constraint.last.is_none());
         broken.chain([create]).chain(self.drop(|constraint| constraint.last.is_some())).collect()
@@ -102,7 +127,7 @@ impl<'c> Checks<'c> {
         let name = match self.fences.iter().find(holds) {
             Some(fence) if fence.comment.as_ref() == Some(&marker) => return None,
             Some(fence) => quoted(&fence.name),
-            None => quoted(&name(column, boundary)),
+            None => quoted(&name(PREFIX, column, boundary)),
         };
         let table = path([schema, table]);
         Some(format!("COMMENT ON CONSTRAINT {name} ON {table} IS {}", literal(&marker)))
@@ -113,8 +138,8 @@ pub(super) fn drop_constraint([schema, table, _]: &ColumnPath, name: &str) -> St
     format!("ALTER TABLE {} DROP CONSTRAINT {}", path([schema, table]), quoted(name))
 }
 
-fn name(column: &str, last: i64) -> String {
-    let mut name = format!("{PREFIX}{last}_{column}");
+fn name(prefix: &str, column: &str, last: i64) -> String {
+    let mut name = format!("{prefix}{last}_{column}");
     name.truncate(name.floor_char_boundary(MAX_NAME_LEN));
     name
 }

@@ -30,7 +30,7 @@ JOIN pg_class t ON t.oid = c.conrelid
 JOIN pg_namespace n ON n.oid = t.relnamespace
 JOIN pg_attribute a ON a.attrelid = t.oid AND a.attnum = c.conkey[1]
 LEFT JOIN pg_attrdef d ON d.adrelid = t.oid AND d.adnum = a.attnum
-WHERE c.contype = 'c' AND c.conislocal AND starts_with(c.conname::text, 'lseq_fence_')
+WHERE c.contype = 'c' AND c.conislocal AND c.conname ~ '^lseq_(fence|sealed)_-?[0-9]+_'
   AND t.oid <> own.oid AND a.attname = own.attname AND t.relpersistence <> 't'
 ORDER BY t.oid";
 
@@ -61,7 +61,6 @@ impl Postgres {
                 has_same_name: get(&row, "has_same_name")?,
             });
         }
-        copies.retain(|copy| boundary_in_name(&copy.name).is_some());
         Ok(copies)
     }
 
@@ -88,17 +87,18 @@ impl Postgres {
     pub(in crate::source) async fn other_copies(
         &mut self,
         column: &ColumnPath,
-        boundary: i64,
+        boundaries: &[i64],
         is_planned: impl Fn(&ColumnPath) -> bool,
     ) -> Result<Vec<String>, Error> {
         let mut warnings = Vec::new();
         for CopiedFence { column: other, name, is_ours, has_same_name } in
             self.copies(column).await?
         {
-            let is_alike = has_same_name || boundary_in_name(&name) == Some(boundary);
+            let is_alike = has_same_name
+                || boundary_in_name(&name).is_some_and(|own| boundaries.contains(&own));
             if is_alike && !is_ours && !is_planned(&other) {
                 warnings.push(format!(
-                    "{} may have a copy of its fence, which rollback leaves in place. Unless that \
+                    "{} may have a copy of its fence, which this step leaves as it is. Unless that \
                      table is in another plan, run {}",
                     dotted(&other[..2]),
                     drop_constraint(&other, &name)

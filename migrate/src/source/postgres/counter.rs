@@ -1,6 +1,7 @@
 //! Fences, closes and reopens PostgreSQL sequences.
 
-use super::{closed_marker, literal};
+use super::reset::set_comment;
+use super::{CLOSED_AT, closed_marker, literal};
 use crate::direction::Direction;
 use crate::source::{Limit, bounds_of};
 
@@ -28,6 +29,8 @@ pub(super) struct State {
     pub(super) increment: i64,
     /// `MINVALUE` for an ascending sequence, `MAXVALUE` for a descending one.
     pub(super) start: i64,
+    /// The value that `RESTART` goes back to.
+    pub(super) restart: i64,
     pub(super) bound: Bound,
     /// The default bound for the sequence's type.
     pub(super) end_of_type: i64,
@@ -54,10 +57,14 @@ impl State {
         match limit {
             Limit::Fence(last) => self.fence(path, last),
             Limit::Close(last) => self.close(path, last),
-            Limit::Reopen { last, boundary } => self.reopen(path, last, boundary),
-            Limit::Extend { last, boundary } => {
-                vec![self.alter(path, self.fence_bound(boundary)), self.advance(path, last)]
+            Limit::Reopen { last, boundary } => {
+                let (mut statements, state) = self.restore_start(path);
+                statements.extend(state.reopen(path, last, boundary));
+                let comment = state.original_comment();
+                statements.extend((comment != self.comment).then(|| set_comment(path, comment)));
+                statements
             }
+            Limit::Extend { last, boundary } => self.extend(path, last, boundary),
         }
     }
 
@@ -80,7 +87,7 @@ impl State {
 
     /// Returns the bound that a fence at `boundary` sets, allowing for the IDs that one value
     /// covers.
-    fn fence_bound(&self, boundary: i64) -> i64 {
+    pub(super) fn fence_bound(&self, boundary: i64) -> i64 {
         boundary.saturating_sub(self.increment.saturating_sub(self.direction().unit()))
     }
 
@@ -120,8 +127,7 @@ impl State {
 
     fn reopen(&self, path: &str, last: i64, boundary: i64) -> Vec<String> {
         let direction = self.direction();
-        let (comment, before) = self.parse_comment();
-        let comment = comment.strip_suffix(&closed_marker(boundary)).map_or(comment, str::trim_end);
+        let (_, before) = self.parse_comment();
         // A cycling bound is never a fence.
         let boundary = if self.bound.cycles { last } else { direction.furthest(boundary, last) };
         let is_limited =
@@ -147,9 +153,6 @@ impl State {
         if is_behind {
             statements.push(self.advance(path, last));
         }
-        if comment.len() < self.comment.len() {
-            statements.push(format!("COMMENT ON SEQUENCE {path} IS {}", literal(comment)));
-        }
         statements
     }
 
@@ -158,8 +161,13 @@ impl State {
     fn advance(&self, path: &str, last: i64) -> String {
         let direction = self.direction();
         let value = direction.align(last, self.last_value, self.increment);
-        let furthest = if direction == Direction::Ascending { "greatest" } else { "least" };
+        let furthest = self.furthest();
         format!("SELECT setval({}, {furthest}(last_value, {value})) FROM {path}", literal(path))
+    }
+
+    /// Returns the SQL function that picks the further of two values.
+    pub(super) fn furthest(&self) -> &'static str {
+        if self.direction() == Direction::Ascending { "greatest" } else { "least" }
     }
 
     /// Returns whether the next value is within the bound.
@@ -176,15 +184,19 @@ impl State {
         if self.direction() == Direction::Ascending { "MAXVALUE" } else { "MINVALUE" }
     }
 
-    fn alter(&self, path: &str, end: i64) -> String {
+    pub(super) fn alter(&self, path: &str, end: i64) -> String {
         format!("ALTER SEQUENCE {path} {} {end} NO CYCLE", self.keyword())
     }
 
-    /// Returns the statement that updates the sequence's comment, if it needs updating.
+    fn annotate(&self, path: &str, boundary: i64, label_closed: bool) -> Option<String> {
+        self.annotated(boundary, label_closed).map(|comment| set_comment(path, &comment))
+    }
+
+    /// Returns the sequence's new comment, if it needs updating.
     ///
     /// The comment saves the original bound for `rollback`, and shows other plans that the sequence
     /// is fenced. The saved bound comes last, where earlier releases expect it.
-    fn annotate(&self, path: &str, boundary: i64, label_closed: bool) -> Option<String> {
+    pub(super) fn annotated(&self, boundary: i64, label_closed: bool) -> Option<String> {
         let (comment, saved) = self.parse_comment();
         // A fence of the first release has no note. It is at the boundary, unless it was closed.
         let is_fence = self.bound.end == self.fence_bound(boundary) || !self.is_open();
@@ -205,7 +217,13 @@ impl State {
         });
         let comment = (!comment.is_empty()).then(|| comment.to_owned());
         let parts: Vec<_> = [comment, marker, suffix].into_iter().flatten().collect();
-        Some(format!("COMMENT ON SEQUENCE {path} IS {}", literal(&parts.join(" "))))
+        Some(parts.join(" "))
+    }
+
+    /// Returns the comment without what [`annotated`](Self::annotated) has added.
+    fn original_comment(&self) -> &str {
+        let (comment, _) = self.parse_comment();
+        comment.split_once(CLOSED_AT).map_or(comment, |(original, _)| original.trim_end())
     }
 
     /// Splits the comment into the text before the note and the bound saved in the note.
@@ -236,6 +254,7 @@ mod tests {
             is_called: true,
             increment: 1,
             start: 1,
+            restart: 1,
             bound: Bound { end: i64::MAX, cycles: false },
             end_of_type: i64::MAX,
             comment: String::new(),
@@ -276,7 +295,8 @@ mod tests {
         let odd = State { increment: 2, ..ends_at(49) };
         let raise = "SELECT setval('s', greatest(last_value, 61)) FROM s";
         assert_eq!(odd.statements("s", Limit::Reopen { last: 60, boundary: 50 })[1], raise);
-        assert_eq!(odd.statements("s", Limit::Extend { last: 60, boundary: 90 })[1], raise);
+        let extend = odd.statements("s", Limit::Extend { last: 60, boundary: 90 });
+        assert_eq!(extend[2], "ALTER SEQUENCE s MINVALUE 63 START 63");
         let new = State { last_value: 1, is_called: false, ..odd };
         assert_eq!(new.statements("s", Limit::Close(50))[1], "SELECT setval('s', 1)");
     }

@@ -7,7 +7,7 @@ use crate::direction::Direction;
 use crate::error::Error;
 use crate::source::connection::get;
 use crate::source::{Batch, Catalog as _, Gap, Limit};
-use crate::supply::{ColumnPath, Fence, Supply};
+use crate::supply::{ColumnPath, CounterPath, Fence, Supply};
 
 impl Postgres {
     /// Returns the statements that enforce `limit`, or none if it is already enforced.
@@ -47,6 +47,7 @@ impl Postgres {
                 _ => checks.statements(direction, last),
             };
             if matches!(limit, Limit::Reopen { .. } | Limit::Extend { .. }) {
+                statements.extend(checks.unseal());
                 statements.extend(self.drop_copies(column, supply).await?);
             }
             if let Limit::Close(boundary) = limit
@@ -59,11 +60,21 @@ impl Postgres {
         Ok(batches)
     }
 
+    /// See [`State::seal`].
+    pub(in crate::source) async fn seal_sequence(
+        &mut self,
+        counter: &CounterPath,
+        boundary: i64,
+    ) -> Result<(Vec<String>, [i64; 2]), Error> {
+        let path = counter_path(counter);
+        Ok(self.state(&path).await?.seal(&path, boundary))
+    }
+
     async fn state(&mut self, path: &str) -> Result<State, Error> {
         let sql = format!(
             "SELECT last_value, is_called, seqincrement, seqcycle, seqtypid::regtype::text AS \
              type, CASE WHEN seqincrement > 0 THEN seqmax ELSE seqmin END AS end_bound, CASE \
-             WHEN seqincrement > 0 THEN seqmin ELSE seqmax END AS start_bound, \
+             WHEN seqincrement > 0 THEN seqmin ELSE seqmax END AS start_bound, seqstart, \
              coalesce(obj_description(seqrelid, 'pg_class'), '') AS comment FROM {path}, \
              pg_sequence WHERE seqrelid = {}::regclass",
             literal(path)
@@ -75,6 +86,7 @@ impl Postgres {
             is_called: get(&row, "is_called")?,
             increment,
             start: get(&row, "start_bound")?,
+            restart: get(&row, "seqstart")?,
             bound: Bound { end: get(&row, "end_bound")?, cycles: get(&row, "seqcycle")? },
             end_of_type: end_of_type(get(&row, "type")?, Direction::of(increment)),
             comment: get(&row, "comment")?,
@@ -103,7 +115,10 @@ impl Postgres {
     }
 
     /// Returns the fences of a column, or `None` if it is not in a local table.
-    async fn checks<'c>(&mut self, column: &'c ColumnPath) -> Result<Option<Checks<'c>>, Error> {
+    pub(super) async fn checks<'c>(
+        &mut self,
+        column: &'c ColumnPath,
+    ) -> Result<Option<Checks<'c>>, Error> {
         let [schema, table, name] = column;
         let sql = format!(
             "SELECT t.typcategory = 'S' AS is_text, r.relkind IN ('r', 'p') AS is_local, \

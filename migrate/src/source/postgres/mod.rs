@@ -1,9 +1,11 @@
 //! The source driver for PostgreSQL 12 and later.
 
 mod check;
+mod conditions;
 mod copies;
 mod counter;
 mod limit;
+mod reset;
 mod survey;
 
 use std::time::Duration;
@@ -12,12 +14,15 @@ use sqlx::Postgres as Engine;
 use sqlx::postgres::{PgConnectOptions, PgRow};
 
 use super::connection::{Connection, first, get};
-use super::{Batch, Catalog, Gap, Identity, Limit, Reading, Survey, quoted};
+use super::{Batch, Catalog, Condition, Gap, Identity, Limit, Reading, Seal, Survey, quoted};
 use crate::error::Error;
 use crate::supply::{ColumnPath, CounterPath, Fence, Supply};
 
 /// How long a statement may take to change all partitions of a table, besides waiting for a lock.
 const PARTITION_TIME: Duration = Duration::from_secs(3);
+
+/// The key of the advisory lock that a step holds: "lseq" in ASCII.
+const LOCK_KEY: i64 = 0x6c73_6571;
 
 pub(super) struct Postgres {
     connection: Connection<Engine>,
@@ -110,19 +115,24 @@ impl Catalog for Postgres {
         let Some(counter) = &supply.counter else {
             let sql = format!("SELECT {stored} FROM (SELECT 1 AS increment) AS ascending");
             let row = self.row(&sql).await?;
-            return Ok(Reading { counter: None, stored: get(&row, "stored")? });
+            return Ok(Reading::new(None, get(&row, "stored")?));
         };
         let path = counter_path(counter);
         let sql = format!(
-            "SELECT last_value, is_called, increment, {stored} FROM {path}, (SELECT seqincrement \
-             AS increment FROM pg_sequence WHERE seqrelid = {}::regclass) AS \"lseq: steps\"",
+            "SELECT last_value, is_called, \"lseq: steps\".*, {stored} FROM {path}, (SELECT \
+             seqincrement AS increment, ARRAY[seqmin, seqmax] AS bounds, \
+             coalesce(obj_description(seqrelid, 'pg_class'), '') AS comment FROM pg_sequence WHERE \
+             seqrelid = {}::regclass) AS \"lseq: steps\"",
             literal(&path)
         );
         let row = self.row(&sql).await?;
-        let last = get(&row, "last_value")?;
-        let counter =
-            counter::last_covered_id(last, get(&row, "is_called")?, get(&row, "increment")?);
-        Ok(Reading { counter: Some(counter), stored: get(&row, "stored")? })
+        let (last, is_called) =
+            match reset::sealed_value(get(&row, "comment")?, get(&row, "bounds")?) {
+                Some(value) => (value, true),
+                None => (get(&row, "last_value")?, get(&row, "is_called")?),
+            };
+        let counter = counter::last_covered_id(last, is_called, get(&row, "increment")?);
+        Ok(Reading::new(Some(counter), get(&row, "stored")?))
     }
 
     async fn has_rows(
@@ -172,6 +182,46 @@ impl Catalog for Postgres {
         self.change(batch, wait, "ROLLBACK").await
     }
 
+    async fn seal(
+        &mut self,
+        column: &ColumnPath,
+        seal: Seal,
+        boundary: i64,
+    ) -> Result<Vec<String>, Error> {
+        let Some(statement) = self.checks(column).await?.and_then(|own| own.seal(seal, boundary))
+        else {
+            return Ok(Vec::new());
+        };
+        // The constraint would also reject every update of such a row.
+        let is_used = match seal {
+            Seal::Ids(ids) => self.has_rows(column, ids, 1).await?,
+            _ => false,
+        };
+        Ok(if is_used { Vec::new() } else { vec![statement] })
+    }
+
+    async fn integers(&mut self, sql: &str) -> Result<Vec<i64>, Error> {
+        self.rows(sql).await?.iter().map(|row| get(row, 0)).collect()
+    }
+
+    async fn conditions(&mut self, column: &ColumnPath) -> Result<Vec<Condition>, Error> {
+        let rows = self.rows(&conditions::query(column)).await?;
+        rows.iter().map(|row| Ok([get(row, "name")?, get(row, "sql")?])).collect()
+    }
+
+    /// Leaves a transaction open, because a pooler would pass a session's lock on to other clients.
+    async fn try_lock(&mut self) -> Result<bool, Error> {
+        let sql = format!(
+            "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL idle_in_transaction_session_timeout = \
+             0; SELECT pg_try_advisory_xact_lock({LOCK_KEY})"
+        );
+        let is_held: bool = get(&self.connection.row(sql).await?, 0)?;
+        if !is_held {
+            self.connection.run("ROLLBACK".to_owned()).await?;
+        }
+        Ok(is_held)
+    }
+
     fn about_limits(&self) -> &'static str {
         "at the fence, an INSERT fails with SQLSTATE 2200H (reached maximum value of sequence) or \
          23514 (violates check constraint \"lseq_fence_...\")"
@@ -219,9 +269,11 @@ fn path([schema, name]: [&String; 2]) -> String {
     format!("{}.{}", quoted(schema), quoted(name))
 }
 
+const CLOSED_AT: &str = "[lseq: closed at ";
+
 /// Returns the comment that marks a sequence or constraint as closed exactly at its boundary.
 fn closed_marker(boundary: i64) -> String {
-    format!("[lseq: closed at {boundary}]")
+    format!("{CLOSED_AT}{boundary}]")
 }
 
 fn counter_path([schema, name]: &CounterPath) -> String {

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use crate::source::fence::{
     CLOSED_MARKER, Dialect, FenceTrigger, FenceTriggers, Rejects, UPDATE_GUARD, truncate_name,
 };
-use crate::source::{Gap, quoted};
+use crate::source::seal::{MESSAGE, SEAL, Seal};
+use crate::source::{Gap, analysis, quoted};
 
 /// The triggers on table `?1` that a newer `AFTER INSERT` trigger can skip.
 ///
@@ -67,7 +68,7 @@ pub(super) fn belongs(name: &str, fenced: &str) -> bool {
         let expected = last.map(|last| truncate_name(&format!("{prefix}{last}_{marker}{fenced}")));
         expected.is_some_and(|expected| expected.eq_ignore_ascii_case(name))
     };
-    ["lseq_fence_", "lseq_closed_", UPDATE_GUARD].into_iter().any(matches_prefix)
+    ["lseq_fence_", "lseq_closed_", UPDATE_GUARD, SEAL].into_iter().any(matches_prefix)
 }
 
 impl Dialect for SqliteDialect {
@@ -139,6 +140,20 @@ impl Dialect for SqliteDialect {
         format!("DROP TRIGGER {}", quoted(trigger))
     }
 
+    /// The statements run in one transaction, so the new triggers can have the names of the old.
+    fn replace(&self, create: Vec<String>, drop: Vec<String>) -> Vec<String> {
+        [drop, create].concat()
+    }
+
+    fn seal(&self, seal: Seal, boundary: i64) -> String {
+        let name = quoted(&truncate_name(&format!("{SEAL}{boundary}_{}", self.name)));
+        let (table, (when, condition)) = (quoted(&self.table), seal.trigger(&quoted(&self.column)));
+        format!(
+            "CREATE TRIGGER {name} {when} ON {table} WHEN {condition} BEGIN SELECT RAISE(ABORT, \
+             '{MESSAGE}'); END"
+        )
+    }
+
     fn drop_strays(&self) -> Vec<String> {
         self.strays.clone()
     }
@@ -158,6 +173,19 @@ impl Dialect for SqliteDialect {
     fn exclusively(&self, statements: Vec<String>) -> Vec<String> {
         statements
     }
+}
+
+/// Returns the conditions of the `CHECK` constraints in a `CREATE TABLE` statement.
+pub(super) fn checks(sql: &str) -> Vec<&str> {
+    let lexer = analysis::Dialect::new(analysis::Engine::Sqlite, "");
+    let condition = |(start, keyword): (usize, &str)| {
+        let rest = sql[start + keyword.len()..].trim_start();
+        // Anywhere else, the word is part of a comment, a string or an expression.
+        let is_keyword = rest.starts_with('(') && lexer.is_balanced(&format!("{})", &sql[..start]));
+        let mut candidates = rest.match_indices(')').map(|(end, _)| &rest[..=end]);
+        candidates.find(|text| is_keyword && lexer.is_balanced(text))
+    };
+    sql.to_ascii_lowercase().match_indices("check").filter_map(condition).collect()
 }
 
 /// Strips the error message from a trigger's SQL, because its wording differs between releases.

@@ -4,14 +4,15 @@ mod dialect;
 mod survey;
 
 use std::collections::BTreeMap;
+use std::fs::{File, TryLockError};
 use std::time::Duration;
 
 use rusqlite::{Connection, ErrorCode, OpenFlags, OptionalExtension as _};
 
-use self::dialect::{SKIPPABLE, SqliteDialect, belongs};
+use self::dialect::{SKIPPABLE, SqliteDialect, belongs, checks};
 use super::fence::{FenceTriggers, MAX_NAME_LEN, Table};
 use super::file::SourceFile;
-use super::{Batch, Catalog, Gap, Identity, Limit, Reading, Survey, quoted};
+use super::{Batch, Catalog, Condition, Gap, Identity, Limit, Reading, Seal, Survey, quoted};
 use crate::error::Error;
 use crate::supply::{ColumnPath, Fence, Supply};
 
@@ -23,6 +24,7 @@ pub(super) struct Sqlite {
     timeout: Duration,
     /// The rowid keys found by the schema scan that starts each step.
     rowid_keys: Vec<RowidKey>,
+    lock: Option<File>,
 }
 
 /// An `INTEGER PRIMARY KEY`, which SQLite generates when an insert omits it.
@@ -49,7 +51,7 @@ impl Sqlite {
                 },
             )?;
         }
-        Ok(Self { connection, file, timeout, rowid_keys: Vec::new() })
+        Ok(Self { connection, file, timeout, rowid_keys: Vec::new(), lock: None })
     }
 
     /// Returns the last ID that `AUTOINCREMENT` issued, or `None` if the table does not use it.
@@ -186,13 +188,15 @@ impl Catalog for Sqlite {
     }
 
     async fn read(&mut self, supply: &Supply) -> Result<Reading, Error> {
+        // One transaction shows the rows and the counters at the same moment.
+        let _snapshot = self.connection.unchecked_transaction().map_err(failure)?;
         let mut reading = Reading::default();
         for column in &supply.columns {
             let table = self.dialect(column).and_then(|dialect| self.table(&dialect));
             reading = reading.max(table.map_err(failure)?.reading());
             for key in self.derived_keys(&column[1]) {
                 let stored = self.largest(key).map_err(failure)?;
-                reading = reading.max(Reading { counter: None, stored });
+                reading = reading.max(Reading::new(None, stored));
             }
         }
         Ok(reading)
@@ -262,6 +266,51 @@ impl Catalog for Sqlite {
             self.connection.prepare(statement).map_err(failure)?;
         }
         self.change(&["PRAGMA user_version = 0".to_owned()], wait, "ROLLBACK")
+    }
+
+    async fn seal(
+        &mut self,
+        column: &ColumnPath,
+        seal: Seal,
+        boundary: i64,
+    ) -> Result<Vec<String>, Error> {
+        let dialect = self.dialect(column).map_err(failure)?;
+        Ok(self.table(&dialect).map_err(failure)?.seal(seal, boundary, &dialect))
+    }
+
+    async fn integers(&mut self, sql: &str) -> Result<Vec<i64>, Error> {
+        let mut query = self.connection.prepare(sql).map_err(failure)?;
+        query.query_map((), |row| row.get(0)).and_then(Iterator::collect).map_err(failure)
+    }
+
+    async fn conditions(&mut self, [_, table, _]: &ColumnPath) -> Result<Vec<Condition>, Error> {
+        let sql = "SELECT sql FROM sqlite_schema WHERE type = 'table' AND name = ?1 COLLATE NOCASE";
+        let sql: String =
+            self.connection.query_row(sql, [table], |row| row.get(0)).map_err(failure)?;
+        // SQLite would take another column's name in double quotes for a string.
+        let condition = |check: &str| [format!("CHECK {check}"), check.replace('"', "`")];
+        Ok(checks(&sql).into_iter().map(condition).collect())
+    }
+
+    /// Locks a file beside the database. Closing the database file itself would release the locks
+    /// that SQLite has on it.
+    async fn try_lock(&mut self) -> Result<bool, Error> {
+        if self.lock.is_some() {
+            return Ok(true);
+        }
+        let path = format!("{}-lseq", self.file.path.display());
+        let unusable = |error| {
+            Error::refused(format!("cannot lock {path}"))
+                .with_source(error)
+                .with_hint("nothing was changed: check the permissions of its directory")
+        };
+        let file = File::open(&path).or_else(|_| File::create(&path)).map_err(unusable)?;
+        match file.try_lock() {
+            Ok(()) => self.lock = Some(file),
+            Err(TryLockError::WouldBlock) => {}
+            Err(TryLockError::Error(error)) => return Err(unusable(error)),
+        }
+        Ok(self.lock.is_some())
     }
 
     fn about_limits(&self) -> &'static str {

@@ -1,0 +1,83 @@
+//! Keeps a closed counter closed when it is reset.
+//!
+//! No bounds stop a restarted sequence from issuing its start value. A sequence is therefore
+//! narrowed to values that it has never issued, and its tables reject those. Counters that were
+//! closed before release 0.1.5 have no seal until `cutover` runs again.
+
+use lamport_seq::__private::BoxFuture;
+
+use super::{Batch, Catalog as _, Database, Driver, dispatch};
+use crate::error::Error;
+use crate::supply::{Fence, Supply};
+
+/// Name prefix of the constraint or trigger that seals a column.
+pub(super) const SEAL: &str = "lseq_sealed_";
+
+/// The error of a trigger that seals a column.
+pub(super) const MESSAGE: &str = "lseq migrate: this counter is closed; take IDs from its sequence";
+
+/// What a sealed column rejects.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Seal {
+    /// Every update, because the column is a counter.
+    Updates,
+    /// Rows that would take an ID from the table's own counter.
+    MissingId,
+    /// The lowest and highest ID that its sequence could issue after a reset, and those between.
+    Ids([i64; 2]),
+}
+
+impl Seal {
+    /// Returns the event and the condition of a trigger for the quoted `column`.
+    pub(super) fn trigger(self, column: &str) -> (&'static str, String) {
+        match self {
+            Self::Updates => ("BEFORE UPDATE", format!("NEW.{column} IS NOT NULL")),
+            Self::MissingId => ("BEFORE INSERT", format!("COALESCE(NEW.{column}, 0) < 1")),
+            Self::Ids([low, high]) => {
+                ("BEFORE INSERT", format!("NEW.{column} BETWEEN {low} AND {high}"))
+            }
+        }
+    }
+}
+
+impl Database {
+    /// Returns the statements that are missing from the seal of a closed supply, or `None` if it
+    /// needs no seal.
+    pub(crate) fn seal<'a>(
+        &'a mut self,
+        supply: &'a Supply,
+        fence: Fence,
+        boundary: i64,
+    ) -> BoxFuture<'a, Result<Option<Vec<Batch>>, Error>> {
+        Box::pin(async move {
+            let (mut batches, mut seals) = (Vec::new(), Vec::new());
+            if let Some((column, _)) = self.counter_table(supply) {
+                seals.push((column, Seal::Updates));
+            } else if let Some(counter) = &supply.counter {
+                let (statements, ids) = match &mut self.driver {
+                    Driver::Postgres(postgres) => postgres.seal_sequence(counter, boundary).await?,
+                    Driver::MySql(mariadb) => mariadb.seal_sequence(counter, boundary).await?,
+                    _ => return Ok(None),
+                };
+                batches.push(Batch::new(counter, statements));
+                // A closed table fence rejects these IDs already.
+                let columns = supply.columns.iter().filter(|_| fence == Fence::Counter);
+                seals.extend(columns.map(|column| (column.clone(), Seal::Ids(ids))));
+            }
+            // A closed counter fence rejects rows without an ID already.
+            for column in supply.columns.iter().filter(|_| fence == Fence::Table) {
+                if self.has_counters() && self.generates_ids(&Supply::of(column.clone())) {
+                    seals.push((column.clone(), Seal::MissingId));
+                }
+            }
+            for (column, seal) in seals {
+                let statements =
+                    dispatch!(self, database => database.seal(&column, seal, boundary).await)?;
+                batches.push(Batch::new(&column, statements));
+            }
+            let is_needed = !batches.is_empty();
+            batches.retain(|batch| !batch.statements.is_empty());
+            Ok(is_needed.then_some(batches))
+        })
+    }
+}

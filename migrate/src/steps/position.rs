@@ -1,0 +1,171 @@
+//! The check that a source's next ID is in its own range, and that its tables accept that ID.
+//!
+//! `verify` and `watch` report it. A step that changes the source runs it at its end, and first
+//! checks the ID that it would move a counter to.
+
+use std::time::Duration;
+
+use lamport_seq::__private::Suggestion;
+
+use super::checks::{check_crossing, read_failure};
+use super::measure::Measured;
+use super::resumption::why_manual;
+use super::shard::Shard;
+use crate::plan::Planned;
+use crate::rules::limits::{has_fence, is_closed, pending_statements};
+use crate::source::{Limit, Reading};
+use crate::supply::Fence;
+
+/// Where one database stands in the range of an entry.
+pub(super) struct Position {
+    /// The measurement without the target's IDs.
+    pub(super) measured: Measured,
+    /// The number of IDs that the database may still issue.
+    pub(super) left: u64,
+    pub(super) is_closed: bool,
+}
+
+impl Shard<'_> {
+    /// Interprets a measurement, assuming that stored IDs beyond the boundary came from the target.
+    pub(super) async fn position(&mut self, entry: usize, measured: Measured) -> Position {
+        let planned = &self.plan.sequences[entry];
+        let end = planned.direction().after(0, u64::MAX);
+        let measured = measured.without_target_ids(self.source, planned, end);
+        let left = planned.left(measured.furthest);
+        // The fence rejects a value unless its whole increment fits.
+        let left = if left < self.increment(entry) { 0 } else { left };
+        Position { measured, left, is_closed: is_closed(self.source, planned).await }
+    }
+
+    /// Fails unless the entry is closed, or its next ID is in its range and accepted by its tables.
+    pub(super) async fn check_position(
+        &mut self,
+        entry: usize,
+        position: &Position,
+    ) -> Result<(), String> {
+        let (planned, reading) = (&self.plan.sequences[entry].clone(), position.measured.reading);
+        if position.is_closed || !has_fence(planned, self.source) {
+            return Ok(());
+        }
+        let problem = if self.is_set_back(entry, reading).await {
+            "its counter was set back, and would reach the target's IDs before its range"
+        } else if position.left > 0 {
+            return self.check_next_id(entry, reading).await;
+        } else if self.is_meant_to_stop(entry) {
+            return Ok(());
+        } else {
+            "the source has no IDs left, so its inserts fail"
+        };
+        Err(format!("{problem}: cut over, or run {}", Suggestion::Extend(&self.plan.file)))
+    }
+
+    /// Returns whether the plan gave the source no headroom, or is from release 0.1.0, which closed
+    /// a counter by exhausting it.
+    fn is_meant_to_stop(&self, entry: usize) -> bool {
+        let planned = &self.plan.sequences[entry];
+        planned.left(planned.furthest) < self.increment(entry)
+            || self.plan.seed_record(planned).is_some_and(|record| record.start_value.is_some())
+    }
+
+    /// Returns whether a counter, or any row of a counter table, is before the range that `extend`
+    /// gave it.
+    pub(super) async fn is_set_back(&mut self, entry: usize, reading: Reading) -> bool {
+        let planned = &self.plan.sequences[entry];
+        let (direction, mut ranges) = (planned.direction(), self.plan.ranges(planned).iter());
+        let range = ranges.find(|[_, last]| *last == planned.last_of_source());
+        let Some((&[first, _], counter)) = range.zip(reading.nearest_counter()) else {
+            return false;
+        };
+        if !direction.is_beyond(first, direction.after(counter, 1)) {
+            return false;
+        }
+        // `extend` leaves a counter behind its old fence if the IDs are computed from it.
+        let counter = planned.supply.without_columns();
+        let is_left_behind = reading.is_ahead(direction)
+            && counter.counter.is_some()
+            && self.source.holds(&counter, planned.fence, Limit::Fence(first)).await;
+        !is_left_behind
+    }
+
+    async fn check_next_id(&mut self, entry: usize, reading: Reading) -> Result<(), String> {
+        let before_all = self.plan.sequences[entry].direction().before_all();
+        self.check_move(entry, reading, before_all).await
+    }
+
+    /// Fails if a table would reject the ID that the counter issues once it is past `last`.
+    pub(super) async fn check_move(
+        &mut self,
+        entry: usize,
+        reading: Reading,
+        last: i64,
+    ) -> Result<(), String> {
+        let manual = why_manual(self, entry, reading).await.map_err(|error| error.in_one_line())?;
+        // Only the operator knows the next ID of any other generator.
+        let Some(counter) = reading.nearest_counter().filter(|_| manual.is_none()) else {
+            return Ok(());
+        };
+        let planned = &self.plan.sequences[entry].clone();
+        let direction = planned.direction();
+        let increment = self.increment(entry);
+        let pool = self.source.counter_table(&planned.supply).map(|(_, pool)| pool.into());
+        let next = direction.after(counter, u64::from(pool.is_none()));
+        let from = direction.furthest(next, direction.after(last, pool.unwrap_or(increment)));
+        let id = direction.align(from, next, increment.try_into().unwrap_or(1));
+        // Hibernate starts a row at 0, and its IDs at 1.
+        self.check_accepts(planned, if id == 0 { direction.unit() } else { id }).await
+    }
+
+    /// Fails if one of the entry's tables would reject `id`.
+    pub(super) async fn check_accepts(&mut self, planned: &Planned, id: i64) -> Result<(), String> {
+        for column in planned.supply.columns.iter().filter(|_| planned.accepted.is_none()) {
+            let rejection = self.source.rejection(column, id).await;
+            if let Some(rejection) = rejection.map_err(|error| error.in_one_line())? {
+                return Err(format!(
+                    "{rejection}: add a partition or change the constraint. If the table never \
+                     gets such an ID, set `accepted = \"...\"` in the plan entry"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Fails unless the whole fence of an entry is in place.
+    pub(super) async fn check_fence(&mut self, entry: usize) -> Result<(), String> {
+        let planned = &self.plan.sequences[entry];
+        let limit = Limit::Fence(planned.last_of_source());
+        let pending = pending_statements(self.source, planned, limit).await;
+        // A table fence, which the first release always installed, is stricter and also suffices.
+        if pending.map_err(|error| error.in_one_line())?.is_empty()
+            || self.source.holds(&planned.supply, Fence::Table, limit).await
+        {
+            return Ok(());
+        }
+        let fence = Suggestion::Fence(&self.plan.file);
+        Err(format!("the source is not fenced, or only in part; run {fence}"))
+    }
+
+    /// Reads the database again, and fails unless a step has left it as `limit` requires.
+    pub(super) async fn check_result(&mut self, entry: usize, limit: Limit) -> Result<(), String> {
+        if let Limit::Extend { boundary, .. } = limit {
+            self.plan.sequences[entry].move_boundary(boundary);
+        }
+        let (planned, source) = self.entry(entry);
+        let reading = source.read(&planned.supply).await;
+        let reading = reading.map_err(|error| read_failure(planned, error))?;
+        if let Limit::Reopen { .. } = limit {
+            if source.has_counters() && !source.holds(&planned.supply, planned.fence, limit).await {
+                return Err("the source was changed meanwhile".to_owned());
+            }
+            return self.check_next_id(entry, reading).await;
+        }
+        let measured = Measured::new(reading, reading, Duration::ZERO, planned.direction());
+        let position = self.position(entry, measured).await;
+        self.check_fence(entry).await?;
+        let (planned, source) = self.entry(entry);
+        check_crossing(source, planned, &position.measured).await?;
+        if matches!(limit, Limit::Close(_)) && !position.is_closed && has_fence(planned, source) {
+            return Err("the source is still open: run this step again".to_owned());
+        }
+        self.check_position(entry, &position).await
+    }
+}
