@@ -22,6 +22,7 @@ use self::placeholders::Placeholders;
 use self::program::Program;
 use self::servers::{FIRST_ID, Servers};
 use crate::cluster::{self, BackendOptions, CONTACT_POINTS, Guard};
+use crate::databases::Databases;
 use crate::tools::{self, Tool};
 use crate::{cargo, interrupt, out, paths, step};
 
@@ -107,7 +108,8 @@ pub(crate) fn run_clients(
     for (name, needed) in OWN_CLIENTS.into_iter().filter(|(name, _)| is_wanted(name)) {
         tools::require(needed)?;
         let mut check = Command::new(paths::workspace().join("clients").join(name).join("check"));
-        check.arg(lseq).current_dir(paths::workspace());
+        let databases = Databases::find()?;
+        check.arg(lseq).current_dir(paths::workspace()).envs(databases.variables.clone());
         step::run(check.env(CONTACT_POINTS, contact_points(cluster)?))?;
         summary.passed += 1;
     }
