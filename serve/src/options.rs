@@ -67,7 +67,7 @@ pub struct TlsFiles {
     pub key: PathBuf,
 }
 
-/// An alias for a sequence whose `nextval` allocates a block of IDs, for ORMs such as Hibernate
+/// An alias for a sequence whose `nextval` allocates a block of IDs, for ORMs
 /// that assign IDs from a block locally.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct View {

@@ -76,7 +76,7 @@ pub(crate) struct Args {
     /// Serve only this sequence, including its keys; can be repeated [default: all]
     #[arg(long, value_name = "NAME", value_parser = sequence)]
     only: Vec<SequenceName>,
-    /// Make nextval('NAME') allocate a block of IDS IDs from SEQUENCE, for ORMs such as Hibernate
+    /// Make nextval('NAME') allocate a block of IDS IDs from SEQUENCE, for an ORM that pools IDs
     /// that assign IDs from a block locally
     #[arg(long, value_name = "NAME=SEQUENCE:IDS", value_parser = view, hide_short_help = true)]
     view: Vec<View>,
