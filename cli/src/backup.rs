@@ -14,13 +14,12 @@ use lamport_seq::{Key, SequenceName};
 use serde_json::{Value, json};
 
 use crate::failure::Failure;
-use crate::key_list::{Chunk, Chunks, open_within};
+use crate::key_list::{CHUNK_BYTES, Chunk, Chunks, open_within};
 use crate::printer::Printer;
 use crate::progress::Progress;
 use crate::saved_list::{self, Entry};
 
 const FORMAT: u64 = 1;
-const HEADER_START: &str = r#"{"backup":"#;
 /// Enough for about 200,000 sequences.
 const MAX_LIST_SIZE: u64 = 64 << 20;
 
@@ -76,15 +75,16 @@ pub(crate) fn open(path: &Path, timeout: Duration, printer: Printer) -> Result<B
 
 pub(crate) fn read(mut input: impl Read, on_progress: impl FnMut(u64)) -> Result<Backup, String> {
     let mut start = Vec::new();
-    input.by_ref().take(32).read_to_end(&mut start).map_err(unreadable)?;
-    // This also recognizes the header after a byte-order mark, and in UTF-16.
-    let ascii: Vec<u8> = start.iter().copied().filter(u8::is_ascii_graphic).collect();
+    input.by_ref().take(CHUNK_BYTES as u64).read_to_end(&mut start).map_err(unreadable)?;
     let input = start.as_slice().chain(input);
-    if ascii.starts_with(HEADER_START.as_bytes()) {
-        read_backup(input, on_progress)
-    } else {
-        read_list(input)
-    }
+    if has_header(&start) { read_backup(input, on_progress) } else { read_list(input) }
+}
+
+/// Returns whether the first JSON value of a file is the header of a backup.
+fn has_header(start: &[u8]) -> bool {
+    let Ok(Some(Chunk { text, .. })) = Chunks::new(start).read() else { return false };
+    let first = serde_json::Deserializer::from_str(&text).into_iter::<Value>().next();
+    matches!(first, Some(Ok(object)) if object.get("backup").is_some())
 }
 
 fn read_list(input: impl Read) -> Result<Backup, String> {

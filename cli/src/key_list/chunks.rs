@@ -4,7 +4,7 @@ use std::io::Read;
 
 use lamport_seq::__private::text;
 
-pub(super) const CHUNK_BYTES: usize = 64 << 10;
+pub(crate) const CHUNK_BYTES: usize = 64 << 10;
 
 /// Decoded lines, each of which ends with `\n`.
 pub(crate) struct Chunk {

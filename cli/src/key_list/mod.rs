@@ -20,7 +20,7 @@ use std::io::Read;
 use lamport_seq::__private::text::table::Reader;
 use lamport_seq::{Definition, Key};
 
-pub(crate) use self::chunks::{Chunk, Chunks};
+pub(crate) use self::chunks::{CHUNK_BYTES, Chunk, Chunks};
 use self::entries::Entries;
 pub(crate) use self::file::{KeyFile, open_within};
 use self::layout::Layout;

@@ -2,7 +2,6 @@ use clap::Parser as _;
 use lamport_seq::__private::spelling::Standard;
 use proptest::prelude::*;
 
-use super::chunks::CHUNK_BYTES;
 use super::*;
 
 type List = Vec<(String, i64)>;

@@ -55,6 +55,20 @@ fn one_run_restores_every_sequence_and_key() {
 }
 
 #[test]
+fn header_is_recognized_after_a_tool_has_rewritten_it() {
+    let env = populated();
+    let backup = env.ok(&["backup", "-"]);
+    let (header, rest) = backup.split_once('\n').unwrap();
+    let reordered = r#"{ "store": "sqlite:ids.db", "backup": 1 }"#;
+    for header in [reordered, &format!("{}{header}", "\r\n".repeat(20))] {
+        env.write("ids.jsonl", &format!("{header}\n{rest}"));
+        env.ok(&["recover", "--from", "ids.jsonl"]);
+        env.write("cut.jsonl", header);
+        env.fails(2, "cut short", &["recover", "--from", "cut.jsonl"]);
+    }
+}
+
+#[test]
 fn outdated_backup_does_not_pass_for_all_keys() {
     let env = populated();
     env.ok(&["backup", "ids.jsonl"]);
