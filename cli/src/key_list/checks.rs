@@ -1,7 +1,7 @@
 //! Recognizes keys that an exporter or a spreadsheet has probably changed. Importing such a key
 //! would leave the real one to restart.
 
-use lamport_seq::__private::spelling::{Kind, parts, respell};
+use lamport_seq::__private::spelling::{Kind, parts, respell, uuid};
 use lamport_seq::__private::text::shell_word;
 use lamport_seq::__private::text::table::{excerpt, is_placeholder};
 
@@ -93,6 +93,12 @@ pub(super) fn check_cell(cell: &str, has_dates: bool) -> impl Iterator<Item = Do
             "pass `--decode wrappers` to use the text inside",
         ),
         (
+            has_prefixed_uuid(cell),
+            Check::Uuids,
+            "looks like a UUID that was exported as binary data or as a URN",
+            "export the UUIDs in their standard spelling, as `BIN_TO_UUID` does in MySQL",
+        ),
+        (
             has_escape(cell),
             Check::Backslashes,
             "contains a backslash escape",
@@ -126,6 +132,15 @@ pub(super) fn check_cell(cell: &str, has_dates: bool) -> impl Iterator<Item = Do
     ];
     let failed = checks.into_iter().filter(|(has_failed, ..)| *has_failed);
     failed.map(|(_, check, cause, advice)| Doubt::new(check, cell, cause, advice))
+}
+
+/// Returns whether `cell` has a UUID as a binary literal or a URN. These are not decoded, because
+/// databases differ in the byte order of a binary UUID.
+fn has_prefixed_uuid(cell: &str) -> bool {
+    let cell = cell.to_ascii_lowercase();
+    let prefixes = ["0x", r"\x", "x'", "urn:uuid:"].into_iter();
+    let mut rests = prefixes.flat_map(|prefix| cell.split(prefix).skip(1));
+    rests.any(|rest| rest.split([':', '\'']).next().and_then(uuid).is_some())
 }
 
 /// Detects long numbers whose last digits a spreadsheet has replaced with zeros. One such number

@@ -67,7 +67,14 @@ impl Columns {
             return Err(ambiguous(first, rest, &keys, None));
         };
         if keys.is_empty() {
-            let key = guess_key(&others(&[value]), has_header);
+            // In `current,account_number`, only a key that is not a number would settle the order.
+            let may_be_swapped = |key: usize| {
+                named_value.is_none()
+                    && suggests_key(first.cell(value))
+                    && !is_key_heading(first.cell(key))
+                    && rest.first().is_some_and(|entry| is_number(entry.cell(key)))
+            };
+            let key = guess_key(&others(&[value]), has_header).filter(|key| !may_be_swapped(*key));
             keys.push(key.ok_or_else(|| ambiguous(first, rest, &[], named_value))?);
         }
         let columns = Self { keys, value, has_header };
@@ -298,6 +305,12 @@ pub(super) fn is_value_heading(cell: &str) -> bool {
 
 fn suggests_value(cell: &str) -> bool {
     has_word(cell, &VALUE_WORDS)
+}
+
+/// Returns whether a heading could name a numeric key, as `account_number` and `counter_id` do.
+fn suggests_key(cell: &str) -> bool {
+    has_word(cell, &["number", "num", "no", "nr", "id", "code", "key", "name"])
+        && !has_word(cell, &["last", "max", "min", "next"])
 }
 
 pub(super) fn is_remark(cell: &str) -> bool {

@@ -58,6 +58,41 @@ fn ambiguous_list_changes_nothing_until_an_option_settles_it() {
 }
 
 #[test]
+fn uuid_as_binary_data_or_urn_is_refused_unless_allowed() {
+    let env = tickets();
+    let uuid = "7c9e6679-7425-40de-944b-e07fc1f90ae7";
+    let hex = uuid.replace('-', "").to_uppercase();
+    for key in [
+        format!("0x{hex}"),
+        format!("eu:0x{hex}:2027"),
+        format!(r"\x{hex}"),
+        format!("X'{hex}'"),
+        format!("urn:uuid:{uuid}"),
+    ] {
+        env.write("in.csv", &format!("tenant,max\n{key},41\n"));
+        let import = "import tickets in.csv --allow backslashes --decode uuids";
+        fails(&env, 2, "as binary data or as a URN", import);
+        prints(&env, "1 created", &format!("{import} --allow uuids"));
+        assert_eq!(env.ok(&["alloc", "tickets", "--key", &key]), "42\n");
+    }
+}
+
+#[test]
+fn numeric_columns_that_could_be_swapped_must_be_named() {
+    let env = tickets();
+    for (key, remark) in [("account_number", ""), ("counter_id", ""), ("number", ",note")] {
+        env.write("in.csv", &format!("current,{key}{remark}\n41,1001{remark}\n"));
+        let options = format!("--key-column {key} --value-column current");
+        fails(&env, 2, &options, "import tickets in.csv");
+        ok(&env, &format!("import tickets in.csv {options}"));
+    }
+    for header in ["account,max(number)", "account,last_number", "key,number"] {
+        env.write("in.csv", &format!("{header}\n1001,41\n"));
+        prints(&env, "1 unchanged", "import tickets in.csv");
+    }
+}
+
+#[test]
 fn next_values_are_issued_next_with_any_increment() {
     for (increment, first, later) in [("10", 1, 41), ("-2", -1, -7)] {
         let env = TestEnv::with_sequence(&["n", "--per-key", &format!("--increment={increment}")]);
