@@ -6,12 +6,16 @@ use super::terminal::Entry;
 
 /// How many IDs a client takes from one value of a pooled or hi/lo counter.
 pub(super) const BLOCK: i64 = 4;
+/// How many IDs a client takes at once from a counter table with a large pool.
+pub(super) const LARGE_POOL: i64 = 2_000;
+/// The first ID for which a bounded table has no partition. The source alone never gets there.
+pub(super) const PARTITION_END: i64 = 2_000_000;
 /// How far a clock advances between two IDs: one millisecond of a Snowflake ID.
 pub(super) const TICK: i64 = 1 << 22;
 /// The last value of an `int` column.
 pub(super) const INT_MAX: i64 = 2_147_483_647;
 /// How many values each shard has, if shards are divided by ranges.
-const RANGE: i64 = 1_000_000;
+const RANGE: i64 = 10_000_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Dialect {
@@ -35,14 +39,14 @@ impl Dialect {
     }
 
     /// Returns the query that reads a counter table and advances it, in one atomic statement.
-    pub(super) fn take_next_val(self, table: &str, increment: i64) -> String {
+    pub(super) fn take_next_val(self, table: &str, row: &str, increment: i64) -> String {
         match self {
             Self::Postgres | Self::Sqlite => format!(
-                "UPDATE {table} SET next_val = next_val + {increment}
+                "UPDATE {table} SET next_val = next_val + {increment} WHERE {row}
                  RETURNING next_val - {increment}"
             ),
             Self::MySql | Self::MariaDb => format!(
-                "UPDATE {table} SET next_val = last_insert_id(next_val) + {increment};
+                "UPDATE {table} SET next_val = last_insert_id(next_val) + {increment} WHERE {row};
                  SELECT CAST(last_insert_id() AS SIGNED)"
             ),
         }
@@ -116,11 +120,13 @@ impl Application {
                      RESTART WITH {first}"
                 ));
             }
-            Space::CounterTable { table, .. } => {
-                return Some(format!("UPDATE {table} SET next_val = {first}"));
+            Space::CounterTable { table, row, .. } => {
+                return Some(format!(
+                    "UPDATE {table} SET next_val = next_val + {first} WHERE {row}"
+                ));
             }
             Space::Tickets { table } => table,
-            Space::AutoIncrement => &self.tables.iter().find(|table| table.space == space)?.name,
+            Space::AutoIncrement => &self.tables_of(space).next()?.name,
             Space::Rowid | Space::Independent { .. } | Space::Clock | Space::Natural => {
                 return None;
             }
@@ -131,6 +137,25 @@ impl Application {
             }
             _ => format!("ALTER TABLE {table} AUTO_INCREMENT = {first}"),
         })
+    }
+
+    pub(super) fn tables_of(&self, space: usize) -> impl Iterator<Item = &Table> {
+        self.tables.iter().filter(move |table| table.space == space)
+    }
+
+    /// Returns the most IDs that a client takes from a counter table at once.
+    pub(super) fn largest_pool(&self) -> i64 {
+        let pools = self.spaces.iter().map(|space| match space {
+            Space::CounterTable { pool, .. } => *pool,
+            _ => 1,
+        });
+        pools.max().unwrap_or(1)
+    }
+
+    /// Returns whether two spaces are the same, or rows of the same counter table.
+    pub(super) fn share_counter(&self, one: usize, other: usize) -> bool {
+        let table = self.spaces[one].counter_table();
+        one == other || table.is_some() && table == self.spaces[other].counter_table()
     }
 
     /// Returns whether the catalog leaves open if a space's IDs are its counter's own values.
@@ -147,9 +172,8 @@ impl Application {
     pub(super) fn step(&self, space: usize) -> i64 {
         match &self.spaces[space] {
             Space::Clock => TICK,
-            Space::Sequence { allocation, .. } | Space::CounterTable { allocation, .. }
-                if *allocation != Allocation::Single =>
-            {
+            Space::CounterTable { pool, .. } => *pool,
+            Space::Sequence { allocation, .. } if *allocation != Allocation::Single => {
                 BLOCK * self.stride()
             }
             _ => self.stride(),
@@ -173,6 +197,7 @@ impl Application {
     /// Returns whether a plan entry supplies IDs to `space`, through a column or its counter.
     pub(super) fn feeds(&self, entry: &Entry, space: usize) -> bool {
         let counter = self.spaces[space].counter().and_then(|name| name.rsplit('.').next());
+        let counter = counter.or(self.spaces[space].counter_table());
         counter.is_some() && entry.counter.as_deref() == counter
             || self.tables.iter().any(|table| table.space == space && table.is_in(entry))
     }
@@ -198,8 +223,9 @@ pub(super) enum Space {
     Tickets { table: String },
     /// A sequence, including that of a `serial` or identity column.
     Sequence { name: String, allocation: Allocation, is_cached: bool },
-    /// A table whose one row has the next value in `next_val`, as Hibernate keeps it.
-    CounterTable { table: String, allocation: Allocation },
+    /// A row with the next value in `next_val`, as Hibernate keeps it. `row` is the condition that
+    /// selects it, and `pool` is the number of IDs that one value stands for.
+    CounterTable { table: String, row: String, allocation: Allocation, pool: i64 },
     /// The time, which every shard reads from the same clock.
     Clock,
     /// A generator that the operator calls independent. The query returns its next ID, which
@@ -214,6 +240,13 @@ impl Space {
     pub(super) fn counter(&self) -> Option<&str> {
         match self {
             Self::Sequence { name, allocation, .. } if !allocation.is_computed() => Some(name),
+            _ => None,
+        }
+    }
+
+    fn counter_table(&self) -> Option<&str> {
+        match self {
+            Self::CounterTable { table, .. } => Some(table),
             _ => None,
         }
     }
@@ -246,11 +279,11 @@ impl Allocation {
         if matches!(self, Self::Pooled | Self::PooledLo) { BLOCK } else { 1 }
     }
 
-    pub(super) fn ids(self, value: i64) -> RangeInclusive<i64> {
+    pub(super) fn ids(self, value: i64, pool: i64) -> RangeInclusive<i64> {
         match self {
             Self::Single => value..=value,
-            Self::Pooled => value - BLOCK + 1..=value,
-            Self::PooledLo => value..=value + BLOCK - 1,
+            Self::Pooled => value - pool + 1..=value,
+            Self::PooledLo => value..=value + pool - 1,
             Self::HiLo => value * BLOCK..=value * BLOCK + BLOCK - 1,
             Self::Scaled => value * BLOCK..=value * BLOCK,
         }
@@ -271,6 +304,8 @@ pub(super) struct Table {
     pub(super) has_hidden_origin: bool,
     /// Whether its default calls the counter through a function, which could change the value.
     pub(super) has_indirect_default: bool,
+    /// Whether its partitions end at [`PARTITION_END`].
+    pub(super) is_bounded: bool,
     /// The name of the code that restores deleted rows with their old IDs.
     pub(super) undelete: Option<String>,
 }

@@ -4,8 +4,8 @@ use fastrand::Rng;
 
 use super::application::Dialect::{MariaDb, MySql, Postgres, Sqlite};
 use super::application::{
-    Allocation, Application, Audit, BLOCK, Dialect, Event, INT_MAX, Insert, Layout, Space, Table,
-    Trigger,
+    Allocation, Application, Audit, BLOCK, Dialect, Event, INT_MAX, Insert, LARGE_POOL, Layout,
+    PARTITION_END, Space, Table, Trigger,
 };
 
 /// A second PostgreSQL schema, for `--schema`.
@@ -48,6 +48,8 @@ pub(super) fn generate(dialect: Dialect, rng: &mut Rng) -> Application {
 enum Shape {
     PrimaryKey,
     Partitioned,
+    /// Partitioned by ranges of IDs, with no partition for the largest.
+    Bounded,
     Composite,
     Unique,
     Unconstrained,
@@ -97,6 +99,7 @@ impl Generator<'_> {
             audit: None,
             has_hidden_origin: false,
             has_indirect_default: false,
+            is_bounded: shape == Shape::Bounded,
             undelete: None,
         };
         let path = table.path();
@@ -104,7 +107,9 @@ impl Generator<'_> {
         // MySQL requires an index that starts with the `AUTO_INCREMENT` column.
         let index = if id.contains("AUTO_INCREMENT") { ", KEY (id)" } else { "" };
         let key = match shape {
-            Shape::PrimaryKey | Shape::Partitioned => ", PRIMARY KEY (id)".to_owned(),
+            Shape::PrimaryKey | Shape::Partitioned | Shape::Bounded => {
+                ", PRIMARY KEY (id)".to_owned()
+            }
             Shape::Composite => {
                 format!(", tenant int NOT NULL DEFAULT 1, PRIMARY KEY (tenant, id){index}")
             }
@@ -121,6 +126,14 @@ impl Generator<'_> {
             (Shape::Partitioned, MySql | MariaDb) => {
                 self.define(format!("{create} PARTITION BY HASH (id) PARTITIONS 2"));
             }
+            (Shape::Bounded, Postgres) => self.define(format!(
+                "{create} PARTITION BY RANGE (id);
+                 CREATE TABLE {path}_old PARTITION OF {path}
+                 FOR VALUES FROM (MINVALUE) TO ({PARTITION_END})"
+            )),
+            (Shape::Bounded, _) => self.define(format!(
+                "{create} PARTITION BY RANGE (id) (PARTITION p0 VALUES LESS THAN ({PARTITION_END}))"
+            )),
             _ => self.define(create),
         }
         self.application.tables.push(table);
@@ -137,6 +150,12 @@ impl Generator<'_> {
     fn shape(&mut self) -> Shape {
         let others = [Shape::Partitioned, Shape::Composite, Shape::Unique, Shape::Unconstrained];
         if self.rng.bool() { Shape::PrimaryKey } else { self.pick(&others) }
+    }
+
+    /// Returns `shape`, or sometimes [`Shape::Bounded`], for a table whose IDs start low.
+    fn or_bounded(&mut self, shape: Shape) -> Shape {
+        let is_possible = self.dialect != Sqlite && self.application.layout != Layout::Ranges;
+        if is_possible && self.one_in(4) { Shape::Bounded } else { shape }
     }
 
     /// Adds a row trigger. `when` is its timing and event, and `body` its statements.
@@ -172,7 +191,9 @@ impl Generator<'_> {
     fn add_space(&mut self) {
         let Application { layout, near_limit, .. } = self.application;
         let is_unsharded = layout == Layout::Unsharded;
-        match self.rng.u8(..17) {
+        // The headroom for a large pool would dwarf the IDs that are left near a limit.
+        let may_add_limit = near_limit.is_none() && self.application.largest_pool() < LARGE_POOL;
+        match self.rng.u8(..19) {
             0 => {
                 let space = self.space(Space::Natural);
                 self.explicit_table(space, Shape::PrimaryKey);
@@ -182,9 +203,9 @@ impl Generator<'_> {
             6..=8 if self.dialect.has_sequences() => self.add_client_allocation(),
             9 if self.dialect.has_sequences() && self.rng.bool() => self.add_scaled_default(),
             10 if self.dialect != Postgres => self.add_ticket_table(),
-            11 | 12 if layout != Layout::Interleaved => self.add_counter_table(),
+            11 | 12 | 16 | 17 if layout != Layout::Interleaved => self.add_counter_table(),
             13 => self.add_clock(),
-            14 | 15 if is_unsharded && near_limit.is_none() && self.dialect != Sqlite => {
+            14 | 15 if is_unsharded && may_add_limit && self.dialect != Sqlite => {
                 self.add_table_near_limit();
             }
             _ => {
@@ -211,12 +232,13 @@ impl Generator<'_> {
             }
             Sqlite => "INTEGER PRIMARY KEY AUTOINCREMENT",
         };
-        self.table_with_counter(id)
+        let shape = if dialect == Sqlite { Shape::Unconstrained } else { self.shape() };
+        let shape = self.or_bounded(shape);
+        self.table_with_counter(id, shape)
     }
 
     /// Creates a table whose `id` column comes with a counter, and returns its index.
-    fn table_with_counter(&mut self, id: &str) -> usize {
-        let shape = if self.dialect == Sqlite { Shape::Unconstrained } else { self.shape() };
+    fn table_with_counter(&mut self, id: &str, shape: Shape) -> usize {
         // A sequence is named after its table, so the space is added afterward.
         let table = self.table(self.application.spaces.len(), id, shape);
         let name = format!("{}_id_seq", self.path(table));
@@ -233,7 +255,8 @@ impl Generator<'_> {
             Postgres => self.pick(&["serial", "int GENERATED BY DEFAULT AS IDENTITY"]),
             _ => "int AUTO_INCREMENT",
         };
-        let (table, left) = (self.table_with_counter(id), self.pick(&[55, 120, 400]));
+        let shape = self.shape();
+        let (table, left) = (self.table_with_counter(id, shape), self.pick(&[55, 120, 400]));
         self.application.near_limit = Some((self.application.tables[table].space, INT_MAX - left));
     }
 
@@ -275,6 +298,7 @@ impl Generator<'_> {
         let (name, shape) = (self.next_name(), self.shape());
         match (self.rng.u8(..8), self.dialect) {
             (0, _) => {
+                let shape = self.or_bounded(shape);
                 self.table(space, &format!("bigint DEFAULT {next}"), shape);
             }
             (1, Postgres) => {
@@ -340,15 +364,36 @@ impl Generator<'_> {
         }
     }
 
-    /// Adds tables whose IDs an ORM takes from a counter table.
+    /// Adds a counter table, each of whose rows is an ID space, and the tables that an ORM fills.
     fn add_counter_table(&mut self) {
-        let allocation = self.pick(&[Allocation::Single, Allocation::Pooled, Allocation::PooledLo]);
         let table = format!("hibernate_sequence{}", self.application.spaces.len());
-        self.define(format!("CREATE TABLE {table} (next_val bigint)"));
-        self.define(format!("INSERT INTO {table} VALUES ({BLOCK})"));
-        let space = self.space(Space::CounterTable { table, allocation });
-        for _ in 0..self.rng.usize(1..=3) {
-            self.explicit_table(space, Shape::PrimaryKey);
+        let rows = self.pick(&[1, 2, 2, 3]);
+        let key = if rows > 1 { "sequence_name varchar(50) PRIMARY KEY, " } else { "" };
+        self.define(format!("CREATE TABLE {table} ({key}next_val bigint)"));
+        for index in 0..rows {
+            let (allocation, pool) = self.pool();
+            let first = pool + self.pick(&[BLOCK, 90_000]);
+            let (values, row) = match rows {
+                1 => (first.to_string(), "true".to_owned()),
+                _ => (format!("'r{index}', {first}"), format!("sequence_name = 'r{index}'")),
+            };
+            self.define(format!("INSERT INTO {table} VALUES ({values})"));
+            let table = table.clone();
+            let space = self.space(Space::CounterTable { table, row, allocation, pool });
+            for _ in 0..self.rng.usize(1..=3 / rows) {
+                let shape = self.or_bounded(Shape::PrimaryKey);
+                self.explicit_table(space, shape);
+            }
+        }
+    }
+
+    /// Returns how a client uses a row of a counter table, and how many IDs it takes at once.
+    fn pool(&mut self) -> (Allocation, i64) {
+        let pooled = self.pick(&[Allocation::Pooled, Allocation::Pooled, Allocation::PooledLo]);
+        match self.rng.u8(..3) {
+            0 => (Allocation::Single, 1),
+            1 if self.application.near_limit.is_none() => (pooled, LARGE_POOL),
+            _ => (pooled, BLOCK),
         }
     }
 

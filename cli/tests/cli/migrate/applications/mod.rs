@@ -2,6 +2,7 @@
 //!
 //! The application keeps writing during every step. Whenever `verify` exits with 0, no ID may be
 //! issued twice within an ID space, and the workload may fail only where a step said that it would.
+//! Steps are also killed or run by two operators at once, and counters are reset between them.
 //!
 //! `LSEQ_TEST_SEEDS=500` sets the number of seeds, and `LSEQ_TEST_FIRST_SEED=100` the first one.
 //! `LSEQ_TEST_SEED=7` replays one and prints its transcript; the timing of the writes differs on
@@ -16,7 +17,7 @@ mod operator;
 mod terminal;
 mod workload;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use fastrand::Rng;
 
@@ -62,25 +63,31 @@ fn migrate_in_new_databases(application: &Application, rng: Rng) -> Outcome {
 fn check(dialect: Dialect) {
     let total = seeds(DEFAULT_SEEDS).count();
     let (mut verified, mut failed) = (0, BTreeSet::new());
+    let mut coverage = BTreeMap::<_, u32>::new();
     let first = std::env::var("LSEQ_TEST_FIRST_SEED").map_or(0, |text| text.parse().unwrap());
     for seed in seeds(DEFAULT_SEEDS).map(|seed: u64| first + seed) {
         let mut rng = Rng::with_seed(seed);
         let application = generator::generate(dialect, &mut rng);
-        let Outcome { refusal, faults, transcript } = migrate_in_new_databases(&application, rng);
+        let Outcome { refusal, faults, features, transcript } =
+            migrate_in_new_databases(&application, rng);
         // A fault may depend on timing, so a replay is not certain to show it again.
-        if total == 1 || failed.is_empty() && !faults.is_empty() {
+        if total == 1 || refusal.is_some() || !faults.is_empty() {
             report(&format!("{}\n{transcript}", application.to_sql()));
         }
         match refusal {
             Some(reason) => report(&format!("{dialect:?} seed {seed}: refused: {reason}")),
             None => verified += 1,
         }
+        for feature in &features {
+            *coverage.entry(*feature).or_default() += 1;
+        }
         for fault in faults {
-            report(&format!("{dialect:?} seed {seed}: {fault}"));
+            report(&format!("{dialect:?} seed {seed} {features:?}: {fault}"));
             failed.insert(seed);
         }
     }
     report(&format!("{dialect:?}: {verified} of {total} migrations were verified"));
+    report(&format!("{dialect:?}: migrations by feature: {coverage:?}"));
     assert!(failed.is_empty(), "failed seeds: {failed:?}");
     assert!(total == 1 || verified * 3 >= total * 2, "too few migrations were verified");
 }

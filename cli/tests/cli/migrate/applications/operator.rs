@@ -53,8 +53,29 @@ pub(super) struct Operator<'a> {
 impl<'a> Operator<'a> {
     /// Runs a step of `lseq migrate` while the application writes.
     pub(super) fn step(&mut self, step: &str) -> Reply {
+        let [reply] = self.steps([step]);
+        reply
+    }
+
+    /// Runs several steps at the same time while the application writes.
+    pub(super) fn steps<const N: usize>(&mut self, steps: [&str; N]) -> [Reply; N] {
         self.workload.begin_step();
-        self.terminal.run_step(step, || self.workload.write_during_step())
+        self.terminal.run_steps(steps, || self.workload.write_during_step())
+    }
+
+    /// Adds a partition to each table that is said to reject an ID. Returns whether there was any.
+    pub(super) fn add_partitions(&mut self, reply: &Reply) -> bool {
+        let mut has_changed = false;
+        for problem in reply.problems().iter().filter(|problem| problem.contains("reject")) {
+            for (index, table) in self.application.tables.iter().enumerate() {
+                let is_named = problem.split([' ', '.', ':', '`']).any(|word| word == table.name);
+                if is_named && problem.contains("partition") && self.workload.add_partition(index) {
+                    self.terminal.note(&format!("added a partition to {}", table.name));
+                    has_changed = true;
+                }
+            }
+        }
+        has_changed
     }
 
     /// Tells the workload how many IDs the operator is about to leave to the source.
@@ -117,13 +138,20 @@ impl<'a> Operator<'a> {
     }
 
     /// Runs `discover` with answers, and returns its errors. If it takes a counter table for the
-    /// generator of an independent key, says that it is not.
+    /// generator of an independent key, says that it is not. If it asks for the pool size, gives it.
     fn discover(&mut self, step: &str, keeps_plan: bool) -> String {
+        let plan = self.terminal.plan();
         let errors = self.step(step).stderr;
         let advice = errors.split_once("if it feeds none, add `").map(|(_, rest)| rest);
         let option = advice.and_then(|rest| rest.split('`').next());
-        let Some(option) = option.filter(|option| !step.contains(option)) else { return errors };
-        if !keeps_plan && !self.terminal.plan().is_empty() {
+        let pool_size = format!("--pool-size {}", self.application.largest_pool());
+        let pool_size = errors.contains("--pool-size").then_some(pool_size.as_str());
+        let mut options = pool_size.into_iter().chain(option);
+        let Some(option) = options.find(|option| !step.contains(option)) else { return errors };
+        if keeps_plan {
+            // `--add-to` rejects the answers that it has already recorded.
+            self.terminal.write_plan(&plan);
+        } else if !self.terminal.plan().is_empty() {
             self.terminal.delete_plan();
         }
         self.discover(&format!("{step} {option}"), keeps_plan)
@@ -220,11 +248,14 @@ impl<'a> Operator<'a> {
 
     /// Like [`Self::answer`], but also names the `others` that share a counter with `keys`.
     fn answer_beyond_scope(&mut self, keys: &[&str], others: &str) -> String {
-        let tables = &self.application.tables;
+        let application @ Application { tables, .. } = self.application;
         let is_in = |list: &str, table: &Table| list.contains(&format!(".{}.id", table.name));
         let keys = keys.join(", ");
-        let shares_counter =
-            |table: &Table| tables.iter().any(|key| is_in(&keys, key) && key.space == table.space);
+        let shares_counter = |table: &Table| {
+            tables
+                .iter()
+                .any(|key| is_in(&keys, key) && application.share_counter(key.space, table.space))
+        };
         let mut options = "--ignore *".to_owned();
         for table in tables {
             if is_in(&keys, table) || is_in(others, table) && shares_counter(table) {

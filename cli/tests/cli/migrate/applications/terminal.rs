@@ -2,11 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::process::{Command, Output};
+use std::process::{Command, Output, Stdio};
 use std::sync::{Mutex, mpsc};
 use std::time::{Duration, Instant};
 
-use fastrand::Rng;
 use serde_json::Value;
 
 use crate::env::{LSEQ, TestEnv};
@@ -61,6 +60,22 @@ impl Reply {
         Some(rest.split([' ', ',']).filter_map(|word| word.parse().ok()).collect())
     }
 
+    /// Returns the errors about each subject, without the summary that follows them.
+    pub(super) fn problems(&self) -> Vec<&str> {
+        let errors = self.stderr.lines().filter_map(|line| {
+            line.strip_prefix("error: ").or_else(|| line.strip_prefix("{\"error\":\""))
+        });
+        let mut errors: Vec<_> = errors.collect();
+        errors.pop();
+        errors
+    }
+
+    /// Returns whether an error about a plan entry contains `phrase`.
+    pub(super) fn says(&self, entry: &str, phrase: &str) -> bool {
+        let subject = format!("{entry}: ");
+        self.problems().iter().any(|own| own.starts_with(&subject) && own.contains(phrase))
+    }
+
     /// Turns a refusal into its message.
     pub(super) fn ok(self) -> Result<Self, String> {
         if self.is_success { Ok(self) } else { Err(self.stderr) }
@@ -95,34 +110,73 @@ impl<'a> Terminal<'a> {
         self.record(arguments, output)
     }
 
-    /// Runs a step on every shard, and calls `write` at random moments until the step has ended.
-    pub(super) fn run_step(&mut self, step: &str, mut write: impl FnMut()) -> Reply {
-        let mut rng = Rng::new();
+    /// Returns the arguments that run a step on every shard.
+    fn arguments(&self, step: &str) -> String {
         let mut sources: Vec<_> =
             self.sources.iter().map(|url| format!("--source {url}")).collect();
         // Until there is a plan, the first shard determines the names of the keys.
         if !self.plan().is_empty() {
-            rng.shuffle(&mut sources);
+            fastrand::shuffle(&mut sources);
         }
-        let arguments = format!("migrate {step} {}", sources.join(" "));
-        let (mut command, started) = (self.command(&arguments), Instant::now());
-        let (sender, receiver) = mpsc::channel();
-        std::thread::spawn(move || sender.send(command.output().unwrap()));
-        // The pauses follow the previous step's duration, so that the writes span this one.
-        let early = (0..MAX_WRITES).find_map(|_| {
-            write();
-            receiver.recv_timeout((self.duration * 3 / MAX_WRITES).mul_f64(rng.f64())).ok()
+        format!("migrate {step} {}", sources.join(" "))
+    }
+
+    /// Runs steps at the same time, and calls `write` at random moments until they have ended.
+    pub(super) fn run_steps<const N: usize>(
+        &mut self,
+        steps: [&str; N],
+        mut write: impl FnMut(),
+    ) -> [Reply; N] {
+        let started = Instant::now();
+        let (running, ended) = mpsc::channel::<()>();
+        let threads = steps.map(|step| {
+            let arguments = self.arguments(step);
+            let (mut command, running) = (self.command(&arguments), running.clone());
+            std::thread::spawn(move || {
+                let output = command.output().unwrap();
+                drop(running);
+                (arguments, output)
+            })
         });
-        let output = early.unwrap_or_else(|| receiver.recv().unwrap());
+        drop(running);
+        for _ in 0..MAX_WRITES {
+            write();
+            // The pauses follow the previous step's duration, so that the writes span this one.
+            let pause = (self.duration * 3 / MAX_WRITES).mul_f64(fastrand::f64());
+            if ended.recv_timeout(pause) == Err(mpsc::RecvTimeoutError::Disconnected) {
+                break;
+            }
+        }
+        let outputs = threads.map(|thread| thread.join().unwrap());
         self.duration = started.elapsed();
-        self.record(&arguments, output)
+        if N > 1 {
+            self.note(&format!("the next {N} steps ran at the same time"));
+        }
+        outputs.map(|(arguments, output)| self.record(&arguments, output))
+    }
+
+    /// Starts a step and kills it once `is_due`, which gets the elapsed time as a fraction of the
+    /// previous step's duration. Returns whether the step was still running.
+    pub(super) fn kill_step(&mut self, step: &str, mut is_due: impl FnMut(f64) -> bool) -> bool {
+        let (arguments, started) = (self.arguments(step), Instant::now());
+        let mut command = self.command(&arguments);
+        let mut child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+        while child.try_wait().unwrap().is_none()
+            && !is_due(started.elapsed().div_duration_f64(self.duration))
+        {
+            std::thread::sleep(Duration::from_millis(1));
+        }
+        child.kill().unwrap();
+        let status = child.wait().unwrap();
+        self.note(&format!("$ lseq {arguments}\n{status} after {:?}", started.elapsed()));
+        assert!(matches!(status.code(), None | Some(0 | 1)), "{}", self.transcript);
+        status.code().is_none()
     }
 
     fn record(&mut self, arguments: &str, output: Output) -> Reply {
         let [stdout, stderr] =
             [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
-        let shown = if arguments.starts_with("alloc") { "" } else { &stdout };
-        self.note(&format!("$ lseq {arguments}\n{shown}{stderr}"));
+        self.note(&format!("$ lseq {arguments}\n{stdout}{stderr}"));
         assert!(matches!(output.status.code(), Some(0 | 1)), "{}", self.transcript);
         Reply { is_success: output.status.success(), stdout, stderr }
     }
@@ -162,12 +216,23 @@ impl<'a> Terminal<'a> {
         entries.into_iter().flatten().map(|(name, entry)| Entry::new(name, entry)).collect()
     }
 
+    /// Returns the first and the last ID of the latest range that `extend` recorded for an entry.
+    pub(super) fn latest_range(&self, entry: &str) -> [i64; 2] {
+        let plan: toml::Table = self.plan().parse().unwrap();
+        let ranges = plan["seeded"]["sequences"][entry]["ranges"].as_array().unwrap();
+        ranges.last().unwrap().clone().try_into().unwrap()
+    }
+
     pub(super) fn delete_plan(&self) {
         std::fs::remove_file(self.env.path("plan.toml")).unwrap();
     }
 
+    pub(super) fn write_plan(&self, text: &str) {
+        self.env.write("plan.toml", text);
+    }
+
     pub(super) fn append_to_plan(&self, text: &str) {
-        self.env.write("plan.toml", &(self.plan() + text));
+        self.write_plan(&(self.plan() + text));
     }
 
     /// Replaces the first line of the plan that sets `key`.
@@ -180,6 +245,6 @@ impl<'a> Terminal<'a> {
         let edited = edit(line);
         self.note(&format!("edited: {edited}"));
         let plan = plan.replacen(&format!("\n{line}"), &format!("\n{edited}"), 1);
-        self.env.write("plan.toml", &plan);
+        self.write_plan(&plan);
     }
 }

@@ -1,15 +1,20 @@
 //! Takes one application through every step of a migration, and judges what happens.
 
+mod incidents;
+
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 
 use fastrand::Rng;
 
 use super::announcements::{Announcements, announcement};
-use super::application::{Application, Dialect, INT_MAX, Space, TICK};
+use super::application::{
+    Application, BLOCK, Dialect, INT_MAX, LARGE_POOL, PARTITION_END, Space, TICK,
+};
 use super::operator::{Operator, Rows};
 use super::terminal::{Entry, Reply, Terminal};
 use super::workload::{Rejection, Traffic, Workload, Write};
-use crate::env::{TestEnv, ids};
+use crate::env::TestEnv;
 use crate::migrate::server::Session;
 use crate::seeds::report;
 
@@ -19,6 +24,8 @@ const EXTEND: &str = "extend plan.toml --measure 1ms --execute --lock-timeout 2m
 const CUTOVER: &str = "cutover plan.toml --measure 1ms --execute --lock-timeout 2m --json";
 const ROLLBACK: &str = "rollback plan.toml --execute --lock-timeout 2m --json";
 const VERIFY: &str = "verify plan.toml";
+/// What a step says about an open entry that has reached its boundary.
+const EXHAUSTED: &str = "has no IDs left";
 
 /// How many rounds of writes go beyond the headroom.
 const EXCESS: i64 = 6;
@@ -32,6 +39,8 @@ pub(super) struct Outcome {
     pub(super) refusal: Option<String>,
     /// What went wrong although no step had refused.
     pub(super) faults: BTreeSet<String>,
+    /// The rarer circumstances that the migration met.
+    pub(super) features: BTreeSet<&'static str>,
     pub(super) transcript: String,
 }
 
@@ -51,19 +60,22 @@ pub(super) fn migrate(
         rows: Rows::Unstated,
         rng: rng.fork(),
     };
+    let rounds = [16, 24][rng.usize(..2)];
     let mut migration = Migration {
         application,
         operator,
-        headroom: [16, 24][rng.usize(..2)],
+        headroom: rounds * (application.largest_pool() / BLOCK).max(1),
+        past_boundary: rounds + EXCESS,
         rng,
         announced: Announcements::default(),
         target_ids: BTreeMap::new(),
         reserved: BTreeMap::new(),
         faults: BTreeSet::new(),
+        features: BTreeSet::new(),
     };
     let refusal = migration.run(sources).err();
     let transcript = migration.operator.terminal.transcript();
-    Outcome { refusal, faults: migration.faults, transcript }
+    Outcome { refusal, faults: migration.faults, features: migration.features, transcript }
 }
 
 struct Migration<'a> {
@@ -71,12 +83,15 @@ struct Migration<'a> {
     operator: Operator<'a>,
     rng: Rng,
     headroom: i64,
+    /// How many rounds of writes take the busiest counter past its boundary.
+    past_boundary: i64,
     announced: Announcements,
     /// The IDs that the target has issued, by ID space and plan entry.
-    target_ids: BTreeMap<(usize, String), BTreeSet<i64>>,
+    target_ids: BTreeMap<(usize, String), Vec<RangeInclusive<i64>>>,
     /// The last ID that each plan entry's sequence has given to a client or to the source.
     reserved: BTreeMap<String, i64>,
     faults: BTreeSet<String>,
+    features: BTreeSet<&'static str>,
 }
 
 impl Migration<'_> {
@@ -101,7 +116,7 @@ impl Migration<'_> {
             self.step(VERIFY).ok()?;
             self.operator.terminal.delete_plan();
         }
-        self.work(self.headroom + EXCESS);
+        self.work(self.past_boundary);
         Ok(())
     }
 
@@ -112,12 +127,29 @@ impl Migration<'_> {
 
     /// Runs a step, and lets `note` record its effect. That may begin at any moment during the
     /// step, so a write may fail if this was announced either before or after it.
-    fn step_and(&mut self, step: &str, note: impl FnOnce(&mut Self, &Reply)) -> Reply {
+    fn step_and(&mut self, step: &str, note: impl Fn(&mut Self, &Reply)) -> Reply {
         let before = self.announced.clone();
         let reply = self.operator.step(step);
         note(self, &reply);
         self.judge_rejections(&before, step.split(' ').next().unwrap());
-        reply
+        if self.operator.add_partitions(&reply) { self.step_and(step, note) } else { reply }
+    }
+
+    /// Runs `verify`, which may fail only for entries that the workload has exhausted.
+    fn verify(&mut self) -> Result<(), String> {
+        let reply = self.step(VERIFY);
+        if self.is_done(&reply) { Ok(()) } else { Err(reply.stderr) }
+    }
+
+    /// Returns whether a step succeeded, or only reported entries that may really have no IDs left.
+    fn is_done(&self, reply: &Reply) -> bool {
+        let exhausted = self.announced.entries.iter().filter(|entry| {
+            let mut spaces = self.application.spaces_of(entry).into_iter();
+            reply.says(&entry.name, EXHAUSTED)
+                && !self.announced.closed.contains_key(&entry.name)
+                && spaces.any(|space| self.operator.workload.may_be_exhausted(space))
+        });
+        reply.is_success || exhausted.count() == reply.problems().len().max(1)
     }
 
     fn judge_rejections(&mut self, before: &Announcements, during: &str) {
@@ -152,7 +184,7 @@ impl Migration<'_> {
         if lifts_first {
             self.operator.lift_table_fences();
         }
-        let mut seeded = self.step(SEED);
+        let mut seeded = self.change(SEED, |_, _| {});
         if shard > 0 && self.operator.rename_entries(&seeded.stderr, shard) {
             seeded = self.step(SEED);
         }
@@ -164,9 +196,9 @@ impl Migration<'_> {
             migration.announced.entries =
                 [&earlier[..], &migration.operator.terminal.entries()].concat();
         };
-        self.step_and(FENCE, note).ok()?;
+        self.change(FENCE, note).ok()?;
         if !lifts_first && self.operator.lift_table_fences() {
-            self.step_and(FENCE, note).ok()?;
+            self.change(FENCE, note).ok()?;
         }
         Ok(())
     }
@@ -202,8 +234,11 @@ impl Migration<'_> {
         }
         if !self.step(VERIFY).is_success {
             self.operator.workload.traffic.idle.extend(idle);
-            self.step(step).ok()?;
-            self.step(VERIFY).ok()?;
+            let reply = self.step(step);
+            if !self.is_done(&reply) {
+                return Err(reply.stderr);
+            }
+            self.verify()?;
         }
         self.operator.workload.traffic = Traffic::default();
         Ok(())
@@ -221,44 +256,63 @@ impl Migration<'_> {
 
     /// Runs the workload side by side with the target, and after each of the remaining steps.
     fn complete(&mut self) -> Result<(), String> {
-        let past_boundary = self.headroom + EXCESS;
+        let past_boundary = self.past_boundary;
         let mut rounds = if self.rng.bool() { past_boundary } else { 1 };
         self.work(rounds);
+        self.reset_counter(3);
         for _ in 0..[0, 0, 1, 1, 2][self.rng.usize(..5)] {
             if self.operator.terminal.offers("", "extend") {
-                self.extend();
+                self.extend_and_verify();
                 rounds = if self.rng.bool() { past_boundary } else { 1 };
                 self.work(rounds);
             }
         }
         if self.rng.u8(..4) > 0 {
             self.cut_over()?;
+            self.reset_counter(3);
             self.work(past_boundary);
         } else if rounds < past_boundary {
             self.work(past_boundary);
         }
         if self.rng.bool() {
+            if self.rng.u8(..4) == 0 {
+                self.cut_over_during_rollback();
+                self.work(1);
+            }
             self.roll_back();
             self.work(EXCESS);
         }
         Ok(())
     }
 
-    /// Gives more IDs to one entry, or to those that need them.
-    fn extend(&mut self) {
-        let Application { spaces, .. } = self.application;
+    fn extend_and_verify(&mut self) {
         let only = self.rng.choice(self.announced.entries.clone()).filter(|_| self.rng.bool());
-        let chosen = only.clone().map_or_else(|| self.announced.entries.clone(), |only| vec![only]);
+        // A reset to the largest ID goes back furthest while no row is in the new range.
+        let is_quiet = self.rng.u8(..3) == 0;
+        if is_quiet {
+            self.operator.workload.traffic.idle = (0..self.application.spaces.len()).collect();
+        }
+        self.extend(only.as_ref());
+        if let Err(errors) = self.verify() {
+            self.faults.insert(format!("refusal: verify failed after extend: {errors}"));
+        }
+        self.operator.workload.traffic = Traffic::default();
+        self.reset_counter(if is_quiet { 1 } else { 3 });
+    }
+
+    /// Gives more IDs to one entry, or to those that need them.
+    fn extend(&mut self, only: Option<&Entry>) {
+        let Application { spaces, .. } = self.application;
+        let chosen = only.map_or_else(|| self.announced.entries.clone(), |only| vec![only.clone()]);
         let fed: Vec<_> =
             chosen.iter().flat_map(|entry| self.application.spaces_of(entry)).collect();
-        let headroom = match (&only, &fed[..]) {
+        let headroom = match (only, &fed[..]) {
             (Some(_), [space]) if matches!(spaces[*space], Space::Clock) => self.headroom * TICK,
             _ => self.headroom,
         };
-        let option =
-            only.as_ref().map(|entry| format!("--only {}", entry.name)).unwrap_or_default();
+        let option = only.map(|entry| format!("--only {}", entry.name)).unwrap_or_default();
         let extend = format!("{EXTEND} --headroom {headroom} {option}");
-        let reply = self.step_and(&extend, |migration, reply| {
+        let reply = self.change(&extend, |migration, reply| {
             for object in reply.objects() {
                 let [first, last] = ["first", "last"].map(|key| object[key].as_i64().unwrap());
                 migration.note_range(object["sequence"].as_str().unwrap(), first, last);
@@ -267,26 +321,32 @@ impl Migration<'_> {
                 if let Some(range) = reply.numbers_after(name, "the fence now allows the IDs from ")
                 {
                     migration.note_range(name, range[0], range[1]);
+                } else if reply.says(name, EXHAUSTED) {
+                    // The writes during the step may have used up the new range.
+                    let [first, last] = migration.operator.terminal.latest_range(name);
+                    migration.note_range(name, first, last);
                 }
             }
         });
-        let can_move = |space: &usize| {
-            !self.application.is_near_limit(*space)
-                && !self.application.is_indirect(*space)
-                && (spaces[*space].is_counted() || matches!(spaces[*space], Space::Clock))
-        };
-        let is_done = reply.is_success && (only.is_none() || reply.objects().count() == 1);
-        if !is_done && !fed.is_empty() && fed.iter().all(can_move) {
+        let is_skipped = reply.is_success && only.is_some() && reply.objects().count() != 1;
+let is_done = self.is_done(&reply) && !is_skipped;
+        if !is_done && !fed.is_empty() && fed.iter().all(|space| self.can_move(*space)) {
             self.faults.insert(format!("refusal: extend failed: {}", reply.stderr));
         }
-        if let Err(errors) = self.step(VERIFY).ok() {
-            self.faults.insert(format!("refusal: verify failed after extend: {errors}"));
-        }
+    }
+
+    /// Returns whether `extend` must be able to move a space's generator to a new range.
+    fn can_move(&self, index: usize) -> bool {
+        let space = &self.application.spaces[index];
+        !self.application.is_near_limit(index)
+            && !self.application.is_indirect(index)
+            && (space.is_counted() || matches!(space, Space::Clock))
     }
 
     /// Notes that `extend` has reserved the IDs from `first` to `last` for the source.
     fn note_range(&mut self, name: &str, first: i64, last: i64) {
-        self.reserved.insert(name.to_owned(), last);
+        let reserved = self.reserved.entry(name.to_owned()).or_insert(last);
+        *reserved = last.max(*reserved);
         let entry = self.announced.entries.iter().find(|entry| entry.name == name).unwrap();
         let workload = &mut self.operator.workload;
         for index in self.application.spaces_of(entry) {
@@ -317,27 +377,29 @@ impl Migration<'_> {
         }
         // The guide says to stop old instances first, because they hold pools of IDs.
         self.operator.workload.restart();
-        let note = |migration: &mut Self, reply: &Reply| {
-            migration.announced.closed.extend(announcement(reply));
-        };
-        let mut reply = self.step_and(&cutover, note);
+        let mut reply = self.change(&cutover, Self::note_cutover);
         if !reply.is_success && options.is_empty() && self.application.has_dynamic_trigger() {
             cutover += " --idle";
             self.announced.closes_idle = true;
-            reply = self.step_and(&cutover, note);
+            reply = self.change(&cutover, Self::note_cutover);
         }
-        if let Err(errors) = reply.ok() {
+        if !self.is_done(&reply) {
+            let errors = reply.stderr;
             self.faults.insert(format!("refusal: cutover failed after a passing verify: {errors}"));
         }
         self.deploy_and_verify(&cutover)
     }
 
+    fn note_cutover(&mut self, reply: &Reply) {
+        self.announced.closed.extend(announcement(reply));
+    }
+
     fn roll_back(&mut self) {
         // The guide says to switch the application back to IDs from the source first.
         self.operator.workload.target_ids.iter_mut().for_each(Vec::clear);
-        let mut reply = self.step_and(ROLLBACK, Self::note_rollback);
+        let mut reply = self.change(ROLLBACK, Self::note_rollback);
         if self.operator.confirm_rollback(&reply) {
-            reply = self.step_and(ROLLBACK, Self::note_rollback);
+            reply = self.change(ROLLBACK, Self::note_rollback);
         }
         // Only a generator that `rollback` cannot advance may keep its entry from returning.
         for entry in self.announced.entries.clone() {
@@ -373,9 +435,14 @@ impl Migration<'_> {
         self.operator.terminal.note(&format!("workload: {rounds} rounds"));
         let Application { tables, shards, .. } = self.application;
         for entry in self.announced.entries.clone() {
-            let issued = self.allocate(&entry, IDS_PER_TABLE * tables.len());
+            self.allocate_in_bulk(&entry);
+            let count = i64::try_from(IDS_PER_TABLE * tables.len()).unwrap();
+            let issued: Vec<_> = self.allocate(&entry, count).into_iter().flatten().collect();
             for (table, ids) in issued.chunks(IDS_PER_TABLE).enumerate() {
-                if tables[table].is_in(&entry) && self.rng.bool() {
+                // Only `--rows stay` tells `lseq` that the partitions must hold target IDs.
+                let has_room = self.operator.rows == Rows::Stay
+                    || self.operator.workload.has_room(table, ids[0]);
+                if tables[table].is_in(&entry) && has_room && self.rng.bool() {
                     let workload = &mut self.operator.workload;
                     workload.write(self.rng.usize(..*shards), table, Write::InsertTargetId(ids[0]));
                     workload.target_ids[table].extend(&ids[1..]);
@@ -390,6 +457,13 @@ impl Migration<'_> {
                 self.allocate(&entry, 500);
             }
         }
+        self.write_rounds(rounds);
+        self.judge_rejections(&self.announced.clone(), "the workload");
+        (0..self.application.spaces.len()).for_each(|space| self.find_duplicates(space));
+    }
+
+    fn write_rounds(&mut self, rounds: i64) {
+        let Application { tables, shards, .. } = self.application;
         for _ in 0..rounds {
             for (index, table) in tables.iter().enumerate() {
                 for shard in 0..*shards {
@@ -400,29 +474,56 @@ impl Migration<'_> {
                 }
             }
         }
-        self.judge_rejections(&self.announced.clone(), "the workload");
-        (0..self.application.spaces.len()).for_each(|space| self.find_duplicates(space));
+    }
+
+    /// At first, a busy target may issue more IDs than a large pool or the partitions can hold.
+    fn allocate_in_bulk(&mut self, entry: &Entry) {
+        if self.reserved.contains_key(&entry.name) {
+            return;
+        }
+        let (application, spaces) = (self.application, self.application.spaces_of(entry));
+        if spaces.windows(2).any(|pair| application.share_counter(pair[0], pair[1])) {
+            self.features.insert("several counter rows");
+        }
+        if spaces.iter().any(|space| application.step(*space) == LARGE_POOL) {
+            self.features.insert("large pool");
+            self.allocate(entry, LARGE_POOL);
+        }
+        let tables = spaces.iter().flat_map(|space| application.tables_of(*space));
+        let bounded: Vec<_> = tables.filter(|table| table.is_bounded).collect();
+        if !bounded.is_empty() && bounded.iter().all(|table| table.is_in(entry)) {
+            self.features.insert("last partition");
+            self.allocate(entry, PARTITION_END);
+            if self.operator.rows == Rows::Stay
+                && let Err(errors) = self.verify()
+            {
+                self.faults.insert(format!("refusal: verify failed with a busy target: {errors}"));
+            }
+        }
     }
 
     /// Takes IDs from the target: `count` of them, or as many as its sequence has left.
-    fn allocate(&mut self, entry: &Entry, mut count: usize) -> Vec<i64> {
+    fn allocate(&mut self, entry: &Entry, mut count: i64) -> Option<RangeInclusive<i64>> {
         if self.operator.rows != Rows::Move {
             let reserved = self.reserved.get(&entry.name).map_or(entry.start - 1, |last| *last);
-            count = count.min(usize::try_from(entry.max - reserved).unwrap());
+            count = count.min(entry.max - reserved);
         }
         if count == 0 {
-            return Vec::new();
+            return None;
         }
-        let reply = self.operator.terminal.run(&format!("alloc {} --count {count}", entry.name));
+        let alloc = format!("alloc {} --count {count} --range --json", entry.name);
+        let reply = self.operator.terminal.run(&alloc);
         if !reply.is_success {
             self.faults.insert(format!("unannounced failure: alloc: {}", reply.stderr));
+            return None;
         }
-        let issued = ids(reply.stdout.as_bytes());
-        self.reserved.extend(issued.last().map(|last| (entry.name.clone(), *last)));
+        let range = reply.objects().next().unwrap();
+        let [first, last] = ["first", "last"].map(|key| range[key].as_i64().unwrap());
+        self.reserved.insert(entry.name.clone(), last);
         for space in self.application.spaces_of(entry) {
-            self.target_ids.entry((space, entry.name.clone())).or_default().extend(&issued);
+            self.target_ids.entry((space, entry.name.clone())).or_default().push(first..=last);
         }
-        issued
+        Some(first..=last)
     }
 
     fn find_duplicates(&mut self, space: usize) {
@@ -437,17 +538,21 @@ impl Migration<'_> {
                 && source > target
                 && self.application.feeds(&entry, space)
             {
-                self.allocate(&entry, (source - target).min(MAX_CATCH_UP).try_into().unwrap());
+                self.allocate(&entry, (source - target).min(MAX_CATCH_UP));
             }
         }
-        let mut issued = source.clone();
+        let mut issued: Vec<_> = source.into_iter().map(|id| (id..=id, "the source")).collect();
         for ((_, entry), target) in self.target_ids.iter().filter(|((own, _), _)| *own == space) {
-            let both = target.intersection(&source).next().map(|id| (id, "the source"));
-            let other = || target.intersection(&issued).next().map(|id| (id, "another sequence"));
-            if let Some((id, issuer)) = both.or_else(other) {
+            let shared = issued.iter().find_map(|(ids, issuer)| {
+                let overlaps = |own: &&RangeInclusive<i64>| {
+                    own.start() <= ids.end() && ids.start() <= own.end()
+                };
+                target.iter().find(overlaps).map(|own| (own.start().max(ids.start()), issuer))
+            });
+            if let Some((id, issuer)) = shared {
                 self.faults.insert(format!("duplicate: {entry} and {issuer} both issued {id}"));
             }
-            issued.extend(target);
+            issued.extend(target.iter().map(|ids| (ids.clone(), "another sequence")));
         }
     }
 }

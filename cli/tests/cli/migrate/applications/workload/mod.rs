@@ -1,11 +1,13 @@
 //! Plays the application against real databases, and remembers every ID that the source issues.
 
+mod maintenance;
+
 use std::collections::{BTreeSet, VecDeque};
 
 use fastrand::Rng;
 
 use super::application::{
-    Allocation, Application, Dialect, Event, INT_MAX, Insert, Layout, Space, TICK,
+    Allocation, Application, BLOCK, Dialect, Event, INT_MAX, Insert, Layout, Space, TICK,
 };
 use crate::migrate::server::Session;
 
@@ -73,6 +75,8 @@ pub(super) struct Workload<'a> {
     deleted: Vec<Vec<(i64, usize)>>,
     /// The tables that get rows so rarely that none arrives before they are fenced.
     quiet: BTreeSet<usize>,
+    /// The tables that still lack a partition for large IDs.
+    bounded: BTreeSet<usize>,
     /// The target IDs that the application has not used yet, by table.
     pub(super) target_ids: Vec<Vec<i64>>,
     /// The value of `spent` up to which the `int` key near its limit certainly has IDs.
@@ -95,6 +99,9 @@ impl<'a> Workload<'a> {
             sessions,
             deleted: vec![Vec::new(); application.spaces.len()],
             quiet: BTreeSet::new(),
+            bounded: (0..application.tables.len())
+                .filter(|table| application.tables[*table].is_bounded)
+                .collect(),
             target_ids: vec![Vec::new(); application.tables.len()],
             capacity: application.near_limit.map_or(0, |(_, first)| INT_MAX - first + 1),
             address: NETWORK,
@@ -129,10 +136,13 @@ impl<'a> Workload<'a> {
         let space = &self.application.spaces[table.space];
         // Without a counter in the catalog, only the rows show how far the source has got.
         let mut needs_rows = !space.is_counted();
-        if let Space::CounterTable { table: counter, .. } = space {
+        if let Space::CounterTable { table: counter, row, .. } = space {
             needs_rows = true;
             if self.rng.u8(..3) == 0 {
-                self.run(shard, &format!("UPDATE {counter} SET next_val = next_val + {BUSY}"));
+                self.run(
+                    shard,
+                    &format!("UPDATE {counter} SET next_val = next_val + {BUSY} WHERE {row}"),
+                );
                 self.generator(shard, table.space).pool.clear();
             }
         }
@@ -201,6 +211,23 @@ impl<'a> Workload<'a> {
         }
     }
 
+    /// Notes that an additional run of a step may discard the caches of MariaDB's sequences.
+    pub(super) fn discard_caches(&mut self) {
+        for (index, space) in self.application.spaces.iter().enumerate() {
+            if matches!(space, Space::Sequence { is_cached: true, .. }) {
+                let cached = 2 * self.application.step(index);
+                self.generators[index].iter_mut().for_each(|generator| generator.spent += cached);
+            }
+        }
+    }
+
+    /// Returns whether some shard may have no further ID for a space.
+    pub(super) fn may_be_exhausted(&self, space: usize) -> bool {
+        let end = if self.application.is_near_limit(space) { self.capacity } else { i64::MAX };
+        let step = self.application.step(space);
+        self.generators[space].iter().any(|own| own.spent + step > own.allowance.min(end))
+    }
+
     /// Returns the headroom that is certainly left. It is negative if more may have been needed.
     pub(super) fn headroom(&mut self, shard: usize, space: usize) -> i64 {
         let generator = self.generator(shard, space);
@@ -260,6 +287,9 @@ impl<'a> Workload<'a> {
                 self.run(0, &format!("UPDATE {counter} SET next_val = {first}"));
             }
             return is_before;
+        }
+        if !self.stored(space, &format!("id >= {first}")).is_empty() {
+            return false;
         }
         let rejected = self.rejections.len();
         let table = tables.iter().position(|table| table.space == space).unwrap();
@@ -384,14 +414,16 @@ impl<'a> Workload<'a> {
             Space::Sequence { name, allocation, .. } => {
                 (format!("SELECT {}", dialect.nextval(name)), *allocation)
             }
-            Space::CounterTable { table, allocation } => {
-                (dialect.take_next_val(table, allocation.increment()), *allocation)
+            Space::CounterTable { table, row, allocation, pool } => {
+                (dialect.take_next_val(table, row, *pool), *allocation)
             }
             Space::AutoIncrement | Space::Rowid => unreachable!("the database assigns these IDs"),
         };
         let value = self.sessions[shard].try_ids(&query)?[0];
+        let (first, last) = allocation.ids(value, self.application.step(space)).into_inner();
         let pool = &mut self.generator(shard, space).pool;
-        pool.extend(allocation.ids(value));
+        // Only the IDs at both ends of a large pool get rows, so that it is soon used up.
+        pool.extend((first..=last).filter(|id| (id - first).min(last - id) < BLOCK / 2));
         Ok(pool.pop_front().unwrap())
     }
 
