@@ -101,10 +101,16 @@ impl Migration<'_> {
             return self.judge_rejections(&self.announced.clone(), "the writes after a reset");
         }
         self.operator.workload.traffic.idle.insert(space);
-        let reply = self.step(VERIFY);
-        for entry in self.announced.entries.clone() {
-            if self.application.feeds(&entry, space) && reply.says(&entry.name, "migrate extend") {
+        let reply = self.step(&format!("{VERIFY} --json"));
+        let mut entries = self.announced.entries.clone();
+        entries.retain(|entry| self.application.feeds(entry, space));
+        for entry in entries {
+            if reply.says(&entry.name, "migrate extend") {
                 self.extend(Some(&entry));
+            } else if reply.says(&entry.name, "advance the counter past them") {
+                let ids = reply.numbers_after(&entry.name, "its IDs have reached ");
+                let note = self.operator.workload.set_counter(space, Some(ids.unwrap()[0]));
+                self.operator.terminal.note(&note);
             }
         }
         self.operator.workload.traffic = Traffic::default();

@@ -329,7 +329,7 @@ impl Migration<'_> {
             }
         });
         let is_skipped = reply.is_success && only.is_some() && reply.objects().count() != 1;
-let is_done = self.is_done(&reply) && !is_skipped;
+        let is_done = self.is_done(&reply) && !is_skipped;
         if !is_done && !fed.is_empty() && fed.iter().all(|space| self.can_move(*space)) {
             self.faults.insert(format!("refusal: extend failed: {}", reply.stderr));
         }

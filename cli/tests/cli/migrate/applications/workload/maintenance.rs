@@ -18,15 +18,22 @@ impl Workload<'_> {
             let tables = self.application.tables_of(space);
             statements.extend(tables.map(|table| format!("{verb} {}", table.path())));
         }
-        statements.push(self.reset_statement(space, largest));
+        for statement in &statements {
+            self.run(0, statement);
+        }
         self.deleted[space].clear();
+        statements.push(self.set_counter(space, largest));
+        statements.join("\n")
+    }
+
+    /// Makes a counter continue after `largest`, or restart. Returns a note for the transcript.
+    pub(in crate::migrate) fn set_counter(&mut self, space: usize, largest: Option<i64>) -> String {
         self.generator(0, space).pool.clear();
         // A pooled counter may move forward by part of a pool.
         self.spend(0, space);
-        // A fence may reject the reset.
-        let results = statements.iter().map(|sql| (sql, self.sessions[0].run(sql)));
-        let notes: Vec<_> = results.map(|(sql, result)| format!("{sql}: {result:?}")).collect();
-        notes.join("\n")
+        let sql = self.reset_statement(space, largest);
+        // A fence may reject the statement.
+        format!("{sql}: {:?}", self.sessions[0].run(&sql))
     }
 
     fn reset_statement(&mut self, space: usize, largest: Option<i64>) -> String {
