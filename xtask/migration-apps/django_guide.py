@@ -53,6 +53,7 @@ def build(directory: Path) -> Application:
     (new / "shop/models.py").write_text(model)
     with (new / "settings.py").open("a") as settings:
         settings.write(setting.replace('"http://127.0.0.1:7080"', 'os.environ["LSEQ_URL"]'))
+        settings.write('LSEQ["APPS"] = "*"\n')
     before, after = (
         [line for file in sorted(each.rglob("*.py")) for line in file.read_text().splitlines()]
         for each in (old, new)

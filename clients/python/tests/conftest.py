@@ -6,6 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from lamport_seq import Client
+from project import Project, new_database
 from servers import PATIENT, Server, Store, wait_for_refills
 
 
@@ -28,6 +29,13 @@ def server(store: Store) -> Server:
 def client(server: Server) -> Iterator[Client]:
     with Client(server.url, timeout=PATIENT) as client:
         yield client
+
+
+@pytest.fixture
+def project(request: pytest.FixtureRequest, store: Store) -> Iterator[Project]:
+    """A Django project on PostgreSQL, unless the test names another database."""
+    with new_database(getattr(request, "param", "postgres"), store.directory) as url:
+        yield Project(store, url)
 
 
 @pytest.fixture

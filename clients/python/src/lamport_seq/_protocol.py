@@ -62,6 +62,7 @@ class State:
     per_key: bool
     dropped: bool
     stale: bool
+    maximum: int
 
     def covers(self, value: int) -> bool:
         """Returns whether `value` precedes every ID that has not been reserved."""
@@ -170,13 +171,19 @@ def parse_state(response: Response, stored: int | None = None) -> State:
     match _parse_body(response):
         case {
             "last_reserved": last,
-            "definition": {"start_value": start, "increment_by": step, "strict": bool(strict)},
+            "definition": {
+                "start_value": start,
+                "increment_by": step,
+                "strict": bool(strict),
+                **bounds,
+            },
             "per_key": bool(per_key),
             "dropped": bool(dropped),
             **others,
         }:
             numbers = _integer(last), _integer(start), _integer(step)
-            state = State(*numbers, strict, per_key, dropped, stale=others.get("stale") is True)
+            maximum = _integer(bounds.get("max_value", str(2**63 - 1)))
+            state = State(*numbers, strict, per_key, dropped, others.get("stale") is True, maximum)
             if state.stale and stored is not None and not state.covers(stored):
                 raise Unavailable(
                     f"cannot check the stored ID {stored} while a database is down, because "

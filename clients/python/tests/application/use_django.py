@@ -8,8 +8,10 @@ import json
 import os
 import subprocess
 from collections.abc import Iterator
+from contextlib import contextmanager
 from datetime import date
 from pathlib import Path
+from unittest.mock import patch
 
 import django
 import pytest
@@ -24,6 +26,7 @@ from django.test.utils import isolate_apps, setup_test_environment, teardown_tes
 
 from lamport_seq import Unavailable
 from lamport_seq.django import lseq_id
+from lamport_seq.django._declarations import DECLARED
 from lamport_seq.testing import FakeClient
 
 django.setup()
@@ -47,6 +50,13 @@ def _empty_tables() -> Iterator[None]:
 
 def lseq(*arguments: str) -> None:
     subprocess.run([os.environ["LSEQ_BINARY"], *arguments], check=True)
+
+
+@contextmanager
+def orders_from(sequence: str) -> Iterator[None]:
+    with patch.dict(DECLARED, shop_order=[]):
+        lseq_id(sequence, buffered=False)(Order)
+        yield
 
 
 def problems() -> list[tuple[str, str]]:
@@ -185,6 +195,7 @@ def test_unsuitable_models_are_refused() -> None:
         model("Text", id=models.TextField(primary_key=True)),
         model("Default", id=models.IntegerField(primary_key=True, default=1)),
         Book,
+        type("Cassandra", (), {}),
     ]:
         with pytest.raises(ImproperlyConfigured, match="@lseq_id"):
             lseq_id(unsuitable)
@@ -223,8 +234,7 @@ def test_the_check_reports_a_sequence_that_is_behind() -> None:
 
 def test_the_check_reports_rows_in_a_block_that_the_server_holds() -> None:
     lseq("create", "held")
-    lseq_id("held", buffered=False)(Order)
-    try:
+    with orders_from("held"):
         Order.objects.create(id=Order.objects.create().id + 1)
         assert problems() == [
             (
@@ -232,23 +242,18 @@ def test_the_check_reports_rows_in_a_block_that_the_server_holds() -> None:
                 "the sequence 'held' is behind shop_order: it issued 2, which is in the table",
             )
         ]
-    finally:
-        lseq_id(Order)
 
 
 def test_the_check_reports_an_unusable_sequence() -> None:
     lseq("create", "gone")
     lseq("drop", "gone", "--yes")
-    try:
-        for name, reason in [
-            ("missing", "does not exist"),
-            ("gone", "was dropped"),
-            ("invoices", "is per-key"),
-        ]:
-            lseq_id(name)(Order)
+    for name, reason in [
+        ("missing", "does not exist"),
+        ("gone", "was dropped"),
+        ("invoices", "is per-key"),
+    ]:
+        with orders_from(name):
             assert problems() == [("lseq.E002", f"the sequence {name!r} {reason}")]
-    finally:
-        lseq_id(Order)
 
 
 def test_an_insert_follows_the_fence(tmp_path: Path) -> None:
@@ -259,7 +264,6 @@ def test_an_insert_follows_the_fence(tmp_path: Path) -> None:
         rows = [Fenced.objects.create(), *Fenced.objects.bulk_create([Fenced(), Fenced()])]
         return [row.pk for row in rows]
 
-    @lseq_id
     class Fenced(models.Model):
         stock = models.IntegerField(default=0)
 
@@ -268,6 +272,7 @@ def test_an_insert_follows_the_fence(tmp_path: Path) -> None:
 
     with connection.schema_editor() as editor:
         editor.create_model(Fenced)
+    lseq_id(Fenced)
     plan = str(tmp_path / "plan.toml")
     migrate("discover", "--table", "shop_fenced", "--headroom", "100", "-o", plan)
     migrate("seed", plan, "--execute")

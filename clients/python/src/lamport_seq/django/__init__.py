@@ -5,16 +5,21 @@
 ...     tenant = models.ForeignKey(Tenant, on_delete=models.PROTECT)
 ...     number = NumberField(per="tenant")
 
-Importing this package registers its deployment check and wraps Django's inserts. It is not an
-entry of `INSTALLED_APPS`, and it has no effect on tables without one of these declarations.
+Importing this package registers its deployment check, and wraps Django's inserts, schema changes
+and sequence resets. As an entry of `INSTALLED_APPS`, it also declares the apps in `LSEQ["APPS"]`.
 """
 
 from django.core import checks as _registry
+from django.db.models import signals as _signals
 
-from . import _checks, _inserts
+from . import _checks, _historical, _inserts, _local, _resets, _schema
 from ._declarations import NumberField, lseq_id
 
 __all__ = ["NumberField", "lseq_id"]
 
-_registry.register(_checks.check_sequences, "lseq", deploy=True)
+_registry.register(_checks.check_deployment, "lseq", deploy=True)
+_signals.pre_migrate.connect(_local.mark_if_empty)
+_historical.install()
 _inserts.install()
+_resets.install()
+_schema.install()

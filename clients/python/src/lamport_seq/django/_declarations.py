@@ -2,13 +2,17 @@
 
 import unicodedata
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, TypeVar, overload
 
+from django.apps import apps
 from django.core.exceptions import ImproperlyConfigured
 from django.db import models
 from django.db.backends.utils import truncate_name
+
+from ._catalog import AnyField
+from ._settings import MANUAL, names, validate
 
 _M = TypeVar("_M", bound=type[models.Model])
 
@@ -32,17 +36,57 @@ class Column:
     per: str | None = None
 
     @cached_property
+    def field(self) -> AnyField:
+        """The model's field."""
+        return next(each for each in self.model._meta.fields if each.name == self.name)
+
+    @cached_property
     def sequence(self) -> str:
         """The declared name of the sequence, or else the default one."""
         if self.declared_sequence is not None:
             return self.declared_sequence
-        field: Any = self.model._meta.get_field(self.name)
-        return _table_name(self.model) + (f"_{field.column}" if self.per else "")
+        return _table_name(self.model) + (f"_{self.field.column}" if self.per else "")
 
 
-# The columns by table and field name. Looking them up by table also finds them for proxy models,
-# and for the historical models of a data migration.
-COLUMNS: dict[str, dict[str, Column]] = {}
+# The declarations in the code, and those of `LSEQ["APPS"]`. Looking them up by table also finds
+# them for other models of that table.
+DECLARED: dict[str, list[Column]] = {}
+_FROM_APPS: dict[str, Column] = {}
+
+
+def declaration(field: AnyField) -> Column | None:
+    """Returns the declaration of a field's column. The code overrides the setting."""
+    table = field.model._meta.db_table
+    for each in (*reversed(DECLARED.get(table, ())), _FROM_APPS.get(table)):
+        if each and each.field.column == field.column:
+            if each.name == field.name:
+                return each
+            return replace(each, model=field.model, name=field.name)
+    return None
+
+
+def all_columns() -> list[Column]:
+    """Returns the declaration that applies to each declared column."""
+    every = [*_FROM_APPS.values(), *(each for table in DECLARED.values() for each in table)]
+    return list({(each.model._meta.db_table, each.field.column): each for each in every}.values())
+
+
+def concrete_models() -> list[type[models.Model]]:
+    """Returns the installed models that have a SQL table, including many-to-many tables."""
+    installed = apps.get_models(include_auto_created=True)
+    return [each for each in installed if issubclass(each, models.Model) and not each._meta.proxy]
+
+
+def declare_apps() -> None:
+    """Declares every key that the database would generate in the apps of `LSEQ["APPS"]`."""
+    validate()
+    labels, excluded = names("APPS"), names("EXCLUDED_TABLES") + names("READ_ONLY_TABLES")
+    for model in concrete_models():
+        meta = model._meta
+        is_selected = ("*" in labels or meta.app_label in labels) and meta.db_table not in excluded
+        is_generated = isinstance(meta.pk, models.AutoField) and not meta.pk.has_default()
+        if is_selected and is_generated and meta.managed:
+            _FROM_APPS[meta.db_table] = Column(model, meta.pk.name, None, buffered=True)
 
 
 @overload
@@ -52,7 +96,7 @@ def lseq_id(sequence: str | None = None, *, buffered: bool = True) -> Callable[[
 def lseq_id(sequence: _M | str | None = None, *, buffered: bool = True) -> _M | Callable[[_M], _M]:
     """A class decorator that gives a model's new rows their primary key from a sequence.
 
-    It changes neither the model's fields nor its table. A row that has a key keeps it.
+    It changes neither the model's fields nor an existing table. A row that has a key keeps it.
 
     Args:
         sequence: The name of the sequence. It defaults to the name of the table, as in the plan
@@ -61,6 +105,11 @@ def lseq_id(sequence: _M | str | None = None, *, buffered: bool = True) -> _M | 
     """
 
     def declare(model: _M) -> _M:
+        if not issubclass(model, models.Model):
+            raise ImproperlyConfigured(
+                f"`@lseq_id` needs a model with a SQL table, which {model.__name__} is not; for a "
+                f"Cassandra model, assign the ID in `save()`: {MANUAL}/python.md#cqlengine"
+            )
         meta = model._meta
         if meta.abstract:
             raise ImproperlyConfigured(
@@ -130,7 +179,7 @@ class NumberField(_BigIntegerField):
 
 
 def _add(column: Column) -> None:
-    COLUMNS.setdefault(column.model._meta.db_table, {})[column.name] = column
+    DECLARED.setdefault(column.model._meta.db_table, []).append(column)
 
 
 def _table_name(model: type[models.Model]) -> str:

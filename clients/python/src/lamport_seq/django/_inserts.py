@@ -10,62 +10,59 @@ from collections.abc import Callable, Iterable
 from functools import partial, wraps
 from typing import Any, TypeAlias
 
-from django.core.management.commands import loaddata
 from django.db import DatabaseError, IntegrityError, connections, transaction
-from django.db.backends.base.base import BaseDatabaseWrapper
-from django.db.models import AutoField, Field, Max, Model, QuerySet
+from django.db.models import AutoField, Max, Model, QuerySet
 
-from ._declarations import COLUMNS, Column
-from ._settings import client, is_serverless
+from ._catalog import AnyField
+from ._declarations import Column
+from ._historical import columns
+from ._local import is_serverless, uses_own_counter
+from ._settings import client
 
-_Field: TypeAlias = "Field[Any, Any]"
 # Runs one INSERT of some fields, and returns the rows of its RETURNING clause.
-_Statement: TypeAlias = Callable[[list[Model], list[_Field]], list[Any]]
+_Statement: TypeAlias = Callable[[list[Model], list[AnyField]], list[Any]]
 
 
 def install() -> None:
-    """Wraps Django's inserts, and the last step of `loaddata`."""
+    """Wraps Django's inserts."""
     insert = QuerySet._insert  # type: ignore[attr-defined]
-    reset_sequences = loaddata.Command.reset_sequences
 
     @wraps(insert)
     def insert_with_ids(
         queryset: "QuerySet[Model]", objs: Any, fields: Any, *arguments: Any, **options: Any
     ) -> Any:
-        def statement(rows: list[Model], fields: list[_Field]) -> Any:
+        def statement(rows: list[Model], fields: list[AnyField]) -> Any:
             return insert(queryset, rows, fields, *arguments, **options)
 
-        if queryset.model._meta.db_table not in COLUMNS:
+        alias = options.get("using") or queryset.db
+        if not (declared := columns(queryset.model, alias)):
             return statement(objs, fields)
-        table: QuerySet[Model] = QuerySet(queryset.model, using=options.get("using") or queryset.db)
+        table: QuerySet[Model] = QuerySet(queryset.model, using=alias)
         may_conflict = options.get("on_conflict") is not None
-        return _Insert(table, statement, may_conflict).run(list(objs), list(fields))
-
-    @wraps(reset_sequences)
-    def reset_other_sequences(
-        command: loaddata.Command, connection: BaseDatabaseWrapper, models: Iterable[type[Model]]
-    ) -> None:
-        # Setting PostgreSQL's counter to the largest key fails at a fence, or reopens the counter.
-        if not is_serverless(connection.alias):
-            models = [each for each in models if not _has_declared_key(each)]
-        reset_sequences(command, connection, set(models))
+        return _Insert(table, declared, statement, may_conflict).run(list(objs), list(fields))
 
     QuerySet._insert = insert_with_ids  # type: ignore[attr-defined]
-    loaddata.Command.reset_sequences = reset_other_sequences  # type: ignore[assignment,method-assign]
 
 
 class _Insert:
     """An insert into a table with declared columns."""
 
-    def __init__(self, table: "QuerySet[Model]", statement: _Statement, may_conflict: bool) -> None:
+    def __init__(
+        self,
+        table: "QuerySet[Model]",
+        declared: dict[str, Column],
+        statement: _Statement,
+        may_conflict: bool,
+    ) -> None:
         self._table = table
+        self._columns = declared
         self._meta = table.model._meta
         self._statement = statement
         self._may_conflict = may_conflict
         self._is_serverless = is_serverless(table.db)
         self._assigned: list[tuple[Model, str]] = []
 
-    def run(self, rows: list[Model], fields: list[_Field]) -> list[Any]:
+    def run(self, rows: list[Model], fields: list[AnyField]) -> list[Any]:
         """Inserts the rows. An instance keeps a new value only if its row is known to have it."""
         try:
             returned = self._fill_and_insert(rows, fields)
@@ -76,13 +73,15 @@ class _Insert:
             self._unassign()
         return returned
 
-    def _fill_and_insert(self, rows: list[Model], fields: list[_Field]) -> list[Any]:
-        columns, key = COLUMNS[self._meta.db_table], self._meta.pk
+    def _fill_and_insert(self, rows: list[Model], fields: list[AnyField]) -> list[Any]:
+        columns, key = self._columns, self._meta.pk
         for field in fields:
             if field.name in columns and field is not key:
                 self._fill(columns[field.name], rows)
         is_generated = key not in fields and isinstance(key, AutoField)
-        if key.name not in columns or (is_generated and self._is_serverless):
+        if key.name not in columns or (
+            is_generated and uses_own_counter(key.model, self._table.db)
+        ):
             return self._statement(rows, fields)
         ids = self._fill(columns[key.name], rows)
         if not is_generated:
@@ -97,13 +96,13 @@ class _Insert:
         with transaction.atomic(self._table.db, savepoint=False):
             return [row for at in range(0, len(rows), size) for row in insert(rows[at : at + size])]
 
-    def _insert_beside_fence(self, rows: list[Model], fields: list[_Field]) -> list[Any]:
+    def _insert_beside_fence(self, rows: list[Model], fields: list[AnyField]) -> list[Any]:
         """Inserts rows with their new keys, or without them if the table's fence demands it.
 
         In MySQL, MariaDB and SQLite, a fenced table rejects target IDs until cutover, and rows
         without an ID afterward. A rejection aborts only the statement.
         """
-        key = self._meta.pk
+        key, features = self._meta.pk, connections[self._table.db].features
         ids = [getattr(row, key.attname) for row in rows]
         self._check_unused(ids)
         for attempt in ([key, *fields], fields):
@@ -116,6 +115,9 @@ class _Insert:
                 if attempt is fields:
                     for row in rows:
                         setattr(row, key.attname, None)
+                elif returned and not features.can_return_columns_from_insert:
+                    # MySQL reports the ID 0 for a table without a counter.
+                    return [(each,) for each in ids]
                 return returned
         # The cutover came between the two attempts.
         return self._statement(rows, [key, *fields])
@@ -168,7 +170,3 @@ def _key(column: Column, row: Model) -> Any:
 
 def _is_fence(error: DatabaseError) -> bool:
     return any(str(argument).startswith("lseq migrate: ") for argument in error.args)
-
-
-def _has_declared_key(model: type[Model]) -> bool:
-    return model._meta.pk.name in COLUMNS.get(model._meta.db_table, ())

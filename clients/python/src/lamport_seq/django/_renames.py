@@ -1,47 +1,87 @@
-"""Finds a column that the database still has under an earlier name."""
+"""Follows the fields of historical models through migrations, to the fields of today."""
 
-from dataclasses import replace
+from collections.abc import Iterable, Iterator
+from typing import Any
 
 from django.apps import apps
-from django.core.exceptions import FieldDoesNotExist
 from django.db import connections
-from django.db.migrations import Migration, RenameField, RenameModel
+from django.db import migrations as ops
 from django.db.migrations.autodetector import MigrationAutodetector
 from django.db.migrations.executor import MigrationExecutor
+from django.db.migrations.operations.base import Operation
 from django.db.migrations.questioner import MigrationQuestioner
 from django.db.migrations.state import ProjectState
+from django.db.models import ManyToManyField
 
-from ._declarations import Column
+from ._catalog import AnyField
+from ._declarations import concrete_models
 
 
-def as_migrated(column: Column, alias: str) -> Column | None:
-    """Returns the column as the applied migrations describe it, or None if it is new."""
+def successor(field: AnyField, migrations: list[ops.Migration]) -> "AnyField | None":
+    """Returns what a historical field is after `migrations`, or None if they remove it."""
+    meta = field.model._meta
+    if meta.auto_created:
+        return _many_to_many_successor(field, migrations)
+    model: str | None = meta.model_name
+    name, table = field.name, meta.db_table
+    own = (op for each in migrations if each.app_label == meta.app_label for op in each.operations)
+    for op in _flatten(own):
+        if isinstance(op, ops.RenameModel) and op.old_name.lower() == model:
+            model = op.new_name.lower()
+        elif isinstance(op, ops.RenameField) and op.model_name.lower() == model:
+            name = op.new_name if name == op.old_name else name
+        elif isinstance(op, ops.AlterModelTable) and op.name.lower() == model:
+            table = op.table or table
+        elif isinstance(op, ops.DeleteModel) and op.name.lower() == model:
+            model = None
+    # A model that moves to another app is deleted from this one, but its table remains.
+    today = apps.all_models[meta.app_label].get(model or "") or next(
+        (each for each in concrete_models() if each._meta.db_table == table), None
+    )
+    fields = [*today._meta.local_fields, *today._meta.local_many_to_many] if today else []
+    return next((each for each in fields if each.name == name), None)
+
+
+def _many_to_many_successor(field: AnyField, migrations: list[ops.Migration]) -> "AnyField | None":
+    owner: Any = field.model._meta.auto_created
+    for relation in owner._meta.local_many_to_many:
+        if field.primary_key and relation.remote_field.through is field.model:
+            today = successor(relation, migrations)
+            if isinstance(today, ManyToManyField) and today.remote_field.through:
+                return today.remote_field.through._meta.pk
+    return None
+
+
+def _flatten(operations: Iterable[Operation]) -> Iterator[Operation]:
+    for each in operations:
+        if isinstance(each, ops.SeparateDatabaseAndState):
+            yield from (
+                op for op in each.database_operations if isinstance(op, ops.AlterModelTable)
+            )
+            yield from _flatten(each.state_operations)
+        else:
+            yield each
+
+
+def unapplied(executor: MigrationExecutor) -> list[ops.Migration]:
+    """Returns the migrations that `migrate` would apply, in order."""
+    return [each for each, _ in executor.migration_plan(executor.loader.graph.leaf_nodes())]
+
+
+def as_migrated(alias: str) -> dict[AnyField, AnyField]:
+    """Maps today's fields to those that the applied migrations describe."""
     executor = MigrationExecutor(connections[alias])
-    app, model = column.model._meta.app_label, column.model.__name__.lower()
-    name, per = column.name, column.per
-    pending = [op for each in _pending(executor) if each.app_label == app for op in each.operations]
-    for operation in reversed(pending):
-        if isinstance(operation, RenameModel) and operation.new_name.lower() == model:
-            model = operation.old_name.lower()
-        elif isinstance(operation, RenameField) and operation.model_name.lower() == model:
-            name = operation.old_name if name == operation.new_name else name
-            per = operation.old_name if per == operation.new_name else per
     loader = executor.loader
-    applied = [key for key in loader.applied_migrations if key in loader.graph.nodes]
-    try:
-        migrated = loader.project_state(applied).apps.get_model(app, model)
-        migrated._meta.get_field(name)
-    except (LookupError, FieldDoesNotExist):
-        return None
-    return replace(column, model=migrated, name=name, per=per)
-
-
-def _pending(executor: MigrationExecutor) -> list[Migration]:
-    """Returns the unapplied migrations, followed by those that `makemigrations` would write."""
-    loader = executor.loader
-    unapplied = [each for each, _ in executor.migration_plan(loader.graph.leaf_nodes())]
     questioner = MigrationQuestioner(defaults={"ask_rename": True, "ask_rename_model": True})
     detector = MigrationAutodetector(
         loader.project_state(), ProjectState.from_apps(apps), questioner
     )
-    return unapplied + [each for app in detector.changes(loader.graph).values() for each in app]
+    unwritten = [each for app in detector.changes(loader.graph).values() for each in app]
+    pending = unapplied(executor) + unwritten
+    applied = [key for key in loader.applied_migrations if key in loader.graph.nodes]
+    return {
+        today: field
+        for model in loader.project_state(applied).apps.get_models(include_auto_created=True)
+        for field in model._meta.local_fields
+        if (today := successor(field, pending))
+    }

@@ -1,20 +1,22 @@
-"""Provides the client that the `LSEQ` setting describes, and decides when tests do without it."""
+"""Reads the `LSEQ` setting."""
 
-import os
-import sys
 from collections.abc import Mapping
 from functools import cache
 
+from django.apps import apps
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
 from django.core.signals import setting_changed
-from django.db import connections
-from django.db.backends.base.creation import TEST_DATABASE_PREFIX
 from django.dispatch import receiver
 
 from .._client import Client
 
-_KEYS = ("URLS", "PASSWORD", "CA_FILE", "TIMEOUT", "MAX_AGE")
+APP = "lamport_seq.django"
+MANUAL = "https://github.com/lamport-seq/lamport-seq/blob/main/docs/guides"
+
+_CLIENT_KEYS = ("URLS", "PASSWORD", "CA_FILE", "TIMEOUT", "MAX_AGE")
+_LIST_KEYS = ("APPS", "EXCLUDED_TABLES", "READ_ONLY_TABLES")
+_KEYS = (*_CLIENT_KEYS, *_LIST_KEYS, "DEVELOPMENT")
 
 
 @cache
@@ -27,12 +29,9 @@ def client() -> Client:
         raise ImproperlyConfigured(
             'the LSEQ setting names no server; set it like this: LSEQ = {"URLS": ["http://lseq:7080"]}'
         )
-    if unknown := [key for key in setting if key not in _KEYS]:
-        raise ImproperlyConfigured(
-            f"the LSEQ setting has the unknown key {unknown[0]!r}; use {', '.join(_KEYS)}"
-        )
+    validate()
     try:
-        return Client(**{key.lower(): value for key, value in setting.items()})
+        return Client(**{key.lower(): setting[key] for key in _CLIENT_KEYS if key in setting})
     except (OSError, TypeError, ValueError) as error:
         raise ImproperlyConfigured(f"the LSEQ setting is invalid: {error}") from error
 
@@ -43,18 +42,38 @@ def _forget_client(setting: str, **_: object) -> None:
         client.cache_clear()
 
 
-def is_serverless(alias: str) -> bool:
-    """Returns whether a database belongs to a test run that has not supplied its own client.
+def validate() -> None:
+    """Raises ImproperlyConfigured for an unknown key, or a list that is not one of names."""
+    if unknown := [key for key in _setting() if key not in _KEYS]:
+        raise ImproperlyConfigured(
+            f"the LSEQ setting has the unknown key {unknown[0]!r}; use {', '.join(_KEYS)}"
+        )
+    for key in _LIST_KEYS:
+        names(key)
 
-    The test environment alone is not enough, because a shell can set it up on a real database.
-    """
-    state = getattr(sys.modules.get("django.test.utils"), "_TestState", None)
-    if not hasattr(state, "saved_data") or isinstance(getattr(settings, "LSEQ", None), Client):
-        return False
-    connection = connections[alias]
-    if connection.vendor == "sqlite" and connection.is_in_memory_db():  # type: ignore[attr-defined]
-        return True
-    # Parallel workers add a suffix to the name, before its extension.
-    configured = connection.settings_dict["TEST"]["NAME"]
-    prefix = os.path.splitext(configured)[0] if configured else TEST_DATABASE_PREFIX
-    return str(connection.settings_dict["NAME"]).startswith(prefix)
+
+def names(key: str) -> list[str]:
+    """Returns one of the setting's lists. A single name needs no brackets."""
+    value = _setting().get(key, [])
+    value = [value] if isinstance(value, str) else value
+    if not isinstance(value, list | tuple | set) or not all(isinstance(v, str) for v in value):
+        raise ImproperlyConfigured(f'LSEQ["{key}"] is {value!r}; set it to a list of names')
+    return list(value)
+
+
+def is_development() -> bool:
+    """Returns whether the setting asks to run without a server."""
+    value = _setting().get("DEVELOPMENT", False)
+    if not isinstance(value, bool):
+        raise ImproperlyConfigured(f'LSEQ["DEVELOPMENT"] is {value!r}; set it to True or False')
+    return value
+
+
+def is_installed() -> bool:
+    """Returns whether this package is in `INSTALLED_APPS`, which `@lseq_id` does not require."""
+    return apps.is_installed(APP)
+
+
+def _setting() -> Mapping[str, object]:
+    setting = getattr(settings, "LSEQ", None)
+    return setting if isinstance(setting, Mapping) else {}

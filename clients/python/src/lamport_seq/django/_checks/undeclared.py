@@ -1,0 +1,71 @@
+"""Finds tables whose inserts rely on a counter that is closed, or will be at cutover."""
+
+from collections.abc import Iterator
+
+from django.core.checks import CheckMessage, Error
+from django.db.migrations.recorder import MigrationRecorder
+from django.db.models import NOT_PROVIDED, AutoField, Model
+
+from ..._errors import NotFound, Unavailable
+from .._catalog import VENDORS, Counter, Table
+from .._declarations import all_columns
+from .._settings import MANUAL, client, is_installed, names
+from .behind import is_fenced
+from .database import Database, is_read_only
+
+
+def check_undeclared(model: type[Model], database: Database) -> Iterator[CheckMessage]:
+    """Checks a model that does not take its keys from a sequence."""
+    key = model._meta.pk
+    is_generated = isinstance(key, AutoField) or key.db_default is not NOT_PROVIDED
+    if not is_generated or key.has_default() or database.connection.vendor not in VENDORS:
+        return
+    for table in database.tables(database.stored(key)):
+        if not is_read_only(table) and (problem := _problem(table, database)):
+            message = f"{table} is not declared, but {problem}"
+            yield Error(message, hint=_hint(model), obj=model, id="lseq.E006")
+
+
+def _problem(table: Table, database: Database) -> str | None:
+    if table.counter is Counter.CLOSED:
+        return "its counter is closed, so inserts fail"
+    if table.counter is Counter.NONE and is_installed():
+        return "it has no counter, so inserts fail"
+    if (table.counter is Counter.FENCED and _rows_stay(table, database)) or _has_bare_fence(table):
+        return "it is fenced, so inserts will fail after cutover"
+    return None
+
+
+def _rows_stay(table: Table, database: Database) -> bool:
+    """Returns False if the rows move, in which case the table rightly keeps using its counter."""
+    if database.connection.vendor == "postgresql":
+        return not table.has_table_fence
+    # Both fences have the same triggers, so only the code can show what the plan is.
+    return is_installed() or any(
+        each.counter in (Counter.FENCED, Counter.CLOSED)
+        for column in all_columns()
+        for each in database.tables(column.field)
+    )
+
+
+def _has_bare_fence(table: Table) -> bool:
+    """Recognizes a fence that is only a bound, by the sequence that has the table's name."""
+    if table.counter is not Counter.OPEN or not table.is_bounded:
+        return False
+    try:
+        state = client().sequence(table.name)._state()
+    except (NotFound, Unavailable):
+        # An outage must not fail the check because of a sequence that nothing uses.
+        return False
+    return not state.dropped and is_fenced(table, state)
+
+
+def _hint(model: type[Model]) -> str:
+    meta = model._meta
+    if model is MigrationRecorder.Migration or meta.db_table in names("EXCLUDED_TABLES"):
+        return f"The table needs its own counter. Follow {MANUAL}/python.md#raw-sql"
+    decorate = "" if meta.auto_created else ", or put `@lseq_id` on the model"
+    return (
+        f'Add "{meta.app_label}" to LSEQ["APPS"]{decorate}. If the application will insert no '
+        'rows into the table after cutover, add it to LSEQ["READ_ONLY_TABLES"] instead.'
+    )

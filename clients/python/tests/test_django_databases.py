@@ -1,0 +1,244 @@
+"""The Django integration with real databases, schema migrations and fences."""
+
+import sqlite3
+from secrets import token_hex
+
+import psycopg
+import pymysql
+import pytest
+
+from guide import blocks
+from project import DATABASES, ORDER, TAG, Project
+
+RAW_INSERT = "INSERT INTO shop_order (n) VALUES (1)"
+NEW_ID = "print(Order.objects.create().pk)"
+BIG = "django.db.models.BigAutoField"
+
+
+def on(*databases: str) -> pytest.MarkDecorator:
+    return pytest.mark.parametrize("project", databases, indirect=True)
+
+
+def assert_no_counter(project: Project, insert: str = RAW_INSERT) -> None:
+    errors = (psycopg.Error, pymysql.Error, sqlite3.Error)
+    with pytest.raises(errors, match=r"not-null|'id' doesn't have a default|generates no IDs"):
+        project.sql(insert)
+
+
+@on(*DATABASES)
+def test_a_new_table_never_has_a_counter(project: Project) -> None:
+    project.models += TAG
+    project.declare()
+    assert project.check() == ["E002"] * 3
+    project.follow_hints("create")
+    project.migrate()
+    assert_no_counter(project)
+    project.settings["DEFAULT_AUTO_FIELD"] = BIG
+    project.migrate()
+    assert_no_counter(project)
+    assert project.python(f"{NEW_ID}; Tag.objects.create().orders.add(1)") == "1"
+    assert_no_counter(project, "INSERT INTO shop_tag_orders (tag_id, order_id) VALUES (2, 2)")
+    assert set(project.check()) == {"W002"}
+    project.follow_hints("alter")
+    assert project.check() == []
+
+
+@on("sqlite")
+def test_a_project_without_the_app_keeps_a_counter_only_without_a_sequence(
+    project: Project,
+) -> None:
+    project.settings["INSTALLED_APPS"] = ["shop"]
+    project.models = f"@lseq_id{ORDER}@lseq_id{TAG}"
+    project.store.lseq("create", "shop_order")
+    assert "shop_tag keeps its own counter" in project.migrate()
+    assert_no_counter(project)
+    project.sql("INSERT INTO shop_tag DEFAULT VALUES")
+
+
+@on(*DATABASES)
+def test_the_hint_removes_an_open_counter(project: Project) -> None:
+    project.models += TAG
+    project.migrate()
+    project.sql(RAW_INSERT, "DELETE FROM shop_order")
+    project.models = "@lseq_id" + project.models
+    assert project.check() == ["E002"]
+    assert "lseq create" not in project.report
+    project.store.lseq("create", "shop_order")
+    assert project.check() == ["E003"], "only the counter remembers the deleted row"
+    project.store.lseq("advance", "shop_order", "--above=1")
+    assert project.check() == ["E007"]
+    project.sql(*project.report.split("\n\t\t")[1:])
+    assert_no_counter(project)
+    assert project.check() == []
+
+
+@on(*DATABASES)
+def test_fences_are_seen_and_outlast_schema_changes(project: Project) -> None:
+    project.models += TAG
+    project.migrate()
+    project.fence()
+    project.models = f"@lseq_id{ORDER}    extra = models.IntegerField(default=0)\n@lseq_id{TAG}"
+    project.migrate()
+    assert project.check() == ["E006"]
+    assert "shop_tag_orders is not declared" in project.report
+    project.cut_over()
+    assert project.check() == ["E006"]
+    project.declare()
+    assert project.python(f"{NEW_ID}; Tag.objects.create().orders.add(101)") == "101"
+    assert project.check() == []
+
+
+@on("postgres", "mysql")
+def test_a_table_whose_rows_move_keeps_its_counter(project: Project) -> None:
+    project.settings["INSTALLED_APPS"] = ["shop"]
+    project.migrate()
+    project.fence(rows="move")
+    assert project.check() == []
+
+
+@on("mysql")
+def test_a_user_who_cannot_see_triggers_gets_a_warning(project: Project) -> None:
+    project.migrate()
+    project.fence()
+    project.declare()
+    user = f"lseq_{token_hex(4)}"
+    project.sql(f"CREATE USER {user}", f"GRANT SELECT, INSERT ON * TO {user}")
+    try:
+        project.database |= {"USER": user, "PASSWORD": ""}
+        assert project.check() == ["W003"]
+    finally:
+        project.sql(f"DROP USER {user}")
+
+
+def test_fences_of_earlier_releases_need_a_declaration(project: Project) -> None:
+    project.migrate()
+    project.seed()
+    project.sql(
+        "ALTER SEQUENCE shop_order_id_seq MAXVALUE 100",
+        "ALTER SEQUENCE django_migrations_id_seq MAXVALUE 100",
+        "COMMENT ON SEQUENCE django_migrations_id_seq IS '[lseq: before the fence NO MAXVALUE]'",
+    )
+    assert project.check() == ["E006", "E006"]
+
+
+def test_tenants_can_share_a_counter(project: Project) -> None:
+    project.migrate()
+    project.sql(
+        "CREATE SCHEMA acme",
+        "CREATE TABLE acme.shop_order (LIKE shop_order INCLUDING ALL)",
+        "INSERT INTO acme.shop_order (n) SELECT generate_series(1, 500)",
+        *blocks("sql"),
+    )
+    project.fence()
+    project.declare()
+    assert project.check() == []
+    project.sql("CREATE SCHEMA other", "CREATE TABLE other.shop_order (id serial)")
+    assert project.check() == ["E007"]
+    project.lseq["READ_ONLY_TABLES"] = ["other.shop_order"]
+    assert project.check() == []
+
+
+@pytest.mark.parametrize("is_new", [False, True])
+def test_historical_models_use_the_sequences_of_today(project: Project, is_new: bool) -> None:
+    project.models += TAG + "class Gone(models.Model): pass"
+    if is_new:
+        project.python("call_command('makemigrations')")
+        for name in ("shop_order", "shop_tag", "shop_tag_orders"):
+            project.store.lseq("create", name, "--start=101")
+    else:
+        project.migrate()
+        project.fence()
+        project.cut_over()
+    project.declare()
+    project.add_migration("""
+        migrations.RunPython(lambda apps, _: [
+            apps.get_model("shop.Gone").objects.create(),
+            apps.get_model("shop.Tag").objects.create().orders.create(),
+        ], lambda apps, _: apps.get_model("shop.Order").objects.create())""")
+    project.add_migration("""
+        migrations.DeleteModel("Gone"),
+        migrations.RenameModel("Order", "Sale"),
+        migrations.RenameField("Sale", "id", "key"),
+        migrations.RenameField("Tag", "orders", "sales"),
+        migrations.CreateModel("Order", [("id", models.AutoField(primary_key=True))]),
+        migrations.RunPython(lambda apps, _: apps.get_model("shop.Order").objects.create(), print),
+    """)
+    project.models = (
+        (ORDER + "    key = models.AutoField(primary_key=True)" + TAG)
+        .replace("Order", "Sale")
+        .replace("orders", "sales")
+    )
+    project.models += "@lseq_id('orders')\nclass Order(models.Model): pass\n"
+    through = 'lseq_id("shop_tag_orders")(Tag.sales.through)'
+    if not is_new:
+        assert project.check() == ["E005", "E005"]
+        assert through in project.report
+    project.models = f"@lseq_id('shop_order'){project.models}{through}"
+    project.python("call_command('migrate')")
+    assert project.sql("SELECT id, tag_id, sale_id FROM shop_tag_sales") == [(101, 101, 101)]
+    assert project.sql("SELECT id FROM shop_order") == [(5001,)]
+    assert project.check() == []
+    project.python("call_command('migrate', 'shop', '0001')")
+    assert project.sql("SELECT count(*) FROM shop_order WHERE id BETWEEN 101 AND 5000") == [(2,)]
+
+
+@on("postgres", "mysql", "sqlite")
+def test_resets_leave_declared_tables_alone(project: Project) -> None:
+    project.models += TAG
+    project.migrate()
+    project.python("Order.objects.create().delete(); Tag.objects.create()")
+    project.fence("--table=shop_order")
+    project.models = "@lseq_id" + project.models
+    reset = """
+from django.core.management.color import no_style
+ops, sequences = connection.ops, connection.introspection.sequence_list()
+call_command('flush', interactive=False)
+print(Tag.objects.create().pk)
+ops.execute_sql_flush(ops.sequence_reset_sql(no_style(), [Order]))
+ops.execute_sql_flush(ops.sequence_reset_by_name_sql(no_style(), sequences))"""
+    assert project.python(reset) == "1"
+    assert project.sql(RAW_INSERT, "SELECT id FROM shop_order") == [(2,)]
+
+
+@on("sqlite")
+def test_a_strict_sequence_keeps_its_order(project: Project) -> None:
+    project.store.lseq("create", "shop_order", "--strict")
+    project.declare()
+    project.migrate()
+    other = f"Client({project.store.serve().url!r}, timeout=60).sequence('shop_order')"
+    turns = f"for _ in range(5): {NEW_ID}; print({other}.next_id())"
+    ids = project.python(f"from lamport_seq import Client\n{turns}")
+    assert list(map(int, ids.split())) == list(range(1, 11))
+
+
+@on("sqlite")
+def test_a_misspelled_setting_is_reported(project: Project) -> None:
+    project.lseq |= {"APPS": ["shops"], "EXCLUDED_TABLES": ["shop.Order"]}
+    assert project.check() == ["E008", "E008"]
+    project.lseq["APP"] = "*"
+    assert "unknown key 'APP'" in project.python("", status=1)
+
+
+@on("postgres", "sqlite")
+def test_development_needs_no_server(project: Project) -> None:
+    project.models += "    number = NumberField(per='n')"
+    project.settings["INSTALLED_APPS"] += ["django.contrib.contenttypes"]
+    project.settings |= {"DEBUG": True, "LSEQ": {"APPS": "*", "DEVELOPMENT": True}}
+    project.migrate()
+    assert project.python(f"{NEW_ID}; print(Order.objects.create().number)") == "1\n2"
+    assert project.check() == ["E001"]
+    project.settings["DEBUG"] = False
+    assert "DEBUG is off" in project.python(NEW_ID, status=1)
+    project.settings["LSEQ"] = project.lseq
+    assert "E001" in project.check()
+
+
+def test_development_refuses_other_databases(project: Project) -> None:
+    project.migrate()
+    project.fence()
+    project.cut_over()
+    project.settings |= {"DEBUG": True, "LSEQ": {"APPS": "*", "DEVELOPMENT": True}}
+    project.migrate()
+    assert "not a development database" in project.python(NEW_ID, status=1)
+    project.sql("CREATE TABLE lseq_development (unused integer)")
+    assert project.python(NEW_ID) == "1"
