@@ -85,7 +85,7 @@ class Project:
             "LSEQ": self.lseq,
         }
         self.report = ""
-        self._plan = str(store.directory / "plan.toml")
+        self.plan = store.directory / "plan.toml"
         self._app = store.directory / "shop"
         (self._app / "migrations").mkdir(parents=True)
         (self._app / "migrations/__init__.py").touch()
@@ -142,17 +142,21 @@ class Project:
         for command in commands:
             self.store.lseq(*command.split())
 
-    def seed(self, *options: str, rows: str = "stay") -> None:
-        options += ("--rows", rows, "--headroom=100", "-o", self._plan)
+    def discover(self, *options: str, rows: str = "stay") -> None:
+        options += ("--rows", rows, "--headroom=100", "-o", str(self.plan))
         self.store.lseq("migrate", "discover", *options)
+
+    def seed(self) -> None:
+        if not self.plan.exists():
+            self.discover()
         self.step("seed", "--execute")
 
-    def fence(self, *options: str, rows: str = "stay") -> None:
-        self.seed(*options, rows=rows)
+    def fence(self) -> None:
+        self.seed()
         self.step("fence", "--measure=10ms", "--execute")
 
     def cut_over(self) -> None:
         self.step("cutover", "--measure=10ms", "--execute")
 
     def step(self, name: str, *options: str) -> None:
-        self.store.lseq("migrate", name, self._plan, *options)
+        self.store.lseq("migrate", name, str(self.plan), *options)

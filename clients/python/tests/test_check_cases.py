@@ -79,7 +79,8 @@ def arrange(project: Project, case: str) -> None:
             project.fence()
             project.models = SORTED
         case "sorted by a strict key":
-            project.fence("--strict", "shop_order")
+            project.discover("--strict", "shop_order")
+            project.fence()
             project.models = SORTED
         case "column was widened":
             project.fence()

@@ -1,5 +1,6 @@
 """The Django integration with real databases, schema migrations and fences."""
 
+import re
 import sqlite3
 from secrets import token_hex
 
@@ -81,10 +82,12 @@ def test_fences_are_seen_and_outlast_schema_changes(project: Project) -> None:
     project.migrate()
     assert project.check() == ["E006"]
     assert "shop_tag_orders is not declared" in project.report
-    project.cut_over()
-    assert project.check() == ["E006"]
     project.declare()
-    assert project.python(f"{NEW_ID}; Tag.objects.create().orders.add(101)") == "101"
+    insert = "print(Tag.objects.create().orders.create().pk)"
+    project.python(insert)
+    project.cut_over()
+    assert int(project.python(insert)) > 100
+    assert project.sql("SELECT count(*) FROM shop_tag_orders") == [(2,)]
     assert project.check() == []
 
 
@@ -92,7 +95,8 @@ def test_fences_are_seen_and_outlast_schema_changes(project: Project) -> None:
 def test_a_table_whose_rows_move_keeps_its_counter(project: Project) -> None:
     project.settings["INSTALLED_APPS"] = ["shop"]
     project.migrate()
-    project.fence(rows="move")
+    project.discover(rows="move")
+    project.fence()
     assert project.check() == []
 
 
@@ -121,6 +125,44 @@ def test_fences_of_earlier_releases_need_a_declaration(project: Project) -> None
     assert project.check() == ["E006", "E006"]
 
 
+def test_a_table_can_return_to_its_counter(project: Project) -> None:
+    project.models += TAG
+    project.migrate()
+    project.fence()
+    project.lseq |= {"APPS": "*", "EXCLUDED_TABLES": ["shop_order"]}
+    assert project.check() == ["E006"]
+    project.step("rollback", "--only=shop_order", "--execute")
+    project.plan.write_text(re.sub(r'(?m)^"?shop_order"? = .*', "", project.plan.read_text()))
+    options = ("--add-to", str(project.plan), "--ignore=shop_order", "--headroom=100")
+    project.store.lseq("migrate", "discover", *options)
+    project.cut_over()
+    project.sql(RAW_INSERT)
+    assert project.check() == []
+
+
+def test_a_tenants_counter_inside_a_block_is_reported(project: Project) -> None:
+    project.migrate()
+    project.sql(
+        "CREATE SCHEMA acme",
+        "CREATE TABLE acme.shop_order (LIKE shop_order INCLUDING ALL)",
+        "SELECT setval('acme.shop_order_id_seq', 5)",
+    )
+    project.fence()
+    [name] = re.findall(r'(?m)^"?([\w.]+)"? = . start_value = 101,', project.plan.read_text())
+    project.models = f"@lseq_id({name!r}, buffered=False){ORDER}"
+    project.python(NEW_ID)
+    assert project.check() == ["E003"]
+    assert "it issued 102, but the table's counter reaches 105" in project.report
+
+
+def test_a_table_fence_rejects_a_declaration(project: Project) -> None:
+    project.migrate()
+    project.discover(rows="move")
+    project.fence()
+    project.declare()
+    assert project.check() == ["E008"]
+
+
 def test_tenants_can_share_a_counter(project: Project) -> None:
     project.migrate()
     project.sql(
@@ -129,6 +171,8 @@ def test_tenants_can_share_a_counter(project: Project) -> None:
         "INSERT INTO acme.shop_order (n) SELECT generate_series(1, 500)",
         *blocks("sql"),
     )
+    project.discover()
+    project.plan.write_text(project.plan.read_text().replace("shop_order_id_seq =", "shop_order ="))
     project.fence()
     project.declare()
     assert project.check() == []
@@ -187,7 +231,8 @@ def test_resets_leave_declared_tables_alone(project: Project) -> None:
     project.models += TAG
     project.migrate()
     project.python("Order.objects.create().delete(); Tag.objects.create()")
-    project.fence("--table=shop_order")
+    project.discover("--table=shop_order")
+    project.fence()
     project.models = "@lseq_id" + project.models
     reset = """
 from django.core.management.color import no_style
