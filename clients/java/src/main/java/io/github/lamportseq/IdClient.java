@@ -7,6 +7,7 @@ import java.time.Duration;
 import java.util.Base64;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.OptionalLong;
 
 /**
@@ -54,6 +55,18 @@ public interface IdClient extends AutoCloseable {
      */
     default OptionalLong check(String name, long... storedIds) {
         return OptionalLong.empty();
+    }
+
+    /**
+     * Reads a sequence's definition. A client that wraps another should forward this method and
+     * {@link #check}, because the deployment check needs both.
+     *
+     * @param name the name given to {@code lseq create}
+     * @return the definition, or nothing from an implementation that has none
+     * @throws IdException if the sequence is missing, or if no server answers
+     */
+    default Optional<Definition> definition(String name) {
+        return Optional.empty();
     }
 
     /**

@@ -2,6 +2,7 @@ package io.github.lamportseq;
 
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
@@ -67,6 +68,11 @@ final class RemoteClient implements IdClient, BufferedSequence.Scheduler {
     @Override
     public OptionalLong check(String name, long... storedIds) {
         return OptionalLong.of(servers.check(name, storedIds, deadline()));
+    }
+
+    @Override
+    public Optional<Definition> definition(String name) {
+        return Optional.of(servers.definition(name, deadline()));
     }
 
     @Override

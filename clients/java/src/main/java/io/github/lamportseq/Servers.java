@@ -77,6 +77,11 @@ final class Servers {
         });
     }
 
+    Definition definition(String name, Deadline deadline) {
+        return call("GET", "/v1/sequences/" + encode(name), "described `" + name + "`", deadline,
+                response -> Definition.parse(response.body()));
+    }
+
     void ping(Deadline deadline) {
         call("GET", "/readyz", "was ready", deadline, response -> {
             Response.require(response.body().startsWith("ready"), "not from `lseq serve`");

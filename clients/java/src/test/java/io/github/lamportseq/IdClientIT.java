@@ -144,6 +144,9 @@ class IdClientIT {
         assertThrows(IdException.InvalidRequest.class, () -> ids.check("keyed"));
         assertThrows(IdException.Stopped.class, () -> ids.check("retired"));
         assertThrows(IdException.NotFound.class, () -> ids.check("absent"));
+        assertEquals(
+                new Definition(101, 1, 1, Long.MAX_VALUE, false),
+                ids.definition("rising").orElseThrow());
         assertEquals(101, ids.sequence("rising").nextId());
     }
 

@@ -6,6 +6,7 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 
 /** A store that is managed with the program named in {@code LSEQ_BINARY}. */
@@ -34,7 +35,14 @@ public final class TestStore implements AutoCloseable {
 
     /** Runs {@code lseq}, which must succeed. */
     public void run(String... arguments) throws IOException {
-        Process process = lseq(List.of(arguments)).redirectErrorStream(true).start();
+        run(Map.of(), arguments);
+    }
+
+    /** Runs {@code lseq} with additional environment variables. */
+    public void run(Map<String, String> environment, String... arguments) throws IOException {
+        ProcessBuilder lseq = lseq(List.of(arguments)).redirectErrorStream(true);
+        lseq.environment().putAll(environment);
+        Process process = lseq.start();
         String output = new String(process.getInputStream().readAllBytes(), UTF_8);
         if (process.onExit().join().exitValue() != 0) {
             throw new IOException("lseq " + String.join(" ", arguments) + " failed: " + output);
