@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import com.datastax.oss.driver.api.core.CqlSession;
 import io.github.lamportseq.annotation.LseqId;
+import jakarta.persistence.Entity;
 import java.io.IOException;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
@@ -14,11 +15,14 @@ import org.junit.jupiter.api.extension.ExtendWith;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.data.annotation.Id;
 import org.springframework.data.cassandra.core.CassandraTemplate;
+import org.springframework.data.cassandra.core.ReactiveCassandraTemplate;
 import org.springframework.data.cassandra.core.cql.PrimaryKeyType;
+import org.springframework.data.cassandra.core.cql.session.DefaultBridgedReactiveSession;
 import org.springframework.data.cassandra.core.mapping.PrimaryKey;
 import org.springframework.data.cassandra.core.mapping.PrimaryKeyClass;
 import org.springframework.data.cassandra.core.mapping.PrimaryKeyColumn;
 import org.springframework.data.cassandra.core.mapping.Table;
+import org.springframework.jdbc.datasource.DriverManagerDataSource;
 import shop.Databases;
 
 /** Tests {@code @LseqId} on Spring Data Cassandra entities. */
@@ -39,6 +43,18 @@ class CassandraIT extends WithServer {
 
     @Table("parcels")
     record Primitive(@Id @LseqId long id) {}
+
+    @Table("letters")
+    record Letter(@Id @LseqId Long id) {}
+
+    @Table("fixtures")
+    record Fixture(@Id @LseqId Long id) {}
+
+    @Entity(name = "line_item")
+    @Table("lineitem")
+    static class LineItem {
+        @jakarta.persistence.Id @Id @LseqId Long id;
+    }
 
     private final CqlSession session = Databases.session();
 
@@ -91,6 +107,46 @@ class CassandraIT extends WithServer {
             session.execute("DELETE FROM parcels WHERE id = " + largest);
             assertEquals(largest, cassandra.insert(new Parcel()).id);
         });
+    }
+
+    @Test
+    void aReactiveTemplateAloneGetsIdsAndFindsRowsInsideABlock() throws IOException {
+        session.execute("CREATE TABLE letters (id bigint PRIMARY KEY)");
+        store.run("create", "letters");
+        var application = application().withPropertyValues("lseq.buffering=false").withBean(
+                ReactiveCassandraTemplate.class,
+                () -> new ReactiveCassandraTemplate(new DefaultBridgedReactiveSession(session)));
+        application.run(context -> assertEquals(
+                new Letter(1L),
+                context.getBean(ReactiveCassandraTemplate.class).insert(new Letter(null)).block()));
+        session.execute("INSERT INTO letters (id) VALUES (2)");
+        application.run(context -> {
+            var insert = context.getBean(ReactiveCassandraTemplate.class).insert(new Letter(null));
+            var refusal = assertThrows(IllegalStateException.class, insert::block);
+            assertTrue(refusal.getMessage().contains("it issued 2"), refusal::toString);
+        });
+    }
+
+    @Test
+    void aFieldThatIsAlsoStoredByJpaMustHaveOneSequence() throws IOException {
+        store.run("create", "line_item");
+        store.run("create", "lineitem");
+        var database = new DriverManagerDataSource("jdbc:h2:mem:items;DB_CLOSE_DELAY=-1");
+        assertRefused(
+                Jpa.add(applicationWith(LineItem.class), database, "update", LineItem.class),
+                "[two-sequences]");
+    }
+
+    @Test
+    void theFakeSkipsFixturesThatAreInsertedAfterStartup() {
+        session.execute("CREATE TABLE fixtures (id bigint PRIMARY KEY)");
+        applicationWith(Fixture.class)
+                .withPropertyValues("lseq.fake=true", "lseq.disposable-database=true")
+                .run(context -> {
+                    session.execute("INSERT INTO fixtures (id) VALUES (7)");
+                    var cassandra = context.getBean(CassandraTemplate.class);
+                    assertEquals(8, cassandra.insert(new Fixture(null)).id());
+                });
     }
 
     @Test

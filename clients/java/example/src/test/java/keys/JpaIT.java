@@ -1,39 +1,62 @@
 package keys;
 
+import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
+import io.github.lamportseq.Definition;
 import io.github.lamportseq.IdClient;
 import io.github.lamportseq.IdException;
+import io.github.lamportseq.Sequence;
 import io.github.lamportseq.annotation.LseqId;
+import jakarta.persistence.Embeddable;
+import jakarta.persistence.EmbeddedId;
 import jakarta.persistence.Entity;
 import jakarta.persistence.EntityManagerFactory;
 import jakarta.persistence.GeneratedValue;
 import jakarta.persistence.Id;
+import jakarta.persistence.IdClass;
 import jakarta.persistence.Inheritance;
 import jakarta.persistence.InheritanceType;
 import jakarta.persistence.MappedSuperclass;
+import jakarta.persistence.MapsId;
+import jakarta.persistence.OneToMany;
+import jakarta.persistence.OneToOne;
+import jakarta.persistence.OrderBy;
 import jakarta.persistence.Table;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
+import java.util.OptionalLong;
+import java.util.Set;
 import java.util.UUID;
 import java.util.stream.Stream;
 import org.hibernate.SessionFactory;
 import org.hibernate.annotations.SQLRestriction;
 import org.hibernate.cfg.Configuration;
+import org.hibernate.envers.Audited;
+import org.hibernate.envers.RevisionEntity;
+import org.hibernate.envers.RevisionNumber;
+import org.hibernate.envers.RevisionTimestamp;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
+import org.springframework.beans.factory.support.BeanDefinitionRegistry;
+import org.springframework.boot.autoconfigure.AutoConfigurationPackages;
+import org.springframework.boot.test.context.FilteredClassLoader;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
+import org.springframework.boot.test.system.CapturedOutput;
+import org.springframework.boot.test.system.OutputCaptureExtension;
+import org.springframework.data.relational.core.mapping.RelationalMappingContext;
+import org.springframework.data.repository.Repository;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.DriverManagerDataSource;
-import org.springframework.orm.jpa.LocalContainerEntityManagerFactoryBean;
-import org.springframework.orm.jpa.persistenceunit.PersistenceManagedTypes;
-import org.springframework.orm.jpa.vendor.HibernateJpaVendorAdapter;
 
 /** Tests {@code @LseqId} on JPA entities. */
+@ExtendWith(OutputCaptureExtension.class)
 class JpaIT extends WithServer {
     @MappedSuperclass
     static class Row {
@@ -76,20 +99,96 @@ class JpaIT extends WithServer {
         @Id @LseqId String id;
     }
 
+    record LineKey(String tenant, Integer id) {}
+
+    @Entity(name = "line")
+    @IdClass(LineKey.class)
+    static class Line {
+        @Id String tenant = "acme";
+        @Id @LseqId Integer id;
+    }
+
+    @Embeddable
+    static class PartKey {
+        String account = "acme";
+        @LseqId Long id;
+    }
+
+    @Entity(name = "part")
+    static class Part {
+        @EmbeddedId PartKey key = new PartKey();
+    }
+
+    @MappedSuperclass
+    static class Revision {
+        @Id @LseqId @RevisionNumber Long id;
+        @RevisionTimestamp long stamp;
+    }
+
+    @Entity(name = "buffered_revision")
+    @RevisionEntity
+    static class BufferedRevision extends Revision {}
+
+    @Entity(name = "strict_revision")
+    @RevisionEntity
+    static class StrictRevision extends Revision {}
+
+    @Entity(name = "post")
+    static class Post extends Row {}
+
+    @Entity(name = "blog")
+    static class Blog {
+        @Id String name;
+        @OneToMany @OrderBy List<Post> posts;
+    }
+
+    interface Posts extends Repository<Post, Long> {
+        Post findFirstByOrderByIdDesc();
+    }
+
+    @Entity(name = "author")
+    @Audited
+    static class Author extends Row {}
+
+    @Entity(name = "portrait")
+    static class Portrait extends Row {
+        @MapsId @OneToOne Author author = new Author();
+    }
+
+    @Entity(name = "receipt")
+    static class Receipt extends Row {}
+
+    /** A client whose servers describe their sequences, but have used up their blocks. */
+    record WithoutIds(IdClient servers) implements IdClient {
+        @Override
+        public OptionalLong check(String name, long... storedIds) {
+            return servers.check(name, storedIds);
+        }
+
+        @Override
+        public Optional<Definition> definition(String name) {
+            return servers.definition(name);
+        }
+
+        @Override
+        public Sequence sequence(String name) {
+            throw new IdException.Unavailable("the store is down");
+        }
+
+        @Override
+        public Sequence bufferedSequence(String name) {
+            return sequence(name);
+        }
+    }
+
+    record Plain(@LseqId Long id) {}
+
     private final DriverManagerDataSource database = new DriverManagerDataSource("jdbc:h2:mem:"
             + UUID.randomUUID() + ";DB_CLOSE_DELAY=-1;INIT=CREATE SCHEMA IF NOT EXISTS sales");
     private final JdbcTemplate sql = new JdbcTemplate(database);
 
     private ApplicationContextRunner applicationWith(Class<?>... entities) {
-        return application().withBean(LocalContainerEntityManagerFactoryBean.class, () -> {
-            var factory = new LocalContainerEntityManagerFactoryBean();
-            factory.setDataSource(database);
-            factory.setJpaVendorAdapter(new HibernateJpaVendorAdapter());
-            factory.setManagedTypes(PersistenceManagedTypes.of(
-                    Stream.of(entities).map(Class::getName).toArray(String[]::new)));
-            factory.getJpaPropertyMap().put("hibernate.hbm2ddl.auto", "update");
-            return factory;
-        });
+        return Jpa.add(application(), database, "update", entities);
     }
 
     private static Object persist(EntityManagerFactory factory, Object entity) {
@@ -135,6 +234,101 @@ class JpaIT extends WithServer {
         assertRefused(application.withPropertyValues("lseq.check=false"), "fake client cannot");
         application.withPropertyValues("lseq.disposable-database=true").run(context -> assertEquals(
                 501L, persist(context.getBean(EntityManagerFactory.class), new Note())));
+    }
+
+    @Test
+    void theFakeSkipsFixturesInTheTransactionOfATest() {
+        applicationWith(Note.class).withPropertyValues("lseq.fake=true").run(context -> {
+            var sessions = context.getBean(EntityManagerFactory.class).unwrap(SessionFactory.class);
+            var note = new Note();
+            sessions.inTransaction(session -> {
+                session.createNativeMutationQuery("INSERT INTO note VALUES (1), (7)")
+                        .executeUpdate();
+                session.persist(note);
+            });
+            assertEquals(8, note.id);
+        });
+    }
+
+    @Test
+    void aPartOfACompositeKeyIsFilledAndChecked() throws IOException {
+        store.run("create", "line", "--start", "41");
+        var application = applicationWith(Line.class);
+        application.run(context -> assertEquals(
+                new LineKey("acme", 41),
+                persist(context.getBean(EntityManagerFactory.class), new Line())));
+        sql.update("INSERT INTO line (tenant, id) VALUES ('acme', 1000000000)");
+        assertRefused(application, "behind the stored ID 1000000000");
+    }
+
+    @Test
+    void aPartOfAnEmbeddedKeyIsFilled() throws IOException {
+        store.run("create", "part", "--start", "41");
+        applicationWith(Part.class).run(context -> {
+            var part = new Part();
+            persist(context.getBean(EntityManagerFactory.class), part);
+            assertEquals(41, part.key.id);
+        });
+    }
+
+    @Test
+    void anEntityThatCopiesAKeyMayInheritTheAnnotation() throws IOException {
+        store.run("create", "author", "--start", "41");
+        applicationWith(Author.class, Portrait.class).run(context -> assertEquals(
+                41L, persist(context.getBean(EntityManagerFactory.class), new Portrait())));
+    }
+
+    @Test
+    void theCheckPassesIfNoIdCanBeTaken() throws IOException {
+        store.run("create", "receipt");
+        applicationWith(Receipt.class).run(running -> {
+            persist(running.getBean(EntityManagerFactory.class), new Receipt());
+            applicationWith(Receipt.class)
+                    .withBean(IdClient.class, () -> new WithoutIds(running.getBean(IdClient.class)))
+                    .run(context -> assertNull(context.getStartupFailure()));
+        });
+    }
+
+    @Test
+    void revisionsNeedAStrictSequenceWhichIsNotBuffered() throws IOException {
+        store.run("create", "buffered_revision");
+        assertRefused(applicationWith(BufferedRevision.class), "[order] Envers needs");
+        store.run("create", "strict_revision", "--strict");
+        applicationWith(StrictRevision.class).run(context -> {
+            var factory = context.getBean(EntityManagerFactory.class);
+            assertEquals(1L, persist(factory, new StrictRevision()));
+            store.run("alloc", "strict_revision");
+            assertEquals(3L, persist(factory, new StrictRevision()));
+        });
+    }
+
+    @Test
+    void sortingByTheKeyIsReported(CapturedOutput output) throws IOException {
+        store.run("create", "post");
+        applicationWith(Post.class, Blog.class)
+                .withBean(Posts.class, () -> Post::new)
+                .run(context -> assertNull(context.getStartupFailure()));
+        assertThat(output).contains(
+                "Blog.posts sorts by", "Posts.findFirstByOrderByIdDesc sorts by");
+    }
+
+    @Test
+    void anEntityOfSpringDataJdbcIsReportedWithTheOtherFailures() {
+        var jdbc = new RelationalMappingContext();
+        jdbc.setInitialEntitySet(Set.of(Plain.class));
+        applicationWith(Label.class).withBean(RelationalMappingContext.class, () -> jdbc).run(
+                context -> assertThat(context).getFailure().hasMessageContainingAll(
+                        "no effect on keys.JpaIT$Plain.id", "declare it as Long or Integer"));
+    }
+
+    @Test
+    void anAnnotationInAClassThatNothingMapsPreventsStartup() {
+        var application = application()
+                .withClassLoader(new FilteredClassLoader("org.springframework.data"))
+                .withInitializer(context ->
+                        AutoConfigurationPackages.register(
+                                (BeanDefinitionRegistry) context, "keys"));
+        assertRefused(application, "no effect on keys.JpaIT$Plain.id");
     }
 
     @Test

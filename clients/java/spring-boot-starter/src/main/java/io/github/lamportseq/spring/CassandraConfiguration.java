@@ -6,6 +6,7 @@ import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.data.cassandra.core.CassandraOperations;
+import org.springframework.data.cassandra.core.ReactiveCassandraOperations;
 import org.springframework.data.cassandra.core.mapping.event.ReactiveBeforeConvertCallback;
 import reactor.core.publisher.Mono;
 import reactor.core.scheduler.Schedulers;
@@ -17,14 +18,31 @@ final class CassandraConfiguration {
     @Bean
     CassandraKeys lseqCassandraKeys(
             ObjectProvider<IdClient> ids,
-            ObjectProvider<CassandraOperations> templates,
+            ObjectProvider<Keyspace.Finder> finders,
+            Declarations declarations,
             LseqProperties properties) {
-        return new CassandraKeys(ids, templates, properties);
+        return new CassandraKeys(ids, finders, declarations, properties);
+    }
+
+    @Bean
+    Keyspace.Finder lseqKeyspaces(ObjectProvider<CassandraOperations> templates) {
+        return () -> templates.stream().map(template -> new Keyspace(
+                template.getConverter().getMappingContext(),
+                query -> template.getCqlOperations().query(query, Keyspace.VALUE)));
     }
 
     @Configuration(proxyBeanMethods = false)
     @ConditionalOnClass({CassandraOperations.class, Mono.class})
     static final class Reactive {
+        @Bean
+        Keyspace.Finder lseqReactiveKeyspaces(
+                ObjectProvider<ReactiveCassandraOperations> templates) {
+            return () -> templates.stream().map(template -> new Keyspace(
+                    template.getConverter().getMappingContext(),
+                    query -> template.getReactiveCqlOperations()
+                            .query(query, Keyspace.VALUE).collectList().block()));
+        }
+
         @Bean
         ReactiveBeforeConvertCallback<Object> lseqReactiveCassandraKeys(CassandraKeys keys) {
             // Taking an ID can block, which an event loop must not do.

@@ -1,23 +1,16 @@
 package io.github.lamportseq.spring;
 
 import com.datastax.oss.driver.api.core.CqlIdentifier;
+import io.github.lamportseq.FakeIdClient;
 import io.github.lamportseq.IdClient;
 import io.github.lamportseq.annotation.LseqId;
 import io.github.lamportseq.internal.Key;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.regex.Pattern;
-import java.util.stream.Collectors;
-import java.util.stream.LongStream;
 import org.springframework.beans.factory.ObjectProvider;
-import org.springframework.beans.factory.SmartInitializingSingleton;
-import org.springframework.data.cassandra.CassandraInvalidQueryException;
-import org.springframework.data.cassandra.core.CassandraOperations;
-import org.springframework.data.cassandra.core.cql.RowMapper;
-import org.springframework.data.cassandra.core.mapping.CassandraPersistentEntity;
 import org.springframework.data.cassandra.core.mapping.CassandraPersistentProperty;
 import org.springframework.data.cassandra.core.mapping.event.BeforeConvertCallback;
 import org.springframework.data.mapping.PersistentPropertyPath;
@@ -27,39 +20,39 @@ import org.springframework.util.ClassUtils;
  * Fills the null keys of Cassandra entities. An insert overwrites silently, so each entity class
  * is checked before its first ID, even if it was unknown at startup.
  */
-final class CassandraKeys implements BeforeConvertCallback<Object>, SmartInitializingSingleton {
+final class CassandraKeys implements BeforeConvertCallback<Object>, DeploymentCheck.Mapper {
     private record Column(
-            CassandraPersistentEntity<?> entity,
+            CassandraRows rows,
             PersistentPropertyPath<CassandraPersistentProperty> path,
             Key key) {}
 
-    private static final int SAMPLED_ROWS = 1000;
-    /** Some clusters allow no more partition keys in one query. */
-    private static final int PROBED_IDS = 20;
-
-    private static final Pattern NO_TABLE =
-            Pattern.compile("unconfigured table|table \\S+ does not exist");
-
     private final ObjectProvider<IdClient> ids;
-    private final ObjectProvider<CassandraOperations> templates;
+    private final ObjectProvider<Keyspace.Finder> finders;
+    private final Declarations declarations;
     private final LseqProperties settings;
     private final Map<Class<?>, List<Column>> columns = new ConcurrentHashMap<>();
 
     CassandraKeys(
             ObjectProvider<IdClient> ids,
-            ObjectProvider<CassandraOperations> templates,
+            ObjectProvider<Keyspace.Finder> finders,
+            Declarations declarations,
             LseqProperties settings) {
         this.ids = ids;
-        this.templates = templates;
+        this.finders = finders;
+        this.declarations = declarations;
         this.settings = settings;
     }
 
     @Override
-    public void afterSingletonsInstantiated() {
-        for (CassandraOperations template : templates) {
-            for (var table : template.getConverter().getMappingContext().getTableEntities()) {
-                columns.computeIfAbsent(table.getType(), this::findColumns);
+    public void check(Report report) {
+        Map<Class<?>, List<Column>> found = new HashMap<>();
+        for (Keyspace keyspace : keyspaces()) {
+            for (var table : keyspace.mapping().getTableEntities()) {
+                found.computeIfAbsent(table.getType(), type -> findColumns(type, report));
             }
+        }
+        if (report.hasPassed()) {
+            columns.putAll(found);
         }
     }
 
@@ -67,9 +60,14 @@ final class CassandraKeys implements BeforeConvertCallback<Object>, SmartInitial
     public Object onBeforeConvert(Object entity, CqlIdentifier table) {
         Object result = entity;
         for (Column column : columnsOf(entity)) {
-            var properties = column.entity().getPropertyPathAccessor(result);
+            var properties = column.rows().entity().getPropertyPathAccessor(result);
             if (properties.getProperty(column.path()) == null) {
-                properties.setProperty(column.path(), column.key().next(ids.getObject()));
+                IdClient client = ids.getObject();
+                if (client instanceof FakeIdClient) {
+                    // This moves the fake beyond fixtures, which a test can insert at any time.
+                    columnsOf(entity).forEach(each -> checkRows(each, new Report()));
+                }
+                properties.setProperty(column.path(), column.key().next(client));
                 result = properties.getBean();
             }
         }
@@ -82,72 +80,62 @@ final class CassandraKeys implements BeforeConvertCallback<Object>, SmartInitial
     }
 
     private List<Column> columnsOf(Object entity) {
-        return columns.computeIfAbsent(ClassUtils.getUserClass(entity), this::findColumns);
+        return columns.computeIfAbsent(ClassUtils.getUserClass(entity), type -> {
+            var report = new Report();
+            List<Column> found = findColumns(type, report);
+            report.finish();
+            return found;
+        });
+    }
+
+    private List<Keyspace> keyspaces() {
+        return finders.stream().flatMap(Keyspace.Finder::find).toList();
     }
 
     /** Checks every keyspace that the class may be stored in. */
-    private List<Column> findColumns(Class<?> type) {
+    private List<Column> findColumns(Class<?> type, Report report) {
         List<Column> found = new ArrayList<>();
-        for (CassandraOperations template : templates) {
-            var mapping = template.getConverter().getMappingContext();
+        for (Keyspace keyspace : keyspaces()) {
+            var mapping = keyspace.mapping();
             if (!mapping.hasPersistentEntityFor(type)) {
                 continue;
             }
+            declarations.addMapped(type);
             var entity = mapping.getRequiredPersistentEntity(type);
             String table = entity.getTableName().asInternal();
-            found.clear();
             for (var path : mapping.findPersistentPropertyPaths(type, CassandraKeys::isAnnotated)) {
                 CassandraPersistentProperty property = path.getLeafProperty();
+                declarations.addFilled(property.getOwner().getType(), property.getName());
                 LseqId annotation = property.getRequiredAnnotation(LseqId.class);
-                Key key = Key.of(annotation, table, property.getType());
-                if (settings.needsInMemoryDatabase(ids.getObject())) {
-                    throw key.fakeRefused();
+                try {
+                    Key key = Key.of(annotation, table, property.getType());
+                    found.add(new Column(new CassandraRows(keyspace, entity, property), path, key));
+                } catch (IllegalStateException wrongType) {
+                    report.fail("no-effect", wrongType.getMessage());
                 }
-                if (settings.check()) {
-                    key.check(ids.getObject(), last -> storedIds(template, entity, property, last));
-                }
-                found.add(new Column(entity, path, key));
+            }
+        }
+        for (Column column : found) {
+            if (settings.needsInMemoryDatabase(ids.getObject())) {
+                throw column.key().fakeRefused();
+            }
+            if (settings.check()) {
+                CassandraRows rows = column.rows();
+                var place = List.of(rows.keyspace().mapping(), rows.table(), rows.column());
+                declarations.addKey(type, column.path().toDotPath(), place, column.key(), report);
+                checkRows(column, report);
             }
         }
         return found;
     }
 
-    private static boolean isAnnotated(CassandraPersistentProperty property) {
-        return property.isAnnotationPresent(LseqId.class);
+    private void checkRows(Column column, Report report) {
+        Key key = column.key();
+        new SequenceCheck(ids.getObject(), report)
+                .check(key.table(), key.sequence(), column.rows());
     }
 
-    /**
-     * Cassandra finds a column's largest value only by reading every row. This reads the first rows
-     * in token order, which is unrelated to the order of IDs, and the IDs that come next.
-     */
-    private static long[] storedIds(
-            CassandraOperations template,
-            CassandraPersistentEntity<?> entity,
-            CassandraPersistentProperty property,
-            long last) {
-        String column = property.getRequiredColumnName().asCql(true);
-        String select = "SELECT " + column + " FROM "
-                + (entity.hasKeyspace() ? entity.getRequiredKeyspace().asCql(true) + "." : "")
-                + entity.getTableName().asCql(true);
-        RowMapper<Number> value = (row, index) -> (Number) row.getObject(0);
-        var cql = template.getCqlOperations();
-        List<Number> stored = new ArrayList<>();
-        try {
-            stored.addAll(cql.query(select + " LIMIT " + SAMPLED_ROWS, value));
-        } catch (CassandraInvalidQueryException invalid) {
-            // A table that belongs to another template's keyspace has no rows in this one.
-            if (!NO_TABLE.matcher(invalid.getMessage()).find()) {
-                throw invalid;
-            }
-        }
-        if (stored.size() == SAMPLED_ROWS && property.equals(entity.getIdProperty())) {
-            String next = LongStream.rangeClosed(1, PROBED_IDS)
-                    .map(step -> last + step)
-                    .filter(id -> property.getType() == Long.class || id == (int) id)
-                    .mapToObj(Long::toString)
-                    .collect(Collectors.joining(", ", " WHERE " + column + " IN (", ")"));
-            stored.addAll(cql.query(select + next, value));
-        }
-        return stored.stream().filter(Objects::nonNull).mapToLong(Number::longValue).toArray();
+    private static boolean isAnnotated(CassandraPersistentProperty property) {
+        return property.isAnnotationPresent(LseqId.class);
     }
 }

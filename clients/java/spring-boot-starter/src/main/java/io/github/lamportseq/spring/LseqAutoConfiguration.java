@@ -28,6 +28,17 @@ public final class LseqAutoConfiguration {
     LseqAutoConfiguration() {}
 
     @Bean
+    Declarations lseqDeclarations() {
+        return new Declarations();
+    }
+
+    @Bean
+    DeploymentCheck lseqDeploymentCheck(
+            ApplicationContext context, Declarations declarations, LseqProperties properties) {
+        return new DeploymentCheck(context, declarations, properties);
+    }
+
+    @Bean
     @ConditionalOnMissingBean(IdClient.class)
     @ConditionalOnBooleanProperty("lseq.fake")
     FakeIdClient lseqFakeClient(ApplicationContext context) {

@@ -20,7 +20,9 @@ import org.springframework.boot.context.properties.bind.DefaultValue;
  * @param maxAge How long buffered IDs may be issued.
  * @param maxConnections Limit on the connections to each URL.
  * @param buffering Whether IDs may be kept in memory.
- * @param check Whether to compare each sequence with its table at startup.
+ * @param check Whether to run the deployment check at startup.
+ * @param readOnlyTables Tables that the application never inserts into, as TABLE, SCHEMA.TABLE or
+ *     SCHEMA.*.
  * @param fake Whether to issue IDs without a server. Allowed only in tests.
  * @param disposableDatabase Whether the fake may fill a database that is not in memory.
  */
@@ -35,6 +37,7 @@ record LseqProperties(
         Integer maxConnections,
         Boolean buffering,
         @DefaultValue("true") boolean check,
+        @DefaultValue List<String> readOnlyTables,
         boolean fake,
         boolean disposableDatabase) {
 

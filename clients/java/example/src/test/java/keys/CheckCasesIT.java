@@ -1,0 +1,148 @@
+package keys;
+
+import io.github.lamportseq.IdClient;
+import io.github.lamportseq.annotation.LseqId;
+import io.github.lamportseq.testing.TestStore;
+import jakarta.persistence.Entity;
+import jakarta.persistence.Id;
+import jakarta.persistence.OneToMany;
+import jakarta.persistence.OrderBy;
+import jakarta.persistence.Table;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Set;
+import java.util.stream.Stream;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.Arguments;
+import org.junit.jupiter.params.provider.MethodSource;
+
+/** Runs the cases of {@code clients/check-cases.csv}, which the Django integration shares. */
+class CheckCasesIT extends WithMigration {
+    @Entity(name = "memo")
+    static class Memo {
+        @Id @LseqId("note") Long id;
+    }
+
+    @Entity(name = "note")
+    static class OfEachTenant {
+        @Id @LseqId("public.note") Long id;
+    }
+
+    @Entity(name = "draft")
+    @Table(name = "note")
+    static class Draft {
+        @Id @LseqId("draft") Long id;
+    }
+
+    @Entity(name = "note")
+    static class NotOnTheKey {
+        @Id Long id;
+        @LseqId Long number;
+    }
+
+    @Entity(name = "folder")
+    static class Folder {
+        @Id String name;
+        @OneToMany @OrderBy("id desc") List<Declared> notes;
+    }
+
+    static Stream<Arguments> cases() throws IOException {
+        return Files.readAllLines(Path.of(TestStore.variable("LSEQ_CHECK_CASES"))).stream()
+                .skip(1)
+                .map(line -> Arguments.of((Object[]) line.split(",", -1)));
+    }
+
+    @ParameterizedTest(name = "{0}")
+    @MethodSource("cases")
+    void theCheckFindsExactlyTheRule(String name, String rule) throws IOException {
+        createSource("POSTGRES", "CREATE TABLE note (id serial PRIMARY KEY)");
+        prepare(name);
+        String verb = Set.of("order", "narrow", "unseen").contains(rule) ? "warns " : "fails ";
+        assertFinds(rule.isEmpty() ? "" : verb + rule, entities(name).toArray(Class<?>[]::new));
+    }
+
+    private static List<Class<?>> entities(String name) {
+        return switch (name) {
+            case "second table of a sequence is ahead" -> List.of(Declared.class, Memo.class);
+            case "table of another tenant is ahead" -> List.of(OfEachTenant.class);
+            case "field has two sequences" -> List.of(Declared.class, Draft.class);
+            case "declaration has no effect" -> List.of(NotOnTheKey.class);
+            case "sorted by a buffered key", "sorted by a strict key" ->
+                    List.of(Declared.class, Folder.class);
+            default -> List.of(name.startsWith("undeclared") ? Undeclared.class : Declared.class);
+        };
+    }
+
+    private void prepare(String name) throws IOException {
+        switch (name) {
+            case "undeclared table is not fenced", "sequence does not exist",
+                    "declaration has no effect" -> {}
+            case "declared table is fenced", "undeclared table is fenced",
+                    "sorted by a buffered key" -> migrate("fence");
+            case "declared table is closed", "undeclared table is closed" ->
+                    migrate("fence", "cutover");
+            case "declared table was extended" ->
+                    migrate("fence", "extend --only note --headroom 5000");
+            case "declared table is seeded but not fenced" -> migrate();
+            case "declared table has no counter" -> replaceCounter();
+            case "new table has its own counter" -> store.run("create", "note");
+            case "declared table has a fence of the first release" -> {
+                migrate("fence");
+                source.execute("COMMENT ON SEQUENCE note_id_seq IS NULL");
+            }
+            case "undeclared fenced table is listed as read-only" -> {
+                migrate("fence");
+                application = application.withPropertyValues("lseq.read-only-tables=note");
+            }
+            case "rows are beyond the sequence" -> {
+                migrate("fence");
+                source.execute("INSERT INTO note VALUES (1000000000)");
+            }
+            case "rows are inside a block of the server" -> {
+                replaceCounter();
+                try (IdClient ids = IdClient.builder(url).timeout(Duration.ofMinutes(2)).build()) {
+                    long next = ids.sequence("note").nextId() + 1;
+                    ids.check("note", next);
+                    source.execute("INSERT INTO note VALUES (" + next + ")");
+                }
+            }
+            case "second table of a sequence is ahead" -> {
+                migrate("fence");
+                source.execute("CREATE TABLE memo AS SELECT 1000000000 AS id");
+            }
+            case "table of another tenant is ahead" -> {
+                source.execute(
+                        "CREATE SCHEMA acme CREATE TABLE note (id serial PRIMARY KEY)",
+                        "INSERT INTO acme.note SELECT FROM generate_series(1, 5000)");
+                migrate("fence");
+            }
+            case "field has two sequences" -> {
+                replaceCounter();
+                store.run("create", "draft");
+            }
+            case "sorted by a strict key" -> {
+                seed("--rows stay --strict note");
+                steps("fence");
+            }
+            case "column was widened" -> {
+                migrate("fence");
+                source.execute("ALTER TABLE note ALTER id TYPE bigint");
+            }
+            default -> throw new AssertionError("unknown case: " + name);
+        }
+    }
+
+    private void migrate(String... steps) throws IOException {
+        source.execute("INSERT INTO note DEFAULT VALUES");
+        seed("--rows stay");
+        steps(steps);
+    }
+
+    private void replaceCounter() throws IOException {
+        source.execute("ALTER TABLE note ALTER id DROP DEFAULT");
+        store.run("create", "note");
+    }
+}

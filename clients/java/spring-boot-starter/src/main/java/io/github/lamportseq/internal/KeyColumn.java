@@ -1,0 +1,87 @@
+package io.github.lamportseq.internal;
+
+import java.lang.reflect.Field;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import org.hibernate.boot.model.relational.QualifiedName;
+import org.hibernate.generator.Generator;
+import org.hibernate.id.CompositeNestedGeneratedValueGenerator;
+import org.hibernate.id.CompositeNestedGeneratedValueGenerator.GenerationPlan;
+import org.hibernate.id.enhanced.SequenceStyleGenerator;
+import org.hibernate.id.enhanced.TableGenerator;
+import org.hibernate.metamodel.mapping.BasicValuedModelPart;
+import org.hibernate.metamodel.mapping.CompositeIdentifierMapping;
+import org.hibernate.persister.entity.EntityPersister;
+import org.hibernate.type.CompositeType;
+
+/** An entity's key, or a generated part of its composite key, as Hibernate maps it. */
+public record KeyColumn(
+        EntityPersister entity, String property, BasicValuedModelPart part, Generator generator) {
+    /** Returns the key columns of an entity. */
+    public static List<KeyColumn> of(EntityPersister entity) {
+        List<KeyColumn> columns = new ArrayList<>();
+        Generator generator = entity.getGenerator();
+        if (entity.getIdentifierMapping() instanceof BasicValuedModelPart id) {
+            columns.add(new KeyColumn(entity, entity.getIdentifierPropertyName(), id, generator));
+        } else if (entity.getIdentifierMapping() instanceof CompositeIdentifierMapping id
+                && generator instanceof CompositeNestedGeneratedValueGenerator composite) {
+            String[] properties = ((CompositeType) entity.getIdentifierType()).getPropertyNames();
+            var type = CompositeNestedGeneratedValueGenerator.class;
+            for (Object each : (List<?>) field(type, composite, "generationPlans")) {
+                var plan = (GenerationPlan) each;
+                String property = properties[plan.getPropertyIndex()];
+                if (id.getPartMappingType().findAttributeMapping(property)
+                        instanceof BasicValuedModelPart part) {
+                    columns.add(new KeyColumn(entity, property, part, plan.getGenerator()));
+                }
+            }
+        }
+        return columns;
+    }
+
+    /** Returns the column's name in SQL. */
+    public String name() {
+        return part.getSelectionExpression();
+    }
+
+    /** Returns the table's name in SQL. An abstract entity's table may not exist. */
+    public String table() {
+        return entity.getIdentifierTableDetails().getTableName();
+    }
+
+    /** Returns the table, or the union of tables, with the rows of the whole hierarchy. */
+    public String rows() {
+        return entity.getRootEntityDescriptor().getIdentifierMapping().getSelectable(0)
+                .getContainingTableExpression();
+    }
+
+    /** Returns the property's type, which is boxed if it is primitive. */
+    public Class<?> type() {
+        return part.getJavaType().getJavaTypeClass();
+    }
+
+    /** Returns the name in SQL of the sequence or counter table that Hibernate calls. */
+    public Optional<String> counter() {
+        QualifiedName name = null;
+        if (generator instanceof SequenceStyleGenerator sequence) {
+            name = sequence.getDatabaseStructure().getPhysicalName();
+        } else if (generator instanceof TableGenerator table) {
+            name = (QualifiedName) field(TableGenerator.class, table, "physicalTableName");
+        }
+        return Optional.ofNullable(name)
+                .map(entity.getFactory().getSqlStringGenerationContext()::format);
+    }
+
+    /** Reads a field for which Hibernate 6.6 has no accessor. */
+    private static <T> Object field(Class<T> type, T object, String name) {
+        try {
+            Field field = type.getDeclaredField(name);
+            field.setAccessible(true);
+            return field.get(object);
+        } catch (ReflectiveOperationException changed) {
+            throw new IllegalStateException("this version of Hibernate is not supported; upgrade"
+                    + " lamport-seq-spring-boot-starter", changed);
+        }
+    }
+}

@@ -1,0 +1,79 @@
+package io.github.lamportseq.spring;
+
+import java.util.Optional;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
+import java.util.stream.LongStream;
+import org.springframework.data.cassandra.CassandraInvalidQueryException;
+import org.springframework.data.cassandra.core.mapping.CassandraPersistentEntity;
+import org.springframework.data.cassandra.core.mapping.CassandraPersistentProperty;
+
+/**
+ * The IDs in a Cassandra column. Finding the largest would read every row, so this reads the first
+ * rows in token order, which is unrelated to the order of IDs, and the IDs that come next.
+ */
+record CassandraRows(
+        Keyspace keyspace,
+        CassandraPersistentEntity<?> entity,
+        CassandraPersistentProperty property)
+        implements SequenceCheck.Rows {
+    private static final int SAMPLED_ROWS = 1000;
+    /** Some clusters allow no more partition keys in one query. */
+    private static final int PROBED_IDS = 20;
+
+    private static final Pattern NO_TABLE =
+            Pattern.compile("unconfigured table|table \\S+ does not exist");
+
+    @Override
+    public long[] sample(long lastReserved) {
+        long[] first = firstRows().toArray();
+        if (first.length < SAMPLED_ROWS || !isKey()) {
+            return first;
+        }
+        LongStream next = LongStream.rangeClosed(1, PROBED_IDS).map(step -> lastReserved + step);
+        return LongStream.concat(LongStream.of(first), lookUp(next)).toArray();
+    }
+
+    @Override
+    public boolean contains(long id) {
+        return (isKey() ? lookUp(LongStream.of(id)) : firstRows()).anyMatch(stored -> stored == id);
+    }
+
+    private boolean isKey() {
+        return property.equals(entity.getIdProperty());
+    }
+
+    private LongStream firstRows() {
+        return select("LIMIT " + SAMPLED_ROWS);
+    }
+
+    private LongStream lookUp(LongStream ids) {
+        return select(ids.filter(id -> property.getType() == Long.class || id == (int) id)
+                .mapToObj(Long::toString)
+                .collect(Collectors.joining(", ", "WHERE " + column() + " IN (", ")")));
+    }
+
+    private LongStream select(String clause) {
+        String query = "SELECT " + column() + " FROM " + table() + " " + clause;
+        try {
+            return keyspace.query().apply(query).stream()
+                    .flatMap(Optional::stream)
+                    .mapToLong(Number::longValue);
+        } catch (CassandraInvalidQueryException invalid) {
+            // A table that belongs to another template's keyspace has no rows in this one.
+            if (NO_TABLE.matcher(invalid.getMessage()).find()) {
+                return LongStream.empty();
+            }
+            throw invalid;
+        }
+    }
+
+    String table() {
+        return (entity.hasKeyspace() ? entity.getRequiredKeyspace().asCql(true) + "." : "")
+                + entity.getTableName().asCql(true);
+    }
+
+    String column() {
+        return property.getRequiredColumnName().asCql(true);
+    }
+}

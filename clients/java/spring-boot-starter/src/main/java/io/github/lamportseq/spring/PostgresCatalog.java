@@ -1,0 +1,103 @@
+package io.github.lamportseq.spring;
+
+import io.github.lamportseq.internal.Sql;
+import io.github.lamportseq.internal.SqlName;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
+
+/** PostgreSQL, whose fences are the bounds of sequences, and constraints. */
+final class PostgresCatalog extends Catalog {
+    private static final String RELATIONS =
+            " FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace ";
+    private static final String NAMES = "SELECT nspname, relname" + RELATIONS;
+    private static final String NAMED = " WHERE nspname = ? AND relname = ? ";
+    private static final String SEQUENCES = """
+            SELECT nspname, relname, seqmin, seqmax, seqincrement > 1,
+                strpos(obj_description(c.oid, 'pg_class'), '[lseq: ') > 0,
+                CASE WHEN seqincrement > 0 AND has_sequence_privilege(seqrelid, 'SELECT, USAGE')
+                    AND relpersistence = 'p' THEN pg_sequence_last_value(seqrelid) END
+            """ + RELATIONS + "JOIN pg_sequence ON seqrelid = c.oid ";
+
+    PostgresCatalog(Sql sql) {
+        super(sql);
+    }
+
+    @Override
+    SqlName resolve(String table) throws SQLException {
+        SqlName name = SqlName.parse(table, true);
+        if (name.schema() != null) {
+            return name;
+        }
+        String query = NAMES + "WHERE c.oid = to_regclass(?)";
+        return sql.query(query, PostgresCatalog::name, quote(name)).stream().findAny().orElse(name);
+    }
+
+    /** A data source can select the schema without Hibernate's knowledge, so all schemas count. */
+    @Override
+    List<SqlName> tenants(SqlName table, String column, boolean multiTenant) throws SQLException {
+        return sql.query(NAMES + """
+                JOIN pg_attribute ON attrelid = c.oid
+                WHERE nspname <> ? AND relname = ? AND attname = ? AND relkind IN ('r', 'p')
+                    AND relpersistence <> 't' AND NOT relispartition
+                    AND atttypid = ANY ('{int2, int4, int8, numeric}'::regtype[])
+                ORDER BY nspname
+                """, PostgresCatalog::name, Objects.requireNonNullElse(table.schema(), ""),
+                table.name(), SqlName.parse(column, true).name());
+    }
+
+    @Override
+    boolean isWritable(SqlName table) throws SQLException {
+        return sql.exists(NAMES + NAMED + """
+                AND has_schema_privilege(n.oid, 'USAGE')
+                AND has_any_column_privilege(c.oid, 'INSERT')
+                """, table.schema(), table.name());
+    }
+
+    @Override
+    List<String> restrictions(SqlName table) throws SQLException {
+        String query =
+                "SELECT conname" + RELATIONS + "JOIN pg_constraint ON conrelid = c.oid" + NAMED;
+        return sql.query(query, row -> row.getString(1), table.schema(), table.name());
+    }
+
+    @Override
+    List<Counter> columnCounters(String table, String column) throws SQLException {
+        return sql.query("""
+                WITH a AS (SELECT attrelid, attnum FROM pg_attribute
+                    WHERE attrelid = to_regclass(?) AND attname = ?)
+                """ + SEQUENCES + """
+                WHERE c.oid IN (
+                    SELECT objid FROM a
+                    JOIN pg_depend ON (refobjid, refobjsubid) = (attrelid, attnum)
+                    WHERE refclassid = 'pg_class'::regclass AND deptype = 'i'
+                    UNION
+                    SELECT refobjid FROM a
+                    JOIN pg_attrdef d ON (adrelid, adnum) = (attrelid, attnum)
+                    JOIN pg_depend ON classid = 'pg_attrdef'::regclass AND objid = d.oid)
+                """, PostgresCatalog::sequence, table, SqlName.parse(column, true).name());
+    }
+
+    @Override
+    Optional<Counter> counter(SqlName name) throws SQLException {
+        if (sql.exists(NAMES + NAMED + "AND relkind = 'r'", name.schema(), name.name())) {
+            return Optional.of(tableCounter(name, Fence.NONE));
+        }
+        return sql.query(SEQUENCES + NAMED, PostgresCatalog::sequence, name.schema(), name.name())
+                .stream()
+                .findAny();
+    }
+
+    private static SqlName name(ResultSet row) throws SQLException {
+        return new SqlName(row.getString(1), row.getString(2));
+    }
+
+    private static Counter sequence(ResultSet row) throws SQLException {
+        Fence fence = row.getBoolean(6) ? Fence.BOUNDED : Fence.NONE;
+        Long last = row.getObject(7, Long.class);
+        return new Counter(
+                name(row), row.getLong(3), row.getLong(4), last, row.getBoolean(5), fence);
+    }
+}
