@@ -22,7 +22,7 @@ from textwrap import dedent
 from urllib.parse import urlsplit
 
 from application import Application, Failure, Release
-from migration import Migration, psql
+from migration import Migration
 
 HERE = Path(__file__).resolve().parent
 JAVA = HERE.parents[1] / "clients/java"
@@ -136,17 +136,11 @@ class SpringMigration(Migration):
         """Migrates up to a rollback, and then again up to a cutover."""
         guide = section("migration.md", "### Hibernate")
         discover, prepare, cut_over, roll_back = code(guide)
-        (flyway,) = re.findall(r"With Flyway, add `(.*?)`", guide)
-        without_flyway = self.new_database()
-        psql(without_flyway, "CREATE TABLE note (id bigint PRIMARY KEY); CREATE SEQUENCE note_seq")
-        source = re.sub(r":[^:/]*@", "@", without_flyway)
-        self.lseq(*shlex.split(discover)[1:], "--source", source)
-        (self._directory / "plan.toml").unlink()
         old = self.start("old")
         old.keeps_writing()
 
         def deploy() -> Release:
-            self.follow(f"{discover.strip()} {flyway}", old)
+            self.follow(discover, old)
             self.follow(prepare, old)
             new = self.start("new")
             new.keeps_writing(100)
