@@ -61,13 +61,16 @@ pub(super) fn furthest(planned: &Planned, measured: &[Measured]) -> i64 {
     each.reduce(|a, b| planned.direction().furthest(a, b)).unwrap_or(planned.furthest)
 }
 
+/// The only reason in `accepted` that explains rows which do not interleave.
+const MOVED_ROWS: &str = "rows were moved between shards";
+
 /// Fails if the rows show that the auto-increment counters of an entry do not interleave as the plan
 /// says. Advancing them all would then make them issue the same IDs.
 pub(super) async fn check_sharding(shards: &mut [Shard<'_>], entry: usize) -> Result<(), String> {
     let Shard { plan, survey, source, .. } = &shards[0];
     let planned = &plan.sequences[entry];
     if plan.sharding != Some(Sharding::Interleaved)
-        || planned.accepted.is_some()
+        || planned.accepted.as_ref().is_some_and(|reason| reason.contains(MOVED_ROWS))
         || !source.has_counters()
         || !survey.of(planned).any(Found::is_auto_increment)
     {
@@ -81,7 +84,7 @@ pub(super) async fn check_sharding(shards: &mut [Shard<'_>], entry: usize) -> Re
         Some(evidence) => Err(format!(
             "its counters {evidence}. If each shard has its own range, set `sharding = \"ranges\"` in \
              the plan, and `keeps_range = true` for all but the furthest shard of each entry. If \
-             the rows were moved between shards, set `accepted = \"...\"` in the entry"
+             the rows were moved between shards, set `accepted = {MOVED_ROWS:?}` in the entry"
         )),
         None => Ok(()),
     }

@@ -14,7 +14,7 @@ use super::shard::Shard;
 use crate::plan::Planned;
 use crate::rules::limits::{has_fence, is_closed, pending_statements};
 use crate::source::{Limit, Reading};
-use crate::supply::Fence;
+use crate::supply::{Fence, dotted};
 
 /// Where one database stands in the range of an entry.
 pub(super) struct Position {
@@ -117,12 +117,17 @@ impl Shard<'_> {
 
     /// Fails if one of the entry's tables would reject `id`.
     pub(super) async fn check_accepts(&mut self, planned: &Planned, id: i64) -> Result<(), String> {
-        for column in planned.supply.columns.iter().filter(|_| planned.accepted.is_none()) {
+        for column in &planned.supply.columns {
+            // An entry may have been accepted for any other reason.
+            let waiver = format!("{} gets no new IDs", dotted(&column[..2]));
+            if planned.accepted.as_ref().is_some_and(|reason| reason.contains(&waiver)) {
+                continue;
+            }
             let rejection = self.source.rejection(column, id).await;
             if let Some(rejection) = rejection.map_err(|error| error.in_one_line())? {
                 return Err(format!(
                     "{rejection}: add a partition or change the constraint. If the table never \
-                     gets such an ID, set `accepted = \"...\"` in the plan entry"
+                     gets such an ID, set `accepted = {waiver:?}` in the plan entry"
                 ));
             }
         }

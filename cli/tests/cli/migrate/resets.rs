@@ -48,6 +48,7 @@ fn closed_counter_stays_closed(engine: Engine) {
             }
             assert!((0..3).all(|_| shop.insert(1) == 0), "{engine:?}, {rows}: {reset}");
         }
+        drop(shop.session.run("ALTER SEQUENCE orders_id_seq RESTART WITH 26"));
         shop.env().fails(1, "closed", &EXTEND_ORDERS);
         assert_eq!(shop.accepts("orders", 24), rows == "stay");
         shop.verify_and_roll_back();

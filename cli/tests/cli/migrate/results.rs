@@ -57,6 +57,7 @@ fn constraint_on_a_pooled_key_is_checked(engine: Engine) {
     shop.env().plan_with("80", &["--rows=stay", "--counter=orders=ids", "--pool-size=50"]);
     shop.env().seed_and_fence();
     shop.alloc("orders", 1);
+    shop.env().edit_plan(", furthest", ", accepted = \"another reason\", furthest");
     shop.env().fails(1, "would reject ID 132", &ROLLBACK);
     shop.alloc("orders", 20);
     shop.env().fails(1, "would reject ID 103", &VERIFY);

@@ -45,7 +45,7 @@ impl MySql {
         // An exhausted sequence stops just after its end, whatever its offset.
         let value = if next > end { original } else { next };
         let start = Direction::Ascending.align(original, value, increment.max(1));
-        let sequence = Sequence {
+        let mut sequence = Sequence {
             name,
             next,
             lowest_end: number(1)?.max(start),
@@ -56,6 +56,10 @@ impl MySql {
             increment,
             cycles: number(4)? != 0,
         };
+        // `RESTART WITH` accepts a value beyond the end, which the sequence never issues.
+        if sequence.is_sealed() {
+            sequence.next = next.min(end.saturating_add(1));
+        }
         if sequence.increment < 0 {
             return Err(Error::refused(
                 "descending MariaDB sequences are unsupported: list it in `ignored` and migrate it \
@@ -76,7 +80,7 @@ impl MySql {
         let Sequence { ref name, minimum, start, end, increment, .. } = sequence;
         let ids =
             |first: i64, end: i64| [first - (increment - 1), boundary.min(end + (increment - 1))];
-        if minimum > 1 && end - minimum <= increment {
+        if sequence.is_sealed() {
             return Ok((Vec::new(), ids(minimum, end)));
         }
         // The last value that still leaves room for a `MAXVALUE` within the fence.
@@ -92,6 +96,10 @@ impl MySql {
 }
 
 impl Sequence {
+    fn is_sealed(&self) -> bool {
+        self.minimum > 1 && self.end - self.minimum <= self.increment
+    }
+
     /// Returns the last ID that the sequence may have issued, including the IDs that a pooling ORM
     /// takes from each value.
     pub(super) fn last_covered_id(&self) -> i64 {
