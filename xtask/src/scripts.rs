@@ -27,6 +27,8 @@ pub(crate) enum Check {
     MigrationApps(Arguments),
     /// Migrate a Django application with the manual's commands (LSEQ)
     DjangoGuide(Arguments),
+    /// Migrate a whole Wagtail site with the manual's commands (LSEQ)
+    WagtailGuide(Arguments),
     /// Migrate a Spring Boot application with the manual's commands (LSEQ)
     SpringGuide(Arguments),
     /// Check the Rust API against the last release; requires cargo-semver-checks
@@ -79,6 +81,7 @@ impl Check {
             Self::MigrationApps(given) => (python("xtask/migration-apps/run.py"), given),
             Self::DjangoGuide(given) => (python("xtask/migration-apps/django_guide.py"), given),
             Self::SpringGuide(given) => (python("xtask/migration-apps/spring_guide.py"), given),
+            Self::WagtailGuide(given) => (python("xtask/migration-apps/wagtail_guide.py"), given),
             Self::Semver(given) => (semver(), given),
             Self::Fuzz(given) => (fuzz(), given),
             Self::Packaging => return script("packaging/check"),
