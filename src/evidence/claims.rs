@@ -89,7 +89,11 @@ impl Locations {
         let mut scopes: Vec<_> = instances.related.iter().map(scope).collect();
         scopes.dedup();
         let reads = scopes.iter().map(|scope| location.read(scope, &state.name, deadline));
-        Ok(try_join_all(reads).await?.iter().flatten().any(|it| it.has_reached(row)))
+        // S31: a drop is kept by instance, and later tables find an instance only by its watermark.
+        let counts = |it: &DurableWatermark| {
+            it.has_reached(row) && (!row.retired || it.instance == identity.instance)
+        };
+        Ok(try_join_all(reads).await?.iter().flatten().any(counts))
     }
 
     /// Raises only the independent store to `row`.

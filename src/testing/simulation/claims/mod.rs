@@ -228,8 +228,14 @@ impl Scenario {
 
     /// Replaces the store with empty tables, and later lets the independent store lose a drop.
     async fn lose_drop_in_turn(&self) -> Result<(), Error> {
+        let before_drop = self.independent.memory().backup();
         // This fails if a round has dropped the sequence.
         drop(self.catalog().drop(DROPPED.0).await);
+        // The independent store first forgets the drop, and that the tables were replaced before.
+        self.store.change_instance();
+        self.catalog().reconcile(|_| ()).await?;
+        self.independent.memory().restore(before_drop);
+        self.catalog().reconcile(|_| ()).await?;
         self.store.memory().restore(MemoryStore::new().backup());
         self.store.change_instance();
         self.catalog().reconcile(|_| ()).await?;
