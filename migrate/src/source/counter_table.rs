@@ -56,7 +56,7 @@ impl Database {
 
     pub(super) async fn read_counter_table(
         &mut self,
-        counter: &ColumnPath,
+        column: &ColumnPath,
         keys: &[ColumnPath],
     ) -> Result<Reading, Error> {
         let (mut reading, mut stored) = (Reading::default(), 0);
@@ -66,7 +66,7 @@ impl Database {
             stored += i128::from(own.stored.unwrap_or(0));
             reading = reading.max(own);
         }
-        let values = self.counter_rows(counter).await?.into_iter();
+        let values = self.counter_rows(column).await?.into_iter();
         let counted = values.clone().map(i128::from).sum();
         let rows = values.clone().min().map(|lowest| CounterRows { lowest, counted, stored });
         Ok(Reading { rows, ..reading.max(Reading::new(Some(values.max().unwrap_or(0)), None)) })

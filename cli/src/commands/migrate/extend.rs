@@ -72,10 +72,12 @@ impl Args {
         let extended: Vec<_> = report.done.iter().map(|own| own.sequence.clone()).collect();
         match client.wait(extension_warnings(&plan, &mut source, &extended)) {
             Ok(warnings) => {
-                warnings.iter().for_each(|warning| printer.warning(&warning.to_string()))
+                for warning in warnings {
+                    printer.warning(&warning.to_string());
+                }
             }
             Err(error) => {
-                outcome.error(&format!("cannot look for copied fences: {}", error.in_one_line()))
+                outcome.error(&format!("cannot look for copied fences: {}", error.in_one_line()));
             }
         }
         note_locks(context, &mut source, report.done.iter().map(|own| &own.statements));

@@ -32,7 +32,7 @@ use crate::exit::Exit;
 #[derive(Debug, Subcommand)]
 #[command(disable_help_subcommand = true)]
 pub(crate) enum Command {
-    Discover(discover::Args),
+    Discover(Box<discover::Args>),
     Seed(seed::Args),
     Fence(fence::Args),
     Verify(verify::Args),

@@ -209,7 +209,7 @@ mod tests {
 
     #[test]
     fn names_fit_the_identifier_limit() {
-        let long = name(&"é".repeat(40), i64::MIN);
+        let long = name(PREFIX, &"é".repeat(40), i64::MIN);
         assert!((MAX_NAME_LEN - 1..=MAX_NAME_LEN).contains(&long.len()), "{long}");
         assert_eq!(boundary_in_name(&long), Some(i64::MIN));
     }
