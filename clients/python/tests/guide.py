@@ -11,8 +11,8 @@ PAGE = (TESTS.parents[2] / "docs/guides/python.md").read_text()
 URL = '"http://127.0.0.1:7080"'
 
 
-def blocks(language: str) -> list[str]:
-    return re.findall(rf"^```{language}\n(.*?)^```$", PAGE, re.MULTILINE | re.DOTALL)
+def blocks(language: str, page: str = PAGE) -> list[str]:
+    return re.findall(rf"^```{language}\n(.*?)^```$", page, re.MULTILINE | re.DOTALL)
 
 
 def build_application(directory: Path, *urls: str, timeout: float = PATIENT) -> set[str]:

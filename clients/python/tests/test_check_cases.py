@@ -73,6 +73,39 @@ def arrange(project: Project, case: str) -> None:
             project.seed()
         case "new table has its own counter":
             lseq("create", "shop_order")
+        case "declared table has lost its fence":
+            project.fence()
+            sql("ALTER SEQUENCE shop_order_id_seq NO MAXVALUE")
+        case "tenants have separate entries":
+            sql("CREATE SCHEMA acme CREATE TABLE shop_order (id serial PRIMARY KEY)")
+            project.fence()
+            project.models = "@lseq_id('public.shop_order')" + ORDER
+        case "other entry is fenced":
+            fence_two_entries(project)
+        case "other entry is exhausted":
+            fence_two_entries(project)
+            sql("SELECT setval('shop_refund_id_seq', 100)")
+        case "other entry was renamed":
+            sql("INSERT INTO shop_order DEFAULT VALUES")
+            fence_two_entries(project, "refunds")
+        case "other entry is the only open one":
+            fence_two_entries(project)
+            project.step("cutover", "--only=shop_order", "--measure=10ms", "--execute")
+        case "other entry is closed":
+            fence_two_entries(project)
+            project.step("cutover", "--only=shop_refund", "--measure=10ms", "--execute")
+        case "other entry was closed by an earlier release":
+            fence_two_entries(project)
+            sql("ALTER SEQUENCE shop_refund_id_seq MAXVALUE 2")
+            sql("SELECT setval('shop_refund_id_seq', 2)")
+        case "sequence was created beside the entry":
+            project.fence()
+            project.models = "@lseq_id('sales')" + ORDER
+            lseq("create", "sales", "--start=5000")
+        case "entry was renamed and another sequence has its name":
+            fence_renamed(project, "shop_order", "sales")
+            project.models = "@lseq_id('sales')" + ORDER
+            lseq("create", "shop_order", "--start=101")
         case "declaration has no effect":
             project.settings["INSTALLED_APPS"] = ["shop"]
         case "sorted by a buffered key":
@@ -88,3 +121,16 @@ def arrange(project: Project, case: str) -> None:
             sql("ALTER TABLE shop_order ALTER id TYPE bigint")
         case _:
             pytest.fail(f"the case {case!r} has no test")
+
+
+def fence_two_entries(project: Project, other: str = "shop_refund") -> None:
+    """Adds a table that has its own entry, but names the sequence of the first table."""
+    project.sql("CREATE TABLE shop_refund (id serial PRIMARY KEY)")
+    project.models += "@lseq_id('shop_order')\nclass Refund(models.Model): pass"
+    fence_renamed(project, "shop_refund", other)
+
+
+def fence_renamed(project: Project, entry: str, name: str) -> None:
+    project.discover()
+    project.plan.write_text(project.plan.read_text().replace(f"{entry} =", f"{name} ="))
+    project.fence()

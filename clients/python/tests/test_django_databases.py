@@ -8,7 +8,7 @@ import psycopg
 import pymysql
 import pytest
 
-from guide import blocks
+from guide import TESTS, blocks
 from project import DATABASES, ORDER, TAG, Project
 
 RAW_INSERT = "INSERT INTO shop_order (n) VALUES (1)"
@@ -155,6 +155,17 @@ def test_a_tenants_counter_inside_a_block_is_reported(project: Project) -> None:
     assert "it issued 102, but the table's counter reaches 105" in project.report
 
 
+@on("mysql", "sqlite")
+def test_a_counter_of_another_entry_must_be_closed(project: Project) -> None:
+    project.models += "class Refund(models.Model): pass"
+    project.migrate()
+    project.fence()
+    project.models = project.models.replace("class", "@lseq_id('shop_order')\nclass")
+    assert project.check() == ["E007"]
+    project.cut_over()
+    assert project.check() == []
+
+
 def test_a_table_fence_rejects_a_declaration(project: Project) -> None:
     project.migrate()
     project.discover(rows="move")
@@ -164,12 +175,14 @@ def test_a_table_fence_rejects_a_declaration(project: Project) -> None:
 
 
 def test_tenants_can_share_a_counter(project: Project) -> None:
+    page = (TESTS.parents[2] / "docs/reference/migration-reference.md").read_text()
+    share = blocks("sql", page.partition("# Tenant schemas")[2])[0]
     project.migrate()
     project.sql(
         "CREATE SCHEMA acme",
         "CREATE TABLE acme.shop_order (LIKE shop_order INCLUDING ALL)",
         "INSERT INTO acme.shop_order (n) SELECT generate_series(1, 500)",
-        *blocks("sql"),
+        share.replace("orders", "shop_order"),
     )
     project.discover()
     project.plan.write_text(project.plan.read_text().replace("shop_order_id_seq =", "shop_order ="))

@@ -43,11 +43,16 @@ class Table:
     schema: str | None = None
     is_default: bool = True
     column_type: str = ""
-    # The counter's bounds and direction, and the last ID that it has issued, if that is known.
+    # The counter's bounds and increment, and the last ID that it has issued, if that is known.
     low: int = 1
     high: int = BIGINT
-    ascends: bool = True
+    increment: int = 1
     position: int | None = None
+    # Whether a fence says that it is closed. `extend` can reopen a counter that is only exhausted.
+    is_marked_closed: bool = False
+    # A PostgreSQL sequence's schema and name, and whether it is known to have IDs before its fence.
+    counter_name: tuple[str, str] | None = None
+    has_headroom: bool = False
     # Only in PostgreSQL does a table fence look different from a counter fence.
     has_table_fence: bool = False
     # Whether the counter is a sequence that the column's default calls.
@@ -61,8 +66,15 @@ class Table:
     @property
     def is_bounded(self) -> bool:
         """Whether the counter ends before its type does. MariaDB's sequences end one earlier."""
-        end = self.high if self.ascends else -1 - self.low
+        end = self.high if self.increment > 0 else -1 - self.low
         return end not in (SMALLINT, INT, BIGINT - 1, BIGINT)
+
+    @property
+    def boundary(self) -> int | None:
+        """The last ID that a bounded counter's values cover, unless it is marked as closed."""
+        if self.is_marked_closed or not self.is_bounded:
+            return None
+        return (self.high - 1 if self.increment > 0 else self.low + 1) + self.increment
 
     def __str__(self) -> str:
         return self.name if self.is_default else f"{self.schema}.{self.name}"
@@ -129,10 +141,12 @@ ORDER BY n.nspname
 """
 
 _POSTGRES_COUNTER = """
-SELECT seqmin, seqmax, seqincrement, coalesce(obj_description(seqrelid, 'pg_class'), ''),
-    CASE WHEN has_sequence_privilege(seqrelid, 'SELECT, USAGE')
-        THEN pg_sequence_last_value(seqrelid) END
-FROM pg_sequence WHERE seqrelid IN (
+SELECT nspname, relname, seqmin, seqmax, seqincrement,
+    coalesce(obj_description(seqrelid, 'pg_class'), ''),
+    readable, CASE WHEN readable THEN pg_sequence_last_value(seqrelid) END
+FROM pg_sequence JOIN pg_class c ON c.oid = seqrelid JOIN pg_namespace n ON n.oid = relnamespace,
+    has_sequence_privilege(seqrelid, 'SELECT, USAGE') readable
+WHERE seqrelid IN (
     SELECT objid FROM pg_depend
     WHERE classid = 'pg_class'::regclass AND refclassid = classid AND deptype = 'i'
         AND refobjid = %(table)s::oid AND refobjsubid = %(column)s
@@ -151,23 +165,23 @@ def _postgres(connection: BaseDatabaseWrapper, mapped: Table, column: str) -> It
         table = Table(name, quoted, counter, schema, is_default, kind, has_default=has_default)
         table = replace(table, has_table_fence=any(map(_FENCE.match, checks)))
         for sequence in query(connection, _POSTGRES_COUNTER, {"table": oid, "column": number}):
-            table = _with_sequence(table, *sequence)
+            table = _with_sequence(table, sequence)
         yield table
 
 
-def _with_sequence(
-    table: Table, low: int, high: int, increment: int, comment: str, position: int | None
-) -> Table:
+def _with_sequence(table: Table, row: tuple[Any, ...]) -> Table:
+    schema, name, low, high, increment, comment, is_readable, position = row
     is_exhausted = position is not None and not low <= position + increment <= high
-    table = replace(table, low=low, high=high, ascends=increment > 0, position=position)
+    table = replace(table, low=low, high=high, increment=increment, position=position)
+    table = replace(table, counter_name=(schema, name), is_marked_closed="[lseq: closed" in comment)
     # The comment outlasts an `ALTER SEQUENCE` that removes the bound.
     if not (table.has_table_fence or ("[lseq: " in comment and table.is_bounded)):
         counter = Counter.OPEN
-    elif is_exhausted or "[lseq: closed" in comment:
+    elif is_exhausted or table.is_marked_closed:
         counter = Counter.CLOSED
     else:
         counter = Counter.FENCED
-    return replace(table, counter=counter)
+    return replace(table, counter=counter, has_headroom=is_readable and counter is Counter.FENCED)
 
 
 def _mysql(connection: BaseDatabaseWrapper, table: Table, column: str) -> Iterator[Table]:
@@ -240,7 +254,8 @@ def _with_triggers(table: Table, column: str, triggers: list[tuple[str, str]]) -
         return None
     is_closed = any(fence[1] == "closed" or "_[closed]_" in fence.string for fence in fences)
     counter = Counter.CLOSED if is_closed else Counter.FENCED
-    return replace(table, counter=counter, high=min(int(fence[2]) for fence in fences))
+    high = min(int(fence[2]) for fence in fences)
+    return replace(table, counter=counter, high=high, is_marked_closed=is_closed)
 
 
 def _other(connection: BaseDatabaseWrapper, table: Table, column: str) -> Iterator[Table]:

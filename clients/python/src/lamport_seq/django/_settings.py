@@ -12,7 +12,8 @@ from django.dispatch import receiver
 from .._client import Client
 
 APP = "lamport_seq.django"
-MANUAL = "https://github.com/lamport-seq/lamport-seq/blob/main/docs/guides"
+DOCS = "https://github.com/lamport-seq/lamport-seq/blob/main/docs"
+MANUAL = f"{DOCS}/guides"
 
 _CLIENT_KEYS = ("URLS", "PASSWORD", "CA_FILE", "TIMEOUT", "MAX_AGE")
 _LIST_KEYS = ("APPS", "EXCLUDED_TABLES", "READ_ONLY_TABLES")

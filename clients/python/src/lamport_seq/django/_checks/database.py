@@ -6,11 +6,13 @@ from functools import cached_property
 from django.core import checks
 from django.db import connections
 
+from ..._protocol import State
 from .._catalog import VENDORS, AnyField, Counter, Table, tables
 from .._declarations import concrete_models
 from .._local import MARKER, is_marked
 from .._renames import as_migrated
 from .._settings import names
+from .entries import check_entries
 
 
 class Database:
@@ -19,6 +21,8 @@ class Database:
     def __init__(self, alias: str) -> None:
         self.alias = alias
         self.connection = connections[alias]
+        # The tables of each sequence that have passed their own checks.
+        self.passed: dict[str, dict[Table, State]] = {}
         self._found: dict[AnyField, list[Table]] = {}
 
     def stored(self, field: AnyField) -> AnyField:
@@ -39,6 +43,8 @@ class Database:
 
     def check(self) -> Iterator[checks.CheckMessage]:
         """Checks the database itself, after its tables."""
+        for sequence, passed in self.passed.items():
+            yield from check_entries(sequence, passed)
         if self.connection.vendor in VENDORS and is_marked(self.alias):
             yield checks.Error(
                 f"the database {self.alias!r} is marked as a development database",

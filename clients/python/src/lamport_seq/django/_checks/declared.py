@@ -54,6 +54,8 @@ def check_declared(column: Column, database: Database) -> Iterator[checks.CheckM
             if error := _check_table(stored, table, state, database):
                 error.obj = model
                 yield error
+            elif column.per is None and not is_read_only(table):
+                database.passed.setdefault(name, {})[table] = state
         if column.per is None:
             yield from _warnings(column, state, database)
 
@@ -79,7 +81,8 @@ def _check_table(
             f"the sequence {name!r} is behind {table}: {evidence}",
             hint=f"Do not deploy. {tenants}If the store has lost data, follow "
             f"{MANUAL}/recovery.md. Otherwise move the sequence beyond every value ever issued, "
-            f"including those of deleted rows: {MANUAL}/{page}.md",
+            "including those of deleted rows, and restart the servers and the application to "
+            f"discard their blocks: {MANUAL}/{page}.md",
             id="lseq.E003",
         )
     if column.per or is_read_only(table):

@@ -65,9 +65,15 @@ class CheckCasesIT extends WithMigration {
     }
 
     private static List<Class<?>> entities(String name) {
+        if (name.startsWith("other entry")) {
+            return List.of(Declared.class, Memo.class);
+        }
         return switch (name) {
             case "second table of a sequence is ahead" -> List.of(Declared.class, Memo.class);
-            case "table of another tenant is ahead" -> List.of(OfEachTenant.class);
+            case "table of another tenant is ahead", "tenants have separate entries" ->
+                    List.of(OfEachTenant.class);
+            case "sequence was created beside the entry",
+                    "entry was renamed and another sequence has its name" -> List.of(Draft.class);
             case "field has two sequences" -> List.of(Declared.class, Draft.class);
             case "declaration has no effect" -> List.of(NotOnTheKey.class);
             case "sorted by a buffered key", "sorted by a strict key" ->
@@ -119,6 +125,44 @@ class CheckCasesIT extends WithMigration {
                         "INSERT INTO acme.note SELECT FROM generate_series(1, 5000)");
                 migrate("fence");
             }
+            case "declared table has lost its fence" -> {
+                migrate("fence");
+                source.execute("ALTER SEQUENCE note_id_seq NO MAXVALUE");
+            }
+            case "tenants have separate entries" -> {
+                source.execute("CREATE SCHEMA acme CREATE TABLE note (id serial PRIMARY KEY)");
+                migrate("fence");
+            }
+            case "other entry is fenced" -> fenceTwoEntries("memo");
+            case "other entry is exhausted" -> {
+                fenceTwoEntries("memo");
+                source.execute("SELECT setval('memo_id_seq', 1000)");
+            }
+            case "other entry was renamed" -> {
+                source.execute("INSERT INTO note DEFAULT VALUES");
+                fenceTwoEntries("memos");
+            }
+            case "other entry is the only open one" -> {
+                fenceTwoEntries("memo");
+                steps("cutover --only note");
+            }
+            case "other entry is closed" -> {
+                fenceTwoEntries("memo");
+                steps("cutover --only memo");
+            }
+            case "other entry was closed by an earlier release" -> {
+                fenceTwoEntries("memo");
+                source.execute(
+                        "ALTER SEQUENCE memo_id_seq MAXVALUE 2", "SELECT setval('memo_id_seq', 2)");
+            }
+            case "sequence was created beside the entry" -> {
+                migrate("fence");
+                store.run("create", "draft", "--start=5000");
+            }
+            case "entry was renamed and another sequence has its name" -> {
+                fenceRenamed("note", "draft");
+                store.run("create", "note", "--start=1001");
+            }
             case "field has two sequences" -> {
                 replaceCounter();
                 store.run("create", "draft");
@@ -139,6 +183,16 @@ class CheckCasesIT extends WithMigration {
         source.execute("INSERT INTO note DEFAULT VALUES");
         seed("--rows stay");
         steps(steps);
+    }
+
+    private void fenceTwoEntries(String other) throws IOException {
+        source.execute("CREATE TABLE memo (id serial PRIMARY KEY)");
+        fenceRenamed("memo", other);
+    }
+
+    private void fenceRenamed(String entry, String name) throws IOException {
+        seed("--rows stay", plan -> plan.replace(entry + " =", name + " ="));
+        steps("fence");
     }
 
     private void replaceCounter() throws IOException {

@@ -88,6 +88,33 @@ class FencesIT extends WithMigration {
         }
     }
 
+    @ParameterizedTest
+    @CsvSource({"POSTGRES, note_seq", "MARIADB, note_SEQ", "MYSQL, note_SEQ --pool-size 50"})
+    void aCounterOfAnotherEntryMustBeClosed(String kind, String counter) throws IOException {
+        createSchema(kind, Pooled.class);
+        seed("--rows stay --counter note=" + counter);
+        steps("fence");
+        store.run("create", "draft", "--start=1000000");
+        assertFinds("fails open-counter", CheckCasesIT.Draft.class);
+        steps("cutover");
+        assertFinds("", CheckCasesIT.Draft.class);
+    }
+
+    @Test
+    void aTenantWithQuotesInItsNameIsChecked() throws IOException {
+        createSource("POSTGRES", "CREATE TABLE note (id bigint)",
+                "CREATE SCHEMA \"a\"\"b[1]\" " + IDENTITY);
+        store.run("create", "note");
+        assertFinds("fails open-counter", Declared.class);
+    }
+
+    @Test
+    void theEndOfASmallintIsNotAFence() throws IOException {
+        createSource("POSTGRES", "CREATE TABLE note (id smallserial PRIMARY KEY)");
+        store.run("create", "note", "--start=1000000");
+        assertFinds("", Undeclared.class);
+    }
+
     @Test
     void aFencedCounterTableIsFound() throws IOException {
         createSchema("POSTGRES", FromTable.class);

@@ -8,10 +8,12 @@ import jakarta.persistence.GeneratedValue;
 import jakarta.persistence.GenerationType;
 import jakarta.persistence.Id;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.UnaryOperator;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -70,7 +72,13 @@ abstract class WithMigration {
 
     /** Plans and seeds a migration, with these options of {@code discover}. */
     void seed(String options) throws IOException {
+        seed(options, UnaryOperator.identity());
+    }
+
+    void seed(String options, UnaryOperator<String> edit) throws IOException {
         migrate("discover --headroom 1000 " + options + " -o");
+        Path plan = directory.resolve("plan.toml");
+        Files.writeString(plan, edit.apply(Files.readString(plan)));
         migrate("seed --execute");
     }
 

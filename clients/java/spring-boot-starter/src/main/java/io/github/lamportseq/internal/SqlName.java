@@ -9,14 +9,21 @@ import java.util.stream.Stream;
 
 /** A name as the catalog spells it. The schema is null if the name was not qualified. */
 public record SqlName(String schema, String name) {
-    private static final Pattern PART = Pattern.compile("[\"`\\[]([^\"`\\[]+)[\"`\\]]|[^.]+");
+    private static final Pattern PART =
+            Pattern.compile("(\"[^\"]*\")+|(`[^`]*`)+|(\\[[^]]*])+|(?<plain>[^.]+)");
 
     /** Parses a name in SQL. If {@code folded}, the parts without quotes become lowercase. */
     public static SqlName parse(String sql, boolean folded) {
         var parsed = new SqlName(null, null);
         for (Matcher part = PART.matcher(sql); part.find(); ) {
-            String plain = folded ? part.group().toLowerCase(Locale.ROOT) : part.group();
-            parsed = new SqlName(parsed.name, Objects.requireNonNullElse(part.group(1), plain));
+            String name = part.group();
+            if (part.group("plain") == null) {
+                String quote = name.substring(name.length() - 1);
+                name = name.substring(1, name.length() - 1).replace(quote + quote, quote);
+            } else if (folded) {
+                name = name.toLowerCase(Locale.ROOT);
+            }
+            parsed = new SqlName(parsed.name, name);
         }
         return parsed;
     }

@@ -1,5 +1,6 @@
 package io.github.lamportseq.spring;
 
+import io.github.lamportseq.Definition;
 import io.github.lamportseq.internal.Sql;
 import io.github.lamportseq.internal.SqlName;
 import java.sql.Connection;
@@ -30,8 +31,21 @@ abstract class Catalog {
      *
      * @param last the last value of an ascending counter, or null if it is unknown
      * @param pooled whether it looks like a counter from which Hibernate takes pools of IDs
+     * @param boundary the last ID that its values cover, or null if it is unbounded or marked as
+     *     closed
+     * @param hasHeadroom whether it is known to have IDs left before a fence
      */
-    record Counter(SqlName name, long min, long max, Long last, boolean pooled, Fence fence) {
+    record Counter(SqlName name, long min, long max, Long last, boolean pooled, Fence fence,
+            Long boundary, boolean hasHeadroom) {
+        /** Returns whether the counter is fenced, or ends before its type does. */
+        boolean isBounded() {
+            return fence == Fence.BOUNDED || boundary != null;
+        }
+
+        boolean isFencedFor(Definition target) {
+            return boundary != null && boundary == target.start() - target.increment();
+        }
+
         boolean willReach(long id) {
             return last != null && last < id && id <= max;
         }
@@ -53,6 +67,15 @@ abstract class Catalog {
             case "SQLite" -> new SqliteCatalog(sql);
             default -> new JdbcCatalog(sql);
         };
+    }
+
+    /** Returns the last ID that a sequence's values cover, or null if it ends with its type. */
+    static Long boundary(long min, long max, long increment) {
+        long end = increment < 0 ? -1 - min : max;
+        if (end == Short.MAX_VALUE || end == Integer.MAX_VALUE || end >= Long.MAX_VALUE - 1) {
+            return null;
+        }
+        return increment < 0 ? min + increment + 1 : max + increment - 1;
     }
 
     /** Converts a name in SQL to the catalog's spelling, with the schema that it refers to. */
@@ -109,18 +132,21 @@ abstract class Catalog {
     final Counter tableCounter(SqlName table, Fence otherwise) throws SQLException {
         long max = Long.MAX_VALUE;
         Fence fence = otherwise;
+        boolean isClosed = false;
         for (String restriction : restrictions(table)) {
+            isClosed |= restriction.matches("lseq_(sealed|fence_-?\\d+_\\[closed])_.*");
             Matcher name = FENCE.matcher(restriction);
             if (name.lookingAt() && fence != Fence.CLOSED) {
                 max = Math.min(max, Long.parseLong(name.group(2)));
                 fence = name.group(1).equals("closed") ? Fence.CLOSED : Fence.BOUNDED;
             }
         }
+        Long boundary = fence == Fence.BOUNDED && !isClosed ? max : null;
         // Hibernate's own counter tables have this column.
         var metadata = sql.connection().getMetaData();
         String catalog = metadata.supportsSchemasInDataManipulation() ? null : table.schema();
         try (var columns = metadata.getColumns(catalog, table.schema(), table.name(), "next_val")) {
-            return new Counter(table, 1, max, null, columns.next(), fence);
+            return new Counter(table, 1, max, null, columns.next(), fence, boundary, false);
         }
     }
 }

@@ -15,19 +15,17 @@ import java.util.stream.Stream;
 /** Compares the mapping of a key with the counters and fences of one SQL table. */
 record CounterCheck(IdClient ids, Catalog catalog, Report report, KeyColumn column, String table) {
     /** Checks that no counter can issue the IDs of the table's sequence. */
-    void declared(String sequence, State state) throws SQLException {
+    void declared(String sequence, State state, EntryCheck entries) throws SQLException {
         SqlName name = catalog.resolve(table);
         for (Counter counter : ownCounters(name, sequence)) {
             if (!mayCollide(counter, sequence, state)) {
-                continue;
-            }
-            if (counter.fence() == Fence.UNSEEN) {
+                entries.add(catalog, name, counter);
+            } else if (counter.fence() == Fence.UNSEEN) {
                 unseen();
             } else if (counter.fence() == Fence.BOUNDED) {
                 report.fail("behind", "`" + sequence + "` is behind the counter of table `" + name
-                        + "`; name the table's own sequence in @LseqId,"
-                        + " or for a table in several schemas see "
-                        + Report.GUIDES + "java.md#tenants");
+                        + "`; if the table's plan entry has another sequence, follow "
+                        + EntryCheck.PAGE + "; otherwise follow " + Report.GUIDES + "recovery.md");
             } else {
                 report.fail("open-counter", "table `" + name + "` takes IDs from `" + sequence
                         + "`, but the counter of `" + counter.name() + "` can issue the same ones;"
@@ -98,7 +96,7 @@ record CounterCheck(IdClient ids, Catalog catalog, Report report, KeyColumn colu
 
     /** Recognizes the unmarked fences of MariaDB and of the first release by their targets. */
     private boolean endsAtBoundary(Counter counter, SqlName name) {
-        if (!isBounded(counter)) {
+        if (!counter.isBounded()) {
             return false;
         }
         return Stream.of(name.name(), counter.name().name()).anyMatch(sequence -> {
@@ -110,19 +108,13 @@ record CounterCheck(IdClient ids, Catalog catalog, Report report, KeyColumn colu
         });
     }
 
-    /** Returns whether the counter is fenced, or ends before its type does. */
-    private static boolean isBounded(Counter counter) {
-        return counter.fence() == Fence.BOUNDED
-                || counter.max() < Long.MAX_VALUE - 1 && counter.max() != Integer.MAX_VALUE;
-    }
-
     private boolean mayCollide(Counter counter, String sequence, State state) {
         long end = state.ascends() ? counter.max() : counter.min();
         if (state.taken().stream().anyMatch(counter::willReach)) {
             return true;
         } else if (counter.fence() == Fence.CLOSED || state.hasPassed(end)) {
             return false;
-        } else if (!isBounded(counter)) {
+        } else if (!counter.isBounded()) {
             return true;
         }
         try {

@@ -15,7 +15,9 @@ import java.sql.Connection;
 import java.sql.SQLException;
 import java.util.ArrayList;
 import java.util.Collections;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.regex.Pattern;
 import org.hibernate.Session;
@@ -47,6 +49,7 @@ final class JpaCheck {
     private final SessionFactoryImplementor factory;
     private final Report report;
     private final List<KeyColumn> columns = new ArrayList<>();
+    private final Map<String, EntryCheck> entries = new LinkedHashMap<>();
     /** Whether a declared table waits for cutover to accept target IDs. */
     private boolean rowsStay;
 
@@ -87,6 +90,7 @@ final class JpaCheck {
             });
         }
         if (settings.check() && client instanceof IdClient ids && !(ids instanceof FakeIdClient)) {
+            entries.values().forEach(EntryCheck::run);
             checkUndeclared(ids);
         }
     }
@@ -159,7 +163,9 @@ final class JpaCheck {
         }
         // A database in memory cannot be fenced, and keeps no rows.
         if (!isInMemory(catalog.sql.connection()) && isWritten(catalog, name)) {
-            new CounterCheck(ids, catalog, report, column, table).declared(sequence, state.get());
+            entries.putIfAbsent(sequence, new EntryCheck(ids, report, sequence, definition));
+            new CounterCheck(ids, catalog, report, column, table)
+                    .declared(sequence, state.get(), entries.get(sequence));
             rowsStay |= catalog.rejectsTargetIds(name);
         }
     }

@@ -78,10 +78,11 @@ final class MySqlCatalog extends Catalog {
         if (!type.contains("SEQUENCE")) {
             return type.isEmpty() ? Optional.empty() : Optional.of(tableCounter(name));
         }
-        String query = "SELECT minimum_value, maximum_value, increment > 1 FROM " + quote(name);
+        String query = "SELECT minimum_value, maximum_value, IF(increment, increment, 1) FROM ";
         Sql.Row<Counter> sequence = row -> new Counter(
-                name, row.getLong(1), row.getLong(2), null, row.getBoolean(3), Fence.NONE);
-        return sql.query(query, sequence).stream().findAny();
+                name, row.getLong(1), row.getLong(2), null, row.getLong(3) > 1, Fence.NONE,
+                boundary(row.getLong(1), row.getLong(2), row.getLong(3)), false);
+        return sql.query(query + quote(name), sequence).stream().findAny();
     }
 
     /** Without the TRIGGER privilege, the catalog omits a table's triggers silently. */

@@ -15,11 +15,14 @@ final class PostgresCatalog extends Catalog {
     private static final String NAMES = "SELECT nspname, relname" + RELATIONS;
     private static final String NAMED = " WHERE nspname = ? AND relname = ? ";
     private static final String SEQUENCES = """
-            SELECT nspname, relname, seqmin, seqmax, seqincrement > 1,
-                strpos(obj_description(c.oid, 'pg_class'), '[lseq: ') > 0,
-                CASE WHEN seqincrement > 0 AND has_sequence_privilege(seqrelid, 'SELECT, USAGE')
-                    AND relpersistence = 'p' THEN pg_sequence_last_value(seqrelid) END
-            """ + RELATIONS + "JOIN pg_sequence ON seqrelid = c.oid ";
+            SELECT nspname, relname, seqmin, seqmax, seqincrement,
+                coalesce(obj_description(c.oid, 'pg_class'), ''),
+                readable, CASE WHEN readable THEN pg_sequence_last_value(seqrelid) END
+            """ + RELATIONS + """
+            JOIN pg_sequence ON seqrelid = c.oid, LATERAL (SELECT seqincrement > 0
+                AND has_sequence_privilege(seqrelid, 'SELECT, USAGE')
+                AND relpersistence = 'p' AS readable) r
+            """;
 
     PostgresCatalog(Sql sql) {
         super(sql);
@@ -95,9 +98,18 @@ final class PostgresCatalog extends Catalog {
     }
 
     private static Counter sequence(ResultSet row) throws SQLException {
-        Fence fence = row.getBoolean(6) ? Fence.BOUNDED : Fence.NONE;
-        Long last = row.getObject(7, Long.class);
-        return new Counter(
-                name(row), row.getLong(3), row.getLong(4), last, row.getBoolean(5), fence);
+        long min = row.getLong(3);
+        long max = row.getLong(4);
+        long increment = row.getLong(5);
+        String comment = row.getString(6);
+        Long last = row.getObject(8, Long.class);
+        Long boundary = boundary(min, max, increment);
+        // The comment outlasts an ALTER SEQUENCE that removes the bound.
+        boolean isFenced = boundary != null && comment.contains("[lseq: ");
+        boolean isClosed = comment.contains("[lseq: closed");
+        boolean hasValues = row.getBoolean(7) && (last == null || last <= max - increment);
+        return new Counter(name(row), min, max, last, increment > 1,
+                isFenced ? Fence.BOUNDED : Fence.NONE, isClosed ? null : boundary,
+                isFenced && !isClosed && hasValues);
     }
 }

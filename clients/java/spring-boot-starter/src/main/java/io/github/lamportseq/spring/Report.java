@@ -9,8 +9,8 @@ import org.apache.commons.logging.LogFactory;
 
 /** Collects what the deployment check finds, under the rules of its page in the manual. */
 final class Report {
-    static final String GUIDES =
-            "https://github.com/lamport-seq/lamport-seq/blob/main/docs/guides/";
+    static final String DOCS = "https://github.com/lamport-seq/lamport-seq/blob/main/docs/";
+    static final String GUIDES = DOCS + "guides/";
 
     private static final Log LOG = LogFactory.getLog(DeploymentCheck.class);
 
