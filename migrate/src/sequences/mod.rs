@@ -11,7 +11,7 @@ use lamport_seq::{Catalog, Error, StoreHandle};
 use self::concurrent::{is_unavailable, run_concurrently};
 pub(crate) use self::ownership::check_ownership;
 pub use self::place::Placed;
-pub(crate) use self::place::{Placement, PriorState, WriteMode, suits};
+pub(crate) use self::place::{Placement, PriorState, WriteMode, check_definition, suits};
 pub(crate) use self::stored::{StoredSequence, is_unused};
 pub use self::target::{Target, Targeted, verify_targets};
 use crate::plan::Planned;

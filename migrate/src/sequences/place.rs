@@ -133,7 +133,8 @@ pub(crate) fn is_missing(error: &Error) -> bool {
     error.stop().is_some_and(|stop| stop.cause == StopCause::Missing)
 }
 
-fn check_definition(
+/// Fails if a stored sequence cannot serve a plan entry.
+pub(crate) fn check_definition(
     found: &SequenceInfo,
     planned: &Planned,
     before: PriorState,

@@ -11,7 +11,8 @@ use super::{Measured, Report};
 use crate::error::{Error, Problem, with_hint};
 use crate::plan::{Plan, Planned};
 use crate::sequences::{
-    Lookup, Placed, PriorState, STORE_UNAVAILABLE, Sequences, WriteMode, check_ownership, stored,
+    Lookup, Placed, PriorState, STORE_UNAVAILABLE, Sequences, WriteMode, check_definition,
+    check_ownership, stored,
 };
 use crate::source::Source;
 
@@ -148,6 +149,12 @@ async fn ready<'b>(
                 _ if plan.seed_record(planned).is_some() => PriorState::Seeded,
                 _ => PriorState::Active,
             };
+            // Once the entry is recorded as pending, it cannot be renamed.
+            if let Some(dropped) = stored(lookup).filter(|stored| stored.info.retired) {
+                check_definition(&dropped.info, planned, prior).map_err(|error| format!(
+                        "{error}. A dropped sequence keeps its definition, so give this entry a new \
+                         name, and use that name in the application"))?;
+            }
             Ok::<_, String>(Ready {
                 planned: planned.clone(),
                 furthest,
