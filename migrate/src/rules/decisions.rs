@@ -5,7 +5,7 @@ use std::num::NonZeroU32;
 
 use lamport_seq::__private::Suggestion;
 
-use super::{counter_tables, history, some_of};
+use super::{counter_tables, history, some_of, tenants};
 use crate::error::{Error, Problem};
 use crate::plan::{Plan, Rows, Sharding};
 use crate::source::{Feed, Found, Survey};
@@ -29,7 +29,8 @@ pub struct Decisions {
     /// Keys, each with the counter that supplies its IDs. `{table}` and `{column}` in the counter's
     /// name stand for those of the key.
     pub counters: Vec<(String, String)>,
-    /// Keys whose IDs come from no counter in the database.
+    /// Keys whose IDs come from no counter in the database, or that do not share the sequence of
+    /// the same table in another schema.
     pub independent: Vec<String>,
     /// Keys whose IDs come from a clock, each with the last ID that the source may issue.
     pub clocks: Vec<(String, i64)>,
@@ -111,7 +112,15 @@ impl Decisions {
             return Err(invalid(message.to_owned()));
         }
         for (key, answer) in named {
-            apply_to_named(key, answer, plan, survey)?;
+            let is_tenant = |found: &Found| {
+                selects(key, &found.supply)
+                    && !(found.lacks_counter() && self.counters.is_empty())
+                    && tenants::shared_entry(plan, &found.supply).is_some()
+            };
+            // This answer leaves a tenant's table with the counter that it has.
+            if answer != Answer::Independent || !survey.found.iter().any(is_tenant) {
+                apply_to_named(key, answer, plan, survey)?;
+            }
         }
         history::ignore(plan, survey);
         // A key keeps the first answer that applies to it, so the counters go first.
@@ -121,6 +130,11 @@ impl Decisions {
             apply_to_rest(answer, plan, survey)?;
         }
         if settles_rest { Ok(()) } else { self.check_other_tables(plan, survey) }
+    }
+
+    /// Returns whether the operator has named a supply as needing a sequence of its own.
+    pub(crate) fn is_independent(&self, supply: &Supply) -> bool {
+        self.independent.iter().any(|key| key != ALL && selects(key, supply))
     }
 
     /// Returns whether the operator wants a strict sequence for a supply.

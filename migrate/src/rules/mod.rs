@@ -21,6 +21,7 @@ mod history;
 pub(crate) mod limits;
 mod link;
 pub(crate) mod shards;
+pub(crate) mod tenants;
 
 pub(crate) use self::ahead::{check_ids_follow_counter, ids_ahead_of_counter};
 pub use self::decisions::Decisions;

@@ -9,6 +9,7 @@ use sqlx::{
 };
 use tokio::time::timeout;
 
+use super::query::UNKNOWN_COLUMN;
 use crate::error::Error;
 
 /// Added to client timeouts so that the server's own, more specific timeout error arrives first.
@@ -121,6 +122,7 @@ pub(super) fn failure(error: sqlx::Error) -> Error {
             let message = match number {
                 Some(1419) => SUPER_REQUIRED,
                 Some(1045) => WRONG_PASSWORD,
+                Some(1054) => UNKNOWN_COLUMN,
                 Some(1044 | 1142 | 1227) => {
                     "the source user lacks a required privilege (see \
                      docs/reference/migration-reference.md)"

@@ -98,16 +98,6 @@ trait Catalog {
     /// would seem to be ahead of the counter.
     async fn read(&mut self, supply: &Supply) -> Result<Reading, Error>;
 
-    /// Returns whether a column has at least `count` rows between two IDs, inclusive.
-    fn has_rows(
-        &mut self,
-        _column: &ColumnPath,
-        _ids: [i64; 2],
-        _count: i64,
-    ) -> impl Future<Output = Result<bool, Error>> {
-        ready(Ok(false))
-    }
-
     /// Returns whether a table of the supply generates IDs itself, as with `AUTO_INCREMENT`.
     fn generates_ids(&self, _supply: &Supply) -> bool {
         true
@@ -227,17 +217,6 @@ impl Database {
                 None => dispatch!(self, database => database.read(supply).await),
             }
         })
-    }
-
-    pub(crate) fn has_rows<'a>(
-        &'a mut self,
-        column: &'a ColumnPath,
-        ids: [i64; 2],
-        count: i64,
-    ) -> BoxFuture<'a, Result<bool, Error>> {
-        Box::pin(
-            async move { dispatch!(self, database => database.has_rows(column, ids, count).await) },
-        )
     }
 
     pub(crate) fn generates_ids(&mut self, supply: &Supply) -> bool {
@@ -406,6 +385,11 @@ impl Identity {
 /// Quotes an identifier for standard SQL or CQL.
 pub(crate) fn quoted(name: &str) -> String {
     format!("\"{}\"", name.replace('"', "\"\""))
+}
+
+/// Quotes a string for standard SQL.
+fn literal(text: &str) -> String {
+    format!("'{}'", text.replace('\'', "''"))
 }
 
 /// Returns the range of a standard integer type, or `None` for any other type.

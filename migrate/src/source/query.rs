@@ -2,12 +2,15 @@
 
 use lamport_seq::__private::BoxFuture;
 
-use super::{Catalog as _, Database, Driver, dispatch, mysql, quoted};
+use super::{Catalog as _, Database, Driver, dispatch, literal, mysql, postgres, quoted};
 use crate::error::{Error, ErrorKind};
 use crate::supply::{ColumnPath, dotted};
 
 /// A limit on the rows of a table: its description, and the SQL condition that a row must meet.
 pub(super) type Condition = [String; 2];
+
+/// The message of the error for a column that a query's table does not have.
+pub(super) const UNKNOWN_COLUMN: &str = "the source has no such column";
 
 impl Database {
     /// Quotes the path of a table or column.
@@ -28,6 +31,25 @@ impl Database {
         Box::pin(async move { dispatch!(self, database => database.integers(&sql).await) })
     }
 
+    /// Returns whether a column has at least `count` rows between two IDs, inclusive.
+    pub(crate) fn has_rows<'a>(
+        &'a mut self,
+        column: &'a ColumnPath,
+        ids @ [low, high]: [i64; 2],
+        count: i64,
+    ) -> BoxFuture<'a, Result<bool, Error>> {
+        Box::pin(async move {
+            // Only PostgreSQL has text keys and descending counters.
+            if let Driver::Postgres(postgres) = &mut self.driver {
+                return postgres.has_rows(column, ids, count).await;
+            }
+            let (table, id) = (self.name(&column[..2]), self.name(column));
+            let rows =
+                format!("SELECT 1 FROM {table} WHERE {id} BETWEEN {low} AND {high} LIMIT {count}");
+            Ok(self.select("COUNT(*)", &format!("({rows}) AS found")).await? == [count])
+        })
+    }
+
     /// Returns the `count` largest IDs of a column between two IDs, inclusive.
     pub(crate) async fn largest_ids(
         &mut self,
@@ -41,6 +63,29 @@ impl Database {
         self.select(&id, &from).await
     }
 
+    /// Returns how many rows have one of `names` in any of `columns`, ignoring case, and how many rows
+    /// the table has.
+    pub(crate) async fn count_named(
+        &mut self,
+        table: &[String],
+        columns: &[String],
+        names: &[&str],
+    ) -> Result<(usize, usize), Error> {
+        let (literal, text): (fn(&str) -> String, _) = match self.driver {
+            Driver::Postgres(_) => (postgres::literal, "text"),
+            Driver::MySql(_) => (mysql::literal, "CHAR"),
+            _ => (literal, "text"),
+        };
+        let names: Vec<_> = names.iter().map(|name| literal(&name.to_lowercase())).collect();
+        let is_named = |column| {
+            format!("LOWER(CAST({} AS {text})) IN ({})", self.name(column), names.join(", "))
+        };
+        let any = columns.chunks(1).map(is_named).collect::<Vec<_>>().join(" OR ");
+        let rows =
+            self.select(&format!("CASE WHEN {any} THEN 1 ELSE 0 END"), &self.name(table)).await?;
+        Ok((rows.iter().filter(|row| **row == 1).count(), rows.len()))
+    }
+
     /// Describes the partition bounds or the constraint that would reject `id`, fences aside.
     pub(crate) fn rejection<'a>(
         &'a mut self,
@@ -48,22 +93,39 @@ impl Database {
         id: i64,
     ) -> BoxFuture<'a, Result<Option<String>, Error>> {
         Box::pin(async move {
-            let row = format!("(SELECT {id} AS {}) AS candidate", self.name(&column[2..]));
+            let table = dotted(&column[..2]);
+            let row = format!(
+                "(SELECT {id} AS {}) AS {}",
+                self.name(&column[2..]),
+                self.name(&column[1..2])
+            );
             for [limit, sql] in dispatch!(self, database => database.conditions(column).await)? {
-                match self.select("1", &format!("{row} WHERE NOT ({sql})")).await {
-                    Ok(rejected) if rejected.is_empty() => {}
-                    Ok(_) => {
-                        let table = dotted(&column[..2]);
-                        return Ok(Some(format!(
-                            "{table} would reject ID {id} because of {limit}"
-                        )));
-                    }
-                    // The condition depends on other columns, so the ID alone does not decide it.
-                    Err(error) if error.kind() == ErrorKind::Refused && !error.is_busy() => {}
-                    Err(error) => return Err(error),
+                if !may_mention(&sql, &column[2]) {
+                    continue;
                 }
+                let problem = match self.select("1", &format!("{row} WHERE NOT ({sql})")).await {
+                    Ok(rejected) if rejected.is_empty() => continue,
+                    Ok(_) => format!("{table} would reject ID {id} because of {limit}"),
+                    // The condition depends on other columns, so the ID alone does not decide it.
+                    Err(error) if error.to_string() == UNKNOWN_COLUMN => continue,
+                    Err(error) if error.kind() == ErrorKind::Refused && !error.is_busy() => {
+                        format!(
+                            "{table} may reject ID {id}, because testing {limit} failed ({})",
+                            error.in_one_line()
+                        )
+                    }
+                    Err(error) => return Err(error),
+                };
+                return Ok(Some(problem));
             }
             Ok(None)
         })
     }
+}
+
+/// Returns whether `sql` has every word of a column's name, however that is quoted.
+fn may_mention(sql: &str, column: &str) -> bool {
+    let is_separator = |c: char| !c.is_ascii_alphanumeric() && c != '_';
+    let has = |word| sql.split(is_separator).any(|own| own.eq_ignore_ascii_case(word));
+    column.split(is_separator).all(|word| word.is_empty() || has(word))
 }

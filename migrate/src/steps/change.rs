@@ -78,9 +78,12 @@ impl Change {
         planned: &Planned,
         batches: &[Batch],
     ) -> Result<(), Error> {
-        // A dry run has no lock.
-        let Some(lock) = shard.lock.as_mut().filter(|_| !batches.is_empty()) else { return Ok(()) };
-        lock.check().await?;
+        if !self.execute || batches.is_empty() {
+            return Ok(());
+        }
+        if let Some(lock) = &mut shard.lock {
+            lock.check().await?;
+        }
         let result = shard.source.run(batches, self.lock_timeout, false).await;
         result.map_err(|error| error.about(&planned.supply))
     }

@@ -16,7 +16,8 @@ use crate::error::Error;
 use crate::plan::{Details, Plan, Planned, Review, Rows, ShardPosition, acceptance};
 use crate::rules::shards::{Part, positions};
 use crate::rules::{
-    Decisions, description, findings, is_undecided, needs_table_fence, open_routines, unplanned,
+    Decisions, description, findings, is_undecided, needs_table_fence, open_routines, tenants,
+    unplanned,
 };
 use crate::source::{CounterTable, Database, Found, Source, Survey};
 use crate::supply::{ColumnPath, Fence, Supply, dotted};
@@ -78,6 +79,13 @@ impl<'a> Draft<'a> {
                 None => review.missing.push(unplanned(existing, &found).to_string()),
             }
         }
+        survey.found.retain(|found| {
+            let is_open = !found.lacks_counter() && !decisions.is_independent(&found.supply);
+            let question = tenants::question(existing, &found.supply).filter(|_| is_open);
+            let is_kept = question.is_none();
+            review.missing.extend(question);
+            is_kept
+        });
         review.derived = survey.derived.iter().map(ToString::to_string).collect();
         // A counter without columns waits for the decisions, which may give it some.
         let has_undecided = survey.found.iter().any(|found| is_undecided(&plan, found));

@@ -5,8 +5,10 @@ use lamport_seq::SequenceInfo;
 use super::Change;
 use super::checks::read_failure;
 use super::shard::Shard;
+use crate::direction::Direction;
 use crate::error::Error;
 use crate::plan::Planned;
+use crate::rules::counter_tables::missing_row;
 use crate::rules::limits::{has_fenced_table, pending_statements};
 use crate::rules::{end_of_columns, ids_ahead_of_counter, manual_generator};
 use crate::sequences::is_unused;
@@ -19,6 +21,8 @@ pub(super) struct Resumption {
     stays: bool,
     /// Why only the operator can advance the generator.
     manual: Option<String>,
+    /// See [`explicit_id`].
+    pub(super) explicit: Option<i64>,
     /// The last ID that the columns can store.
     end: i64,
     /// How far beyond the target's IDs the counter resumes.
@@ -46,6 +50,7 @@ impl Resumption {
         let mut resumption = Self {
             stays: shard.has_own_range(entry) && !has_left_range,
             manual: has_left_range.then(|| LEFT_RANGE.to_owned()),
+            explicit: explicit_id(planned, reading),
             end: end_of_columns(planned, &shard.survey),
             pool: shard.source.counter_table(&planned.supply).map_or(1, |(_, pool)| pool.into()),
             is_postgres: shard.source.is_postgres(),
@@ -56,6 +61,10 @@ impl Resumption {
         let failure = |error: Error| error.in_one_line();
         if resumption.manual.is_none() {
             resumption.manual = why_manual(shard, entry, reading).await.map_err(failure)?;
+        }
+        if resumption.manual.is_none() {
+            resumption.manual =
+                missing_row(shard.source, planned, &shard.survey).await.map_err(failure)?;
         }
         let limit = resumption.limit(planned, info)?;
         if let Some(last) = resumption.last(info) {
@@ -71,7 +80,10 @@ impl Resumption {
 
     /// Returns the ID to resume after, unless the counter stays where it is.
     fn last(&self, info: &SequenceInfo) -> Option<i64> {
-        (!is_unused(info) && !self.stays).then_some(info.timestamp.value)
+        let direction = Direction::of(info.definition.increment_by());
+        let reserved = (!is_unused(info)).then_some(info.timestamp.value);
+        let ids = reserved.into_iter().chain(self.explicit);
+        ids.reduce(|a, b| direction.furthest(a, b)).filter(|_| !self.stays)
     }
 
     fn reopen(&self, planned: &Planned, info: &SequenceInfo) -> Limit {
@@ -135,6 +147,13 @@ impl Resumption {
         }
         source.holds(&planned.supply, planned.fence, self.reopen(planned, info)).await
     }
+}
+
+/// Returns the furthest stored ID if it is beyond the boundary and the counter has not issued it.
+fn explicit_id(planned: &Planned, reading: Reading) -> Option<i64> {
+    let direction = planned.direction();
+    let is_explicit = planned.fence == Fence::Counter && reading.is_ahead(direction);
+    reading.stored.filter(|id| is_explicit && direction.is_beyond(*id, planned.last_of_source()))
 }
 
 const LEFT_RANGE: &str = "it stores target IDs, which have moved its counter out of its range. The \

@@ -118,6 +118,13 @@ async fn roll_back_entry(
         let resumption = Resumption::prepare(shard, entry, &stored.info, change).await;
         resumptions.push(resumption.map_err(|problem| refused(shard, problem))?);
     }
+    let explicit = resumptions.iter().flatten().filter_map(|resumption| resumption.explicit);
+    // An auto-increment counter has followed every explicit ID, even those of deleted rows.
+    if planned.supply.counter.is_some()
+        && let Some(id) = explicit.reduce(|a, b| planned.direction().furthest(a, b))
+    {
+        check_reserved(planned, id, sequences).await?;
+    }
     let info = if change.execute && !stored.info.retired {
         let dropped = sequences.catalog().drop(name).await;
         let dropped = dropped.map_err(|error| Problem::from_store(name, &error))?;
@@ -197,6 +204,26 @@ async fn check_evidence(
         return Ok(());
     };
     Err(needs_recovery(plan, name, &format!("its row is behind {value}, found in {source}")))
+}
+
+/// Fails if the sequence never reserved a stored ID. Whatever issued it may have issued later ones.
+async fn check_reserved(planned: &Planned, id: i64, sequences: &Sequences) -> Result<(), Problem> {
+    let name = &planned.name;
+    // Read the sequence after the rows, because its clients may still be inserting.
+    let info = sequences.catalog().get(name).await;
+    let info = info.map_err(|error| Problem::from_store(name, &error))?;
+    // A dropped sequence cannot be advanced, so the source resumes after the stored ID.
+    if info.retired || !planned.direction().is_beyond(id, info.timestamp.value) {
+        return Ok(());
+    }
+    let problem = format!(
+        "{} has ID {id}, which the sequence has not reserved: it came from elsewhere, or the store \
+         has lost writes. The entry was not changed. Stop whatever issued it, run {} with the last \
+         ID that it may have issued, and repeat this step",
+        planned.supply,
+        Suggestion::Advance(name.as_str())
+    );
+    Err(Problem::new(name, problem))
 }
 
 fn needs_recovery(plan: &Plan, name: &SequenceName, cause: &dyn Display) -> Problem {

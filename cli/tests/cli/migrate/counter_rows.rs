@@ -13,7 +13,11 @@ const EXTEND: [&str; 8] =
     ["migrate", "extend", "plan.toml", "--only", "ids", "--measure", "1ms", "--execute"];
 const LAST_TARGET_ID: i64 = 100_200;
 
-on_every_engine!(large_pool_resumes_after_the_target, busy_lower_row_blocks_the_cutover);
+on_every_engine!(
+    large_pool_resumes_after_the_target,
+    busy_lower_row_blocks_the_cutover,
+    rollback_needs_a_row_for_each_table
+);
 
 fn fenced(engine: Engine) -> Shop {
     let shop = Shop::new(engine, SCHEMA);
@@ -63,6 +67,19 @@ fn busy_lower_row_blocks_the_cutover(engine: Engine) {
     }
     shop.env().ok(&CUTOVER);
     assert!(!set(&mut shop, "next_val + 1") && !set(&mut shop, 1));
+}
+
+fn rollback_needs_a_row_for_each_table(engine: Engine) {
+    let mut shop = fenced(engine);
+    shop.env().ok(&CUTOVER);
+    for sql in ["DELETE FROM ids WHERE name = 'events'", "INSERT INTO ids VALUES ('other', 0)"] {
+        shop.session.run(sql).unwrap();
+        shop.env().fails(1, "ids may have no row for", &ROLLBACK);
+        shop.session.run("DELETE FROM events").unwrap();
+    }
+    shop.session.run("INSERT INTO ids VALUES ('Events', 0)").unwrap();
+    shop.env().ok(&ROLLBACK);
+    assert!(shop.values("ids", "next_val")[0] - 1999 > LAST_TARGET_ID);
 }
 
 /// MySQL and MariaDB commit each statement alone, so a killed step leaves any prefix of them.

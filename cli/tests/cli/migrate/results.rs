@@ -3,7 +3,7 @@
 use test_support::assert_contains;
 
 use super::engine::{Engine, Shop, on_every_engine};
-use super::{EXTEND_ORDERS, FENCE, ROLLBACK, VERIFY, WATCH};
+use super::{CUTOVER, EXTEND_ORDERS, FENCE, ROLLBACK, VERIFY, WATCH};
 use crate::env::finish;
 
 const ORDERS: &str = "CREATE TABLE orders (id SERIAL, n int)";
@@ -13,6 +13,7 @@ on_every_engine!(
     constraint_on_a_pooled_key_is_checked,
     simultaneous_extensions_take_turns,
     lock_ends_with_a_killed_step,
+    rollback_resumes_after_ids_from_elsewhere,
 );
 
 fn counter_is_not_moved_to_a_rejected_id(engine: Engine) {
@@ -51,7 +52,8 @@ fn counter_is_not_moved_to_a_rejected_id(engine: Engine) {
 fn constraint_on_a_pooled_key_is_checked(engine: Engine) {
     let shop = Shop::new(
         engine,
-        "CREATE TABLE orders (id bigint PRIMARY KEY, n int CHECK (n > 0), CHECK (id < 100));
+        "CREATE TABLE orders (id bigint PRIMARY KEY, n int CHECK (n > 0), CHECK (id < 100),
+             CHECK (id > n));
          CREATE TABLE ids (next_val bigint); INSERT INTO ids VALUES (1)",
     );
     shop.env().plan_with("80", &["--rows=stay", "--counter=orders=ids", "--pool-size=50"]);
@@ -61,6 +63,34 @@ fn constraint_on_a_pooled_key_is_checked(engine: Engine) {
     shop.env().fails(1, "would reject ID 132", &ROLLBACK);
     shop.alloc("orders", 20);
     shop.env().fails(1, "would reject ID 103", &VERIFY);
+    let stderr = String::from_utf8(finish(shop.env().spawn(&VERIFY)).stderr).unwrap();
+    let waiver = stderr.split('`').find(|text| text.starts_with("accepted")).unwrap();
+    shop.env().edit_plan("accepted = \"another reason\"", waiver);
+    shop.env().ok(&VERIFY);
+}
+
+#[test]
+fn constraint_that_cannot_be_tested_is_reported() {
+    let sql = "CREATE TABLE orders (id SERIAL CHECK (json(orders.id || 'x')))";
+    let stay = ["migrate", "discover", "--rows=stay", "--headroom=20"];
+    Shop::new(Engine::Sqlite, sql).env().fails(1, "may reject ID 21", &stay);
+}
+
+fn rollback_resumes_after_ids_from_elsewhere(engine: Engine) {
+    for (command, next) in
+        [(["advance", "orders", "--above=600"], 601), (["drop", "orders", "--yes"], 501)]
+    {
+        let mut shop = Shop::new(engine, ORDERS);
+        shop.env().plan_and_fence("20");
+        shop.env().ok(&CUTOVER);
+        shop.session.run("INSERT INTO orders (id) VALUES (500)").unwrap();
+        if engine == Engine::Postgres {
+            shop.env().fails(1, "has ID 500, which the sequence has not reserved", &ROLLBACK);
+        }
+        shop.env().ok(&command);
+        shop.env().ok(&ROLLBACK);
+        assert_eq!((shop.insert(1), shop.last_order()), (1, next));
+    }
 }
 
 fn simultaneous_extensions_take_turns(engine: Engine) {

@@ -173,7 +173,7 @@ pub(in crate::source) fn quoted(name: &str) -> String {
 }
 
 /// Encodes a string literal as hex, which is safe in every `sql_mode`.
-pub(super) fn literal(text: &str) -> String {
+pub(in crate::source) fn literal(text: &str) -> String {
     let mut hex = String::with_capacity(text.len() * 2);
     for byte in text.bytes() {
         // Writing to a `String` cannot fail.

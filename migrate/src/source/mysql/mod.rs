@@ -16,7 +16,7 @@ use std::time::Duration;
 use sqlx::MySql as Engine;
 use sqlx::mysql::{MySqlConnectOptions, MySqlRow};
 
-pub(super) use self::dialect::quoted;
+pub(super) use self::dialect::{literal, quoted};
 use super::analysis::Cascade;
 use super::connection::{Connection, first, get};
 use super::{Batch, Catalog, Condition, Gap, Identity, Limit, NO_BOUNDARY, Reading, Seal, Survey};
@@ -214,20 +214,6 @@ impl Catalog for MySql {
             reading = reading.max(Reading::new(counter, None));
         }
         Ok(reading)
-    }
-
-    async fn has_rows(
-        &mut self,
-        path: &ColumnPath,
-        [low, high]: [i64; 2],
-        count: i64,
-    ) -> Result<bool, Error> {
-        let [schema, table, column] = path.each_ref().map(|name| quoted(name));
-        let sql = format!(
-            "SELECT COUNT(*) FROM (SELECT 1 FROM {schema}.{table} WHERE {column} BETWEEN {low} AND \
-             {high} LIMIT {count}) AS found"
-        );
-        Ok(get::<_, i64>(&self.row(&sql).await?, 0)? == count)
     }
 
     fn generates_ids(&self, supply: &Supply) -> bool {

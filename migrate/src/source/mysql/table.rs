@@ -82,7 +82,7 @@ impl MySql {
              PARTITION_ORDINAL_POSITION DESC LIMIT 1"
         );
         let last = self.catalog(["PARTITION_EXPRESSION", "PARTITION_DESCRIPTION"], &last).await?;
-        let bounded = last.iter().filter(|[_, end]| end != "MAXVALUE");
+        let bounded = last.iter().filter(|[_, end]| !end.contains("MAXVALUE"));
         let bounds = bounded
             .map(|[key, end]| ["its partition bounds".to_owned(), format!("({key}) < ({end})")]);
         let schema = literal(&path[0]);

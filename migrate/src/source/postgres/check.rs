@@ -73,7 +73,8 @@ impl<'c> Checks<'c> {
     /// Returns the statement that seals the column, unless it is sealed.
     pub(super) fn seal(&self, seal: Seal, boundary: i64) -> Option<String> {
         let condition = match seal {
-            Seal::Updates => format!("{} IS NULL", self.id()),
+            // A constraint also covers inserts, and a rollback may need a new row.
+            Seal::Updates => format!("{} = 0", self.id()),
             Seal::Ids([low, high]) => format!("{} NOT BETWEEN {low} AND {high}", self.id()),
             Seal::MissingId => return None,
         };

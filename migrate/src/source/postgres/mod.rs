@@ -82,6 +82,25 @@ impl Postgres {
         let result = self.connection.change(sql, total).await;
         self.end(result).await
     }
+
+    /// See [`Database::has_rows`](super::Database::has_rows).
+    pub(super) async fn has_rows(
+        &mut self,
+        [schema, table, column]: &ColumnPath,
+        [first, last]: [i64; 2],
+        count: i64,
+    ) -> Result<bool, Error> {
+        let path = path([schema, table]);
+        let sql = format!("SELECT {} AS is_text", is_text(&path, column));
+        let is_text: bool = get(&self.row(&sql).await?, "is_text")?;
+        let id = if is_text { number_in_text(&quoted(column)) } else { quoted(column) };
+        let (low, high) = (first.min(last), first.max(last));
+        let sql = format!(
+            "SELECT count(*) = {count} AS has_rows FROM (SELECT FROM {path} WHERE {id} BETWEEN \
+             {low} AND {high} LIMIT {count}) AS found"
+        );
+        get(&self.row(&sql).await?, "has_rows")
+    }
 }
 
 impl Catalog for Postgres {
@@ -133,24 +152,6 @@ impl Catalog for Postgres {
             };
         let counter = counter::last_covered_id(last, is_called, get(&row, "increment")?);
         Ok(Reading::new(Some(counter), get(&row, "stored")?))
-    }
-
-    async fn has_rows(
-        &mut self,
-        [schema, table, column]: &ColumnPath,
-        [first, last]: [i64; 2],
-        count: i64,
-    ) -> Result<bool, Error> {
-        let path = path([schema, table]);
-        let sql = format!("SELECT {} AS is_text", is_text(&path, column));
-        let is_text: bool = get(&self.row(&sql).await?, "is_text")?;
-        let id = if is_text { number_in_text(&quoted(column)) } else { quoted(column) };
-        let (low, high) = (first.min(last), first.max(last));
-        let sql = format!(
-            "SELECT count(*) = {count} AS has_rows FROM (SELECT FROM {path} WHERE {id} BETWEEN \
-             {low} AND {high} LIMIT {count}) AS found"
-        );
-        get(&self.row(&sql).await?, "has_rows")
     }
 
     fn generates_ids(&self, _: &Supply) -> bool {
@@ -281,7 +282,7 @@ fn counter_path([schema, name]: &CounterPath) -> String {
 }
 
 /// Quotes a string literal, independently of `standard_conforming_strings`.
-fn literal(text: &str) -> String {
+pub(super) fn literal(text: &str) -> String {
     let escape = if text.contains('\\') { "E" } else { "" };
     format!("{escape}'{}'", text.replace('\\', r"\\").replace('\'', "''"))
 }

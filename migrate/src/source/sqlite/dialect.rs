@@ -6,7 +6,7 @@ use crate::source::fence::{
     CLOSED_MARKER, Dialect, FenceTrigger, FenceTriggers, Rejects, UPDATE_GUARD, truncate_name,
 };
 use crate::source::seal::{MESSAGE, SEAL, Seal};
-use crate::source::{Gap, analysis, quoted};
+use crate::source::{Gap, analysis, literal, quoted};
 
 /// The triggers on table `?1` that a newer `AFTER INSERT` trigger can skip.
 ///
@@ -191,9 +191,4 @@ pub(super) fn checks(sql: &str) -> Vec<&str> {
 /// Strips the error message from a trigger's SQL, because its wording differs between releases.
 fn without_message(sql: &str) -> &str {
     sql.rsplit_once("'lseq migrate: ").map_or(sql, |(start, _)| start)
-}
-
-/// Quotes a string literal.
-fn literal(text: &str) -> String {
-    format!("'{}'", text.replace('\'', "''"))
 }

@@ -12,6 +12,7 @@ use rusqlite::{Connection, ErrorCode, OpenFlags, OptionalExtension as _};
 use self::dialect::{SKIPPABLE, SqliteDialect, belongs, checks};
 use super::fence::{FenceTriggers, MAX_NAME_LEN, Table};
 use super::file::SourceFile;
+use super::query::UNKNOWN_COLUMN;
 use super::{Batch, Catalog, Condition, Gap, Identity, Limit, Reading, Seal, Survey, quoted};
 use crate::error::Error;
 use crate::supply::{ColumnPath, Fence, Supply};
@@ -202,20 +203,6 @@ impl Catalog for Sqlite {
         Ok(reading)
     }
 
-    async fn has_rows(
-        &mut self,
-        [_, table, column]: &ColumnPath,
-        ids: [i64; 2],
-        count: i64,
-    ) -> Result<bool, Error> {
-        let sql = format!(
-            "SELECT count(*) = ?3 FROM (SELECT 1 FROM {} WHERE {} BETWEEN ?1 AND ?2 LIMIT ?3)",
-            quoted(table),
-            quoted(column)
-        );
-        self.connection.query_row(&sql, (ids[0], ids[1], count), |row| row.get(0)).map_err(failure)
-    }
-
     fn generates_ids(&self, supply: &Supply) -> bool {
         supply.columns.iter().any(|column| self.rowid_key(column).is_some())
     }
@@ -347,6 +334,10 @@ fn classify(message: &str, error: rusqlite::Error) -> Error {
     match error.sqlite_error_code() {
         Some(ErrorCode::DatabaseBusy | ErrorCode::DatabaseLocked) => {
             Error::unavailable("the source is busy").with_source(error)
+        }
+        // SQLite has no error code for this.
+        _ if error.to_string().starts_with("no such column") => {
+            Error::refused(UNKNOWN_COLUMN).with_source(error)
         }
         _ => Error::refused(message).with_source(error),
     }

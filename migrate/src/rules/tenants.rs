@@ -1,0 +1,33 @@
+//! Keeps a new tenant's table from getting a sequence that the application does not use.
+//!
+//! A model names one sequence for its table in every schema. A second entry would let `extend` give
+//! that table's counter the IDs of the first.
+
+use crate::plan::{Plan, Planned};
+use crate::supply::{Fence, Supply, dotted};
+
+/// Returns the entry that serves this table in other schemas, if a new supply has none of its own.
+pub(super) fn shared_entry<'p>(plan: &'p Plan, supply: &Supply) -> Option<&'p Planned> {
+    if plan.sequences.iter().any(|planned| planned.supply.overlaps(supply)) {
+        return None;
+    }
+    // Behind a table fence, the source stores no target IDs.
+    plan.sequences.iter().filter(|planned| planned.fence == Fence::Counter).find(|planned| {
+        let columns = planned.supply.columns.iter();
+        let mut same = columns.filter(|old| supply.columns.iter().any(|new| new[1..] == old[1..]));
+        // An entry that is named after a schema serves only that one.
+        same.any(|[schema, ..]| !planned.name.as_str().starts_with(&format!("{schema}.")))
+    })
+}
+
+/// Asks whether a new supply takes its IDs from the sequence of other tenants, if it may.
+pub(crate) fn question(plan: &Plan, supply: &Supply) -> Option<String> {
+    let name = &shared_entry(plan, supply)?.name;
+    Some(format!(
+        "{supply}: was not added, because `{name}` serves the same table in another schema. If the \
+         application uses that sequence for both, let them share one counter: see \"Tenant \
+         schemas\" in docs/reference/migration-reference.md. If it names another sequence for this \
+         table, list {} in --independent",
+        dotted(&supply.columns.first()?[..2])
+    ))
+}
