@@ -300,3 +300,17 @@ def test_development_refuses_other_databases(project: Project) -> None:
     assert "not a development database" in project.python(NEW_ID, status=1)
     project.sql("CREATE TABLE lseq_development (unused integer)")
     assert project.python(NEW_ID) == "1"
+
+
+@pytest.mark.parametrize("project", ["mariadb"], indirect=True)
+def test_another_column_that_calls_a_mariadb_sequence(project: Project) -> None:
+    project.sql(
+        "CREATE SEQUENCE a",
+        "CREATE TABLE shop_order (id int AUTO_INCREMENT PRIMARY KEY, n int,"
+        " number bigint DEFAULT nextval(a))",
+    )
+    project.models = f"@lseq_id('{project.database['NAME']}.shop_order.id')" + ORDER
+    project.fence()
+    assert project.check() == ["E006"], project.report
+    project.cut_over()
+    assert project.check() == ["E006"], project.report

@@ -80,12 +80,25 @@ class Table:
         return self.name if self.is_default else f"{self.schema}.{self.name}"
 
 
-def tables(connection: BaseDatabaseWrapper, field: AnyField) -> list[Table]:
-    """Returns the existing tables of a field, including those in other writable schemas."""
+def tables(connection: BaseDatabaseWrapper, field: AnyField, column: str = "") -> list[Table]:
+    """Returns the existing tables of a field, including those in other writable schemas.
+
+    They describe the field's own column, unless `column` names another.
+    """
     read = {"postgresql": _postgres, "mysql": _mysql, "sqlite": _sqlite}
     name = field.model._meta.db_table
     table = Table(name, connection.ops.quote_name(name))
-    return list(read.get(connection.vendor, _other)(connection, table, str(field.column)))
+    return list(read.get(connection.vendor, _other)(connection, table, column or str(field.column)))
+
+
+def counter_columns(connection: BaseDatabaseWrapper, table: Table) -> set[str]:
+    """Returns the columns that have a counter in any table of this name, except in SQLite."""
+    identity = {"postgresql": "is_identity = 'YES'", "mysql": "extra LIKE '%%auto_increment%%'"}
+    if connection.vendor not in identity:
+        return set()
+    sql = f"""SELECT column_name FROM information_schema.columns WHERE table_name = %s
+        AND (column_default LIKE '%%nextval(%%' OR {identity[connection.vendor]})"""
+    return {name for (name,) in query(connection, sql, [table.name])}
 
 
 def own_table(connection: BaseDatabaseWrapper, field: AnyField) -> Table | None:

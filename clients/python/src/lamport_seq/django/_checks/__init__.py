@@ -17,7 +17,7 @@ from .._settings import client, is_development
 from .code import check_code
 from .database import Database
 from .declared import check_declared
-from .undeclared import check_undeclared
+from .undeclared import check_defaults, check_undeclared
 
 
 def check_deployment(
@@ -44,9 +44,10 @@ def check_deployment(
             subject = f"the sequence {column.sequence!r}"
             messages += _run(check_declared(column, database), subject, column.model)
     for model in concrete_models():
-        if model._meta.managed and not declaration(model._meta.pk):
+        if model._meta.managed or declaration(model._meta.pk):
             for database in databases_of(model):
-                messages += _run(check_undeclared(model, database), model._meta.db_table, model)
+                found = chain(check_undeclared(model, database), check_defaults(model, database))
+                messages += _run(found, model._meta.db_table, model)
     for alias, database in used.items():
         history = check_undeclared(MigrationRecorder.Migration, database)
         messages += _run(chain(history, database.check()), f"the database {alias!r}", None)

@@ -23,18 +23,18 @@ class Database:
         self.connection = connections[alias]
         # The tables of each sequence that have passed their own checks.
         self.passed: dict[str, dict[Table, State]] = {}
-        self._found: dict[AnyField, list[Table]] = {}
+        self._found: dict[tuple[AnyField, str], list[Table]] = {}
 
     def stored(self, field: AnyField) -> AnyField:
         """Returns a field under the names that it has in the database."""
         return field if self.tables(field) else self.migrated.get(field, field)
 
-    def tables(self, field: AnyField) -> list[Table]:
+    def tables(self, field: AnyField, column: str = "") -> list[Table]:
         """Returns a field's table in each tenant's schema, or nothing if it is new."""
-        if field not in self._found:
-            found = tables(self.connection, field)
-            self._found[field] = [each for each in found if each.is_default or _is_tenants(each)]
-        return self._found[field]
+        if (key := (field, column)) not in self._found:
+            found = tables(self.connection, field, column)
+            self._found[key] = [each for each in found if each.is_default or _is_tenants(each)]
+        return self._found[key]
 
     @cached_property
     def migrated(self) -> dict[AnyField, AnyField]:

@@ -7,23 +7,57 @@ from django.db.migrations.recorder import MigrationRecorder
 from django.db.models import NOT_PROVIDED, AutoField, Model
 
 from ..._errors import NotFound, Unavailable
-from .._catalog import VENDORS, Counter, Table
-from .._declarations import all_columns
-from .._settings import MANUAL, client, is_installed, names
+from .._catalog import VENDORS, Counter, Table, counter_columns
+from .._declarations import all_columns, declaration
+from .._settings import DOCS, MANUAL, client, is_installed, names
 from .behind import is_fenced
 from .database import Database, is_read_only
 
 
 def check_undeclared(model: type[Model], database: Database) -> Iterator[CheckMessage]:
-    """Checks a model that does not take its keys from a sequence."""
+    """Checks a model's key, unless it is declared."""
     key = model._meta.pk
     is_generated = isinstance(key, AutoField) or key.db_default is not NOT_PROVIDED
     if not is_generated or key.has_default() or database.connection.vendor not in VENDORS:
+        return
+    if declaration(key):
         return
     for table in database.tables(database.stored(key)):
         if not is_read_only(table) and (problem := _problem(table, database)):
             message = f"{table} is not declared, but {problem}"
             yield Error(message, hint=_hint(model), obj=model, id="lseq.E006")
+
+
+def check_defaults(model: type[Model], database: Database) -> Iterator[CheckMessage]:
+    """Checks the other columns that a model's inserts leave to a counter."""
+    key = database.stored(model._meta.pk_fields[0])
+    tables = {each.quoted: each for each in database.tables(key) if not is_read_only(each)}
+    if not tables:
+        return
+    columns = counter_columns(database.connection, next(iter(tables.values())))
+    for field in model._meta.local_concrete_fields:
+        is_supplied = field.db_default is NOT_PROVIDED or field.has_default() or declaration(field)
+        if columns and (field.primary_key or is_supplied):
+            stored = str(database.stored(field).column).strip('"').lower()
+            columns = {each for each in columns if each.lower() != stored}
+    for column in sorted(columns):
+        for table in database.tables(key, column):
+            if table.quoted not in tables:
+                continue
+            schema = table.schema or database.connection.settings_dict["NAME"]
+            entry = f"{schema}.{table.name}.{column}"
+            fenced = table.counter is Counter.FENCED or _has_bare_fence(table, entry)
+            # A text column has no table fence, so only the key shows that its rows move.
+            stays = _rows_stay(table, database) and _rows_stay(tables[table.quoted], database)
+            if table.counter is Counter.CLOSED or (stays and fenced):
+                yield Error(
+                    f"inserts into {table} leave the column {column!r} to a counter that is "
+                    "fenced or closed, so they fail after cutover",
+                    hint="Supply the value from its sequence, or roll back its plan entry. "
+                    f"Follow {DOCS}/reference/deployment-check.md#other-columns",
+                    obj=model,
+                    id="lseq.E006",
+                )
 
 
 def _problem(table: Table, database: Database) -> str | None:
@@ -48,12 +82,12 @@ def _rows_stay(table: Table, database: Database) -> bool:
     )
 
 
-def _has_bare_fence(table: Table) -> bool:
-    """Recognizes a fence that is only a bound, by the sequence that has the table's name."""
+def _has_bare_fence(table: Table, name: str = "") -> bool:
+    """Recognizes a fence that is only a bound, by the sequence with this name or the table's."""
     if table.counter is not Counter.OPEN or not table.is_bounded:
         return False
     try:
-        state = client().sequence(table.name)._state()
+        state = client().sequence(name or table.name)._state()
     except (NotFound, Unavailable):
         # An outage must not fail the check because of a sequence that nothing uses.
         return False

@@ -4,8 +4,11 @@ import java.lang.reflect.Field;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
+import java.util.TreeSet;
 import org.hibernate.boot.model.relational.QualifiedName;
 import org.hibernate.generator.Generator;
+import org.hibernate.generator.OnExecutionGenerator;
 import org.hibernate.id.CompositeNestedGeneratedValueGenerator;
 import org.hibernate.id.CompositeNestedGeneratedValueGenerator.GenerationPlan;
 import org.hibernate.id.enhanced.SequenceStyleGenerator;
@@ -71,6 +74,21 @@ public record KeyColumn(
         }
         return Optional.ofNullable(name)
                 .map(entity.getFactory().getSqlStringGenerationContext()::format);
+    }
+
+    /** Returns the entity's key columns, and the columns for which its inserts have a value. */
+    public Set<String> suppliedColumns() {
+        Set<String> names = new TreeSet<>(String.CASE_INSENSITIVE_ORDER);
+        entity.getIdentifierMapping().forEachSelectable((index, column) ->
+                names.add(SqlName.parse(column.getSelectionExpression(), false).name()));
+        entity.forEachAttributeMapping(attribute -> attribute.forEachSelectable((index, column) -> {
+            boolean isGenerated = attribute.getGenerator() instanceof OnExecutionGenerator source
+                    && source.generatesOnInsert() && !source.writePropertyValue();
+            if (column.isInsertable() && !isGenerated) {
+                names.add(SqlName.parse(column.getSelectionExpression(), false).name());
+            }
+        }));
+        return names;
     }
 
     /** Reads a field for which Hibernate 6.6 has no accessor. */

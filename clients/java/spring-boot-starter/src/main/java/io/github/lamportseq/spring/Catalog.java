@@ -100,6 +100,11 @@ abstract class Catalog {
     /** Returns the names of the table's constraints or triggers, among which a fence would be. */
     abstract List<String> restrictions(SqlName table) throws SQLException;
 
+    /** Returns the columns that have a counter. It is empty if only a key can have one. */
+    List<String> counterColumns(SqlName table) throws SQLException {
+        return List.of();
+    }
+
     /** Returns the counters that fill a column when an insert omits it. */
     abstract List<Counter> columnCounters(String table, String column) throws SQLException;
 

@@ -50,7 +50,7 @@ record CounterCheck(IdClient ids, Catalog catalog, Report report, KeyColumn colu
         for (Counter counter : usedCounters(name)) {
             if (counter.fence() == Fence.UNSEEN) {
                 unseen();
-            } else if (counter.fence() != Fence.NONE || endsAtBoundary(counter, name)) {
+            } else if (counter.fence() != Fence.NONE || endsAtBoundary(counter, name.name())) {
                 String message = "the counter of table `" + name + "` is fenced or closed, but "
                         + column.entity().getEntityName() + " still uses it, which fails after"
                         + " cutover; replace @GeneratedValue with @LseqId, or roll back the table's"
@@ -64,6 +64,25 @@ record CounterCheck(IdClient ids, Catalog catalog, Report report, KeyColumn colu
                 } else if (isAutoIncrement) {
                     report.warn("undeclared", message + "; if its rows move, no change is needed");
                 }
+            }
+        }
+    }
+
+    /** Checks the counters of the other columns that the entity's inserts omit. */
+    void defaults(boolean rowsStay) throws SQLException {
+        SqlName name = catalog.resolve(table);
+        List<String> omitted = new ArrayList<>(catalog.counterColumns(name));
+        omitted.removeIf(column.suppliedColumns()::contains);
+        for (String other : omitted) {
+            boolean isFenced = catalog
+                    .columnCounters(table, catalog.quote(new SqlName(null, other))).stream()
+                    .anyMatch(each -> each.fence() == Fence.BOUNDED || each.fence() == Fence.CLOSED
+                            || endsAtBoundary(each, name + "." + other));
+            if (isFenced && (rowsStay || !catalog.rejectsTargetIds(name))) {
+                report.fail("undeclared", "inserts into table `" + name + "` leave the column `"
+                        + other + "` to a counter that is fenced or closed, so they fail after"
+                        + " cutover; supply the value from its sequence, or roll back its plan"
+                        + " entry: " + Report.DOCS + "reference/deployment-check.md#other-columns");
             }
         }
     }
@@ -95,11 +114,11 @@ record CounterCheck(IdClient ids, Catalog catalog, Report report, KeyColumn colu
     }
 
     /** Recognizes the unmarked fences of MariaDB and of the first release by their targets. */
-    private boolean endsAtBoundary(Counter counter, SqlName name) {
+    private boolean endsAtBoundary(Counter counter, String entry) {
         if (!counter.isBounded()) {
             return false;
         }
-        return Stream.of(name.name(), counter.name().name()).anyMatch(sequence -> {
+        return Stream.of(entry, counter.name().name()).anyMatch(sequence -> {
             try {
                 return ids.check(sequence, counter.min(), counter.max()).isPresent();
             } catch (IdException notItsTarget) {

@@ -174,9 +174,7 @@ final class JpaCheck {
     private void checkUndeclared(IdClient ids) {
         try {
             for (KeyColumn column : columns) {
-                boolean isIdentity =
-                        column.generator() != null && column.generator().generatedOnExecution();
-                if (column.entity().isMutable() && (isIdentity || column.counter().isPresent())) {
+                if (column.entity().isMutable()) {
                     withConnection(
                             connection -> checkUndeclared(ids, Catalog.of(connection), column));
                 }
@@ -198,9 +196,17 @@ final class JpaCheck {
         if (catalog instanceof JdbcCatalog) {
             return;
         }
+        boolean usesCounter = column.counter().isPresent()
+                || column.generator() != null && column.generator().generatedOnExecution();
         for (String table : tables(catalog, column)) {
             if (isWritten(catalog, catalog.resolve(table))) {
-                new CounterCheck(ids, catalog, report, column, table).undeclared(rowsStay);
+                var check = new CounterCheck(ids, catalog, report, column, table);
+                if (usesCounter) {
+                    check.undeclared(rowsStay);
+                }
+                if (!column.entity().isAbstract()) {
+                    check.defaults(rowsStay);
+                }
             }
         }
     }

@@ -51,6 +51,15 @@ final class MySqlCatalog extends Catalog {
     }
 
     @Override
+    List<String> counterColumns(SqlName table) throws SQLException {
+        return sql.query("""
+                SELECT column_name FROM information_schema.columns
+                WHERE table_schema = ? AND table_name = ?
+                    AND (column_default LIKE '%nextval(%' OR extra LIKE '%auto_increment%')
+                """, row -> row.getString(1), table.schema(), table.name());
+    }
+
+    @Override
     List<Counter> columnCounters(String table, String column) throws SQLException {
         SqlName name = resolve(table);
         List<Counter> counters = new ArrayList<>();

@@ -67,6 +67,15 @@ final class PostgresCatalog extends Catalog {
     }
 
     @Override
+    List<String> counterColumns(SqlName table) throws SQLException {
+        return sql.query("""
+                SELECT column_name FROM information_schema.columns
+                WHERE table_schema = ? AND table_name = ?
+                    AND (column_default LIKE '%nextval(%' OR is_identity = 'YES')
+                """, row -> row.getString(1), table.schema(), table.name());
+    }
+
+    @Override
     List<Counter> columnCounters(String table, String column) throws SQLException {
         return sql.query("""
                 WITH a AS (SELECT attrelid, attnum FROM pg_attribute
