@@ -105,7 +105,7 @@ impl Planned {
                 "the source has reached {furthest} in {supply}, but the target starts at {start}, \
                  so IDs may be duplicated; if the source was extended, use the copy of the plan \
                  that records it; if the column copies another table's IDs, list it in `ignored`; \
-                 otherwise discover again"
+                 if the store was restored, recover it; otherwise discover again"
             ));
         }
         if direction.is_beyond(furthest, last) {

@@ -1,5 +1,6 @@
-//! Detects IDs that are ahead of their counter, and so cannot be its values.
+//! Detects IDs that are ahead of their counter: it was reset, or they are not its values.
 
+use super::findings::bypass;
 use super::limits::is_closed;
 use crate::error::Error;
 use crate::plan::Planned;
@@ -38,6 +39,32 @@ pub(crate) async fn ids_ahead_of_counter(
         .then(|| format!("its IDs have reached {furthest}, but {counter} is only at {position}")))
 }
 
+/// Returns whether a column's own counter is about to issue IDs that the source has already used.
+pub(crate) async fn repeats_ids(
+    source: &mut Database,
+    planned: &Planned,
+    survey: &Survey,
+    reading: Reading,
+) -> Result<bool, Error> {
+    let is_own = source.has_counters()
+        && bypass(planned, survey).is_none()
+        && survey.of(planned).all(|found| found.feed == Feed::Counter);
+    let Some(position) = reading.counter.filter(|_| is_own) else { return Ok(false) };
+    let direction = planned.direction();
+    let next = direction.after(position, 1);
+    // A row with that ID may have been inserted by hand. Without one, the counter itself was there.
+    let mut was_further = direction.is_beyond(planned.furthest, position);
+    let may_be_taken = planned.supply.counter.is_some() && planned.left(position) > 0;
+    for column in &planned.supply.columns {
+        if may_be_taken && source.has_rows(column, [next; 2], 1).await? {
+            // The counter may have issued that ID since the reading.
+            return Ok(source.read(&planned.supply).await?.counter == Some(position));
+        }
+        was_further = was_further && !source.has_rows(column, [planned.furthest; 2], 1).await?;
+    }
+    Ok(was_further)
+}
+
 /// Fails if the entry relies on the bound of a counter that its IDs are ahead of.
 pub(crate) async fn check_ids_follow_counter(
     source: &mut Database,
@@ -57,8 +84,9 @@ pub(crate) async fn check_ids_follow_counter(
         return Ok(());
     }
     Err(format!(
-        "{evidence}. If they come from another generator, or are computed as with hi/lo, bounding \
-         the counter does not bound them: set `fence = \"table\"` in the plan entry. If those rows \
-         were imported or inserted by hand, advance the counter past them"
+        "{evidence}. If the counter was reset, or those rows were imported or inserted by hand, \
+         advance the counter past them. If they come from another generator, or are computed as \
+         with hi/lo, bounding the counter does not bound them: set `fence = \"table\"` in the plan \
+         entry, which also rejects target IDs"
     ))
 }

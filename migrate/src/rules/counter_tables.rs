@@ -72,8 +72,8 @@ pub(crate) async fn missing_row(
     }
     Ok((!missing.is_empty()).then(|| {
         format!(
-            "{} may have no row for {} (insert each missing row with the value 0, and this step \
-             advances it)",
+            "{} may have no row for {} (insert each missing row with the value 0 and retry, which \
+             needs no confirmation if each row is named after its table)",
             dotted(&counter),
             some_of(missing)
         )

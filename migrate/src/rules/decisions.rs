@@ -86,11 +86,18 @@ pub(super) fn question(plan: &Plan, survey: &Survey) -> Option<Problem> {
         none if none.is_empty() => none,
         counters => format!(" (candidates: {counters})"),
     };
+    let tenant = if keys.iter().any(|key| tenants::shared_entry(plan, &key.supply).is_some()) {
+        format!(". For a new tenant, follow {}", tenants::SECTION)
+    } else {
+        String::new()
+    };
     let problem = format!(
         "{subject} no known counter and no plan entry. Tell `discover` where the IDs \
          come from: `--counter KEYS=COUNTER` if from a sequence or counter table{candidates}, \
-         `--clock KEYS=LAST_ID` if from a clock, `--independent KEYS` if from anything else, or `--ignore KEYS` for natural keys. KEYS is a list of \
-         tables, or '*' for all others. If a key was only renamed, update its plan entry instead"
+         `--clock KEYS=LAST_ID` if from a clock, `--ignore KEYS` for natural keys and for new tables \
+         that use an lseq sequence, or `--independent KEYS` if from anything else. KEYS is a list of \
+         tables, or '*' for all others. If a key was only renamed, update its plan entry \
+         instead{tenant}"
     );
     Some(Problem::new(&some_of(keys.iter().map(|key| &key.supply)), problem))
 }

@@ -23,7 +23,7 @@ mod link;
 pub(crate) mod shards;
 pub(crate) mod tenants;
 
-pub(crate) use self::ahead::{check_ids_follow_counter, ids_ahead_of_counter};
+pub(crate) use self::ahead::{check_ids_follow_counter, ids_ahead_of_counter, repeats_ids};
 pub use self::decisions::Decisions;
 pub(crate) use self::decisions::is_undecided;
 pub use self::effects::tables;

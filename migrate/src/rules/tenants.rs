@@ -3,8 +3,13 @@
 //! A model names one sequence for its table in every schema. A second entry would let `extend` give
 //! that table's counter the IDs of the first.
 
+use super::some_of;
+use crate::error::Problem;
 use crate::plan::{Plan, Planned};
+use crate::source::Survey;
 use crate::supply::{Fence, Supply, dotted};
+
+pub(super) const SECTION: &str = "\"Tenant schemas\" in docs/reference/migration-reference.md";
 
 /// Returns the entry that serves this table in other schemas, if a new supply has none of its own.
 pub(super) fn shared_entry<'p>(plan: &'p Plan, supply: &Supply) -> Option<&'p Planned> {
@@ -25,9 +30,22 @@ pub(crate) fn question(plan: &Plan, supply: &Supply) -> Option<String> {
     let name = &shared_entry(plan, supply)?.name;
     Some(format!(
         "{supply}: was not added, because `{name}` serves the same table in another schema. If the \
-         application uses that sequence for both, let them share one counter: see \"Tenant \
-         schemas\" in docs/reference/migration-reference.md. If it names another sequence for this \
-         table, list {} in --independent",
+         application uses that sequence for both, let them share one counter: see {SECTION}. If it \
+         names another sequence for this table, list {} in --independent",
         dotted(&supply.columns.first()?[..2])
     ))
+}
+
+/// Reports the tables without a counter that seem to take their IDs from the sequence of `planned`.
+pub(crate) fn without_counter(plan: &Plan, planned: &Planned, survey: &Survey) -> Option<Problem> {
+    let keys = survey.found.iter().filter(|found| found.lacks_counter()).map(|found| &found.supply);
+    let keys = some_of(
+        keys.filter(|key| shared_entry(plan, key).is_some_and(|own| own.name == planned.name)),
+    );
+    let problem = format!(
+        "has no counter: if it takes its IDs from `{}`, inserts fail after a rollback until it \
+         shares that entry's counter; see {SECTION}",
+        planned.name
+    );
+    (!keys.is_empty()).then(|| Problem::new(&keys, problem))
 }

@@ -128,8 +128,9 @@ pub(super) fn check_ranges(plan: &Plan, planned: &Planned, value: i64) -> Result
     match plan.ranges(planned).last() {
         Some(&[_, last]) if planned.direction().is_beyond(last, value) => Err(format!(
             "the store has lost the reservation of the source's IDs up to {last}, so both sides \
-             can issue them: stop the source's writers and run {}; unless you are rolling back, \
-             then give the source a new range with {} and `--only {}`",
+             can issue them: stop the source's writers and the target's clients, run {} to review the \
+             fix, and apply it with `--execute`; unless you are rolling back, then give the source a \
+             new range with {} and `--only {}`",
             Suggestion::RecoverAbove { name: planned.name.as_str(), above: Some(last) },
             Suggestion::Extend(&plan.file),
             shell_word(planned.name.as_str())
@@ -161,8 +162,11 @@ fn target(
     let value = info.timestamp.value;
     if info.retired {
         return Err(format!(
-            "it was dropped: if the source issues its IDs again, discover a new plan, or remove \
-             the entry and then either list it in `ignored` or run {}",
+            "it was dropped: if the source is to issue its IDs again, run {} with `--only {}`, even if \
+             you did before a restore. Then discover a new plan, or remove the entry and either \
+             list it in `ignored` or run {}",
+            Suggestion::RollBack(&plan.file),
+            shell_word(planned.name.as_str()),
             plan.add_columns()
         ));
     }

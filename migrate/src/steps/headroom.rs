@@ -129,6 +129,7 @@ impl Need {
             let is_soon = measured.days(watched.left).is_some_and(|own| own < options.days.into());
             is_needed |= is_soon || is_low(plan, &watched);
             is_needed |= shard.is_set_back(entry, measured.reading).await;
+            is_needed |= shard.repeats_ids(entry, measured.reading).await?;
             per_day = per_day.max(measured.per_day());
             let manual = why_manual(shard, entry, measured.reading).await;
             need.manual = need.manual.or(manual.map_err(|own| shard.locate(own.in_one_line()))?);

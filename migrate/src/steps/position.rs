@@ -11,8 +11,10 @@ use super::checks::{check_crossing, read_failure};
 use super::measure::Measured;
 use super::resumption::why_manual;
 use super::shard::Shard;
+use crate::error::Error;
 use crate::plan::Planned;
 use crate::rules::limits::{has_fence, is_closed, pending_statements};
+use crate::rules::{check_ids_follow_counter, repeats_ids};
 use crate::source::{Limit, Reading};
 use crate::supply::{Fence, dotted};
 
@@ -37,18 +39,32 @@ impl Shard<'_> {
         Position { measured, left, is_closed: is_closed(self.source, planned).await }
     }
 
-    /// Fails unless the entry is closed, or its next ID is in its range and accepted by its tables.
-    pub(super) async fn check_position(
+    /// Like [`check_position`](Self::check_position), but also fails if the IDs may not come from the
+    /// counter, which no step can repair.
+    pub(super) async fn audit_position(
         &mut self,
         entry: usize,
         position: &Position,
     ) -> Result<(), String> {
+        self.check_position(entry, position).await?;
+        // Rows of the later ranges may have moved here.
+        if self.has_own_range(entry) {
+            return Ok(());
+        }
+        let (planned, reading) = (&self.plan.sequences[entry], position.measured.reading);
+        check_ids_follow_counter(self.source, planned, &self.survey, reading).await
+    }
+
+    /// Fails unless the entry is closed, or its next ID is in its range and accepted by its tables.
+    async fn check_position(&mut self, entry: usize, position: &Position) -> Result<(), String> {
         let (planned, reading) = (&self.plan.sequences[entry].clone(), position.measured.reading);
         if position.is_closed || !has_fence(planned, self.source) {
             return Ok(());
         }
         let problem = if self.is_set_back(entry, reading).await {
             "its counter was set back, and would reach the target's IDs before its range"
+        } else if self.repeats_ids(entry, reading).await? {
+            "its counter was set back or overtaken, and would repeat IDs of the source"
         } else if position.left > 0 {
             return self.check_next_id(entry, reading).await;
         } else if self.is_meant_to_stop(entry) {
@@ -85,6 +101,19 @@ impl Shard<'_> {
             && counter.counter.is_some()
             && self.source.holds(&counter, planned.fence, Limit::Fence(first)).await;
         !is_left_behind
+    }
+
+    /// Returns whether a counter that `extend` can move is behind the source's own IDs.
+    pub(super) async fn repeats_ids(
+        &mut self,
+        entry: usize,
+        reading: Reading,
+    ) -> Result<bool, String> {
+        let failure = |error: Error| error.in_one_line();
+        let planned = &self.plan.sequences[entry];
+        Ok(!self.has_own_range(entry)
+            && repeats_ids(self.source, planned, &self.survey, reading).await.map_err(failure)?
+            && why_manual(self, entry, reading).await.map_err(failure)?.is_none())
     }
 
     async fn check_next_id(&mut self, entry: usize, reading: Reading) -> Result<(), String> {

@@ -10,7 +10,7 @@ use crate::error::Error;
 use crate::plan::Planned;
 use crate::rules::counter_tables::missing_row;
 use crate::rules::limits::{has_fenced_table, pending_statements};
-use crate::rules::{end_of_columns, ids_ahead_of_counter, manual_generator};
+use crate::rules::{end_of_columns, ids_ahead_of_counter, manual_generator, repeats_ids};
 use crate::sequences::is_unused;
 use crate::source::{Database, Limit, Reading};
 use crate::supply::Fence;
@@ -21,8 +21,8 @@ pub(super) struct Resumption {
     stays: bool,
     /// Why only the operator can advance the generator.
     manual: Option<String>,
-    /// See [`explicit_id`].
-    pub(super) explicit: Option<i64>,
+    /// The furthest ID in use that the counter has yet to pass, whatever the target has reserved.
+    pub(super) ahead: Option<i64>,
     /// The last ID that the columns can store.
     end: i64,
     /// How far beyond the target's IDs the counter resumes.
@@ -50,7 +50,7 @@ impl Resumption {
         let mut resumption = Self {
             stays: shard.has_own_range(entry) && !has_left_range,
             manual: has_left_range.then(|| LEFT_RANGE.to_owned()),
-            explicit: explicit_id(planned, reading),
+            ahead: explicit_id(planned, reading),
             end: end_of_columns(planned, &shard.survey),
             pool: shard.source.counter_table(&planned.supply).map_or(1, |(_, pool)| pool.into()),
             is_postgres: shard.source.is_postgres(),
@@ -59,6 +59,11 @@ impl Resumption {
             return Ok(None);
         }
         let failure = |error: Error| error.in_one_line();
+        if repeats_ids(shard.source, planned, &shard.survey, reading).await.map_err(failure)? {
+            let direction = planned.direction();
+            resumption.ahead =
+                Some(direction.furthest(planned.furthest, reading.furthest(direction)));
+        }
         if resumption.manual.is_none() {
             resumption.manual = why_manual(shard, entry, reading).await.map_err(failure)?;
         }
@@ -82,7 +87,7 @@ impl Resumption {
     fn last(&self, info: &SequenceInfo) -> Option<i64> {
         let direction = Direction::of(info.definition.increment_by());
         let reserved = (!is_unused(info)).then_some(info.timestamp.value);
-        let ids = reserved.into_iter().chain(self.explicit);
+        let ids = reserved.into_iter().chain(self.ahead);
         ids.reduce(|a, b| direction.furthest(a, b)).filter(|_| !self.stays)
     }
 

@@ -118,10 +118,10 @@ async fn roll_back_entry(
         let resumption = Resumption::prepare(shard, entry, &stored.info, change).await;
         resumptions.push(resumption.map_err(|problem| refused(shard, problem))?);
     }
-    let explicit = resumptions.iter().flatten().filter_map(|resumption| resumption.explicit);
+    let ahead = resumptions.iter().flatten().filter_map(|resumption| resumption.ahead);
     // An auto-increment counter has followed every explicit ID, even those of deleted rows.
     if planned.supply.counter.is_some()
-        && let Some(id) = explicit.reduce(|a, b| planned.direction().furthest(a, b))
+        && let Some(id) = ahead.reduce(|a, b| planned.direction().furthest(a, b))
     {
         check_reserved(planned, id, sequences).await?;
     }

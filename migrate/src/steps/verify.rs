@@ -9,7 +9,7 @@ use super::shard::Shard;
 use super::{Measured, Report};
 use crate::error::Error;
 use crate::plan::{Plan, Rows};
-use crate::rules::{check_ids_follow_counter, end_of_columns};
+use crate::rules::end_of_columns;
 use crate::sequences::Sequences;
 use crate::source::Source;
 use crate::supply::Fence;
@@ -81,13 +81,13 @@ async fn check_shard(
     target: &SequenceInfo,
 ) -> Result<(), String> {
     let position = shard.position(entry, measured).await;
-    shard.check_position(entry, &position).await?;
-    // Rows of the later ranges may have moved here. The shard with the last range is checked.
+    shard.audit_position(entry, &position).await?;
+    // The shard with the last range is checked.
     if shard.has_own_range(entry) {
         return Ok(());
     }
     let planned = &shard.plan.sequences[entry].clone();
-    check_ids_follow_counter(shard.source, planned, &shard.survey, measured.reading).await?;
+
     // After the cutover, the rows may have moved to another database.
     if planned.fence == Fence::Table || position.is_closed {
         return Ok(());

@@ -5,7 +5,7 @@ use lamport_seq::SequenceName;
 use super::shard::Shard;
 use crate::error::{Error, Problem};
 use crate::plan::Plan;
-use crate::rules::other_generators;
+use crate::rules::{other_generators, tenants};
 use crate::source::Source;
 use crate::supply::{ColumnPath, Fence, Supply, dotted};
 
@@ -20,8 +20,13 @@ pub async fn rollback_warnings(
     only: &[SequenceName],
 ) -> Result<Vec<Problem>, Error> {
     let (chosen, mut warnings) = (plan.chosen(only)?, Vec::new());
-    for mut shard in Shard::all(plan, source).await? {
-        let mut found: Vec<_> = other_generators(&shard.plan, &shard.survey).into_iter().collect();
+    for mut shard in Shard::unscoped(plan, source).await? {
+        let Shard { plan: own, survey, .. } = &mut shard;
+        let stranded =
+            |entry: &usize| tenants::without_counter(own, &own.sequences[*entry], survey);
+        let mut found: Vec<_> = chosen.iter().filter_map(stranded).collect();
+        survey.keep(own);
+        found.extend(other_generators(own, survey));
         for &entry in &chosen {
             let planned = &shard.plan.sequences[entry];
             if shard.has_own_range(entry)

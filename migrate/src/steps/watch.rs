@@ -46,7 +46,7 @@ pub async fn watch(
                 let name = &plan.sequences[entry].name;
                 // The result itself shows an exhausted source.
                 if position.left > 0
-                    && let Err(problem) = shard.check_position(entry, &position).await
+                    && let Err(problem) = shard.audit_position(entry, &position).await
                 {
                     report.problems.push(Problem::new(name, shard.locate(problem)));
                 }

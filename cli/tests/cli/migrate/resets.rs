@@ -1,7 +1,7 @@
-//! Counters that are reset after `extend` or `cutover`.
+//! Counters that are reset after `fence`, `extend` or `cutover`.
 
 use super::engine::{Engine, Shop, on_every_engine};
-use super::{CUTOVER, EXTEND_ORDERS, VERIFY, WATCH};
+use super::{CUTOVER, EXTEND_ORDERS, ROLLBACK, VERIFY, WATCH};
 
 const ORDERS: &str =
     "CREATE TABLE orders (id SERIAL, n int); INSERT INTO orders (n) VALUES (1), (2), (3)";
@@ -24,7 +24,11 @@ const RESETS: [&str; 11] = [
     "DELETE FROM orders",
 ];
 
-on_every_engine!(closed_counter_stays_closed, extended_counter_issues_no_target_id);
+on_every_engine!(
+    reset_in_the_first_range_is_repaired,
+    closed_counter_stays_closed,
+    extended_counter_issues_no_target_id
+);
 
 /// Runs `test` on each kind of counter and fence, after the target has issued 24 to 28.
 fn with_each_counter(engine: Engine, test: impl Fn(&mut Shop, &str)) {
@@ -36,6 +40,29 @@ fn with_each_counter(engine: Engine, test: impl Fn(&mut Shop, &str)) {
         shop.env().seed_and_fence();
         assert_eq!(shop.alloc("orders", 5)[0], 24);
         test(&mut shop, rows);
+    }
+}
+
+fn reset_in_the_first_range_is_repaired(engine: Engine) {
+    let resets: &[_] = match engine {
+        Engine::Postgres => {
+            &["TRUNCATE orders RESTART IDENTITY", "SELECT setval('orders_id_seq', 1)"]
+        }
+        Engine::Sqlite => &["DELETE FROM orders; DELETE FROM sqlite_sequence"],
+        _ => &["TRUNCATE orders"],
+    };
+    let extend = ["migrate", "extend", "plan.toml", "--measure=1ms", "--execute"];
+    for reset in resets {
+        for (repair, next) in [(&extend[..], 24), (&ROLLBACK, 4)] {
+            let mut shop = Shop::new(engine, ORDERS);
+            shop.env().plan_and_fence("20");
+            shop.session.run(reset).unwrap();
+            for step in [&VERIFY[..], &WATCH] {
+                shop.env().fails(1, "would repeat IDs", step);
+            }
+            shop.env().ok(repair);
+            assert_eq!((shop.insert(1), shop.last_order()), (1, next), "{engine:?}: {reset}");
+        }
     }
 }
 

@@ -64,7 +64,7 @@ fn failed_entry_is_reported_and_the_rest_are_seeded() {
     assert_snapshot!(env.run(&SEED), @"
     items: created, starts at 1071; the source is at 70 (0 issued since discovery, 1000 left)
     --- exit 1
-    error: orders: the source has reached 7000 in main.orders.id, but the target starts at 6001, so IDs may be duplicated; if the source was extended, use the copy of the plan that records it; if the column copies another table's IDs, list it in `ignored`; otherwise discover again
+    error: orders: the source has reached 7000 in main.orders.id, but the target starts at 6001, so IDs may be duplicated; if the source was extended, use the copy of the plan that records it; if the column copies another table's IDs, list it in `ignored`; if the store was restored, recover it; otherwise discover again
     error: seeding incomplete: 1 problem
 
     hint: fix the errors above and retry; completed work is kept

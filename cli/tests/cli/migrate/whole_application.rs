@@ -115,4 +115,10 @@ fn sources_later_tenant_shares_the_sequence() {
     shop.env().ok(&EXTEND_ORDERS);
     shop.session.run("INSERT INTO acme.orders (n) VALUES (1)").unwrap();
     assert_eq!(shop.values("acme.orders", "id"), [22]);
+
+    shop.session.run("CREATE SCHEMA bare; CREATE TABLE bare.orders (id int PRIMARY KEY)").unwrap();
+    shop.env().fails(1, "For a new tenant", &VERIFY);
+    shop.env().ok(&[&add[..], &["--ignore=bare.orders"]].concat());
+    let stderr = crate::env::finish(shop.env().spawn(&ROLLBACK[..3])).stderr;
+    assert_contains!(String::from_utf8_lossy(&stderr), "bare.orders.id: has no counter");
 }

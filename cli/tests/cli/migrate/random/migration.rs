@@ -49,7 +49,8 @@ impl Table {
             session.run(&format!("DELETE FROM {}", self.name)).unwrap();
         } else if rng.bool() && self.kind.keeps_explicit_ids() {
             let last = self.generated.lock().unwrap().last().copied().unwrap_or(0);
-            let id = last + i64::from(rng.u8(1..30));
+            // `verify` rightly fails if the next ID is taken.
+            let id = last + i64::from(rng.u8(1..30).max(2));
             let insert = format!("INSERT INTO {} (id, x) VALUES ({id}, 1)", self.name);
             if session.run(&insert).is_ok() {
                 self.generated.lock().unwrap().insert(id);
