@@ -1,5 +1,6 @@
 //! Detects IDs that are ahead of their counter: it was reset, or they are not its values.
 
+use super::counter_tables::row_behind;
 use super::findings::bypass;
 use super::limits::is_closed;
 use crate::error::Error;
@@ -25,7 +26,7 @@ pub(crate) async fn ids_ahead_of_counter(
     let stored = reading.stored.filter(|id| !direction.is_beyond(*id, boundary));
     let furthest = stored.map_or(planned.furthest, |id| direction.furthest(id, planned.furthest));
     if !direction.is_beyond(furthest, position) {
-        return Ok(None);
+        return row_behind(source, planned, survey).await;
     }
     let mut is_ahead = survey.of(planned).any(|found| found.feed != Feed::Counter);
     let ids = [direction.after(position, 1), furthest];
@@ -39,6 +40,13 @@ pub(crate) async fn ids_ahead_of_counter(
         .then(|| format!("its IDs have reached {furthest}, but {counter} is only at {position}")))
 }
 
+/// Returns whether the catalog shows that an entry's IDs are the values of its counter.
+pub(crate) fn has_own_counter(source: &Database, planned: &Planned, survey: &Survey) -> bool {
+    source.has_counters()
+        && bypass(planned, survey).is_none()
+        && survey.of(planned).all(|found| found.feed == Feed::Counter)
+}
+
 /// Returns whether a column's own counter is about to issue IDs that the source has already used.
 pub(crate) async fn repeats_ids(
     source: &mut Database,
@@ -46,10 +54,10 @@ pub(crate) async fn repeats_ids(
     survey: &Survey,
     reading: Reading,
 ) -> Result<bool, Error> {
-    let is_own = source.has_counters()
-        && bypass(planned, survey).is_none()
-        && survey.of(planned).all(|found| found.feed == Feed::Counter);
-    let Some(position) = reading.counter.filter(|_| is_own) else { return Ok(false) };
+    let Some(position) = reading.counter.filter(|_| has_own_counter(source, planned, survey))
+    else {
+        return Ok(false);
+    };
     let direction = planned.direction();
     let next = direction.after(position, 1);
     // A row with that ID may have been inserted by hand. Without one, the counter itself was there.

@@ -1,4 +1,4 @@
-//! Recognizes tables in which an application keeps its next ID, and the rows that they lack.
+//! Recognizes tables in which an application keeps its next ID, and checks their rows.
 
 use super::some_of;
 use crate::error::Error;
@@ -39,6 +39,41 @@ pub(crate) fn likely(survey: &Survey) -> impl Iterator<Item = ColumnPath> {
     })
 }
 
+/// Returns the value column and the other columns of a counter table that may have a row for each of
+/// an entry's tables.
+fn layout(
+    source: &Database,
+    planned: &Planned,
+    survey: &Survey,
+) -> Option<(ColumnPath, Vec<String>)> {
+    let (value, _) = source.counter_table(&planned.supply)?;
+    let columns = survey.analysis.tables.get(&value[..2])?.iter();
+    let labels: Vec<_> = columns.filter(|column| **column != value[2]).cloned().collect();
+    (!labels.is_empty() && planned.supply.columns.len() > 1).then_some((value, labels))
+}
+
+/// Describes a row of a counter table that is behind the table that it is named after.
+pub(super) async fn row_behind(
+    source: &mut Database,
+    planned: &Planned,
+    survey: &Survey,
+) -> Result<Option<String>, Error> {
+    let Some((value, labels)) = layout(source, planned, survey) else { return Ok(None) };
+    for key in &planned.supply.columns {
+        let largest = source.largest_ids(key, [1, planned.last_of_source()], 1).await?;
+        let row = source.named_values(&value, &labels, &[&key[1]]).await?;
+        if let (&[id], &[position]) = (&largest[..], &row[..])
+            && id > position
+        {
+            let (table, counter) = (dotted(&key[..2]), dotted(&value[..2]));
+            return Ok(Some(format!(
+                "its IDs have reached {id} in {table}, whose row in {counter} is only at {position}"
+            )));
+        }
+    }
+    Ok(None)
+}
+
 /// Describes the tables of an entry that may have no row in its counter table. An ORM adds such a
 /// row at its first insert, and would count from there into the target's IDs.
 pub(crate) async fn missing_row(
@@ -46,35 +81,21 @@ pub(crate) async fn missing_row(
     planned: &Planned,
     survey: &Survey,
 ) -> Result<Option<String>, Error> {
-    let Some(([schema, table, value], _)) = source.counter_table(&planned.supply) else {
-        return Ok(None);
-    };
-    let (counter, keys) = ([schema, table], &planned.supply.columns);
-    let columns = survey.analysis.tables.get(&counter).into_iter().flatten();
-    let labels: Vec<_> = columns.filter(|column| **column != value).cloned().collect();
-    if labels.is_empty() || keys.len() < 2 {
-        return Ok(None);
-    }
-    let mut unnamed = Vec::new();
-    for key in keys {
-        if source.count_named(&counter, &labels, &[&key[1]]).await?.0 == 0 {
-            unnamed.push(key);
-        }
-    }
-    let (shared, all) = source.count_named(&counter, &labels, &SHARED_ROWS).await?;
+    let Some((value, labels)) = layout(source, planned, survey) else { return Ok(None) };
+    let has_enough_rows = source.counter_rows(&value).await?.len() >= planned.supply.columns.len()
+        || !source.named_values(&value, &labels, &SHARED_ROWS).await?.is_empty();
     let mut missing = Vec::new();
-    for key in unnamed {
-        // A table that has taken IDs has a row, unless there are too few rows for that.
-        let has_ids = source.has_rows(key, [1, planned.last_of_source()], 1).await?;
-        if !has_ids || (shared == 0 && all < keys.len()) {
-            missing.push(dotted(&key[..2]));
-        }
+    for key in &planned.supply.columns {
+        // A table that has taken IDs has a row, whatever its name.
+        let has_row = !source.named_values(&value, &labels, &[&key[1]]).await?.is_empty()
+            || (has_enough_rows && source.has_rows(key, [1, planned.last_of_source()], 1).await?);
+        missing.extend((!has_row).then(|| dotted(&key[..2])));
     }
     Ok((!missing.is_empty()).then(|| {
         format!(
             "{} may have no row for {} (insert each missing row with the value 0 and retry, which \
              needs no confirmation if each row is named after its table)",
-            dotted(&counter),
+            dotted(&value[..2]),
             some_of(missing)
         )
     }))

@@ -49,7 +49,7 @@ impl Database {
         Some(([schema, name, &table.column].map(String::clone), table.pool()))
     }
 
-    async fn counter_rows(&mut self, column: &ColumnPath) -> Result<Vec<i64>, Error> {
+    pub(crate) async fn counter_rows(&mut self, column: &ColumnPath) -> Result<Vec<i64>, Error> {
         let (table, value) = (self.name(&column[..2]), self.name(column));
         self.select(&value, &format!("{table} WHERE {value} IS NOT NULL")).await
     }

@@ -63,14 +63,14 @@ impl Database {
         self.select(&id, &from).await
     }
 
-    /// Returns how many rows have one of `names` in any of `columns`, ignoring case, and how many rows
-    /// the table has.
-    pub(crate) async fn count_named(
+    /// Returns the values of a column in the rows that have one of `names`, in any case, in one of the
+    /// columns `labels`.
+    pub(crate) async fn named_values(
         &mut self,
-        table: &[String],
-        columns: &[String],
+        column: &ColumnPath,
+        labels: &[String],
         names: &[&str],
-    ) -> Result<(usize, usize), Error> {
+    ) -> Result<Vec<i64>, Error> {
         let (literal, text): (fn(&str) -> String, _) = match self.driver {
             Driver::Postgres(_) => (postgres::literal, "text"),
             Driver::MySql(_) => (mysql::literal, "CHAR"),
@@ -80,10 +80,9 @@ impl Database {
         let is_named = |column| {
             format!("LOWER(CAST({} AS {text})) IN ({})", self.name(column), names.join(", "))
         };
-        let any = columns.chunks(1).map(is_named).collect::<Vec<_>>().join(" OR ");
-        let rows =
-            self.select(&format!("CASE WHEN {any} THEN 1 ELSE 0 END"), &self.name(table)).await?;
-        Ok((rows.iter().filter(|row| **row == 1).count(), rows.len()))
+        let any = labels.chunks(1).map(is_named).collect::<Vec<_>>().join(" OR ");
+        let (table, value) = (self.name(&column[..2]), self.name(column));
+        self.select(&value, &format!("{table} WHERE {value} IS NOT NULL AND ({any})")).await
     }
 
     /// Describes the partition bounds or the constraint that would reject `id`, fences aside.

@@ -128,9 +128,10 @@ pub(super) fn check_ranges(plan: &Plan, planned: &Planned, value: i64) -> Result
     match plan.ranges(planned).last() {
         Some(&[_, last]) if planned.direction().is_beyond(last, value) => Err(format!(
             "the store has lost the reservation of the source's IDs up to {last}, so both sides \
-             can issue them: stop the source's writers and the target's clients, run {} to review the \
-             fix, and apply it with `--execute`; unless you are rolling back, then give the source a \
-             new range with {} and `--only {}`",
+             can issue them: stop the source's writers, and follow every step of \
+             docs/guides/recovery.md, because the target may have issued later IDs. Its command is \
+             {}. Unless you are rolling back, then give the source a new range with {} and \
+             `--only {}`",
             Suggestion::RecoverAbove { name: planned.name.as_str(), above: Some(last) },
             Suggestion::Extend(&plan.file),
             shell_word(planned.name.as_str())
@@ -160,6 +161,12 @@ fn target(
     };
     let (direction, start) = (planned.direction(), planned.definition.start_value());
     let value = info.timestamp.value;
+    if info.retired && plan.seed_record(planned).is_none() {
+        return Err(format!(
+            "it was dropped, and this plan has not seeded it: run {}",
+            Suggestion::Seed(&plan.file)
+        ));
+    }
     if info.retired {
         return Err(format!(
             "it was dropped: if the source is to issue its IDs again, run {} with `--only {}`, even if \

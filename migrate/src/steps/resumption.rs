@@ -10,7 +10,7 @@ use crate::error::Error;
 use crate::plan::Planned;
 use crate::rules::counter_tables::missing_row;
 use crate::rules::limits::{has_fenced_table, pending_statements};
-use crate::rules::{end_of_columns, ids_ahead_of_counter, manual_generator, repeats_ids};
+use crate::rules::{end_of_columns, has_own_counter, ids_ahead_of_counter, manual_generator};
 use crate::sequences::is_unused;
 use crate::source::{Database, Limit, Reading};
 use crate::supply::Fence;
@@ -59,10 +59,12 @@ impl Resumption {
             return Ok(None);
         }
         let failure = |error: Error| error.in_one_line();
-        if repeats_ids(shard.source, planned, &shard.survey, reading).await.map_err(failure)? {
-            let direction = planned.direction();
-            resumption.ahead =
-                Some(direction.furthest(planned.furthest, reading.furthest(direction)));
+        let direction = planned.direction();
+        let furthest = direction.furthest(planned.furthest, reading.furthest(direction));
+        if has_own_counter(shard.source, planned, &shard.survey)
+            && reading.counter.is_some_and(|counter| direction.is_beyond(furthest, counter))
+        {
+            resumption.ahead = Some(furthest);
         }
         if resumption.manual.is_none() {
             resumption.manual = why_manual(shard, entry, reading).await.map_err(failure)?;
@@ -117,7 +119,8 @@ impl Resumption {
             let mut words = text.split_whitespace();
             words.any(|word| word.trim_matches(is_not_numeric) == last.to_string())
         };
-        match &self.manual {
+        // No generator can collide with a target that has reserved nothing.
+        match self.manual.as_ref().filter(|_| !is_unused(info)) {
             Some(why) if !planned.accepted.as_ref().is_some_and(confirms_last_id) => Err(format!(
                 "cannot advance the source past {last} because {why}: stop the target's clients, \
                  make sure that the source's next ID will be beyond that number, then confirm it \

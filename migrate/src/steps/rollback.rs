@@ -16,6 +16,7 @@ use crate::plan::{Plan, Planned};
 use crate::rules::dependents;
 use crate::sequences::{Sequences, StoredSequence, is_unused};
 use crate::source::{Database, Source};
+use crate::supply::Fence;
 
 /// The result of [`rollback()`] for one sequence.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -119,8 +120,10 @@ async fn roll_back_entry(
         resumptions.push(resumption.map_err(|problem| refused(shard, problem))?);
     }
     let ahead = resumptions.iter().flatten().filter_map(|resumption| resumption.ahead);
-    // An auto-increment counter has followed every explicit ID, even those of deleted rows.
+    // An auto-increment counter has followed every explicit ID, even those of deleted rows, and a
+    // table fence has admitted none.
     if planned.supply.counter.is_some()
+        && planned.fence == Fence::Counter
         && let Some(id) = ahead.reduce(|a, b| planned.direction().furthest(a, b))
     {
         check_reserved(planned, id, sequences).await?;

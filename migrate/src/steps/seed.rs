@@ -5,7 +5,7 @@ use std::time::Duration;
 use lamport_seq::__private::Suggestion;
 use lamport_seq::{Error as StoreError, SequenceName, StoreHandle};
 
-use super::checks::{check_bounds, check_crossing};
+use super::checks::{check_bounds, check_crossing, check_ranges};
 use super::shard::{Shard, measure_entries};
 use super::{Measured, Report};
 use crate::error::{Error, Problem, with_hint};
@@ -149,6 +149,9 @@ async fn ready<'b>(
                 _ if plan.seed_record(planned).is_some() => PriorState::Seeded,
                 _ => PriorState::Active,
             };
+            if let Some(stored) = stored(lookup) {
+                check_ranges(plan, planned, stored.info.timestamp.value)?;
+            }
             // Once the entry is recorded as pending, it cannot be renamed.
             if let Some(dropped) = stored(lookup).filter(|stored| stored.info.retired) {
                 check_definition(&dropped.info, planned, prior).map_err(|error| format!(

@@ -3,7 +3,7 @@
 use std::thread;
 
 use super::engine::{Engine, Shop, on_every_engine};
-use super::{CUTOVER, ROLLBACK, VERIFY, objects};
+use super::{CUTOVER, ROLLBACK, VERIFY, WATCH, objects};
 
 const SCHEMA: &str = "CREATE TABLE ids (name varchar(20) PRIMARY KEY, next_val bigint);
     INSERT INTO ids VALUES ('orders', 90100), ('events', 4000);
@@ -16,7 +16,8 @@ const LAST_TARGET_ID: i64 = 100_200;
 on_every_engine!(
     large_pool_resumes_after_the_target,
     busy_lower_row_blocks_the_cutover,
-    rollback_needs_a_row_for_each_table
+    rollback_needs_a_row_for_each_table,
+    reset_of_a_lower_row_is_reported
 );
 
 fn fenced(engine: Engine) -> Shop {
@@ -67,6 +68,16 @@ fn busy_lower_row_blocks_the_cutover(engine: Engine) {
     }
     shop.env().ok(&CUTOVER);
     assert!(!set(&mut shop, "next_val + 1") && !set(&mut shop, 1));
+}
+
+fn reset_of_a_lower_row_is_reported(engine: Engine) {
+    let mut shop = fenced(engine);
+    assert!(set(&mut shop, 1));
+    for step in [&VERIFY[..], &WATCH] {
+        shop.env().fails(1, "its IDs have reached 10 in", step);
+    }
+    assert!(set(&mut shop, 4000));
+    shop.env().ok(&VERIFY);
 }
 
 fn rollback_needs_a_row_for_each_table(engine: Engine) {

@@ -140,3 +140,14 @@ fn sources_counter_that_an_earlier_release_closed_is_sealed_by_cutover() {
     shop.verify_and_roll_back();
     assert_eq!((shop.insert(1), shop.last_order()), (1, 4));
 }
+
+#[test]
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_rollback_resumes_where_it_says() {
+    let mut shop = Shop::new(Engine::Postgres, ORDERS);
+    shop.env().plan_and_fence("100");
+    shop.insert(20);
+    shop.session.run("DELETE FROM orders WHERE id = 2; SELECT setval('orders_id_seq', 1)").unwrap();
+    test_support::assert_contains!(shop.env().ok(&ROLLBACK), "resumes after 23");
+    assert_eq!((shop.insert(1), shop.last_order()), (1, 24));
+}
