@@ -41,7 +41,7 @@ pub(crate) async fn ids_ahead_of_counter(
 }
 
 /// Returns whether the catalog shows that an entry's IDs are the values of its counter.
-pub(crate) fn has_own_counter(source: &Database, planned: &Planned, survey: &Survey) -> bool {
+fn has_own_counter(source: &Database, planned: &Planned, survey: &Survey) -> bool {
     source.has_counters()
         && bypass(planned, survey).is_none()
         && survey.of(planned).all(|found| found.feed == Feed::Counter)
@@ -71,6 +71,26 @@ pub(crate) async fn repeats_ids(
         was_further = was_further && !source.has_rows(column, [planned.furthest; 2], 1).await?;
     }
     Ok(was_further)
+}
+
+/// Like [`repeats_ids`], but takes no more than one row ahead of the counter for a manual insert.
+pub(crate) async fn may_be_reset(
+    source: &mut Database,
+    planned: &Planned,
+    survey: &Survey,
+    reading: Reading,
+) -> Result<bool, Error> {
+    let direction = planned.direction();
+    let is_behind = reading.is_ahead(direction) && has_own_counter(source, planned, survey);
+    if let Some(position) = reading.counter.filter(|_| is_behind) {
+        let ids = [direction.after(position, 1), reading.furthest(direction)];
+        for column in &planned.supply.columns {
+            if source.has_rows(column, ids, 2).await? {
+                return Ok(true);
+            }
+        }
+    }
+    repeats_ids(source, planned, survey, reading).await
 }
 
 /// Fails if the entry relies on the bound of a counter that its IDs are ahead of.

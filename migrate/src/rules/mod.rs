@@ -24,7 +24,7 @@ pub(crate) mod shards;
 pub(crate) mod tenants;
 
 pub(crate) use self::ahead::{
-    check_ids_follow_counter, has_own_counter, ids_ahead_of_counter, repeats_ids,
+    check_ids_follow_counter, ids_ahead_of_counter, may_be_reset, repeats_ids,
 };
 pub use self::decisions::Decisions;
 pub(crate) use self::decisions::is_undecided;

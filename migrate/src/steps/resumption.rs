@@ -10,7 +10,7 @@ use crate::error::Error;
 use crate::plan::Planned;
 use crate::rules::counter_tables::missing_row;
 use crate::rules::limits::{has_fenced_table, pending_statements};
-use crate::rules::{end_of_columns, has_own_counter, ids_ahead_of_counter, manual_generator};
+use crate::rules::{end_of_columns, ids_ahead_of_counter, manual_generator, may_be_reset};
 use crate::sequences::is_unused;
 use crate::source::{Database, Limit, Reading};
 use crate::supply::Fence;
@@ -59,12 +59,10 @@ impl Resumption {
             return Ok(None);
         }
         let failure = |error: Error| error.in_one_line();
-        let direction = planned.direction();
-        let furthest = direction.furthest(planned.furthest, reading.furthest(direction));
-        if has_own_counter(shard.source, planned, &shard.survey)
-            && reading.counter.is_some_and(|counter| direction.is_beyond(furthest, counter))
-        {
-            resumption.ahead = Some(furthest);
+        if may_be_reset(shard.source, planned, &shard.survey, reading).await.map_err(failure)? {
+            let direction = planned.direction();
+            resumption.ahead =
+                Some(direction.furthest(planned.furthest, reading.furthest(direction)));
         }
         if resumption.manual.is_none() {
             resumption.manual = why_manual(shard, entry, reading).await.map_err(failure)?;
