@@ -125,7 +125,7 @@ const MUTATIONS: [(&str, CaughtBy); 99] = [
     ("reconcile-omits-drop", CaughtBy::ClaimSimulation),
     ("reconcile-omits-keys", CaughtBy::ClaimSimulation),
     ("refill-omitted", CaughtBy::ClaimSimulation),
-    ("refill-overtakes", CaughtBy::ClaimSimulation),
+    ("refill-overtakes", CaughtBy::RuleTests),
     ("regression-accepted", CaughtBy::Simulation),
     ("repair-hides-double-loss", CaughtBy::ClaimSimulation),
     ("repair-omitted", CaughtBy::ClaimSimulation),

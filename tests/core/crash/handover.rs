@@ -1,4 +1,4 @@
-//! Changes between skipping and an independent store (S34), and creation with claims (S6).
+//! Changes between skipping and an independent store (S34), and claims on a slow cluster (S6, S31).
 
 use lamport_seq::Error;
 use lamport_seq::store::{Change, Swapped};
@@ -107,7 +107,7 @@ async fn s34_a_removal_that_would_refuse_keys_changes_nothing() {
     assert_eq!(tickets.next_id("a").await.unwrap(), 1);
 }
 
-/// A cluster with a dead replica, whose reservations take ten seconds.
+/// A cluster with a dead replica, whose reservations apply after nine seconds and return after ten.
 struct Degraded(Arc<Site>);
 
 impl Interceptor for Degraded {
@@ -130,8 +130,10 @@ impl Interceptor for Degraded {
         change: Change,
         deadline: Instant,
     ) -> Result<Swapped, StoreError> {
-        sleep(Duration::from_secs(10)).await;
-        self.0.rows.swap(name, row, change, deadline).await
+        sleep(Duration::from_secs(9)).await;
+        let swapped = self.0.rows.swap(name, row, change, deadline).await;
+        sleep(Duration::from_secs(1)).await;
+        swapped
     }
 }
 
@@ -158,4 +160,19 @@ async fn s6_only_claims_allow_a_creation_without_every_replica() {
     add(&site, &options).await.unwrap();
     sleep(MINUTE).await;
     catalog.create(orders(), Definition::default()).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn s31_a_refill_does_not_overtake_a_claim() {
+    let (site, (_directory, options)) = (undeclared().await, independent().await);
+    let catalog = Catalog::new(&add(&site, &options).await.unwrap());
+    let slow = StoreHandle::new(Intercepted(Degraded(site.clone()))).with_watermarks(options);
+    let sequence = Sequence::open(&slow, orders()).timeout(MINUTE).await.unwrap();
+    let refill = async {
+        sleep(Duration::from_millis(9500)).await;
+        assert_eq!(site.row().await.timestamp.value, 1);
+        catalog.reconcile(drop).await.unwrap()
+    };
+    let (reserved, refilled) = tokio::join!(sequence.reserve(1), refill);
+    assert_eq!((reserved.unwrap().first(), refilled), (1, vec![]));
 }
