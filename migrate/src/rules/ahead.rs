@@ -62,6 +62,10 @@ pub(crate) async fn repeats_ids(
     let next = direction.after(position, 1);
     // A row with that ID may have been inserted by hand. Without one, the counter itself was there.
     let mut was_further = direction.is_beyond(planned.furthest, position);
+    // InnoDB takes back the values that it has skipped whenever it reopens a table.
+    if source.is_mysql() && planned.supply.counter.is_none() {
+        was_further &= position < planned.furthest / 2;
+    }
     let may_be_taken = planned.supply.counter.is_some() && planned.left(position) > 0;
     for column in &planned.supply.columns {
         if may_be_taken && source.has_rows(column, [next; 2], 1).await? {

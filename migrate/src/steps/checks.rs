@@ -45,14 +45,29 @@ pub(super) async fn check_entries(
                 // The store was read after the source, so `value` covers every target ID in its rows.
                 *measured = measured.without_target_ids(source, planned, value);
                 let crossing = check_crossing(source, planned, measured).await;
-                crossing
-                    .map_err(|problem| shard.locate(format!("{problem}, after {roll_back}")))?;
+                let restart = restart_advice(source, planned).unwrap_or_default();
+                crossing.map_err(|problem| {
+                    shard.locate(format!("{problem}, after {roll_back}{restart}"))
+                })?;
             }
             Ok((target, all))
         };
         entries.push(checked.await);
     }
     Ok(entries)
+}
+
+/// MariaDB accepts a restart beyond a sequence's fence, which looks as if it had issued those IDs.
+fn restart_advice(source: &Database, planned: &Planned) -> Option<String> {
+    let Planned { supply, definition, .. } = planned;
+    let is_sequence = supply.counter.is_some() && source.counter_table(supply).is_none();
+    (source.is_mysql() && is_sequence).then(|| {
+        format!(
+            ". If its sequence was fenced and then restarted beyond its MAXVALUE, only restart it \
+             with {}",
+            definition.start_value()
+        )
+    })
 }
 
 /// Returns the high-water mark of all shards.

@@ -105,7 +105,12 @@ impl Migration<'_> {
         let mut entries = self.announced.entries.clone();
         entries.retain(|entry| self.application.feeds(entry, space));
         for entry in entries {
-            if reply.says(&entry.name, "migrate extend") {
+            if let Some(ids) = reply.numbers_after(&entry.name, "only restart it with ") {
+                let largest = ids[0] - self.application.step(space);
+                let note = self.operator.workload.set_counter(space, Some(largest));
+                self.operator.terminal.note(&note);
+                self.extend(Some(&entry));
+            } else if reply.says(&entry.name, "migrate extend") {
                 self.extend(Some(&entry));
             } else if reply.says(&entry.name, "advance the counter past them") {
                 let ids = reply.numbers_after(&entry.name, "its IDs have reached ");
