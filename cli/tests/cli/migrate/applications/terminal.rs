@@ -57,7 +57,7 @@ impl Reply {
         let subject = format!("{{\"error\":\"{entry}: ");
         let mut errors = self.stderr.lines().filter(|line| line.starts_with(&subject));
         let (_, rest) = errors.find_map(|line| line.split_once(phrase))?;
-        Some(rest.split([' ', ',']).filter_map(|word| word.parse().ok()).collect())
+        Some(rest.split([' ', ',', '"']).filter_map(|word| word.parse().ok()).collect())
     }
 
     /// Returns the errors about each subject, without the summary that follows them.
