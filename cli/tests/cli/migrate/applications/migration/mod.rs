@@ -329,7 +329,15 @@ impl Migration<'_> {
             }
         });
         let is_skipped = reply.is_success && only.is_some() && reply.objects().count() != 1;
-        let is_done = self.is_done(&reply) && !is_skipped;
+        // A named counter that was reset looks like hi/lo, so `extend` asks the operator to check it.
+        let is_question = |problem: &&str| {
+            problem.contains("may not have moved there, because its IDs have reached")
+        };
+        let problems = reply.problems();
+        let asks = self.features.contains("reset")
+            && !problems.is_empty()
+            && problems.iter().all(is_question);
+        let is_done = (self.is_done(&reply) || asks) && !is_skipped;
         if !is_done && !fed.is_empty() && fed.iter().all(|space| self.can_move(*space)) {
             self.faults.insert(format!("refusal: extend failed: {}", reply.stderr));
         }
