@@ -14,7 +14,7 @@ use super::shard::Shard;
 use crate::error::Error;
 use crate::plan::Planned;
 use crate::rules::limits::{has_fence, is_closed, pending_statements};
-use crate::rules::{check_ids_follow_counter, repeats_ids};
+use crate::rules::{check_ids_follow_counter, manual_generator, repeats_ids};
 use crate::source::{Limit, Reading};
 use crate::supply::{Fence, dotted};
 
@@ -62,7 +62,13 @@ impl Shard<'_> {
             return Ok(());
         }
         let problem = if self.is_set_back(entry, reading).await {
-            "its counter was set back, and would reach the target's IDs before its range"
+            match manual_generator(planned, &self.survey, reading) {
+                // `extend` leaves such a counter where it is.
+                Some(_) => "the source has no IDs left, because its counter is before its range",
+                None => {
+                    "its counter was set back, and would reach the target's IDs before its range"
+                }
+            }
         } else if self.repeats_ids(entry, reading).await? {
             "its counter was set back or overtaken, and would repeat IDs of the source"
         } else if position.left > 0 {
