@@ -7,7 +7,7 @@ use super::some_of;
 use crate::error::Problem;
 use crate::plan::{Plan, Planned};
 use crate::source::Survey;
-use crate::supply::{Fence, Supply, dotted};
+use crate::supply::{ColumnPath, Fence, Supply, dotted};
 
 pub(super) const SECTION: &str = "\"Tenant schemas\" in docs/reference/migration-reference.md";
 
@@ -39,6 +39,11 @@ pub(crate) fn question(plan: &Plan, supply: &Supply) -> Option<String> {
 /// Reports the tables without a counter that seem to take their IDs from the sequence of `planned`.
 pub(crate) fn without_counter(plan: &Plan, planned: &Planned, survey: &Survey) -> Option<Problem> {
     let keys = survey.found.iter().filter(|found| found.lacks_counter()).map(|found| &found.supply);
+    // `shared_entry` searches the whole plan, so first rule out the keys of other tables.
+    let is_namesake = |new: &ColumnPath| {
+        planned.supply.columns.iter().any(|old| new[0] != old[0] && new[1..] == old[1..])
+    };
+    let keys = keys.filter(|key| key.columns.iter().any(is_namesake));
     let keys = some_of(
         keys.filter(|key| shared_entry(plan, key).is_some_and(|own| own.name == planned.name)),
     );
