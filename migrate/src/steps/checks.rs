@@ -14,7 +14,8 @@ use crate::rules::limits::tables_hold;
 use crate::rules::range_problem;
 use crate::rules::shards::against_interleaving;
 use crate::sequences::{Lookup, STORE_UNAVAILABLE, Sequences, StoredSequence, suits};
-use crate::source::{Database, Found, Survey};
+use crate::source::{Database, Found, Limit, Survey};
+use crate::supply::Fence;
 
 /// The target sequence and the measurement of each shard, or the problem with a plan entry.
 type Checked = Result<(SequenceInfo, Vec<Measured>), String>;
@@ -44,11 +45,10 @@ pub(super) async fn check_entries(
                 let (planned, source) = shard.entry(entry);
                 // The store was read after the source, so `value` covers every target ID in its rows.
                 *measured = measured.without_target_ids(source, planned, value);
-                let crossing = check_crossing(source, planned, measured).await;
-                let restart = restart_advice(source, planned).unwrap_or_default();
-                crossing.map_err(|problem| {
-                    shard.locate(format!("{problem}, after {roll_back}{restart}"))
-                })?;
+                if let Err(problem) = check_crossing(source, planned, measured).await {
+                    let restart = restart_advice(source, planned).await.unwrap_or_default();
+                    return Err(shard.locate(format!("{problem}, after {roll_back}{restart}")));
+                }
             }
             Ok((target, all))
         };
@@ -58,14 +58,17 @@ pub(super) async fn check_entries(
 }
 
 /// MariaDB accepts a restart beyond a sequence's fence, which looks as if it had issued those IDs.
-fn restart_advice(source: &Database, planned: &Planned) -> Option<String> {
-    let Planned { supply, definition, .. } = planned;
-    let is_sequence = supply.counter.is_some() && source.counter_table(supply).is_none();
-    (source.is_mysql() && is_sequence).then(|| {
+async fn restart_advice(source: &mut Database, planned: &Planned) -> Option<String> {
+    let counter = planned.supply.without_columns();
+    let is_fenced_sequence = source.is_mysql()
+        && counter.counter.is_some()
+        && source.counter_table(&counter).is_none()
+        && source.holds(&counter, Fence::Counter, Limit::Fence(planned.last_of_source())).await;
+    is_fenced_sequence.then(|| {
         format!(
-            ". If its sequence was fenced and then restarted beyond its MAXVALUE, only restart it \
-             with {}",
-            definition.start_value()
+            ". Its sequence is fenced, so if that was restarted beyond its MAXVALUE, only restart \
+             it with {}",
+            planned.definition.start_value()
         )
     })
 }

@@ -151,3 +151,37 @@ fn sources_rollback_resumes_where_it_says() {
     test_support::assert_contains!(shop.env().ok(&ROLLBACK), "resumes after 23");
     assert_eq!((shop.insert(1), shop.last_order()), (1, 24));
 }
+
+#[test]
+#[ignore = "sources: needs MariaDB"]
+fn sources_only_a_fenced_sequence_is_told_to_restart() {
+    const ADVICE: &str = "only restart it with 24";
+    let mut shop = Shop::new(Engine::MariaDb, MARIADB_SEQUENCE);
+    shop.env().plan_with("20", &["--rows", "stay"]);
+    shop.env().seed_and_fence();
+    shop.session.run("ALTER SEQUENCE orders_id_seq RESTART WITH 50").unwrap();
+    shop.env().fails(1, ADVICE, &VERIFY);
+    shop.session.run("ALTER SEQUENCE orders_id_seq RESTART WITH 24").unwrap();
+    assert_eq!(shop.insert(1), 0);
+
+    shop.session.run("ALTER SEQUENCE orders_id_seq NO MAXVALUE").unwrap();
+    assert_eq!(shop.insert(5), 5);
+    let errors = shop.env().run(&VERIFY);
+    test_support::assert_contains!(errors, "migrate rollback");
+    assert!(!errors.contains(ADVICE), "{errors}");
+}
+
+#[test]
+#[ignore = "sources: needs MariaDB and MySQL"]
+fn sources_counter_may_take_back_skipped_values() {
+    for engine in [Engine::MariaDb, Engine::MySql] {
+        let mut shop = Shop::new(engine, ORDERS);
+        // A bulk insert reserves values in powers of two, so this one skips 6.
+        shop.session.run("INSERT INTO orders (n) SELECT n FROM orders LIMIT 2").unwrap();
+        shop.env().plan_and_fence("20");
+        assert_eq!(shop.alloc("orders", 1), [27]);
+        shop.session.run("ALTER TABLE orders AUTO_INCREMENT = 1").unwrap();
+        shop.env().ok(&VERIFY);
+        assert_eq!((shop.insert(1), shop.last_order()), (1, 6), "{engine:?}");
+    }
+}
