@@ -31,19 +31,24 @@ impl Database {
         Box::pin(async move { dispatch!(self, database => database.integers(&sql).await) })
     }
 
+    /// Returns an expression for the IDs in a column. Only PostgreSQL keys can be text.
+    async fn id(&mut self, column: &ColumnPath) -> Result<String, Error> {
+        match &mut self.driver {
+            Driver::Postgres(postgres) => postgres.id(column).await,
+            _ => Ok(self.name(column)),
+        }
+    }
+
     /// Returns whether a column has at least `count` rows between two IDs, inclusive.
     pub(crate) fn has_rows<'a>(
         &'a mut self,
         column: &'a ColumnPath,
-        ids @ [low, high]: [i64; 2],
+        [first, last]: [i64; 2],
         count: i64,
     ) -> BoxFuture<'a, Result<bool, Error>> {
         Box::pin(async move {
-            // Only PostgreSQL has text keys and descending counters.
-            if let Driver::Postgres(postgres) = &mut self.driver {
-                return postgres.has_rows(column, ids, count).await;
-            }
-            let (table, id) = (self.name(&column[..2]), self.name(column));
+            let (table, id) = (self.name(&column[..2]), self.id(column).await?);
+            let (low, high) = (first.min(last), first.max(last));
             let rows =
                 format!("SELECT 1 FROM {table} WHERE {id} BETWEEN {low} AND {high} LIMIT {count}");
             Ok(self.select("COUNT(*)", &format!("({rows}) AS found")).await? == [count])
@@ -57,7 +62,7 @@ impl Database {
         [low, high]: [i64; 2],
         count: usize,
     ) -> Result<Vec<i64>, Error> {
-        let (table, id) = (self.name(&column[..2]), self.name(column));
+        let (table, id) = (self.name(&column[..2]), self.id(column).await?);
         let from =
             format!("{table} WHERE {id} BETWEEN {low} AND {high} ORDER BY {id} DESC LIMIT {count}");
         self.select(&id, &from).await

@@ -71,8 +71,16 @@ impl Database {
                 }
             }
             for (column, seal) in seals {
-                let statements =
+                let mut statements =
                     dispatch!(self, database => database.seal(&column, seal, boundary).await)?;
+                // Unlike a trigger, a constraint would also reject every update of a stored row.
+                if let Seal::Ids(ids) = seal
+                    && self.is_postgres()
+                    && !statements.is_empty()
+                    && self.has_rows(&column, ids, 1).await?
+                {
+                    statements.clear();
+                }
                 batches.push(Batch::new(&column, statements));
             }
             let is_needed = !batches.is_empty();

@@ -114,3 +114,14 @@ fn sources_counter_table_is_fenced_after_every_statement() {
         );
     }
 }
+
+#[test]
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_row_is_compared_with_a_text_key() {
+    let mut shop = fenced(Engine::Postgres);
+    let sql = "ALTER TABLE events ALTER id TYPE text; INSERT INTO events VALUES ('9'), ('none')";
+    shop.session.run(sql).unwrap();
+    shop.env().ok(&WATCH);
+    assert!(set(&mut shop, 1));
+    shop.env().fails(1, "its IDs have reached 10 in", &WATCH);
+}

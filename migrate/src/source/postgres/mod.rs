@@ -83,23 +83,16 @@ impl Postgres {
         self.end(result).await
     }
 
-    /// See [`Database::has_rows`](super::Database::has_rows).
-    pub(super) async fn has_rows(
+    /// Returns an expression for the IDs in a column, which may hold them as text.
+    pub(super) async fn id(
         &mut self,
         [schema, table, column]: &ColumnPath,
-        [first, last]: [i64; 2],
-        count: i64,
-    ) -> Result<bool, Error> {
+    ) -> Result<String, Error> {
         let path = path([schema, table]);
         let sql = format!("SELECT {} AS is_text", is_text(&path, column));
         let is_text: bool = get(&self.row(&sql).await?, "is_text")?;
-        let id = if is_text { number_in_text(&quoted(column)) } else { quoted(column) };
-        let (low, high) = (first.min(last), first.max(last));
-        let sql = format!(
-            "SELECT count(*) = {count} AS has_rows FROM (SELECT FROM {path} WHERE {id} BETWEEN \
-             {low} AND {high} LIMIT {count}) AS found"
-        );
-        get(&self.row(&sql).await?, "has_rows")
+        let id = format!("{path}.{}", quoted(column));
+        Ok(if is_text { number_in_text(&id) } else { id })
     }
 }
 
@@ -189,16 +182,8 @@ impl Catalog for Postgres {
         seal: Seal,
         boundary: i64,
     ) -> Result<Vec<String>, Error> {
-        let Some(statement) = self.checks(column).await?.and_then(|own| own.seal(seal, boundary))
-        else {
-            return Ok(Vec::new());
-        };
-        // The constraint would also reject every update of such a row.
-        let is_used = match seal {
-            Seal::Ids(ids) => self.has_rows(column, ids, 1).await?,
-            _ => false,
-        };
-        Ok(if is_used { Vec::new() } else { vec![statement] })
+        let checks = self.checks(column).await?;
+        Ok(checks.and_then(|checks| checks.seal(seal, boundary)).into_iter().collect())
     }
 
     async fn integers(&mut self, sql: &str) -> Result<Vec<i64>, Error> {
