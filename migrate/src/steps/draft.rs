@@ -154,7 +154,13 @@ impl<'a> Draft<'a> {
             measurements.push(measured);
         }
         let Self { plan, mut review, mut shards, columns, .. } = self;
-        let survey = shards.swap_remove(0).survey;
+        let mut survey = shards.remove(0).survey;
+        // One list in the plan accepts the routines of all shards.
+        for routine in shards.into_iter().flat_map(|shard| shard.survey.analysis.opaque) {
+            if survey.analysis.opaque.iter().all(|known| known.label != routine.label) {
+                survey.analysis.opaque.push(routine);
+            }
+        }
         let undecided = survey.found.iter().filter(|found| is_undecided(&plan, found));
         review.undecided = undecided.map(|found| found.supply.to_string()).collect();
         review.lasts = lasts(&plan.sequences, &measurements, over);

@@ -235,3 +235,25 @@ fn dry_run_prints_no_statement_that_a_client_would_run() {
     assert_contains!(script, "DROP TRIGGER");
     assert!(script.lines().all(|line| line.starts_with("--")), "{script}");
 }
+
+#[test]
+#[ignore = "sources: needs MariaDB"]
+fn sources_plan_lists_the_routines_of_every_shard() {
+    let later = format!("{ORDERS}; INSERT INTO orders VALUES (1000, 1)");
+    let mut shards = Shards::new(Engine::MariaDb, [ORDERS, &later]);
+    for shop in &mut shards.0 {
+        shop.insert(3);
+        shop.session.run("CREATE PROCEDURE run(query text) EXECUTE IMMEDIATE query").unwrap();
+    }
+    shards.with(&discover("stay", "ranges"), |shop, arguments| {
+        shop.env().fails(1, "dynamic SQL", arguments);
+    });
+    let env = shards.0[0].env();
+    let plan = env.read("plan.toml");
+    let routines = plan.lines().filter_map(|line| line.strip_prefix("# "));
+    let routines: Vec<_> = routines.filter(|line| line.starts_with("\"procedure ")).collect();
+    assert_eq!(routines.len(), 2, "{plan}");
+    let accepted = routines.join("\n").replace("reason = \"\"", "reason = \"reviewed\"");
+    env.write("plan.toml", &format!("{plan}\n[accepted]\n{accepted}\n"));
+    shards.ok(&[&SEED, &FENCE, &VERIFY]);
+}
