@@ -153,10 +153,13 @@ async fn ready<'b>(
                 check_ranges(plan, planned, stored.info.timestamp.value)?;
             }
             // Once the entry is recorded as pending, it cannot be renamed.
-            if let Some(dropped) = stored(lookup).filter(|stored| stored.info.retired) {
-                check_definition(&dropped.info, planned, prior).map_err(|error| format!(
-                        "{error}. A dropped sequence keeps its definition, so give this entry a new \
-                         name, and use that name in the application"))?;
+            if let Some(dropped) = stored(lookup).filter(|stored| stored.info.retired)
+                && let Err(error) = check_definition(&dropped.info, planned, prior)
+            {
+                return Err(format!(
+                    "{error}. A dropped sequence keeps its definition, so give this entry a new \
+                     name, and use that name in the application"
+                ));
             }
             Ok::<_, String>(Ready {
                 planned: planned.clone(),
