@@ -71,7 +71,7 @@ class CassandraIT extends WithServer {
 
     @Test
     void aCompositeKeyGetsAnIntegerAndALaggingSequencePreventsStartup() throws IOException {
-        session.execute("CREATE TABLE events (tenant text, id int, PRIMARY KEY (tenant, id))");
+        Databases.createTable("events", "tenant text, id int, PRIMARY KEY (tenant, id)");
         assertRefused(applicationWith(Event.class), "`events`: the sequence does not exist");
         store.run("create", "events", "--start", "41");
         applicationWith(Event.class).run(context -> {
@@ -86,7 +86,7 @@ class CassandraIT extends WithServer {
 
     @Test
     void theNextIdsAreLookedUpInALargeTableBeforeTheFirstInsert() throws IOException {
-        session.execute("CREATE TABLE parcels (id bigint PRIMARY KEY)");
+        Databases.createTable("parcels", "id bigint PRIMARY KEY");
         for (int first = 0; first < 1100; first += 10) {
             session.execute(IntStream.range(first, first + 10)
                     .mapToObj(id -> "INSERT INTO parcels (id) VALUES (" + id + ");")
@@ -111,7 +111,7 @@ class CassandraIT extends WithServer {
 
     @Test
     void aReactiveTemplateAloneGetsIdsAndFindsRowsInsideABlock() throws IOException {
-        session.execute("CREATE TABLE letters (id bigint PRIMARY KEY)");
+        Databases.createTable("letters", "id bigint PRIMARY KEY");
         store.run("create", "letters");
         var application = application().withPropertyValues("lseq.buffering=false").withBean(
                 ReactiveCassandraTemplate.class,
@@ -139,7 +139,7 @@ class CassandraIT extends WithServer {
 
     @Test
     void theFakeSkipsFixturesThatAreInsertedAfterStartup() {
-        session.execute("CREATE TABLE fixtures (id bigint PRIMARY KEY)");
+        Databases.createTable("fixtures", "id bigint PRIMARY KEY");
         applicationWith(Fixture.class)
                 .withPropertyValues("lseq.fake=true", "lseq.disposable-database=true")
                 .run(context -> {

@@ -59,7 +59,7 @@ public final class Databases implements BeforeAllCallback {
         session.execute("CREATE KEYSPACE IF NOT EXISTS " + KEYSPACE
                 + " WITH replication = {'class': 'NetworkTopologyStrategy',"
                 + " 'replication_factor': 1}");
-        nodes.forEach(Databases::awaitKeyspace);
+        awaitSchema("keyspaces WHERE keyspace_name = ?", KEYSPACE);
         session.execute("USE " + KEYSPACE);
         System.setProperty("spring.cassandra.contact-points", node());
         System.setProperty("spring.cassandra.local-datacenter", datacenter);
@@ -70,17 +70,23 @@ public final class Databases implements BeforeAllCallback {
         }));
     }
 
-    /** Waits until a node has the keyspace, which the driver's schema agreement does not ensure. */
-    private static void awaitKeyspace(Node node) {
-        var query = SimpleStatement.newInstance(
-                "SELECT keyspace_name FROM system_schema.keyspaces WHERE keyspace_name = ?",
-                KEYSPACE);
+    /** Creates a table in the keyspace, and waits until every node has it. */
+    public static void createTable(String name, String columns) {
+        session.execute("CREATE TABLE " + name + " (" + columns + ")");
+        awaitSchema("tables WHERE keyspace_name = ? AND table_name = ?", KEYSPACE, name);
+    }
+
+    /** Waits until every node has a schema row, which the driver's agreement does not ensure. */
+    private static void awaitSchema(String rows, Object... values) {
+        var query = SimpleStatement.newInstance("SELECT * FROM system_schema." + rows, values);
         Instant deadline = Instant.now().plusSeconds(120);
-        while (session.execute(query.setNode(node)).one() == null) {
-            if (Instant.now().isAfter(deadline)) {
-                throw new IllegalStateException(node + " has not learned of " + KEYSPACE);
+        for (Node node : session.getMetadata().getNodes().values()) {
+            while (session.execute(query.setNode(node)).one() == null) {
+                if (Instant.now().isAfter(deadline)) {
+                    throw new IllegalStateException(node + " has no row in " + rows);
+                }
+                LockSupport.parkNanos(50_000_000);
             }
-            LockSupport.parkNanos(50_000_000);
         }
     }
 
