@@ -241,11 +241,7 @@ impl Stop {
         let last = if definition.increment_by() > 0 { "largest" } else { "smallest" };
         format!(
             ". Without any evidence, find the {last} ID in your data, then run {} with N beyond it",
-            Suggestion::Recreate {
-                name: self.sequence.as_str(),
-                above: None,
-                definition: &definition
-            }
+            Suggestion::Recreate { name: self.sequence.as_str(), definition: &definition }
         )
     }
 }

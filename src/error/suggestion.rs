@@ -31,7 +31,7 @@ pub enum Suggestion<'a> {
     RecordHistory,
     Advance(&'a str),
     AdvanceKey { name: &'a str, key: &'a str, above: i64, is_large: bool },
-    Recreate { name: &'a str, above: Option<i64>, definition: &'a Definition },
+    Recreate { name: &'a str, definition: &'a Definition },
     Widen { name: &'a str, is_ascending: bool },
     Drop(&'a str),
 
@@ -87,10 +87,9 @@ impl Suggestion<'_> {
                 let consent = if is_large { " --yes" } else { "" };
                 on(&format!("advance --key={} --above={above}{consent}", shell_word(key)), name)
             }
-            Self::Recreate { name, above, definition } => on(
-                &format!("advance --above {} --recreate{}", number(above), flags(definition)),
-                name,
-            ),
+            Self::Recreate { name, definition } => {
+                on(&format!("advance --above N --recreate{}", flags(definition)), name)
+            }
             Self::Widen { name, is_ascending: true } => on("alter --max N", name),
             Self::Widen { name, is_ascending: false } => on("alter --min N", name),
             Self::Drop(name) => on("drop --yes", name),

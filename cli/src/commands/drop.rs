@@ -57,17 +57,12 @@ impl Args {
         }
         let info = client.wait(catalog.inspect(&name))?;
         let value = info.timestamp.value;
-        if info.retired && (info.per_key || info.rollback.is_some()) {
-            let message = format!("sequence `{name}` was already dropped");
-            let hint = format!("nothing was changed; see {}", Suggestion::Revive(name.as_str()));
-            return Err(Failure::refused(message).hint(hint).into());
-        }
         if info.retired {
-            let message = format!("sequence `{name}` was already dropped at {value}");
-            let (name, definition) = (name.as_str(), &info.definition);
-            let recreate = Suggestion::Recreate { name, above: Some(value), definition };
-            let hint = format!("nothing was changed; {recreate} recreates it");
-            return Err(Failure::refused(message).hint(hint).into());
+            let is_exact = !info.per_key && info.rollback.is_none();
+            let at = if is_exact { format!(" at {value}") } else { String::new() };
+            let message = format!("sequence `{name}` was already dropped{at}");
+            // Recreating it would repeat IDs if a rollback or a move has dropped it.
+            return Err(Failure::refused(message).hint("nothing needs to be changed").into());
         }
         let message = if info.per_key {
             format!("dropping sequence `{name}` stops all its clients, for every key")

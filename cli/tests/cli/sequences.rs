@@ -430,7 +430,7 @@ fn dropping_twice_suggests_recreate() {
     --- exit 1
     error: sequence `orders` was already dropped at 7
 
-    hint: nothing was changed; `lseq advance --above 7 --recreate orders` recreates it
+    hint: nothing needs to be changed
     ");
     env.ok(&["advance", "--above", "7", "--recreate", "orders"]);
     assert_eq!(env.ok(&["alloc", "orders"]), "8\n");

@@ -54,7 +54,7 @@ cases! {
     Advance => sequences::setval_subcommand, sequences::unreserved_id_in_use,
         recovery::damaged_file;
     AdvanceKey => sequences::other_spelling;
-    Recreate => sequences::repeated_drop, recovery::lost_file;
+    Recreate => recovery::lost_file;
     Widen => sequences::exhausted_sequence_or_key, sequences::exhausted_in_server;
     Drop => sequences::unconfirmed_drop, migration::removed_entry;
 

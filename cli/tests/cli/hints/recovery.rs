@@ -64,7 +64,7 @@ pub(super) fn lost_file(case: &Case) {
     });
     let descending = Definition::builder().increment_by(-5).min_value(1).max_value(1000);
     let definition = &descending.strict(true).build().unwrap();
-    let recreate = Suggestion::Recreate { name: "orders", above: None, definition };
+    let recreate = Suggestion::Recreate { name: "orders", definition };
     case.follow(&env, &message, recreate, &[("N", "985")]);
     assert_eq!(next(&env, "orders"), 980);
 }

@@ -1,7 +1,6 @@
 //! Cases for everyday commands on a SQLite store.
 
 use lamport_seq::__private::Suggestion;
-use lamport_seq::Definition;
 use sqlx::{Connection, PgConnection};
 use test_support::assert_contains;
 
@@ -93,19 +92,6 @@ pub(super) fn other_spelling(case: &Case) {
     let advance = Suggestion::AdvanceKey { name: "t", key: "-7", above: 5, is_large: false };
     case.follow(&env, &fail(&env, "lseq doctor --key-spellings"), advance, &[]);
     assert_eq!(next(&env, "t:-7"), 6);
-}
-
-pub(super) fn repeated_drop(case: &Case) {
-    let env = used("--increment -5");
-    let message = fail(&env, r#"lseq drop --yes -- "$NAME" && lseq drop -- "$NAME""#);
-    let definition = &Definition::builder().increment_by(-5).build().unwrap();
-    case.follow(
-        &env,
-        &message,
-        Suggestion::Recreate { name: NAME, above: Some(-21), definition },
-        &[],
-    );
-    assert_eq!(next(&env, NAME), -26);
 }
 
 pub(super) fn exhausted_sequence_or_key(case: &Case) {
