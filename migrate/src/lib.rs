@@ -61,7 +61,7 @@ pub use self::supply::{ColumnPath, CounterPath, Fence, Supply};
 /// Items for `lseq`. They are not covered by the compatibility policy.
 #[doc(hidden)]
 pub mod __private {
-    pub use crate::plan::is_clock;
+    pub use crate::plan::{is_clock, source_ends};
     pub use crate::rules::{assumptions, is_enforced, tables};
     pub use crate::source::locks;
     pub use crate::steps::{extension_warnings, is_low, rollback_warnings};

@@ -19,6 +19,7 @@ pub(crate) use self::details::{Details, ShardPosition};
 pub use self::details::{Rows, Sharding, is_clock};
 pub(crate) use self::file::{acceptance, render};
 pub(crate) use self::review::Review;
+pub use self::seeded::source_ends;
 pub(crate) use self::seeded::{SeedRecord, Seeded};
 use crate::direction::Direction;
 use crate::error::Error;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use lamport_seq::__private::Suggestion;
+use lamport_seq::SequenceName;
 
 use super::{Plan, Planned};
 use crate::error::Error;
@@ -69,6 +70,25 @@ impl SeedRecord {
             .find(|path| self.supply.iter().any(|recorded| recorded == path))
             .map(dotted)
     }
+}
+
+/// Returns the last ID that `seed` or `extend` has given the source, for each seeded sequence. Those
+/// jumps can use up a recovery's margin, so the margin has to start after them.
+///
+/// # Errors
+///
+/// [`Refused`](crate::ErrorKind::Refused) if the plan was not seeded.
+pub fn source_ends(plan: &Plan) -> Result<Vec<(SequenceName, i64)>, Error> {
+    if plan.seeded.is_none() {
+        return Err(Error::refused(format!("{} was not seeded", plan.file.display()))
+            .with_hint("nothing was changed: use the latest copy of the plan, or leave it out"));
+    }
+    let end = |planned: &Planned| {
+        let record = plan.seed_record(planned)?;
+        let last = record.ranges.last().map(|[_, last]| *last).or(record.last_of_source);
+        Some((planned.name.clone(), last.unwrap_or(planned.last_of_source())))
+    };
+    Ok(plan.sequences.iter().filter_map(end).collect())
 }
 
 impl Plan {
@@ -255,7 +275,8 @@ impl Plan {
         match (record, found) {
             (None, _) => Err(format!("seeding did not complete: run {seed} again")),
             (Some(_), None) => Err(format!(
-                "the sequence does not exist in this store: the plan was seeded into {store}"
+                "the sequence does not exist in this store: the plan was seeded into {store}. If \
+                 that store was restored, follow docs/guides/recovery.md"
             )),
             (Some((record, _)), Some(found)) if record.identity != found => {
                 Err(OTHER_SEQUENCE.to_owned())

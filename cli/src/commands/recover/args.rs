@@ -55,6 +55,10 @@ pub(crate) struct Args {
     /// Use a backup, or the saved output of `lseq --json list`, as evidence; can be repeated
     #[arg(long, value_name = "FILE")]
     pub(super) from: Vec<PathBuf>,
+    /// Use the IDs that a migration plan gives its source as evidence; can be repeated
+    #[cfg(feature = "migrate")]
+    #[arg(long, value_name = "PLAN", conflicts_with = "publish")]
+    pub(super) migration: Vec<PathBuf>,
     /// Use a CSV file of keys and their last IDs as evidence for a per-key sequence; `-` reads
     /// standard input; can be repeated
     #[arg(long, value_name = "FILE")]

@@ -1,4 +1,5 @@
-//! Evidence from outside the store: backups, saved lists, key lists and application data.
+//! Evidence from outside the store: backups, saved lists, migration plans, key lists and
+//! application data.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -7,13 +8,14 @@ use lamport_seq::recovery::{Input, KeyValues, RecoveryOptions, SavedSequence, So
 use lamport_seq::store::cql::scan::Column;
 use lamport_seq::store::{StoreError, StoreErrorKind};
 use lamport_seq::{Definition, Error, SequenceName};
+#[cfg(feature = "migrate")]
+use lamport_seq_migrate::{__private::source_ends, Plan};
 use tokio::task::block_in_place;
 
 use super::args::Args;
 use crate::backup::{self, Backup};
 use crate::client::Client;
 use crate::context::Context;
-use crate::failure::Failure;
 use crate::key_list::KeyFile;
 use crate::key_report::Console;
 use crate::printer::Printer;
@@ -31,11 +33,13 @@ struct ListEntry {
 pub(super) struct Files {
     saved: BTreeMap<SequenceName, Vec<ListEntry>>,
     saved_keys: Vec<(SequenceName, KeyValues)>,
+    /// The last ID that a migration has given its source, for each sequence.
+    source_ends: Vec<(SequenceName, i64)>,
     columns: BTreeSet<(SequenceName, Column)>,
 }
 
 impl Files {
-    pub(super) fn read(args: &Args, context: &Context) -> Result<Self, Failure> {
+    pub(super) fn read(args: &Args, context: &Context) -> anyhow::Result<Self> {
         let mut files = Self { columns: args.scan.columns(context)?, ..Self::default() };
         for path in &args.from {
             let file = path.display().to_string();
@@ -45,11 +49,16 @@ impl Files {
                 files.saved.entry(name).or_default().push(ListEntry { file: file.clone(), state });
             }
         }
+        #[cfg(feature = "migrate")]
+        for path in &args.migration {
+            files.source_ends.extend(source_ends(&Plan::read(path, context.timeout()?)?)?);
+        }
         Ok(files)
     }
 
     pub(super) fn names(&self) -> impl Iterator<Item = &SequenceName> {
-        self.saved.keys().chain(self.columns.iter().map(|(name, _)| name))
+        let seeded = self.source_ends.iter().map(|(name, _)| name);
+        self.saved.keys().chain(seeded).chain(self.columns.iter().map(|(name, _)| name))
     }
 
     fn columns(&self, name: &SequenceName) -> impl Iterator<Item = &Column> {
@@ -111,6 +120,9 @@ impl Input for Inputs<'_> {
                     options.unreadable(Source::Saved(file.clone()), error)
                 }
             };
+        }
+        for (_, id) in self.files.source_ends.iter().filter(|(owner, _)| owner == name) {
+            options = options.observed(Source::Operator, *id);
         }
         let has_keys =
             !self.key_lists(name).is_empty() || self.files.columns(name).any(Column::has_keys);

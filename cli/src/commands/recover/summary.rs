@@ -123,6 +123,12 @@ impl Run<'_> {
                  cover, --incomplete moves every sequence and key by the margin",
             );
         }
+        if recovery.is_in_doubt() {
+            self.note(
+                "a lost jump can use up the margin: pass --migration PLAN if a `migrate seed` or \
+                 `extend` may be lost, and a larger --margin for a lost `advance` or recovery",
+            );
+        }
         if let Some(name) = recovery.omitted().next() {
             self.note(&format!(
                 "other sequences, such as `{name}`, have lost writes too; run {}",

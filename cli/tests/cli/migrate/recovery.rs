@@ -73,6 +73,50 @@ fn rollback_waits_for_the_recovery_of_any_evidence() {
     }
 }
 
+/// The default headroom is as large as the default margin.
+#[test]
+fn margin_starts_after_a_lost_range_of_the_source() {
+    for is_second_plan in [false, true] {
+        let env = shop(ORDERS);
+        env.plan_and_fence("1000000");
+        env.ok(&["alloc", "orders"]);
+        env.copy("ids.db", "backup.db");
+        let recover = "lseq recover --execute --incomplete --migration plan.toml";
+        if is_second_plan {
+            env.ok(&ROLLBACK);
+            std::fs::remove_file(env.path("plan.toml")).unwrap();
+            env.plan_with("1000000", &[]);
+            env.fails(1, "was not seeded", &arguments(recover));
+            env.seed_and_fence();
+        } else {
+            run(&env, "lseq migrate extend plan.toml --only orders --measure 1ms --execute");
+        }
+        let last = ids(env.ok(&["alloc", "orders", "--count=3"]).as_bytes())[2];
+        std::fs::rename(env.path("backup.db"), env.path("ids.db")).unwrap();
+        test_support::assert_contains!(env.run(&["recover", "--incomplete"]), "--migration PLAN");
+        run(&env, recover);
+        run(&env, ADOPT);
+        env.ok(&VERIFY);
+        assert!(ids(env.ok(&["alloc", "orders"]).as_bytes())[0] > last);
+    }
+}
+
+#[test]
+fn recovery_asks_for_a_sequence_that_only_the_plan_knows() {
+    let env = shop(&format!("{ORDERS}; CREATE TABLE users (id INTEGER PRIMARY KEY AUTOINCREMENT)"));
+    env.ok(&["create", "other"]);
+    env.copy("ids.db", "backup.db");
+    env.plan_and_fence("5");
+    std::fs::rename(env.path("backup.db"), env.path("ids.db")).unwrap();
+    let recover = "lseq recover --execute --incomplete --migration plan.toml";
+    env.fails(1, "2 of 3 sequences", &arguments(recover));
+    run(&env, &format!("{recover} orders --above 20 --start 16"));
+    run(&env, &format!("{recover} users --above 10 --start 6"));
+    run(&env, ADOPT);
+    env.ok(&VERIFY);
+    assert_eq!(env.ok(&["alloc", "orders"]), "1000021\n");
+}
+
 #[test]
 fn plan_adopts_a_recovered_row() {
     for (damage, is_closed) in

@@ -55,6 +55,7 @@ fn only_execute_changes_a_sequence_and_only_once() {
     note: no host has published its evidence
     note: host web-1: has reserved IDs, but has not published
     note: the evidence may be incomplete, so sequences move by the margin even if no source shows them to be behind; --complete avoids these gaps, unless the recovery has already begun
+    note: a lost jump can use up the margin: pass --migration PLAN if a `migrate seed` or `extend` may be lost, and a larger --margin for a lost `advance` or recovery
     note: nothing was changed: this was a dry run; pass --execute to apply it
     ");
     let execute = ["recover", "orders", "--execute", "--complete", "--margin=1000000"];
