@@ -94,6 +94,13 @@ pub(crate) async fn may_be_reset(
             }
         }
     }
+    // Behind a table fence, the row may be that of a hi/lo generator.
+    if planned.fence == Fence::Counter
+        && !reading.is_ahead(direction)
+        && row_behind(source, planned, survey).await?.is_some()
+    {
+        return Ok(true);
+    }
     repeats_ids(source, planned, survey, reading).await
 }
 

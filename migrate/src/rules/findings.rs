@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use lamport_seq::__private::Suggestion;
 
 use super::decisions::{is_undecided, question};
-use super::some_of;
+use super::{some_of, tenants};
 use crate::error::Problem;
 use crate::plan::{Plan, Planned, Rows, Sharding, acceptance};
 use crate::source::{Found, Opaque, Survey};
@@ -109,6 +109,14 @@ pub(crate) fn unplanned(plan: &Plan, Found { supply, fence, .. }: &Found) -> Pro
         ""
     };
     match (&entries[..], &supply.counter) {
+        ([], _) if tenants::shared_entry(plan, supply).is_some() => {
+            let problem = format!(
+                "uses IDs but is not in the plan: if it was moved to this schema, update its plan \
+                 entry; if it is new, see {}, or list it in `ignored`",
+                tenants::SECTION
+            );
+            Problem::new(supply, problem)
+        }
         ([], _) => {
             let problem = format!(
                 "uses IDs but is not in the plan: if it was renamed, update its plan entry; if it \

@@ -6,7 +6,7 @@
 use super::some_of;
 use crate::error::Problem;
 use crate::plan::{Plan, Planned};
-use crate::source::Survey;
+use crate::source::{Found, Survey};
 use crate::supply::{ColumnPath, Fence, Supply, dotted};
 
 pub(super) const SECTION: &str = "\"Tenant schemas\" in docs/reference/migration-reference.md";
@@ -36,17 +36,41 @@ pub(crate) fn question(plan: &Plan, supply: &Supply) -> Option<String> {
     ))
 }
 
-/// Reports the tables without a counter that seem to take their IDs from the sequence of `planned`.
-pub(crate) fn without_counter(plan: &Plan, planned: &Planned, survey: &Survey) -> Option<Problem> {
-    let keys = survey.found.iter().filter(|found| found.lacks_counter()).map(|found| &found.supply);
+/// Returns the keys outside the plan that seem to take their IDs from the sequence of `planned`.
+fn unplanned<'s>(plan: &Plan, planned: &Planned, survey: &'s Survey) -> Vec<&'s Found> {
     // `shared_entry` searches the whole plan, so first rule out the keys of other tables.
     let is_namesake = |new: &ColumnPath| {
         planned.supply.columns.iter().any(|old| new[0] != old[0] && new[1..] == old[1..])
     };
-    let keys = keys.filter(|key| key.columns.iter().any(is_namesake));
-    let keys = some_of(
-        keys.filter(|key| shared_entry(plan, key).is_some_and(|own| own.name == planned.name)),
-    );
+    let is_tenant = |Found { supply, .. }: &&Found| {
+        supply.columns.iter().any(is_namesake)
+            && shared_entry(plan, supply).is_some_and(|own| own.name == planned.name)
+    };
+    survey.found.iter().filter(is_tenant).collect()
+}
+
+/// Fails if such a key has a counter of its own, which a rollback would leave behind the target's IDs.
+pub(crate) fn check_rollback(
+    plan: &Plan,
+    planned: &Planned,
+    survey: &Survey,
+) -> Result<(), String> {
+    let keys = unplanned(plan, planned, survey).into_iter().filter(|key| !key.lacks_counter());
+    let keys = some_of(keys.map(|key| &key.supply));
+    if keys.is_empty() {
+        return Ok(());
+    }
+    Err(format!(
+        "{keys} may take IDs from this sequence, but has a counter that a rollback would not \
+         advance. Let it share the entry's counter (see {SECTION}), or list it in `ignored` if it \
+         has never used the sequence. Then repeat this step"
+    ))
+}
+
+/// Reports such keys that have no counter.
+pub(crate) fn without_counter(plan: &Plan, planned: &Planned, survey: &Survey) -> Option<Problem> {
+    let keys = unplanned(plan, planned, survey).into_iter().filter(|key| key.lacks_counter());
+    let keys = some_of(keys.map(|key| &key.supply));
     let problem = format!(
         "has no counter: if it takes its IDs from `{}`, inserts fail after a rollback until it \
          shares that entry's counter; see {SECTION}",

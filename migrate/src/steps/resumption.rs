@@ -10,7 +10,7 @@ use crate::error::Error;
 use crate::plan::Planned;
 use crate::rules::counter_tables::missing_row;
 use crate::rules::limits::{has_fenced_table, pending_statements};
-use crate::rules::{end_of_columns, ids_ahead_of_counter, manual_generator, may_be_reset};
+use crate::rules::{end_of_columns, ids_ahead_of_counter, manual_generator, may_be_reset, tenants};
 use crate::sequences::is_unused;
 use crate::source::{Database, Limit, Reading};
 use crate::supply::Fence;
@@ -59,6 +59,9 @@ impl Resumption {
             return Ok(None);
         }
         let failure = |error: Error| error.in_one_line();
+        if !is_unused(info) {
+            tenants::check_rollback(&shard.plan, planned, &shard.survey)?;
+        }
         if may_be_reset(shard.source, planned, &shard.survey, reading).await.map_err(failure)? {
             let direction = planned.direction();
             resumption.ahead =

@@ -120,10 +120,8 @@ async fn roll_back_entry(
         resumptions.push(resumption.map_err(|problem| refused(shard, problem))?);
     }
     let ahead = resumptions.iter().flatten().filter_map(|resumption| resumption.ahead);
-    // An auto-increment counter has followed every explicit ID, even those of deleted rows, and a
-    // table fence has admitted none.
-    if planned.supply.counter.is_some()
-        && planned.fence == Fence::Counter
+    // A table fence has admitted no explicit ID.
+    if planned.fence == Fence::Counter
         && let Some(id) = ahead.reduce(|a, b| planned.direction().furthest(a, b))
     {
         check_reserved(planned, id, sequences).await?;
@@ -220,10 +218,12 @@ async fn check_reserved(planned: &Planned, id: i64, sequences: &Sequences) -> Re
         return Ok(());
     }
     let problem = format!(
-        "{} has ID {id}, which the sequence has not reserved: it came from elsewhere, or the store \
-         has lost writes. The entry was not changed. Stop whatever issued it, run {} with the last \
-         ID that it may have issued, and repeat this step",
+        "{} has ID {id}, which the sequence has not reserved. The entry was not changed. If the \
+         store may have lost writes, follow docs/guides/recovery.md with {}. If another generator \
+         issued the ID, stop it, and run {} with the last ID that it may have issued. Then repeat \
+         this step",
         planned.supply,
+        Suggestion::RecoverAbove { name: name.as_str(), above: Some(id) },
         Suggestion::Advance(name.as_str())
     );
     Err(Problem::new(name, problem))

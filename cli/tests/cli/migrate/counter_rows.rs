@@ -17,15 +17,21 @@ on_every_engine!(
     large_pool_resumes_after_the_target,
     busy_lower_row_blocks_the_cutover,
     rollback_needs_a_row_for_each_table,
-    reset_of_a_lower_row_is_reported
+    reset_of_a_lower_row_is_reported,
+    rollback_advances_a_row_that_was_reset
 );
 
-fn fenced(engine: Engine) -> Shop {
+fn unused(engine: Engine) -> Shop {
     let shop = Shop::new(engine, SCHEMA);
     let discover = ["migrate", "discover", "--rows=stay", "--counter=*=ids", "--headroom=10000"];
     shop.env().fails(1, "--pool-size N", &[&discover[..], &["-o", "plan.toml"]].concat());
     shop.env().ok(&[&discover[..], &["--add-to=plan.toml", "--pool-size=2000"]].concat());
     shop.env().seed_and_fence();
+    shop
+}
+
+fn fenced(engine: Engine) -> Shop {
+    let shop = unused(engine);
     assert_eq!(shop.alloc("ids", 100)[99], LAST_TARGET_ID);
     shop
 }
@@ -78,6 +84,13 @@ fn reset_of_a_lower_row_is_reported(engine: Engine) {
     }
     assert!(set(&mut shop, 4000));
     shop.env().ok(&VERIFY);
+}
+
+fn rollback_advances_a_row_that_was_reset(engine: Engine) {
+    let mut shop = unused(engine);
+    assert!(set(&mut shop, 1));
+    shop.env().ok(&ROLLBACK);
+    assert!(shop.values("ids", "next_val")[0] - 1999 > 90_010);
 }
 
 fn rollback_needs_a_row_for_each_table(engine: Engine) {

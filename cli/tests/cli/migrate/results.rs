@@ -84,9 +84,7 @@ fn rollback_resumes_after_ids_from_elsewhere(engine: Engine) {
         shop.env().plan_and_fence("20");
         shop.env().ok(&CUTOVER);
         shop.session.run("INSERT INTO orders (id) VALUES (500)").unwrap();
-        if engine == Engine::Postgres {
-            shop.env().fails(1, "has ID 500, which the sequence has not reserved", &ROLLBACK);
-        }
+        shop.env().fails(1, "has ID 500, which the sequence has not reserved", &ROLLBACK);
         shop.env().ok(&command);
         shop.env().ok(&ROLLBACK);
         assert_eq!((shop.insert(1), shop.last_order()), (1, next));

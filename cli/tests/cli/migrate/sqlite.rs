@@ -101,7 +101,8 @@ fn no_statement_generates_an_id_beyond_the_boundary() {
         let refused = source.execute_batch(insert).unwrap_err().to_string();
         assert!(refused.contains(&format!("IDs beyond {boundary} are fenced off")), "{refused}");
         env.ok(&CUTOVER);
-        source.execute_batch("INSERT OR IGNORE INTO users VALUES (20, 'x')").unwrap();
+        let with_target_id = format!("INSERT OR IGNORE INTO users VALUES ({}, 'x')", boundary + 1);
+        source.execute_batch(&with_target_id).unwrap();
         source.execute_batch("INSERT OR IGNORE INTO users (email) VALUES ('y')").unwrap_err();
         env.ok(&ROLLBACK);
         let left = "SELECT count(*) FROM sqlite_schema WHERE name LIKE 'lseq%'";

@@ -108,13 +108,23 @@ fn sources_later_tenant_shares_the_sequence() {
 
     let page = include_str!("../../../../docs/reference/migration-reference.md");
     let section = page.split_once("### Tenant schemas").unwrap().1;
-    shop.session.run(section.split("```").nth(1).unwrap().trim_start_matches("sql")).unwrap();
+    let share = section.split("```").nth(1).unwrap().trim_start_matches("sql");
+    shop.session.run(share).unwrap();
     shop.env().ok(&add);
     shop.env().seed_and_fence();
     assert_eq!([shop.alloc("orders", 1), shop.alloc("other.orders", 1)], [[21], [21]]);
     shop.env().ok(&EXTEND_ORDERS);
     shop.session.run("INSERT INTO acme.orders (n) VALUES (1)").unwrap();
     assert_eq!(shop.values("acme.orders", "id"), [22]);
+
+    let late = table.replace("orders", "late.orders");
+    shop.session.run(&format!("CREATE SCHEMA late; {late}")).unwrap();
+    for step in [&VERIFY[..], &ROLLBACK[..3]] {
+        shop.env().fails(1, "Tenant schemas", step);
+    }
+    shop.session.run(&share.replace("acme", "late")).unwrap();
+    shop.env().ok(&ROLLBACK[..3]);
+    shop.env().ok(&add);
 
     shop.session.run("CREATE SCHEMA bare; CREATE TABLE bare.orders (id int PRIMARY KEY)").unwrap();
     shop.env().fails(1, "For a new tenant", &VERIFY);
