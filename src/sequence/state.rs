@@ -75,9 +75,6 @@ pub enum State {
         /// The store's last error.
         cause: StoreError,
     },
-    /// A sequence of a [`Client`](crate::Client) has lost writes, and will continue without an
-    /// operator.
-    Recovering,
     /// The sequence has stopped. That of a [`Client`](crate::Client) continues after an operator's
     /// recovery.
     Stopped {
@@ -86,4 +83,7 @@ pub enum State {
     },
     /// The generator was closed.
     Closed,
+    /// A sequence of a [`Client`](crate::Client) has lost writes, and will continue without an
+    /// operator.
+    Recovering,
 }
