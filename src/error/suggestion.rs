@@ -47,6 +47,7 @@ pub enum Suggestion<'a> {
     // These are dry runs. `Recover` has no name, because a rollback affects other sequences too.
     Recover,
     RecoverAbove { name: &'a str, above: Option<i64> },
+    RecoverMigration(&'a Path),
     RecoverKeys(&'a str),
     RecoverColumn { name: &'a str, column: &'a str },
     Revive(&'a str),
@@ -106,6 +107,9 @@ impl Suggestion<'_> {
             Self::Recover => "recover".to_owned(),
             Self::RecoverAbove { name, above } => {
                 on(&format!("recover --above {}", number(above)), name)
+            }
+            Self::RecoverMigration(plan) => {
+                format!("recover --migration={}", shell_word(&plan.to_string_lossy()))
             }
             Self::RecoverKeys(name) => on("recover --keys FILE", name),
             // Joined with `=`, because a name may start with a hyphen.

@@ -14,7 +14,8 @@ pub enum Concern {
     /// The row is missing, and no source has the definition.
     #[error(
         "no row or definition was found; check the name and the store, then pass --from with a \
-             saved list, or the original `lseq create` flags (--increment 1 for the defaults)"
+             saved list, or the original `lseq create` flags (--increment 1 for the defaults). If \
+             a migration created the sequence, take those flags from its plan entry"
     )]
     NoDefinition,
     /// The row is missing, and no source has an ID.

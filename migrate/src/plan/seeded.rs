@@ -83,11 +83,7 @@ pub fn source_ends(plan: &Plan) -> Result<Vec<(SequenceName, i64)>, Error> {
         return Err(Error::refused(format!("{} was not seeded", plan.file.display()))
             .with_hint("nothing was changed: use the latest copy of the plan, or leave it out"));
     }
-    let end = |planned: &Planned| {
-        let record = plan.seed_record(planned)?;
-        let last = record.ranges.last().map(|[_, last]| *last).or(record.last_of_source);
-        Some((planned.name.clone(), last.unwrap_or(planned.last_of_source())))
-    };
+    let end = |planned: &Planned| Some((planned.name.clone(), plan.source_end(planned)?));
     Ok(plan.sequences.iter().filter_map(end).collect())
 }
 
@@ -100,6 +96,13 @@ impl Plan {
     /// Returns the ranges beyond the entry's first boundary that belong to the source.
     pub(crate) fn ranges(&self, planned: &Planned) -> &[[i64; 2]] {
         self.seed_record(planned).map_or(&[], |record| &record.ranges)
+    }
+
+    /// Returns the last ID that a seeded entry has given the source. Its sequence was at least there.
+    pub(crate) fn source_end(&self, planned: &Planned) -> Option<i64> {
+        let record = self.seed_record(planned)?;
+        let last = record.ranges.last().map(|[_, last]| *last).or(record.last_of_source);
+        last.or_else(|| record.start_value?.checked_sub(planned.definition.increment_by()))
     }
 
     /// Returns the target's IDs between those ranges, and before a `new` one.

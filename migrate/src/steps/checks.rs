@@ -143,14 +143,13 @@ pub(super) fn check_bounds(planned: &Planned, survey: &Survey) -> Result<(), Str
 
 /// Fails if a sequence at `value` has forgotten a range that the plan records for the source.
 pub(super) fn check_ranges(plan: &Plan, planned: &Planned, value: i64) -> Result<(), String> {
-    match plan.ranges(planned).last() {
-        Some(&[_, last]) if planned.direction().is_beyond(last, value) => Err(format!(
+    match plan.source_end(planned) {
+        Some(last) if planned.direction().is_beyond(last, value) => Err(format!(
             "the store has lost the reservation of the source's IDs up to {last}, so both sides \
              can issue them: stop the source's writers, and follow every step of \
              docs/guides/recovery.md, because the target may have issued later IDs. Its command is \
-             {}. Unless you are rolling back, then give the source a new range with {} and \
-             `--only {}`",
-            Suggestion::RecoverAbove { name: planned.name.as_str(), above: Some(last) },
+             {}. If the source is to stay fenced, then give it a new range with {} and `--only {}`",
+            Suggestion::RecoverMigration(&plan.file),
             Suggestion::Extend(&plan.file),
             shell_word(planned.name.as_str())
         )),
@@ -186,10 +185,12 @@ fn target(
         ));
     }
     if info.retired {
+        check_ranges(plan, planned, value)?;
         return Err(format!(
-            "it was dropped: if the source is to issue its IDs again, run {} with `--only {}`, even if \
-             you did before a restore. Then discover a new plan, or remove the entry and either \
-             list it in `ignored` or run {}",
+            "it was dropped: if the source is to issue its IDs again, run {} with `--only {}`. Then \
+             discover a new plan, or remove the entry and either list it in `ignored` or run {}. \
+             After a restore, first see \"After a crash, restore or move\" in \
+             docs/reference/migration-reference.md",
             Suggestion::RollBack(&plan.file),
             shell_word(planned.name.as_str()),
             plan.add_columns()

@@ -124,7 +124,7 @@ async fn roll_back_entry(
     if planned.fence == Fence::Counter
         && let Some(id) = ahead.reduce(|a, b| planned.direction().furthest(a, b))
     {
-        check_reserved(planned, id, sequences).await?;
+        check_reserved(plan, planned, id, sequences).await?;
     }
     let info = if change.execute && !stored.info.retired {
         let dropped = sequences.catalog().drop(name).await;
@@ -208,7 +208,12 @@ async fn check_evidence(
 }
 
 /// Fails if the sequence never reserved a stored ID. Whatever issued it may have issued later ones.
-async fn check_reserved(planned: &Planned, id: i64, sequences: &Sequences) -> Result<(), Problem> {
+async fn check_reserved(
+    plan: &Plan,
+    planned: &Planned,
+    id: i64,
+    sequences: &Sequences,
+) -> Result<(), Problem> {
     let name = &planned.name;
     // Read the sequence after the rows, because its clients may still be inserting.
     let info = sequences.catalog().get(name).await;
@@ -219,11 +224,12 @@ async fn check_reserved(planned: &Planned, id: i64, sequences: &Sequences) -> Re
     }
     let problem = format!(
         "{} has ID {id}, which the sequence has not reserved. The entry was not changed. If the \
-         store may have lost writes, follow docs/guides/recovery.md with {}. If another generator \
-         issued the ID, stop it, and run {} with the last ID that it may have issued. Then repeat \
-         this step",
+         store may have lost writes, follow docs/guides/recovery.md with {}, and add \
+         `--above={id} {}`. If another generator issued the ID, stop it, and run {} with the last \
+         ID that it may have issued. Then repeat this step",
         planned.supply,
-        Suggestion::RecoverAbove { name: name.as_str(), above: Some(id) },
+        Suggestion::RecoverMigration(&plan.file),
+        name.shell_argument(),
         Suggestion::Advance(name.as_str())
     );
     Err(Problem::new(name, problem))

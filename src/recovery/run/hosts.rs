@@ -71,7 +71,7 @@ impl<I: Input> Recovery<I> {
             )
             .with_hint(
                 "pass the clients' --watermark-dir and --watermark-scope; if their directory is \
-                     lost, skip this host and recover with --incomplete",
+                     lost or they keep none, skip this host and recover with --incomplete",
             );
             return Err(self.catalog.store.refused(error));
         };

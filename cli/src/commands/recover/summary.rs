@@ -14,8 +14,8 @@ pub(super) const RETRY: &str =
     "resolve the problem and run the command again; it continues where this run has stopped";
 
 const QUESTION: &str = "pass --complete if every host that has used the store has published, or if no \
-    client has run since the backup was started; otherwise pass --incomplete, which moves every \
-    sequence and key by the margin";
+    client or command has run since the backup was started; otherwise pass --incomplete, which \
+    moves every sequence and key by the margin";
 
 impl Run<'_> {
     pub(super) fn finish(&self, failures: usize, exit: Exit) -> anyhow::Result<()> {

@@ -101,6 +101,22 @@ pub(super) fn recovered_row(case: &Case) {
     assert_migrates(&env, &[]);
 }
 
+pub(super) fn lost_ranges(case: &Case) {
+    let env = after(&[]);
+    add_table(&env, "items");
+    assert_migrates(&env, &[DISCOVER, SEED, FENCE]);
+    env.copy("ids.db", "backup.db");
+    let extend = "extend --execute --measure 1ms --only items --only orders 'my plan.toml'";
+    succeed(&env, &migrate(extend));
+    let last = next(&env);
+    std::fs::rename(env.path("backup.db"), env.path("ids.db")).unwrap();
+    let recover = Suggestion::RecoverMigration(Path::new(PLAN));
+    let recover = case.command(&fail(&env, &migrate(VERIFY)), recover, &[]);
+    succeed(&env, &format!("{recover} --execute --incomplete"));
+    assert!(next(&env) > last);
+    assert_migrates(&env, &[]);
+}
+
 pub(super) fn removed_entry(case: &Case) {
     let env = after(&[]);
     add_table(&env, "refunds");

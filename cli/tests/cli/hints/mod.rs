@@ -70,6 +70,7 @@ cases! {
     Recover => recovery::rolled_back_store, recovery::lost_row, recovery::lost_per_key_row;
     RecoverAbove => recovery::application_is_ahead,
         #[ignore = "live: needs a Cassandra cluster"] cluster::live_plain_write;
+    RecoverMigration => migration::lost_ranges;
     RecoverKeys => #[ignore = "live: needs a Cassandra cluster"] cluster::live_plain_write_to_key;
     RecoverColumn => #[ignore = "live: needs a Cassandra cluster"] cluster::live_column_is_ahead;
     Revive => recovery::dropped_sequence;

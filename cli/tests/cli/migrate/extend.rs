@@ -102,7 +102,7 @@ fn store_that_lost_the_range_is_reported() {
     let shop = exhausted(Engine::Sqlite, "move");
     shop.env().edit_plan("last_of_source = 11", "last_of_source = 11, ranges = [[17, 36]]");
     for step in [&VERIFY[..], &SEED, &super::ROLLBACK] {
-        shop.env().fails(1, "recover --above 36 orders", step);
+        shop.env().fails(1, "recover --migration=plan.toml", step);
     }
     shop.env().fails(1, "`--only orders`", &VERIFY);
 }

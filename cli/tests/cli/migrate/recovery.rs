@@ -118,6 +118,25 @@ fn recovery_asks_for_a_sequence_that_only_the_plan_knows() {
 }
 
 #[test]
+fn every_step_refuses_a_dropped_sequence_that_has_lost_its_second_seed() {
+    let env = shop(ORDERS);
+    env.plan_and_fence("5");
+    env.ok(&["alloc", "orders"]);
+    env.ok(&ROLLBACK);
+    env.copy("ids.db", "backup.db");
+    std::fs::remove_file(env.path("plan.toml")).unwrap();
+    env.plan_and_fence("5");
+    let last = ids(env.ok(&["alloc", "orders"]).as_bytes())[0];
+    std::fs::rename(env.path("backup.db"), env.path("ids.db")).unwrap();
+    env.fails(1, "orders", &SEED);
+    for step in [&FENCE[..], &VERIFY, &CUTOVER, &ROLLBACK] {
+        env.fails(1, "`lseq recover --migration=plan.toml`", step);
+    }
+    run(&env, "lseq recover --migration=plan.toml --execute --incomplete");
+    assert_rolls_back_beyond(&env, last);
+}
+
+#[test]
 fn plan_adopts_a_recovered_row() {
     for (damage, is_closed) in
         [(LOSE_ROW, false), (LOSE_ROW, true), ("DELETE FROM counters; DELETE FROM sequences", true)]
