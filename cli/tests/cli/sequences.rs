@@ -422,7 +422,7 @@ fn recreate_recovers_from_a_lost_store() {
 
 /// A hint must not suggest a command that will also fail.
 #[test]
-fn dropping_twice_suggests_recreate() {
+fn dropping_twice_changes_nothing() {
     let env = TestEnv::with_sequence(&["orders"]);
     env.ok(&["alloc", "orders", "--count", "7"]);
     env.ok(&["drop", "orders", "--yes"]);

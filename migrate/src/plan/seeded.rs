@@ -98,7 +98,8 @@ impl Plan {
         self.seed_record(planned).map_or(&[], |record| &record.ranges)
     }
 
-    /// Returns the last ID that a seeded entry has given the source. Its sequence was at least there.
+    /// Returns the last ID that a seeded entry has given the source. A sequence that is behind it
+    /// has lost writes.
     pub(crate) fn source_end(&self, planned: &Planned) -> Option<i64> {
         let record = self.seed_record(planned)?;
         let last = record.ranges.last().map(|[_, last]| *last).or(record.last_of_source);

@@ -49,7 +49,7 @@ fn unplanned<'s>(plan: &Plan, planned: &Planned, survey: &'s Survey) -> Vec<&'s 
     survey.found.iter().filter(is_tenant).collect()
 }
 
-/// Fails if such a key has a counter of its own, which a rollback would leave behind the target's IDs.
+/// Fails if a tenant outside the plan has its own counter, which a rollback would not advance.
 pub(crate) fn check_rollback(
     plan: &Plan,
     planned: &Planned,
@@ -67,7 +67,7 @@ pub(crate) fn check_rollback(
     ))
 }
 
-/// Reports such keys that have no counter.
+/// Reports the tenants outside the plan that have no counter.
 pub(crate) fn without_counter(plan: &Plan, planned: &Planned, survey: &Survey) -> Option<Problem> {
     let keys = unplanned(plan, planned, survey).into_iter().filter(|key| key.lacks_counter());
     let keys = some_of(keys.map(|key| &key.supply));

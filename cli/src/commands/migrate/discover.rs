@@ -71,7 +71,8 @@ pub(crate) struct Args {
     /// These keys take their IDs from a clock, which may issue them up to the given ID (repeatable)
     #[arg(long = "clock", value_name = "KEYS=LAST_ID", value_parser = parse_clock)]
     clocks: Vec<(String, i64)>,
-    /// These keys are generated in another way, such as max(id) + 1, or are unrelated to a planned table of the same name (repeatable)
+    /// These keys are generated in another way, such as max(id) + 1, or are unrelated to a planned
+    /// table of the same name (repeatable)
     #[arg(long, value_name = "KEYS", value_delimiter = ',')]
     independent: Vec<String>,
     /// These keys or counters need no sequence, for example natural keys (repeatable)
