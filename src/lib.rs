@@ -91,13 +91,13 @@ pub use self::catalog::{
 pub use self::catalog::{IdStatus as Fate, RecordAuthor as Witness};
 pub use self::client::{Client, ClientBuilder};
 pub use self::error::{Error, LeaseLoss, Stop, StopCause};
+pub use self::handle::{Connect, StoreHandle};
 pub use self::lease::{
     CorruptLease, Fence, FenceGuard, Fenced, Lease, LeaseBuilder, LeaseInfo, WorkerId,
     WorkerIdBuilder,
 };
 pub use self::protocol::{Follower, Verify};
 // Paths from earlier releases. Workspace crates use `__private` instead.
-pub use self::handle::{Connect, StoreHandle};
 #[doc(hidden)]
 pub use self::runtime::clock::{monotonic, since_boot};
 #[doc(hidden)]
@@ -115,6 +115,7 @@ pub use self::values::{
 /// Internals shared with the other crates of this workspace. Not covered by semantic versioning.
 #[doc(hidden)]
 pub mod __private {
+    pub use crate::client::without_background_work;
     pub use crate::error::Suggestion;
     pub use crate::error::exhausted::widening_hint;
     pub use crate::error::missing::KnownNames;

@@ -110,7 +110,7 @@ impl Global {
             watermarks: command.uses_watermarks().then_some(self.watermarks),
             verbose: self.verbose,
             file: OnceCell::new(),
-            connection: OnceCell::new(),
+            lookup: OnceCell::new(),
             source: OnceCell::new(),
         }
     }

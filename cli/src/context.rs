@@ -8,11 +8,12 @@ use std::time::Duration;
 
 use lamport_seq::__private::settings::{Config, Settings, URL_HINT, Watermarks};
 
-use crate::client::{Client, Runner};
 use crate::config::Tables;
+use crate::connection::Connection;
 use crate::failure::Failure;
-use crate::lookup::Connection;
+use crate::lookup::Lookup;
 use crate::printer::Printer;
+use crate::runner::Runner;
 use crate::watermarks::WatermarkFlags;
 use crate::{default_store, logging};
 
@@ -31,37 +32,41 @@ pub(crate) struct Context {
     /// The parsed configuration file. Cached because a pipe can be read only once.
     pub(crate) file: OnceCell<(Config, Tables)>,
     /// The first connection to the configured store.
-    pub(crate) connection: OnceCell<Connection>,
+    pub(crate) lookup: OnceCell<Lookup>,
     /// The `--source` options of a migration step, which suggested steps repeat.
     pub(crate) source: OnceCell<Vec<String>>,
 }
 
 impl Context {
     /// Connects to the store. Creates the default store if needed, but no other.
-    pub(crate) fn connect(&self) -> anyhow::Result<Client> {
+    pub(crate) fn connect(&self) -> anyhow::Result<Connection> {
         self.connect_and_retain(false)
     }
 
     /// Connects to the store, creating the SQLite file if it is missing.
-    pub(crate) fn connect_or_create(&self) -> anyhow::Result<Client> {
+    pub(crate) fn connect_or_create(&self) -> anyhow::Result<Connection> {
         self.connect_and_retain(true)
     }
 
-    fn connect_and_retain(&self, create: bool) -> anyhow::Result<Client> {
-        let client = self.connect_with(self.settings()?, create)?;
-        self.connection.get_or_init(|| client.connection());
-        Ok(client)
+    fn connect_and_retain(&self, create: bool) -> anyhow::Result<Connection> {
+        let connection = self.connect_with(self.settings()?, create)?;
+        self.lookup.get_or_init(|| connection.lookup());
+        Ok(connection)
     }
 
     /// Connects without creating anything, not even the default store. Otherwise a health check run
     /// from cron without `LSEQ_STORE` would pass against a new, empty file.
-    pub(crate) fn connect_existing(&self) -> anyhow::Result<Client> {
+    pub(crate) fn connect_existing(&self) -> anyhow::Result<Connection> {
         self.connect_with(self.existing_settings()?, false)
     }
 
     /// Connects using `settings`. With `create`, a missing SQLite file is created.
-    pub(crate) fn connect_with(&self, settings: Settings, create: bool) -> anyhow::Result<Client> {
-        Client::on(self.runner(settings.timeout())?, settings, create)
+    pub(crate) fn connect_with(
+        &self,
+        settings: Settings,
+        create: bool,
+    ) -> anyhow::Result<Connection> {
+        Connection::on(self.runner(settings.timeout())?, settings, create)
     }
 
     /// Starts logging and a runtime with one worker thread, which keeps the driver running while

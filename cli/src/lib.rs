@@ -3,9 +3,9 @@
 
 mod args;
 mod backup;
-mod client;
 mod commands;
 mod config;
+mod connection;
 mod context;
 mod default_store;
 mod definition;
@@ -25,6 +25,7 @@ mod lost_writes;
 mod printer;
 mod progress;
 mod report;
+mod runner;
 mod saved_list;
 mod scan;
 mod secret;

@@ -6,7 +6,7 @@ use lamport_seq::__private::text::{visible, visible_name};
 use lamport_seq::{Catalog, Error, SequenceName};
 use serde_json::{Value, json};
 
-use crate::client::Client;
+use crate::connection::Connection;
 use crate::context::Context;
 use crate::printer::Printer;
 
@@ -55,21 +55,21 @@ pub(crate) struct Problems {
 /// Prints up to `limit` items whose names start with `prefix`.
 pub(crate) fn print<L: Listed>(
     context: &Context,
-    client: &Client,
+    connection: &Connection,
     prefix: &str,
     limit: u64,
 ) -> anyhow::Result<Problems> {
     let is_json = context.printer.is_json();
-    let mut catalog = client.catalog();
+    let mut catalog = connection.catalog();
     let mut after: Option<SequenceName> = None;
     let (mut printed, mut problems) = (0, Problems::default());
     let mut has_more_rows = true;
     loop {
         let is_last = !has_more_rows;
         let page = if has_more_rows {
-            client.wait(L::page(&catalog, after.as_ref(), PAGE_SIZE))?
+            connection.wait(L::page(&catalog, after.as_ref(), PAGE_SIZE))?
         } else {
-            client.wait(L::missing(&catalog))?
+            connection.wait(L::missing(&catalog))?
         };
         has_more_rows = page.len() >= PAGE_SIZE as usize;
         after = page.last().map(|(name, _)| name.clone());
@@ -100,6 +100,6 @@ pub(crate) fn print<L: Listed>(
             return Ok(problems);
         }
         // Only the first page shares its timeout with connecting.
-        catalog = catalog.timeout(client.timeout());
+        catalog = catalog.timeout(connection.timeout());
     }
 }

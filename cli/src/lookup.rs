@@ -6,16 +6,16 @@ use std::time::Duration;
 use lamport_seq::__private::widening_hint;
 use lamport_seq::{Catalog, Error, StoreHandle};
 
-use crate::client::Runner;
 use crate::context::Context;
 use crate::failure::Failure;
+use crate::runner::Runner;
 use crate::target::Target;
 
 /// Kept short, because the command has already failed.
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A command's connection, which stays open until its error has been explained.
-pub(crate) struct Connection {
+/// A command's store and runtime, which stay open until its error has been explained.
+pub(crate) struct Lookup {
     pub(crate) store: StoreHandle,
     pub(crate) runner: Arc<Runner>,
 }
@@ -24,8 +24,8 @@ pub(crate) struct Connection {
 /// whether the command needs a per-key sequence.
 pub(crate) fn explain(error: anyhow::Error, context: &Context, has_key: bool) -> anyhow::Error {
     let outermost = error.chain().next().and_then(|error| error.downcast_ref());
-    let (Some(Error::NotFound { sequence, .. }), Some(Connection { store, runner })) =
-        (outermost, context.connection.get())
+    let (Some(Error::NotFound { sequence, .. }), Some(Lookup { store, runner })) =
+        (outermost, context.lookup.get())
     else {
         return error;
     };
@@ -36,7 +36,7 @@ pub(crate) fn explain(error: anyhow::Error, context: &Context, has_key: bool) ->
 /// Returns the hint for an exhausted sequence or key, if the store can be read.
 pub(crate) fn widening(error: &anyhow::Error, context: &Context) -> Option<String> {
     let Error::Exhausted { sequence, .. } = error.downcast_ref()? else { return None };
-    let Connection { store, runner } = context.connection.get()?;
+    let Lookup { store, runner } = context.lookup.get()?;
     let catalog = Catalog::new(store).timeout(READ_TIMEOUT);
     let target =
         runner.wait(Target { name: sequence.clone(), key: None }.resolve(&catalog)).ok()?;

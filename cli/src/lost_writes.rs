@@ -4,7 +4,7 @@ use lamport_seq::__private::Suggestion;
 use lamport_seq::{Error, SequenceInfo, StopCause};
 use serde_json::{Value, json};
 
-use crate::client::Client;
+use crate::connection::Connection;
 use crate::failure::Failure;
 
 /// Returns the JSON member that marks a rolled-back sequence. It is absent from the others.
@@ -41,6 +41,6 @@ pub(crate) fn refusal(verb: &str, error: Error) -> anyhow::Error {
 }
 
 /// Fails if a configured watermark location does not exist, since its silence proves nothing.
-pub(crate) fn check_locations(client: &Client) -> Result<(), Error> {
-    client.wait(client.store.check_watermark_locations(client.timeout()))
+pub(crate) fn check_locations(connection: &Connection) -> Result<(), Error> {
+    connection.wait(connection.store.check_watermark_locations(connection.timeout()))
 }

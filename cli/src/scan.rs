@@ -12,7 +12,7 @@ use lamport_seq::store::cql::scylla::statement::Consistency;
 use lamport_seq::store::{StoreError, StoreErrorKind};
 use lamport_seq::{Definition, SequenceName};
 
-use crate::client::Client;
+use crate::connection::Connection;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::printer::Printer;
@@ -71,7 +71,7 @@ impl ScanArgs {
         Ok(columns)
     }
 
-    pub(crate) fn options(&self, client: &Client) -> ScanOptions {
+    pub(crate) fn options(&self, connection: &Connection) -> ScanOptions {
         let consistency = match self.scan_consistency {
             ScanConsistency::All => Consistency::All,
             ScanConsistency::Quorum => Consistency::Quorum,
@@ -80,39 +80,44 @@ impl ScanArgs {
             .rate(self.scan_rate)
             .concurrency(self.scan_concurrency)
             .consistency(consistency)
-            .timeout(client.timeout())
+            .timeout(connection.timeout())
     }
 
     /// Scans one column. With a `definition`, only the IDs that it can issue count.
     pub(crate) fn scan(
         &self,
-        client: &Client,
+        connection: &Connection,
         printer: Printer,
         column: &Column,
         definition: Option<Definition>,
     ) -> Result<ScanSummary, StoreError> {
-        let options = self.options(client);
+        let options = self.options(connection);
         let options = definition.map_or(options, |definition| options.definition(definition));
-        client.wait(scan(cluster(client)?.session(), column, options, &mut progress_bar(printer)))
+        connection.wait(scan(
+            cluster(connection)?.session(),
+            column,
+            options,
+            &mut progress_bar(printer),
+        ))
     }
 
     /// Scans one column of a per-key sequence into `values`.
     pub(crate) fn scan_keys(
         &self,
-        client: &Client,
+        connection: &Connection,
         printer: Printer,
         column: &Column,
         values: &mut KeyValues,
     ) -> Result<ScanSummary, StoreError> {
-        let (session, options) = (cluster(client)?.session(), self.options(client));
+        let (session, options) = (cluster(connection)?.session(), self.options(connection));
         let (definition, mut progress) = (values.definition(), progress_bar(printer));
         let mut add = |key: &_, id| values.add(key, id);
-        client.wait(scan_keys(session, column, options, definition, &mut add, &mut progress))
+        connection.wait(scan_keys(session, column, options, definition, &mut add, &mut progress))
     }
 }
 
-fn cluster(client: &Client) -> Result<&CqlStore, StoreError> {
-    client.store.downcast().ok_or_else(|| {
+fn cluster(connection: &Connection) -> Result<&CqlStore, StoreError> {
+    connection.store.downcast().ok_or_else(|| {
         StoreError::new(StoreErrorKind::Refused, "the store is not a Cassandra or ScyllaDB cluster")
     })
 }

@@ -5,7 +5,7 @@ use std::fmt;
 use lamport_seq::{Catalog, Error, Key, KeyCatalog, SequenceInfo, SequenceName};
 use serde_json::{Value, json};
 
-use crate::client::Client;
+use crate::connection::Connection;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct TargetArgs {
@@ -68,10 +68,13 @@ impl fmt::Display for Target {
 }
 
 /// Opens the keys of `parent` for reading, even if it was dropped.
-pub(crate) fn read_keys(client: &Client, parent: &SequenceInfo) -> Result<KeyCatalog, Error> {
+pub(crate) fn read_keys(
+    connection: &Connection,
+    parent: &SequenceInfo,
+) -> Result<KeyCatalog, Error> {
     if !parent.per_key {
         return Err(Error::NotPerKey { sequence: parent.name.clone() });
     }
-    let catalog = client.catalog().timeout(client.timeout());
-    client.wait(catalog.keys_unchecked(&parent.name, parent.definition))
+    let catalog = connection.client().catalog();
+    connection.wait(catalog.keys_unchecked(&parent.name, parent.definition))
 }

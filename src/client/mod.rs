@@ -60,7 +60,8 @@ const CLOSE_BATCH: usize = 100;
 #[derive(Clone)]
 pub struct Client {
     store: StoreHandle,
-    supervisor: Arc<Supervisor>,
+    /// `None` if a stop is final, and a shutdown closes no sequence.
+    supervisor: Option<Arc<Supervisor>>,
     timeout: Duration,
     ahead: Duration,
     /// Whether opening a missing sequence creates it.
@@ -71,13 +72,8 @@ impl Client {
     /// Returns a client without background work, for a store that nothing else can change.
     #[cfg(feature = "testing")]
     pub(crate) fn of_private_store(store: StoreHandle) -> Self {
-        Self {
-            store,
-            supervisor: Supervisor::new(None).0,
-            timeout: runtime::TIMEOUT,
-            ahead: MIN_LOOKAHEAD,
-            creates: true,
-        }
+        let supervisor = Some(Supervisor::new(None).0);
+        Self { supervisor, creates: true, ..without_background_work(store, runtime::TIMEOUT) }
     }
 
     /// Returns a builder that opens the sequence `name` when awaited.
@@ -92,7 +88,7 @@ impl Client {
         Sequence::open(&self.store, name)
             .timeout(self.timeout)
             .ahead(self.ahead)
-            .supervised(&self.supervisor, self.creates)
+            .supervised(self.supervisor.clone(), self.creates)
     }
 
     /// Like [`sequence`](Self::sequence), but opens a [`PerKeySequence`](crate::PerKeySequence).
@@ -121,7 +117,8 @@ impl Client {
     pub async fn shutdown(&self) {
         let end = Instant::now() + FLUSH_TIMEOUT;
         let flush = || self.store.flush_records(end.saturating_duration_since(Instant::now()));
-        for batch in self.supervisor.shut_down().chunks(CLOSE_BATCH) {
+        let sequences = self.supervisor.as_deref().map(Supervisor::shut_down).unwrap_or_default();
+        for batch in sequences.chunks(CLOSE_BATCH) {
             flush().await;
             for sequence in batch {
                 let burned = sequence.buffered();
@@ -156,8 +153,14 @@ impl Client {
         let (supervisor, ended) = Supervisor::new(runtime);
         let work = join(follower.run(), resume(store.clone(), Arc::downgrade(&supervisor)));
         runtime::spawn(async move { drop(select(ended, Box::pin(work)).await) });
-        Ok(Self { store, supervisor, timeout, ahead: MIN_LOOKAHEAD, creates: false })
+        Ok(Self { supervisor: Some(supervisor), ..without_background_work(store, timeout) })
     }
+}
+
+/// Returns a client for a short-lived process, without sending a request. Each operation checks the
+/// store by itself, and a sequence that has stopped stays stopped.
+pub fn without_background_work(store: StoreHandle, timeout: Duration) -> Client {
+    Client { store, supervisor: None, timeout, ahead: MIN_LOOKAHEAD, creates: false }
 }
 
 /// Fails if the store needs an independent store that the client lacks, or nodes that it cannot watch.

@@ -94,8 +94,8 @@ impl SequenceBuilder {
     }
 
     /// Makes the sequence belong to a client, which `creates` missing sequences or not.
-    pub(crate) fn supervised(self, supervisor: &Arc<Supervisor>, creates: bool) -> Self {
-        Self { supervisor: Some(supervisor.clone()), create: creates, ..self }
+    pub(crate) fn supervised(self, supervisor: Option<Arc<Supervisor>>, creates: bool) -> Self {
+        Self { supervisor, create: creates, ..self }
     }
 
     /// Runs `open`. For a client, replaces a stop that is being recovered with a retryable error.

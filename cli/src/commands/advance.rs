@@ -4,7 +4,7 @@ use lamport_seq::__private::Suggestion;
 use lamport_seq::{Advance, Advanced, Catalog};
 use serde_json::json;
 
-use crate::client::Client;
+use crate::connection::Connection;
 use crate::context::Context;
 use crate::definition::{self, DefinitionArgs};
 use crate::exit::Exit;
@@ -51,10 +51,10 @@ impl Args {
         let target = self.target.parse()?;
         let advance = self.advance()?;
         let is_creating = self.recreate && !self.dry_run;
-        let client = if is_creating { context.connect_or_create() } else { context.connect() }?;
-        let target = client.wait(target.resolve(&client.catalog()))?;
-        let catalog = client.catalog();
-        let advanced = self.apply(&client, &catalog, &target, advance)?;
+        let connection = if is_creating { context.connect_or_create() } else { context.connect() }?;
+        let target = connection.wait(target.resolve(&connection.catalog()))?;
+        let catalog = connection.catalog();
+        let advanced = self.apply(&connection, &catalog, &target, advance)?;
         let has_moved = match advanced.before {
             Some(before) => before != advanced.after,
             None => advanced.next != Some(advanced.definition.start_value()),
@@ -102,22 +102,22 @@ impl Args {
 
     fn apply(
         &self,
-        client: &Client,
+        connection: &Connection,
         catalog: &Catalog,
         target: &Target,
         advance: Advance,
     ) -> anyhow::Result<Advanced> {
         let Target { name, key } = target;
-        if self.recreate && (key.is_some() || client.wait(catalog.is_per_key(name))?) {
+        if self.recreate && (key.is_some() || connection.wait(catalog.is_per_key(name))?) {
             let message = format!("--recreate cannot restore the per-key sequence `{name}`");
             let hint = format!("nothing was changed; run {}", Suggestion::Recover);
             return Err(Failure::refused(message).hint(hint).into());
         }
-        let Some(key) = key else { return Ok(client.wait(catalog.advance(name, advance))?) };
-        let keys = client.wait(catalog.keys(name))?;
-        let advanced = client.wait(keys.advance(key.as_str(), advance))?;
+        let Some(key) = key else { return Ok(connection.wait(catalog.advance(name, advance))?) };
+        let keys = connection.wait(catalog.keys(name))?;
+        let advanced = connection.wait(keys.advance(key.as_str(), advance))?;
         if !self.dry_run {
-            client.wait(keys.notify());
+            connection.wait(keys.notify());
         }
         Ok(advanced)
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use lamport_seq::{Definition, Error, IdRange, Key, PerKeySequence, Sequence};
 use serde_json::json;
 
-use crate::client::Client;
+use crate::connection::Connection;
 use crate::context::Context;
 use crate::definition;
 use crate::exit::Exit;
@@ -84,18 +84,19 @@ impl Args {
             ));
         }
         let history = self.history.as_deref().map(History::start).transpose()?;
-        let client = if self.create { context.connect_or_create()? } else { context.connect()? };
-        if !self.create && lost_writes::check_locations(&client).is_err() {
+        let connection =
+            if self.create { context.connect_or_create()? } else { context.connect()? };
+        if !self.create && lost_writes::check_locations(&connection).is_err() {
             context.printer.warning(
                 "the configured watermark directory was not found, so it holds no evidence of \
                  earlier reservations; check its path and its volume unless this is its first use",
             );
         }
-        client.wait(client.catalog().await_skip_of(&target.name))?;
+        connection.wait(connection.catalog().await_skip_of(&target.name))?;
         let job = Job {
             args: &self,
-            target: client.wait(target.resolve(&client.catalog()))?,
-            client,
+            target: connection.wait(target.resolve(&connection.catalog()))?,
+            connection,
             history,
         };
         let sequence = job.open_or_create(context.printer)?;
@@ -109,7 +110,7 @@ impl Args {
             job.stream(context, sequence)?;
         }
         // Records are best effort, so wait only briefly.
-        job.client.wait(job.client.store.flush_records(RECORD_FLUSH_TIMEOUT));
+        job.connection.wait(job.connection.store.flush_records(RECORD_FLUSH_TIMEOUT));
         Ok(Exit::Done)
     }
 }
@@ -118,65 +119,63 @@ impl Args {
 struct Job<'a> {
     args: &'a Args,
     target: Target,
-    client: Client,
+    connection: Connection,
     history: Option<History>,
 }
 
 impl Job<'_> {
     fn open_or_create(&self, printer: Printer) -> Result<Sequence, Error> {
-        let Self { client, target, .. } = self;
-        match self.open(client.remaining()) {
+        let Self { connection, target, .. } = self;
+        match self.open(connection.remaining()) {
             Err(Error::NotFound { .. }) if self.args.create => {}
             opened => return opened,
         }
-        if target.key.is_none() {
-            client.create_if_missing(&target.name)?;
-            if let Some((prefix, key)) = Key::split(target.name.as_str()) {
-                printer.warning(&format!(
-                    "created `{target}` as an ordinary sequence, not as the key `{key}` of \
-                     `{prefix}`; to create a per-key sequence, use another name and pass the key \
-                     with --key"
-                ));
-            }
-        } else {
-            match client.wait(client.catalog().create_per_key(&target.name, Definition::default()))
-            {
-                Ok(_) | Err(Error::AlreadyExists { .. }) => {}
-                Err(error) => return Err(error),
-            }
+        let (catalog, definition) = (connection.catalog(), Definition::default());
+        let created = match target.key {
+            None => connection.wait(catalog.create(&target.name, definition)),
+            Some(_) => connection.wait(catalog.create_per_key(&target.name, definition)),
+        };
+        match created {
+            Ok(_) | Err(Error::AlreadyExists { .. }) => {}
+            Err(error) => return Err(error),
         }
-        self.open(client.remaining())
+        if let (None, Some((prefix, key))) = (&target.key, Key::split(target.name.as_str())) {
+            printer.warning(&format!(
+                "created `{target}` as an ordinary sequence, not as the key `{key}` of `{prefix}`; \
+                 to create a per-key sequence, use another name and pass the key with --key"
+            ));
+        }
+        self.open(connection.remaining())
     }
 
     fn open(&self, timeout: Duration) -> Result<Sequence, Error> {
         if let Some(key) = &self.target.key {
-            return self.client.wait(self.open_per_key(timeout)?.key(key.as_str()));
+            return self.connection.wait(self.open_per_key(timeout)?.key(key.as_str()));
         }
-        let mut builder = Sequence::open(&self.client.store, &self.target.name).timeout(timeout);
+        let mut builder = self.connection.client().sequence(&self.target.name).timeout(timeout);
         if self.args.yes {
             builder = builder.max_jump(u64::MAX);
         }
         if let Some(history) = &self.history {
             builder = builder.record(&history.recorder);
         }
-        self.client.wait(builder)
+        self.connection.wait(builder)
     }
 
     fn open_per_key(&self, timeout: Duration) -> Result<PerKeySequence, Error> {
-        let mut builder =
-            PerKeySequence::open(&self.client.store, &self.target.name).timeout(timeout);
+        let mut builder = self.connection.client().per_key(&self.target.name).timeout(timeout);
         if self.args.yes {
             builder = builder.max_jump(u64::MAX);
         }
         if let Some(history) = &self.history {
             builder = builder.record(&history.recorder);
         }
-        self.client.wait(builder)
+        self.connection.wait(builder)
     }
 
     /// Reserves a range and, with `--history`, checks that it was recorded.
     fn reserve(&self, sequence: &Sequence, count: u64) -> anyhow::Result<IdRange> {
-        let range = self.client.wait(sequence.reserve(count))?;
+        let range = self.connection.wait(sequence.reserve(count))?;
         self.history.as_ref().map_or(Ok(()), History::ensure_complete)?;
         Ok(range)
     }
@@ -214,7 +213,7 @@ impl Job<'_> {
             if first {
                 // Only the first reservation shares its timeout with connecting.
                 sequence = self
-                    .open(self.client.timeout())
+                    .open(self.connection.timeout())
                     .map_err(|error| self.with_issued_count(error.into(), left))?;
             }
             request = block.min(left);

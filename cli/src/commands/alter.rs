@@ -34,10 +34,10 @@ pub(crate) struct Args {
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let name = super::name(&self.name)?;
-        let client = context.connect()?;
-        let before = client.wait(client.catalog().inspect(&name))?.definition;
+        let connection = context.connect()?;
+        let before = connection.wait(connection.catalog().inspect(&name))?.definition;
         let (min, max) = self.bounds(&before);
-        let after = client.wait(client.catalog().alter(&name, min, max))?;
+        let after = connection.wait(connection.catalog().alter(&name, min, max))?;
         let changed = before != after;
         let object = json!({
             "sequence": name.as_str(),

@@ -11,7 +11,7 @@ use serde_json::json;
 
 use super::status;
 use crate::backup::Writer;
-use crate::client::Client;
+use crate::connection::Connection;
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
@@ -37,15 +37,15 @@ impl Args {
             let hint = "nothing was changed; choose another name, such as one with the date";
             return Err(Failure::refused(format!("{file} already exists")).hint(hint).into());
         }
-        let client = context.connect_existing()?.after_skip()?;
+        let connection = context.connect_existing()?.after_skip()?;
         let sequences = loop {
-            let sequences = healthy_sequences(&client, Console(context.printer))?;
+            let sequences = healthy_sequences(&connection, Console(context.printer))?;
             // S25: a row that was read between a crash and its skip may be behind.
-            if client.wait(client.catalog().timeout(client.timeout()).await_skip())?.is_zero() {
+            if connection.wait(connection.client().catalog().await_skip())?.is_zero() {
                 break sequences;
             }
         };
-        let write = |output: &mut dyn Write| write(&client, &sequences, context, output);
+        let write = |output: &mut dyn Write| write(&connection, &sequences, context, output);
         if is_piped {
             write(&mut io::stdout().lock()).context("cannot write the backup")?;
             return Ok(Exit::Done);
@@ -68,11 +68,11 @@ impl Args {
 type Saved = (SequenceInfo, Option<String>);
 
 /// Returns all sequences, unless the evidence shows one of them or one of their keys to be behind.
-fn healthy_sequences(client: &Client, console: Console) -> anyhow::Result<Vec<Saved>> {
-    let catalog = client.catalog().timeout(client.timeout());
+fn healthy_sequences(connection: &Connection, console: Console) -> anyhow::Result<Vec<Saved>> {
+    let catalog = connection.client().catalog();
     let options = RecoveryOptions::default().own_watermarks(true);
     let mut recovery = Recovery::with_input(&catalog, options, console);
-    client.wait(recovery.plan())?;
+    connection.wait(recovery.plan())?;
     recovery.check_healthy(|_| false).map_err(|error| lost_writes::refusal("back up", error))?;
     let plans = recovery.plans().flat_map(|(_, plan)| plan);
     let plans: Vec<_> = plans.collect();
@@ -83,12 +83,12 @@ fn healthy_sequences(client: &Client, console: Console) -> anyhow::Result<Vec<Sa
     let stored =
         plans.iter().filter(|plan| plan.evidence.row.is_some() || plan.action != Action::Skip);
     let sequences = stored.map(|plan| {
-        let info = client.wait(catalog.get(&plan.evidence.name))?;
+        let info = connection.wait(catalog.get(&plan.evidence.name))?;
         Ok((info, plan.evidence.moved_to().map(|tag| tag.to_string())))
     });
     let sequences: Vec<_> = sequences.collect::<Result<_, Error>>()?;
     if sequences.is_empty() {
-        let message = format!("found no sequences in {}", client.store.location());
+        let message = format!("found no sequences in {}", connection.store.location());
         return Err(Failure::refused(message).hint("nothing was written; check the store").into());
     }
     Ok(sequences)
@@ -96,14 +96,14 @@ fn healthy_sequences(client: &Client, console: Console) -> anyhow::Result<Vec<Sa
 
 /// Writes the backup, and returns the number of keys.
 fn write(
-    client: &Client,
+    connection: &Connection,
     sequences: &[Saved],
     context: &Context,
     output: &mut dyn Write,
 ) -> anyhow::Result<u64> {
-    let mut writer = Writer::new(BufWriter::new(output), client.store.location())?;
+    let mut writer = Writer::new(BufWriter::new(output), connection.store.location())?;
     let (mut keys, mut progress) = (0, Console(context.printer).progress());
-    let store_tag = client.wait(client.catalog().tag())?.to_string();
+    let store_tag = connection.wait(connection.catalog().tag())?.to_string();
     for (sequence, moved_to) in sequences {
         let created = sequence.created.map(|id| id.to_string());
         let origin = json!({ "created": created, "store_tag": store_tag, "moved_to": moved_to });
@@ -111,8 +111,8 @@ fn write(
         if !sequence.per_key {
             continue;
         }
-        let mut scan = target::read_keys(client, sequence)?.scan();
-        while let Some(page) = client.wait(scan.next_page())? {
+        let mut scan = target::read_keys(connection, sequence)?.scan();
+        while let Some(page) = connection.wait(scan.next_page())? {
             for (key, row) in page {
                 let row = row.map_err(|corrupt| {
                     let message = format!("`{}` is corrupt: {}", corrupt.name, corrupt.problem);
@@ -123,7 +123,7 @@ fn write(
             }
             progress(0, keys);
         }
-        super::check_parent(client, sequence)?;
+        super::check_parent(connection, sequence)?;
     }
     writer.finish()?;
     Ok(keys)

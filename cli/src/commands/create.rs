@@ -38,20 +38,22 @@ impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let definition = self.definition.strict_if(self.per_key).build()?;
         let name = super::name(&self.name)?;
-        let client = context.connect_or_create()?.after_skip()?;
-        let catalog = client.catalog();
+        let connection = context.connect_or_create()?.after_skip()?;
+        let catalog = connection.catalog();
         // Read first, so that a failure leaves the store unchanged.
         let unusable =
-            if self.per_key { client.wait(catalog.unusable_keys(&name))? } else { Vec::new() };
+            if self.per_key { connection.wait(catalog.unusable_keys(&name))? } else { Vec::new() };
         let created = match (self.per_key, self.if_not_exists) {
-            (false, false) => client.wait(catalog.create(&name, definition)).map(|_| true),
-            (false, true) => client.wait(catalog.create_if_missing(&name, definition)),
-            (true, false) => client.wait(catalog.create_per_key(&name, definition)).map(|_| true),
-            (true, true) => client.wait(catalog.create_per_key_if_missing(&name, definition)),
+            (false, false) => connection.wait(catalog.create(&name, definition)).map(|_| true),
+            (false, true) => connection.wait(catalog.create_if_missing(&name, definition)),
+            (true, false) => {
+                connection.wait(catalog.create_per_key(&name, definition)).map(|_| true)
+            }
+            (true, true) => connection.wait(catalog.create_per_key_if_missing(&name, definition)),
         };
         if self.per_key
             && matches!(created, Err(Error::AlreadyExists { .. } | Error::Stopped(_)))
-            && client.wait(catalog.inspect(&name)).is_ok_and(|info| !info.per_key)
+            && connection.wait(catalog.inspect(&name)).is_ok_and(|info| !info.per_key)
         {
             let message = format!("`{name}` already exists as an ordinary sequence");
             let hint = "nothing was changed; choose another name, because an ordinary sequence \

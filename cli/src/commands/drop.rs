@@ -31,10 +31,10 @@ pub(crate) struct Args {
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let name = super::name(&self.name)?;
-        let client = context.connect()?;
-        let catalog = client.catalog();
+        let connection = context.connect()?;
+        let catalog = connection.catalog();
         if self.yes {
-            let info = client.wait(catalog.drop(&name))?;
+            let info = connection.wait(catalog.drop(&name))?;
             let object: Value = status::object(&info);
             let text = if info.per_key {
                 format!("dropped {name} and all its keys")
@@ -55,7 +55,7 @@ impl Args {
             super::report_notice(context, &catalog, note);
             return Ok(Exit::Done);
         }
-        let info = client.wait(catalog.inspect(&name))?;
+        let info = connection.wait(catalog.inspect(&name))?;
         let value = info.timestamp.value;
         if info.retired {
             let is_exact = !info.per_key && info.rollback.is_none();

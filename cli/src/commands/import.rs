@@ -7,7 +7,7 @@ use lamport_seq::recovery::{KeyAdvance, KeyChange, KeyReport, KeyValues};
 use lamport_seq::{Advance, KeyCatalog};
 use serde_json::json;
 
-use crate::client::Client;
+use crate::connection::Connection;
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
@@ -54,17 +54,17 @@ impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let name = super::name(&self.name)?;
         let file = KeyFile::open(&self.file, context.timeout()?)?;
-        let client = context.connect()?;
-        let catalog = client.catalog().timeout(client.timeout());
-        let parent = client.wait(client.catalog().get(&name))?;
-        let keys = client.wait(catalog.keys(&name))?;
-        let (mut values, rows) = self.validate(file, context, &client, &keys)?;
+        let connection = context.connect()?;
+        let catalog = connection.client().catalog();
+        let parent = connection.wait(connection.catalog().get(&name))?;
+        let keys = connection.wait(catalog.keys(&name))?;
+        let (mut values, rows) = self.validate(file, context, &connection, &keys)?;
 
         // S12: validation has already checked the jumps.
         let options = KeyAdvance::default().max_jump(u64::MAX).concurrency(self.concurrency);
         let options = options.dry_run(self.dry_run);
         let progress = key_report::progress_bar(context.printer);
-        let report = match client.wait(values.advance(&keys, options, progress)) {
+        let report = match connection.wait(values.advance(&keys, options, progress)) {
             Err(error) if !self.dry_run => {
                 let is_transient = error.is_retryable() || error.is_unknown();
                 let exit = if is_transient { Exit::Unknown } else { Exit::Refused };
@@ -73,9 +73,9 @@ impl Args {
             }
             result => result?,
         };
-        super::check_parent(&client, &parent)?;
+        super::check_parent(&connection, &parent)?;
         if !self.dry_run {
-            client.wait(keys.notify());
+            connection.wait(keys.notify());
         }
         let printed = self.print(context, &report);
         if rows > report.total {
@@ -104,7 +104,7 @@ impl Args {
         &self,
         file: KeyFile,
         context: &Context,
-        client: &Client,
+        connection: &Connection,
         keys: &KeyCatalog,
     ) -> anyhow::Result<(KeyValues, u64)> {
         let mut values = KeyValues::new(keys.definition())?;
@@ -114,7 +114,7 @@ impl Args {
             values.add(key, *value)?;
             if !self.yes && values.is_far_from_start(*value) {
                 // The jump is still small if the key has come most of the way.
-                client.wait(keys.advance(key.as_str(), Advance::above(*value).dry_run()))?;
+                connection.wait(keys.advance(key.as_str(), Advance::above(*value).dry_run()))?;
             }
             Ok(())
         })

@@ -15,11 +15,12 @@ use lamport_seq_doctor::before_use;
 use serde_json::json;
 
 use self::protection::{ProtectionArgs, Request};
-use crate::client::{self, Runner};
+use crate::connection;
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::report::on_the_same_store;
+use crate::runner::Runner;
 
 /// Schema changes need agreement from all nodes, and a busy Cassandra node that misses one pulls it
 /// only after a minute.
@@ -113,9 +114,9 @@ impl Args {
         #[cfg(feature = "sql")]
         if let Some(table) = table {
             if !self.dry_run && !request.is_replacement {
-                let client = context.connect_with(settings.clone(), false)?;
-                protection::identify(&client)?;
-                table.check_allowed(&client)?;
+                let connection = context.connect_with(settings.clone(), false)?;
+                protection::identify(&connection)?;
+                table.check_allowed(&connection)?;
             }
             table.create(context.printer, self.dry_run)?;
         }
@@ -130,9 +131,10 @@ impl Args {
         let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
         let existed = path.exists();
         if existed || !self.dry_run {
-            let client = context.connect_with(settings, true)?;
+            let connection = context.connect_with(settings, true)?;
             if self.adopt {
-                let count = client.wait(client.catalog().restore_creations(self.dry_run))?;
+                let count =
+                    connection.wait(connection.catalog().restore_creations(self.dry_run))?;
                 let verb = if self.dry_run { "to write" } else { "written" };
                 context.printer.note(&format!("creation records {verb}: {count}"));
             }
@@ -159,7 +161,7 @@ impl Args {
         request: &Request,
     ) -> anyhow::Result<()> {
         let runner = context.runner(settings.timeout.unwrap_or(TIMEOUT))?;
-        let store = client::cluster(&runner, settings)?;
+        let store = connection::cluster(&runner, settings)?;
         let schema = runner.wait(Schema::inspect(&store, runner.remaining()))?;
         let replication = self.replication.get();
         let plan = schema.plan(replication, self.adopt).map_err(|error| match error {

@@ -42,16 +42,16 @@ impl Args {
 
     fn list(&self, context: &Context) -> anyhow::Result<()> {
         let name = super::name(&self.name)?;
-        let client = context.connect()?;
-        let parent = client.wait(client.catalog().inspect(&name))?;
-        let mut scan = target::read_keys(&client, &parent)?.scan();
+        let connection = context.connect()?;
+        let parent = connection.wait(connection.catalog().inspect(&name))?;
+        let mut scan = target::read_keys(&connection, &parent)?.scan();
         let (is_json, prefix) = (context.printer.is_json(), self.prefix.as_deref().unwrap_or(""));
         if !is_json {
             Printer::lines(key_list::HEADER)?;
         }
         let (mut left, mut corrupt) = (self.limit.unwrap_or(u64::MAX), 0_u64);
         while left > 0
-            && let Some(page) = client.wait(scan.next_page())?
+            && let Some(page) = connection.wait(scan.next_page())?
         {
             let selected = page.into_iter().filter(|(key, _)| key.as_str().starts_with(prefix));
             let mut lines = String::new();
@@ -63,15 +63,14 @@ impl Args {
             }
             Printer::lines(&lines)?;
         }
-        super::check_parent(&client, &parent)?;
+        super::check_parent(&connection, &parent)?;
         lost_writes::check(&parent)?;
         if corrupt > 0 {
             let hint = "pass --json to see the problems, and see docs/guides/operations.md";
             return Err(Failure::refused(format!("corrupt keys: {corrupt}")).hint(hint).into());
         }
         // This also finds the keys that have lost their row, which the listing cannot show.
-        let compared =
-            client.wait(client.catalog().timeout(client.timeout()).compare_keys(&name))?;
+        let compared = connection.wait(connection.client().catalog().compare_keys(&name))?;
         if let Some(KeyChange { key, evidence, .. }) = compared.examples.first() {
             let message = format!(
                 "sequence `{name}` was rolled back: {} of its keys are missing or behind, such as \

@@ -5,7 +5,7 @@ use lamport_seq::{Catalog, Error, SequenceInfo, SequenceName};
 use serde_json::Value;
 
 use super::status;
-use crate::client::Client;
+use crate::connection::Connection;
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
@@ -33,9 +33,9 @@ pub(crate) struct Args {
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let (prefix, limit) = (self.prefix.unwrap_or_default(), self.limit.unwrap_or(u64::MAX));
-        let client = context.connect()?;
+        let connection = context.connect()?;
         let Problems { corrupt, behind } =
-            listing::print::<SequenceInfo>(context, &client, &prefix, limit)?;
+            listing::print::<SequenceInfo>(context, &connection, &prefix, limit)?;
         let subject = |count| {
             if count == 1 { "1 sequence is".to_owned() } else { format!("{count} sequences are") }
         };
@@ -50,20 +50,20 @@ impl Args {
         }
         // A sequence that was created after a backup has no row to list.
         let is_complete = prefix.is_empty() && self.limit.is_none();
-        let lost = if is_complete { count_lost(&client)? } else { 0 };
+        let lost = if is_complete { count_lost(&connection)? } else { 0 };
         if behind + lost > 0 {
             let message = format!("{} rolled back or lost", subject(behind + lost));
             return Err(Failure::refused(message).hint(lost_writes::hint()).into());
         }
-        lost_writes::check_locations(&client)?;
+        lost_writes::check_locations(&connection)?;
         Ok(Exit::Done)
     }
 }
 
 /// Counts the sequences of which only a watermark is left.
-fn count_lost(client: &Client) -> Result<u64, Error> {
-    let catalog = client.catalog().timeout(client.timeout());
-    Ok(client.wait(catalog.list_lost())?.len() as u64)
+fn count_lost(connection: &Connection) -> Result<u64, Error> {
+    let catalog = connection.client().catalog();
+    Ok(connection.wait(catalog.list_lost())?.len() as u64)
 }
 
 impl Listed for SequenceInfo {

@@ -31,7 +31,7 @@ use clap::Subcommand;
 use lamport_seq::__private::Suggestion;
 use lamport_seq::{Catalog, Error, SequenceInfo, SequenceName};
 
-use crate::client::Client;
+use crate::connection::Connection;
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
@@ -159,8 +159,8 @@ fn warn_if_not_notified(context: &Context, catalog: &Catalog) {
 }
 
 /// Fails if a per-key sequence has lost its row since `parent` was read, as after a truncation.
-fn check_parent(client: &Client, parent: &SequenceInfo) -> anyhow::Result<()> {
-    let current = client.wait(client.catalog().timeout(client.timeout()).inspect(&parent.name))?;
+fn check_parent(connection: &Connection, parent: &SequenceInfo) -> anyhow::Result<()> {
+    let current = connection.wait(connection.client().catalog().inspect(&parent.name))?;
     if current.created != parent.created {
         let message = format!("sequence `{}` was recreated while this command ran", parent.name);
         return Err(Failure::refused(message).hint("run the command again").into());

@@ -12,7 +12,7 @@ use lamport_seq::store::cql::{CqlOptions, Schema};
 use serde_json::json;
 
 use super::init::{self, ReplicationArgs};
-use crate::client::{self, Client};
+use crate::connection::{self, Connection};
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
@@ -54,7 +54,7 @@ impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let settings = context.target_settings(&self.to)?;
         let source = context.connect_existing()?;
-        let catalog = |client: &Client| client.catalog().timeout(client.timeout());
+        let catalog = |connection: &Connection| connection.client().catalog();
         let options = self.wait.into_iter().fold(RecoveryOptions::default(), RecoveryOptions::wait);
         let mut transfer = Transfer::new(&catalog(&source), &options, Console(context.printer));
         let target = self.connect(context, settings).context("cannot use the target store")?;
@@ -85,7 +85,7 @@ impl Args {
 
     /// Connects to the target, and initializes it unless this is a dry run. Returns `None` if it is
     /// not initialized.
-    fn connect(&self, context: &Context, settings: Settings) -> anyhow::Result<Option<Client>> {
+    fn connect(&self, context: &Context, settings: Settings) -> anyhow::Result<Option<Connection>> {
         let is_initialized = match settings.url.strip_prefix("sqlite:") {
             Some(path) => self.replication.check_absent().map(|()| Path::new(path).exists())?,
             None => {
@@ -94,7 +94,7 @@ impl Args {
                     return Err(failure.hint(settings::URL_HINT).into());
                 }
                 let runner = context.runner(settings.timeout.unwrap_or(init::TIMEOUT))?;
-                let store = client::cluster(&runner, &settings)?;
+                let store = connection::cluster(&runner, &settings)?;
                 let schema = runner.wait(Schema::inspect(&store, runner.remaining()))?;
                 let plan =
                     schema.plan(self.replication.get(), false).map_err(|error| match error {

@@ -47,13 +47,13 @@ pub(crate) struct Args {
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let target = self.target.parse()?;
-        let client = context.connect()?;
-        let target = client.wait(target.resolve(&client.catalog()))?;
+        let connection = context.connect()?;
+        let target = connection.wait(target.resolve(&connection.catalog()))?;
         let name = target.name.clone();
-        let catalog = client.catalog().timeout(client.timeout());
+        let catalog = connection.client().catalog();
         let info = match target.key.clone() {
-            Some(key) => client.wait(catalog.inspect_key(&name, key))?,
-            None => client.wait(catalog.inspect(&name))?,
+            Some(key) => connection.wait(catalog.inspect_key(&name, key))?,
+            None => connection.wait(catalog.inspect(&name))?,
         };
         if info.per_key && self.fail_above.or(self.fail_full_above).is_some() {
             // The threshold would never be reached, however full the keys are.
@@ -62,7 +62,7 @@ impl Args {
         let object = definition::merge([target.object(), state(&info)]);
         let shown = context.printer.answer(text(&target, &info), &object);
         lost_writes::check(&info)?;
-        lost_writes::check_locations(&client)?;
+        lost_writes::check_locations(&connection)?;
         let (used, full, left) = (usage(&info), fullness(&info), info.remaining());
         let message = format!(
             "sequence `{target}` is {full} full and has used {used} of its IDs; {left} remain"

@@ -59,7 +59,7 @@ pub(crate) struct Http {
 }
 
 /// The state of one HTTP connection.
-struct Client {
+struct Session {
     context: Arc<Context>,
     login: Login,
     /// Whether the connection is over the limit, and may only make one monitoring request.
@@ -79,13 +79,13 @@ impl Http {
         Ok(TokioIo::new(Box::new(Box::pin(stream))))
     }
 
-    async fn respond(&self, request: Request<Incoming>, client: &Client) -> Response {
-        client.context.requests.increment(1);
-        let stage = client.context.stages.now();
+    async fn respond(&self, request: Request<Incoming>, session: &Session) -> Response {
+        session.context.requests.increment(1);
+        let stage = session.context.stages.now();
         let id = request::id(request.headers());
         let (method, uri) = (request.method().clone(), request.uri().clone());
         let (result, nonce) = match request::nonce(request.headers()) {
-            Ok(nonce) => (self.dispatch(request, client, stage).await, nonce),
+            Ok(nonce) => (self.dispatch(request, session, stage).await, nonce),
             Err(error) => (Err(error), None),
         };
         let mut response = result.unwrap_or_else(HttpError::into_response);
@@ -93,11 +93,11 @@ impl Http {
         let path = uri.path();
         tracing::debug!(request = ?id, %method, path, status = status.as_u16(), "request handled");
         if status.is_client_error() || status.is_server_error() {
-            client.context.count_error(status.as_str());
+            session.context.count_error(status.as_str());
         }
         response.headers_mut().insert(request::ID, id);
         response.headers_mut().extend(nonce.map(|nonce| (request::NONCE, nonce)));
-        if stage >= Stage::Draining || client.is_overflow {
+        if stage >= Stage::Draining || session.is_overflow {
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         }
         response
@@ -106,18 +106,18 @@ impl Http {
     async fn dispatch(
         &self,
         request: Request<Incoming>,
-        client: &Client,
+        session: &Session,
         stage: Stage,
     ) -> Result<Response, HttpError> {
-        let (Shared { ids, credentials, config }, context) = (&self.shared, &client.context);
+        let (Shared { ids, credentials, config }, context) = (&self.shared, &session.context);
         let route = Route::parse(request.uri().path());
-        if client.is_overflow && !route.as_ref().is_ok_and(Route::is_monitoring) {
+        if session.is_overflow && !route.as_ref().is_ok_and(Route::is_monitoring) {
             context.count_rejection();
             return Err(HttpError::unavailable("too many connections"));
         }
         let route = route?;
         if !route.is_public(config.public_metrics) {
-            client.login.check(credentials, request.headers(), context)?;
+            session.login.check(credentials, request.headers(), context)?;
         }
         if !route.allows(request.method()) {
             return Err(route.wrong_method());
@@ -163,10 +163,10 @@ impl Protocol for Http {
     async fn serve_connection(&self, stream: Stream, context: Arc<Context>) -> io::Result<()> {
         let stream = self.prepare(stream).await?;
         let (mut stages, has_request) = (context.stages.clone(), AtomicBool::new(false));
-        let client = &Client { context, login: Login::default(), is_overflow: false };
+        let session = &Session { context, login: Login::default(), is_overflow: false };
         let service = service_fn(|request| {
             has_request.store(true, Ordering::Relaxed);
-            async move { Ok::<_, Infallible>(self.respond(request, client).await) }
+            async move { Ok::<_, Infallible>(self.respond(request, session).await) }
         });
         let connection =
             server(self.shared.config.http_idle_timeout).serve_connection(stream, service);
@@ -192,9 +192,9 @@ impl Protocol for Http {
 
     async fn serve_overflow(&self, stream: Stream, context: Arc<Context>) -> io::Result<()> {
         let stream = self.prepare(stream).await?;
-        let client = &Client { context, login: Login::default(), is_overflow: true };
+        let session = &Session { context, login: Login::default(), is_overflow: true };
         let service = service_fn(|request| async move {
-            Ok::<_, Infallible>(self.respond(request, client).await)
+            Ok::<_, Infallible>(self.respond(request, session).await)
         });
         server(self.shared.config.http_idle_timeout)
             .serve_connection(stream, service)

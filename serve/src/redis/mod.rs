@@ -1,11 +1,11 @@
 //! The Redis protocol (RESP2 and RESP3).
 //!
 //! `request` frames input in place, `command` parses it, and `session` replies immediately where it
-//! can. `client` runs the I/O loop and passes each `async_command` to the pipeline.
+//! can. `connection` runs the I/O loop and passes each `async_command` to the pipeline.
 
 mod async_command;
-mod client;
 mod command;
+mod connection;
 mod reply;
 mod request;
 mod session;
@@ -18,7 +18,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::io::AsyncWriteExt as _;
 use tokio::time::Instant;
 
-use self::client::Client;
+use self::connection::Connection;
 use self::session::Session;
 use crate::net::{Context, LOGIN_TIMEOUT, Protocol, Stream, Wire};
 use crate::shared::Shared;
@@ -43,7 +43,7 @@ impl Protocol for Redis {
         let stream = self.shared.accept_tls(stream).await?;
         let id = self.clients.fetch_add(1, Ordering::Relaxed);
         let session = Session::new(self.shared.clone(), context.clone(), id);
-        Client { wire: Wire::new(stream, context), session }.serve(deadline).await
+        Connection { wire: Wire::new(stream, context), session }.serve(deadline).await
     }
 
     async fn serve_overflow(&self, mut stream: Stream, context: Arc<Context>) -> io::Result<()> {

@@ -5,7 +5,7 @@
 //! relies on driver retries being disabled (S8): with retries, the last error would hide the effect
 //! of an earlier attempt.
 //!
-//! `Client::write` also treats an undecodable response as an unknown outcome.
+//! `Executor::write` also treats an undecodable response as an unknown outcome.
 
 use std::fmt;
 use std::sync::LazyLock;

@@ -10,7 +10,7 @@ use scylla::frame::response::result::ColumnSpec;
 use tokio::time::Instant;
 
 use super::CqlOptions;
-use super::client::Client;
+use super::executor::Executor;
 use super::schema::query::{Query, first_response};
 use crate::runtime::lock;
 use crate::server::{Product, Server, Support};
@@ -23,20 +23,23 @@ pub(super) fn check_hosts(options: &CqlOptions) -> Result<(), StoreError> {
 
 /// Checks a new connection. Sends a request only if the cluster has the name of a managed service.
 pub(super) async fn check_cluster_name(
-    client: &Arc<Client>,
+    executor: &Arc<Executor>,
     deadline: Instant,
 ) -> Result<(), StoreError> {
-    let service = Product::from_cluster_name(client.session.get_cluster_state().cluster_name());
+    let service = Product::from_cluster_name(executor.session.get_cluster_state().cluster_name());
     if service.is_some() {
-        cluster(client, deadline).await?;
+        cluster(executor, deadline).await?;
     }
     Ok(())
 }
 
 /// Identifies the first node that responds. Fails if its product is unsupported.
-pub(super) async fn cluster(client: &Arc<Client>, deadline: Instant) -> Result<Server, StoreError> {
-    let server = first_response(client, deadline, node).await?;
-    let mut admitted = lock(&client.product);
+pub(super) async fn cluster(
+    executor: &Arc<Executor>,
+    deadline: Instant,
+) -> Result<Server, StoreError> {
+    let server = first_response(executor, deadline, node).await?;
+    let mut admitted = lock(&executor.product);
     if *admitted != Some(server.product) {
         admit(server.product)?;
         *admitted = Some(server.product);

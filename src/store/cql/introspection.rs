@@ -48,7 +48,7 @@ impl CqlStore {
     where
         T: for<'frame, 'metadata> DeserializeRow<'frame, 'metadata>,
     {
-        let mut query = Query::new(&self.client, deadline).consistency(consistency);
+        let mut query = Query::new(&self.executor, deadline).consistency(consistency);
         if let Some(node) = node {
             query = query.on_node(node);
         }
@@ -63,7 +63,7 @@ impl CqlStore {
 
     /// Identifies the first node that responds. Fails if its product is unsupported.
     pub async fn identify(&self, deadline: Instant) -> Result<Server, StoreError> {
-        identify::cluster(&self.client, deadline).await
+        identify::cluster(&self.executor, deadline).await
     }
 
     /// Identifies one node.
@@ -72,7 +72,7 @@ impl CqlStore {
         node: &Arc<Node>,
         deadline: Instant,
     ) -> Result<Server, StoreError> {
-        identify::node(Query::new(&self.client, deadline).on_node(node)).await
+        identify::node(Query::new(&self.executor, deadline).on_node(node)).await
     }
 
     /// Returns the store's tables that may run on Accord, each with the option that shows it.
@@ -80,24 +80,24 @@ impl CqlStore {
         &self,
         deadline: Instant,
     ) -> Result<BTreeMap<String, String>, StoreError> {
-        schema::accord::tables(&self.client, deadline).await
+        schema::accord::tables(&self.executor, deadline).await
     }
 
     /// Returns whether the cluster is known to be ScyllaDB. Prefer [`identify`](Self::identify).
     pub fn is_scylladb(&self) -> bool {
         let cluster = self.session().get_cluster_state();
-        *lock(&self.client.product) == Some(Product::ScyllaDb)
+        *lock(&self.executor.product) == Some(Product::ScyllaDb)
             || cluster.get_nodes_info().iter().any(|node| node.sharder().is_some())
     }
 
     /// Returns the unquoted table name, including the prefix.
     pub fn table_name(&self, table: &str) -> String {
-        self.client.tables.name(table)
+        self.executor.tables.name(table)
     }
 
     /// Returns the keyspace-qualified table name for use in CQL.
     pub fn table(&self, table: &str) -> String {
-        self.client.tables.cql(table)
+        self.executor.tables.cql(table)
     }
 
     /// Quotes a CQL identifier if necessary.
@@ -107,7 +107,7 @@ impl CqlStore {
 
     /// Returns the timeout for one statement.
     pub fn request_timeout(&self) -> Duration {
-        self.client.request_timeout
+        self.executor.request_timeout
     }
 
     /// Returns the login, or `None` without authentication or for a session supplied by the

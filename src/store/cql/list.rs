@@ -6,7 +6,7 @@ use futures_util::future::try_join_all;
 use scylla::deserialize::row::DeserializeRow;
 use tokio::time::Instant;
 
-use super::client::Client;
+use super::executor::Executor;
 use super::rows::{Counter, Creation, Lease};
 use super::statements::Action;
 use crate::store::{Listed, ListedLease, StoreError};
@@ -73,7 +73,7 @@ impl Listable for Lease {
 /// Rows with invalid names are skipped, since they cannot be opened. If two names share a 64-bit
 /// token, one may be missed at a page boundary, which is acceptable for an informational listing.
 pub(super) async fn list<T: Listable>(
-    client: &Arc<Client>,
+    executor: &Arc<Executor>,
     after: Option<&SequenceName>,
     limit: u32,
     deadline: Instant,
@@ -83,7 +83,7 @@ pub(super) async fn list<T: Listable>(
     let mut last = after.map(|name| name.as_str().to_owned());
     while listed.len() < limit {
         let wanted = i32::try_from(limit - listed.len()).unwrap_or(i32::MAX).min(PAGE_SIZE);
-        let rows: Vec<T> = page(client, last.as_deref(), wanted, deadline).await?;
+        let rows: Vec<T> = page(executor, last.as_deref(), wanted, deadline).await?;
         let full = i32::try_from(rows.len()).is_ok_and(|found| found == wanted);
         last = rows.last().and_then(|row| row.name().map(str::to_owned));
         listed.extend(rows.iter().filter_map(entry));
@@ -96,7 +96,7 @@ pub(super) async fn list<T: Listable>(
 
 /// Lists up to `limit` rows that have a creation record, without reading any key.
 pub(super) async fn list_created(
-    client: &Arc<Client>,
+    executor: &Arc<Executor>,
     after: Option<&SequenceName>,
     limit: u32,
     deadline: Instant,
@@ -104,10 +104,10 @@ pub(super) async fn list_created(
     let (mut listed, mut after) = (Vec::new(), after.cloned());
     while listed.len() < limit as usize {
         let wanted = limit.min(NAMES_PER_ROUND);
-        let names = list::<Creation>(client, after.as_ref(), wanted, deadline).await?;
+        let names = list::<Creation>(executor, after.as_ref(), wanted, deadline).await?;
         let Some(last) = names.last() else { break };
         after = Some(last.clone());
-        let reads = names.chunks(NAMES_PER_QUERY).map(|names| named(client, names, deadline));
+        let reads = names.chunks(NAMES_PER_QUERY).map(|names| named(executor, names, deadline));
         let rows = try_join_all(reads).await?.into_iter().flatten();
         // An earlier release can leave a creation record under a key's name.
         listed.extend(rows.filter(|row| !row.is_key()));
@@ -118,26 +118,26 @@ pub(super) async fn list_created(
 
 /// Reads the existing rows among `names`, in that order.
 async fn named(
-    client: &Arc<Client>,
+    executor: &Arc<Executor>,
     names: &[SequenceName],
     deadline: Instant,
 ) -> Result<Vec<Listed>, StoreError> {
     let names: Vec<_> = names.iter().map(SequenceName::as_str).collect();
-    let rows: Vec<Counter> = client.read(Action::ListNamed, None, (&names,), deadline).await?;
+    let rows: Vec<Counter> = executor.read(Action::ListNamed, None, (&names,), deadline).await?;
     let find = |name| rows.iter().find(|row| row.name() == Some(name));
     Ok(names.into_iter().filter_map(find).filter_map(entry).collect())
 }
 
 async fn page<T: Listable>(
-    client: &Arc<Client>,
+    executor: &Arc<Executor>,
     after: Option<&str>,
     wanted: i32,
     deadline: Instant,
 ) -> Result<Vec<T>, StoreError> {
     let (first, next) = T::PAGES;
     match after {
-        None => client.read(first, None, (wanted,), deadline).await,
-        Some(name) => client.read(next, None, (name, wanted), deadline).await,
+        None => executor.read(first, None, (wanted,), deadline).await,
+        Some(name) => executor.read(next, None, (name, wanted), deadline).await,
     }
 }
 

@@ -5,8 +5,8 @@
 //! unchanged: see [`CqlStore::from_session`].
 
 mod cause;
-mod client;
 mod connection;
+mod executor;
 mod failure;
 mod identify;
 mod introspection;
@@ -34,9 +34,9 @@ use scylla::deserialize::row::DeserializeRow;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use self::client::Client;
 use self::connection::options;
 pub use self::connection::options::CqlOptions;
+use self::executor::Executor;
 #[doc(hidden)]
 pub use self::introspection::Login;
 use self::liveness::Liveness;
@@ -73,7 +73,7 @@ use crate::values::{LamportTimestamp, SequenceName};
 /// ```
 #[derive(Clone)]
 pub struct CqlStore {
-    client: Arc<Client>,
+    executor: Arc<Executor>,
     location: Arc<str>,
     login: Option<Login>,
 }
@@ -105,11 +105,11 @@ impl CqlStore {
         let session = connection::session(&options).await?;
         let tables = Tables::new(options.keyspace.clone(), options.prefix.clone());
         let (timeout, liveness) = (options.request_timeout, Liveness::of_current_runtime());
-        let client = Arc::new(Client::new(Arc::new(session), liveness, tables, timeout));
+        let executor = Arc::new(Executor::new(Arc::new(session), liveness, tables, timeout));
         let deadline = started + options.connect_timeout;
-        identify::check_cluster_name(&client, deadline).await.map_err(failed)?;
+        identify::check_cluster_name(&executor, deadline).await.map_err(failed)?;
         let login = Login::of(&options);
-        Ok(Self { client, location: options.location().into(), login })
+        Ok(Self { executor, location: options.location().into(), login })
     }
 
     /// Creates a store on an existing session. Sends no request, so an unsupported server is
@@ -136,13 +136,13 @@ impl CqlStore {
     pub fn from_session(session: Arc<Session>, keyspace: &str) -> Result<Self, Error> {
         let keyspace = options::identifier("keyspace", keyspace)?;
         let timeout = options::DEFAULT_REQUEST_TIMEOUT;
-        let client = Client::new(
+        let executor = Executor::new(
             session,
             Liveness::of_current_runtime(),
             Tables::new(keyspace, ""),
             timeout,
         );
-        Ok(Self::from_client(client))
+        Ok(Self::from_executor(executor))
     }
 
     /// Sets a prefix for all table names. By default there is none.
@@ -152,9 +152,9 @@ impl CqlStore {
     /// Returns [`Error::InvalidOption`] if the prefix is [invalid](CqlOptions::prefix).
     pub fn with_prefix(self, prefix: &str) -> Result<Self, Error> {
         let prefix = options::table_prefix(prefix)?;
-        let Client { session, liveness, tables, request_timeout, .. } = &*self.client;
+        let Executor { session, liveness, tables, request_timeout, .. } = &*self.executor;
         let tables = Tables::new(tables.keyspace.clone(), prefix);
-        Ok(Self::from_client(Client::new(
+        Ok(Self::from_executor(Executor::new(
             session.clone(),
             liveness.clone(),
             tables,
@@ -169,8 +169,8 @@ impl CqlStore {
     /// Returns [`Error::InvalidOption`] if `timeout` is out of range.
     pub fn with_request_timeout(self, timeout: Duration) -> Result<Self, Error> {
         options::check_timeout("request_timeout", timeout)?;
-        let Client { session, liveness, tables, .. } = &*self.client;
-        Ok(Self::from_client(Client::new(
+        let Executor { session, liveness, tables, .. } = &*self.executor;
+        Ok(Self::from_executor(Executor::new(
             session.clone(),
             liveness.clone(),
             tables.clone(),
@@ -180,12 +180,12 @@ impl CqlStore {
 
     /// Returns the underlying driver session.
     pub fn session(&self) -> &Arc<Session> {
-        &self.client.session
+        &self.executor.session
     }
 
     /// Returns the unquoted keyspace name.
     pub fn keyspace(&self) -> &str {
-        &self.client.tables.keyspace
+        &self.executor.tables.keyspace
     }
 
     async fn row<T>(
@@ -197,7 +197,7 @@ impl CqlStore {
     where
         T: for<'frame, 'metadata> DeserializeRow<'frame, 'metadata>,
     {
-        let rows = self.client.read(action, Some(name), (name.as_str(),), deadline).await?;
+        let rows = self.executor.read(action, Some(name), (name.as_str(),), deadline).await?;
         Ok(rows.into_iter().next())
     }
 
@@ -218,22 +218,22 @@ impl CqlStore {
         name: &SequenceName,
         deadline: Instant,
     ) -> Result<Option<LeaseRow>, StoreError> {
-        schema::check::check_leases(&self.client, deadline).await?;
+        schema::check::check_leases(&self.executor, deadline).await?;
         let Some(lease) = self.row::<Lease>(action, name, deadline).await? else { return Ok(None) };
         lease.row().map_err(|problem| corrupt(name, &problem))
     }
 
     /// Builds a store without connection options, deriving its location from the session's nodes.
-    fn from_client(client: Client) -> Self {
-        let cluster = client.session.get_cluster_state();
+    fn from_executor(executor: Executor) -> Self {
+        let cluster = executor.session.get_cluster_state();
         let mut hosts: Vec<_> =
             cluster.get_nodes_info().iter().map(|node| Self::name_of(node)).collect();
         hosts.sort_unstable();
         hosts.truncate(3);
-        let tables = &client.tables;
+        let tables = &executor.tables;
         let location =
             options::location("cassandra", &hosts.join(","), &tables.keyspace, tables.prefix());
-        Self { location: location.into(), client: Arc::new(client), login: None }
+        Self { location: location.into(), executor: Arc::new(executor), login: None }
     }
 }
 
@@ -243,7 +243,7 @@ impl Store for CqlStore {
     }
 
     fn check(&self, deadline: Instant) -> StoreFuture<'_, ()> {
-        Box::pin(schema::check::check(&self.client, deadline))
+        Box::pin(schema::check::check(&self.executor, deadline))
     }
 
     fn read<'a>(
@@ -314,11 +314,11 @@ impl Store for CqlStore {
             match replaces {
                 None => {
                     let values = (key, created);
-                    self.client.write(Action::WriteCreation, Some(name), values, deadline).await
+                    self.executor.write(Action::WriteCreation, Some(name), values, deadline).await
                 }
                 Some(old) => {
                     let values = (created, key, old);
-                    self.client.write(Action::ReplaceCreation, Some(name), values, deadline).await
+                    self.executor.write(Action::ReplaceCreation, Some(name), values, deadline).await
                 }
             }
         })
@@ -332,7 +332,7 @@ impl Store for CqlStore {
     ) -> StoreFuture<'a, Swapped> {
         Box::pin(async move {
             let (action, values) = statements::insert(name, row)?;
-            self.client.write(action, Some(name), values, deadline).await
+            self.executor.write(action, Some(name), values, deadline).await
         })
     }
 
@@ -345,7 +345,7 @@ impl Store for CqlStore {
     ) -> StoreFuture<'a, Swapped> {
         Box::pin(async move {
             let (action, values) = statements::swap(name, expected, change)?;
-            self.client.write(action, Some(name), values, deadline).await
+            self.executor.write(action, Some(name), values, deadline).await
         })
     }
 
@@ -355,7 +355,7 @@ impl Store for CqlStore {
         limit: u32,
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<Listed>> {
-        Box::pin(list::list::<Counter>(&self.client, after, limit, deadline))
+        Box::pin(list::list::<Counter>(&self.executor, after, limit, deadline))
     }
 
     fn list_without_keys<'a>(
@@ -364,7 +364,7 @@ impl Store for CqlStore {
         limit: u32,
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<Listed>> {
-        Box::pin(list::list_created(&self.client, after, limit, deadline))
+        Box::pin(list::list_created(&self.executor, after, limit, deadline))
     }
 
     fn list_creations<'a>(
@@ -373,7 +373,7 @@ impl Store for CqlStore {
         limit: u32,
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<SequenceName>> {
-        Box::pin(list::list::<Creation>(&self.client, after, limit, deadline))
+        Box::pin(list::list::<Creation>(&self.executor, after, limit, deadline))
     }
 
     fn watermarks(&self) -> Option<Arc<dyn WatermarkStore>> {
@@ -419,9 +419,9 @@ impl Store for CqlStore {
         deadline: Instant,
     ) -> StoreFuture<'a, Swapped> {
         Box::pin(async move {
-            schema::check::check_leases(&self.client, deadline).await?;
+            schema::check::check_leases(&self.executor, deadline).await?;
             let (action, values) = statements::swap_lease(name, change)?;
-            self.client.write(action, Some(name), values, deadline).await
+            self.executor.write(action, Some(name), values, deadline).await
         })
     }
 
@@ -432,8 +432,8 @@ impl Store for CqlStore {
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<ListedLease>> {
         Box::pin(async move {
-            schema::check::check_leases(&self.client, deadline).await?;
-            list::list::<Lease>(&self.client, after, limit, deadline).await
+            schema::check::check_leases(&self.executor, deadline).await?;
+            list::list::<Lease>(&self.executor, after, limit, deadline).await
         })
     }
 }

@@ -20,7 +20,7 @@ const STATUS: &str =
 
 impl CqlStore {
     pub(super) async fn read_nodes(&self, previous: &Nodes, deadline: Instant) -> Nodes {
-        let (cluster, tables) = (self.session().get_cluster_state(), &self.client.tables);
+        let (cluster, tables) = (self.session().get_cluster_state(), &self.executor.tables);
         let (keyspace, table) = (&tables.keyspace, tables.name("counters"));
         let mut nodes = Nodes::default();
         for (token, _) in cluster.replica_locator().ring().iter() {
@@ -55,7 +55,7 @@ impl CqlStore {
         previous: Option<NodeStatus>,
         deadline: Instant,
     ) -> Result<NodeStatus, StoreError> {
-        let query = || Query::new(&self.client, deadline).on_node(node);
+        let query = || Query::new(&self.executor, deadline).on_node(node);
         let (started, seen) = times(&query().rows(STATUS).await?)?;
         let sync_period = match previous.filter(|previous| previous.started == started) {
             Some(previous) => previous.sync_period,

@@ -30,7 +30,7 @@ impl CqlStore {
         name: &str,
         deadline: Instant,
     ) -> Result<Option<(Uuid, i64)>, StoreError> {
-        let read = self.client.read(Action::ReadNotice, None, (kind, name), deadline);
+        let read = self.executor.read(Action::ReadNotice, None, (kind, name), deadline);
         Ok(read.await.map_err(add_hint)?.pop())
     }
 
@@ -46,7 +46,7 @@ impl CqlStore {
         let now = i64::try_from(OsClock.time_of_day().as_micros()).unwrap_or_default();
         let timestamp = previous.map_or(now, |(_, written)| now.max(written.saturating_add(1)));
         let values = (id, kind, name);
-        let sent = self.client.send_at(Action::WriteNotice, &values, timestamp, deadline).await;
+        let sent = self.executor.send_at(Action::WriteNotice, &values, timestamp, deadline).await;
         sent.map(drop).map_err(add_hint)
     }
 }
@@ -74,7 +74,7 @@ impl Notices for CqlStore {
                 while let Some(after) = cursor {
                     let values = (kind, after, PAGE_SIZE);
                     let page: Vec<(String, Uuid)> =
-                        self.client.read(Action::ListNotices, None, values, deadline).await?;
+                        self.executor.read(Action::ListNotices, None, values, deadline).await?;
                     cursor = page.last().map(|(name, _)| name.clone());
                     let decoded =
                         page.iter().map(|(name, id)| Notice::from_columns(kind, name, *id));

@@ -51,12 +51,12 @@ fn last_expiring_day(ttl: Duration, now: Duration) -> u32 {
 impl CqlStore {
     /// Reads the TTL of new records, which is `Duration::MAX` if they never expire.
     async fn record_ttl(&self, deadline: Instant) -> Result<Duration, StoreError> {
-        let tables = &self.client.tables;
+        let tables = &self.executor.tables;
         let cql = "SELECT default_time_to_live FROM system_schema.tables \
                     WHERE keyspace_name = ? AND table_name = ?";
         let names = (tables.keyspace.as_str(), tables.name(Tables::RESERVATIONS));
         let ttl: Vec<(Option<i32>,)> =
-            Query::new(&self.client, deadline).rows_with(cql, names).await?;
+            Query::new(&self.executor, deadline).rows_with(cql, names).await?;
         Ok(match ttl.first().and_then(|(seconds,)| u64::try_from((*seconds)?).ok()) {
             Some(0) => Duration::MAX,
             seconds => seconds.map_or(RECORD_RETENTION, Duration::from_secs),
@@ -69,10 +69,10 @@ impl CqlStore {
         deadline: Instant,
     ) -> Result<u32, StoreError> {
         let ttl = self.record_ttl(deadline).await?;
-        let sequences = self.client.tables.cql(Tables::SEQUENCES);
+        let sequences = self.executor.tables.cql(Tables::SEQUENCES);
         let cql = format!("SELECT created_at FROM {sequences} WHERE name = ?");
         let created_at: Vec<(Option<CqlTimestamp>,)> =
-            Query::new(&self.client, deadline).rows_with(&cql, (name.as_str(),)).await?;
+            Query::new(&self.executor, deadline).rows_with(&cql, (name.as_str(),)).await?;
         let created_at =
             created_at.first().and_then(|(at,)| *at).map_or(Duration::ZERO, |at| time(at.0));
         Ok(first_day(created_at, ttl, OsClock.time_of_day()))
@@ -88,7 +88,7 @@ impl CqlStore {
         let action = if is_rising { Action::RecordsAscending } else { Action::RecordsDescending };
         let values = (name.as_str(), date(day), from, i32::try_from(limit).unwrap_or(i32::MAX));
         let rows: Vec<Reservation> =
-            self.client.read(action, None, values, deadline).await.map_err(add_hint)?;
+            self.executor.read(action, None, values, deadline).await.map_err(add_hint)?;
         // Skip incomplete rows, such as manually written ones.
         Ok(rows.into_iter().filter_map(Reservation::record).collect())
     }
@@ -141,7 +141,7 @@ impl Records for CqlStore {
             CqlTimestamp(millis(*at)),
         );
         Box::pin(async move {
-            let sent = self.client.send(Action::WriteRecord, None, &values, deadline).await;
+            let sent = self.executor.send(Action::WriteRecord, None, &values, deadline).await;
             sent.map(drop).map_err(add_hint)
         })
     }

@@ -52,19 +52,19 @@ impl CqlStore {
         &self,
         deadline: Instant,
     ) -> Result<StoreIdentity, StoreError> {
-        let client = &self.client;
-        let known = if client.is_identified.load(Ordering::Relaxed) {
+        let executor = &self.executor;
+        let known = if executor.is_identified.load(Ordering::Relaxed) {
             self.read_table_id(Tables::COUNTERS, deadline).await?
         } else {
-            *lock(&client.counters_id)
+            *lock(&executor.counters_id)
         };
         if known.is_none() {
-            schema::check::check(client, deadline).await?;
+            schema::check::check(executor, deadline).await?;
         }
-        let instance = known.or(*lock(&client.counters_id)).unwrap_or_default();
-        client.is_identified.store(true, Ordering::Relaxed);
-        let cluster = client.session.get_cluster_state();
-        let (keyspace, table) = (&client.tables.keyspace, client.tables.name(Tables::COUNTERS));
+        let instance = known.or(*lock(&executor.counters_id)).unwrap_or_default();
+        executor.is_identified.store(true, Ordering::Relaxed);
+        let cluster = executor.session.get_cluster_state();
+        let (keyspace, table) = (&executor.tables.keyspace, executor.tables.name(Tables::COUNTERS));
         let scope = format!("{}/{keyspace}.{table}", cluster.cluster_name());
         Ok(StoreIdentity::new(scope, instance))
     }
@@ -75,13 +75,13 @@ impl CqlStore {
         table: &str,
         deadline: Instant,
     ) -> Result<Option<Uuid>, StoreError> {
-        let keyspace = &self.client.tables.keyspace;
+        let keyspace = &self.executor.tables.keyspace;
         let cql = format!(
             "SELECT id FROM system_schema.tables \
              WHERE keyspace_name = '{keyspace}' AND table_name = '{}'",
-            self.client.tables.name(table)
+            self.executor.tables.name(table)
         );
-        let rows: Vec<(Option<Uuid>,)> = Query::new(&self.client, deadline).rows(&cql).await?;
+        let rows: Vec<(Option<Uuid>,)> = Query::new(&self.executor, deadline).rows(&cql).await?;
         Ok(rows.first().and_then(|(id,)| *id))
     }
 
@@ -94,7 +94,10 @@ impl CqlStore {
         deadline: Instant,
     ) -> Result<Vec<(String, String)>, StoreError> {
         let values = (scope, bucket_name(bucket), after, i32::from(BUCKET_PAGE));
-        self.client.read(Action::ScanKeyWatermarks, None, values, deadline).await.map_err(add_hint)
+        self.executor
+            .read(Action::ScanKeyWatermarks, None, values, deadline)
+            .await
+            .map_err(add_hint)
     }
 
     /// Reads the rows that follow `after`, in the order of the buckets.
@@ -139,7 +142,7 @@ impl WatermarkStore for CqlStore {
         Box::pin(async move {
             if parent_scope(scope).is_some() {
                 let values = (scope, bucket_name(bucket(name)), name.as_str());
-                let read = self.client.read(Action::ReadKeyWatermark, None, values, deadline);
+                let read = self.executor.read(Action::ReadKeyWatermark, None, values, deadline);
                 let rows: Vec<(String,)> = read.await.map_err(add_hint)?;
                 return rows.iter().map(|(watermark,)| watermark.parse()).collect();
             }
@@ -147,7 +150,7 @@ impl WatermarkStore for CqlStore {
             // Seek to the first row of each lineage, so that deleted rows are never scanned.
             loop {
                 let values = (scope, name.as_str(), &after);
-                let read = self.client.read(Action::ReadWatermark, None, values, deadline);
+                let read = self.executor.read(Action::ReadWatermark, None, values, deadline);
                 let mut rows: Vec<(String, String)> = read.await.map_err(add_hint)?;
                 let Some((lineage, watermark)) = rows.pop() else { return Ok(watermarks) };
                 watermarks.push(watermark.parse()?);
@@ -170,7 +173,7 @@ impl WatermarkStore for CqlStore {
             };
             let (position, text) = (watermark.position(), watermark.to_string());
             let values = (scope, name, lineage, position, text, scope, name, lineage, position);
-            let sent = self.client.send(Action::RaiseWatermark, None, &values, deadline).await;
+            let sent = self.executor.send(Action::RaiseWatermark, None, &values, deadline).await;
             sent.map(drop).map_err(add_hint)
         })
     }
@@ -184,14 +187,14 @@ impl WatermarkStore for CqlStore {
             return list_keys(self, scope, deadline);
         }
         Box::pin(async move {
-            let (client, mut names) = (&self.client, Vec::new());
-            let first = client.read(Action::ListFirstWatermarks, None, (PAGE_SIZE,), deadline);
+            let (executor, mut names) = (&self.executor, Vec::new());
+            let first = executor.read(Action::ListFirstWatermarks, None, (PAGE_SIZE,), deadline);
             let mut page: Vec<(String, String)> = first.await.map_err(add_hint)?;
             while let Some((last_scope, last_name)) = page.last().cloned() {
                 let in_scope = page.into_iter().filter(|(found, _)| found == scope);
                 names.extend(in_scope.flat_map(|(_, name)| SequenceName::new(name)));
                 let values = (last_scope, last_name, PAGE_SIZE);
-                page = client.read(Action::ListWatermarksAfter, None, values, deadline).await?;
+                page = executor.read(Action::ListWatermarksAfter, None, values, deadline).await?;
             }
             Ok(names)
         })

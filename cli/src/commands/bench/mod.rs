@@ -14,7 +14,7 @@ use lamport_seq_bench::{Error, Mode, Outcome, Plan, Row, Subjects, table};
 use serde_json::Value;
 
 use self::page::{Page, facts};
-use crate::client::Client;
+use crate::connection::Connection;
 use crate::context::Context;
 use crate::duration;
 use crate::exit::Exit;
@@ -120,16 +120,16 @@ impl Args {
         let mut plan = self.plan();
         plan.check().map_err(explain)?;
         let page = self.html.as_deref().map(Page::create).transpose()?;
-        let client = self.connect(context)?;
+        let connection = self.connect(context)?;
         let mut subjects = Subjects::default();
-        if let Some(client) = &client {
-            plan.timeout = client.timeout();
-            subjects = self.subjects(client, name)?;
+        if let Some(connection) = &connection {
+            plan.timeout = connection.timeout();
+            subjects = self.subjects(connection, name)?;
         }
         let outcome = measure(&plan, &mut subjects, context);
-        let facts = page.is_some().then(|| facts(client.as_ref()));
-        if let Some(client) = &client {
-            finish(subjects, client, context.printer);
+        let facts = page.is_some().then(|| facts(connection.as_ref()));
+        if let Some(connection) = &connection {
+            finish(subjects, connection, context.printer);
         }
         let outcome = outcome?;
         let printed =
@@ -159,7 +159,7 @@ impl Args {
     }
 
     /// Connects to the store if any mode needs one.
-    fn connect(&self, context: &Context) -> anyhow::Result<Option<Client>> {
+    fn connect(&self, context: &Context) -> anyhow::Result<Option<Connection>> {
         if !self.mode.iter().any(|mode| mode.is_shared()) {
             return Ok(None);
         }
@@ -172,13 +172,17 @@ impl Args {
         context.connect_with(settings, !self.existing).map(Some)
     }
 
-    fn subjects(&self, client: &Client, name: Option<SequenceName>) -> anyhow::Result<Subjects> {
-        let catalog = client.catalog();
+    fn subjects(
+        &self,
+        connection: &Connection,
+        name: Option<SequenceName>,
+    ) -> anyhow::Result<Subjects> {
+        let catalog = connection.catalog();
         let subjects = match name {
             Some(name) if self.existing => {
-                client.wait(Subjects::existing(&catalog, name, &self.mode))
+                connection.wait(Subjects::existing(&catalog, name, &self.mode))
             }
-            name => client.wait(Subjects::create(&catalog, name, &self.mode)),
+            name => connection.wait(Subjects::create(&catalog, name, &self.mode)),
         };
         subjects.map_err(explain)
     }
@@ -202,10 +206,10 @@ fn measure(plan: &Plan, subjects: &mut Subjects, context: &Context) -> anyhow::R
 }
 
 /// Drops the temporary sequences.
-fn finish(subjects: Subjects, client: &Client, printer: Printer) {
+fn finish(subjects: Subjects, connection: &Connection, printer: Printer) {
     // Allow the full timeout, not what was left of it after connecting.
-    let catalog = client.catalog().timeout(client.timeout());
-    for (name, outcome) in client.wait(subjects.drop(&catalog)) {
+    let catalog = connection.client().catalog();
+    for (name, outcome) in connection.wait(subjects.drop(&catalog)) {
         match outcome {
             Ok(()) => printer
                 .note(&format!("dropped temporary sequence {name}; its row remains in the store")),

@@ -8,7 +8,7 @@ use std::time::SystemTime;
 
 use lamport_seq_bench::{Fact, Outcome, cluster, machine, page};
 
-use crate::client::Client;
+use crate::connection::Connection;
 use crate::failure::Failure;
 use crate::secret;
 
@@ -44,16 +44,16 @@ impl Page {
 }
 
 /// Describes the benchmark environment.
-pub(super) fn facts(client: Option<&Client>) -> Vec<Fact> {
+pub(super) fn facts(connection: Option<&Connection>) -> Vec<Fact> {
     let mut facts = vec![("lseq", env!("CARGO_PKG_VERSION").to_owned())];
     facts.push(("Date", humantime::format_rfc3339_seconds(SystemTime::now()).to_string()));
     facts.extend(machine());
-    if let Some(client) = client {
-        facts.push(("Store", client.store.location().to_owned()));
-        let origins = client.store.watermark_origins();
+    if let Some(connection) = connection {
+        facts.push(("Store", connection.store.location().to_owned()));
+        let origins = connection.store.watermark_origins();
         let locations: Vec<_> = origins.iter().map(|origin| &*origin.location).collect();
         facts.push(("Watermarks", locations.join(", ")));
-        let details = client.cluster().map(|store| client.wait(cluster(&store)));
+        let details = connection.cluster().map(|store| connection.wait(cluster(&store)));
         facts.extend(details.unwrap_or_default());
     }
     facts

@@ -3,7 +3,7 @@
 use lamport_seq_bench::{KeyPlan, Plan};
 
 use super::{PROGRESS, check_ids, check_issued, explain, print, threads};
-use crate::client::Client;
+use crate::connection::Connection;
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::progress::Progress;
@@ -12,8 +12,8 @@ pub(super) fn run(context: &Context, plan: Plan, warm_keys: u64) -> anyhow::Resu
     let (printer, settings) = (context.printer, context.settings()?);
     let (timeout, is_cluster) = (settings.timeout(), !settings.url.starts_with("sqlite:"));
     let plan = KeyPlan::new(Plan { timeout, ..plan }, warm_keys).map_err(explain)?;
-    let client = Client::on(context.threaded_runner(timeout, threads())?, settings, true)?;
-    let cluster = is_cluster.then(|| client.cluster()).transpose()?;
+    let connection = Connection::on(context.threaded_runner(timeout, threads())?, settings, true)?;
+    let cluster = is_cluster.then(|| connection.cluster()).transpose()?;
     if !is_cluster {
         printer.note("the baseline needs a cluster, so only the per-key sequence is measured");
     }
@@ -21,7 +21,9 @@ pub(super) fn run(context: &Context, plan: Plan, warm_keys: u64) -> anyhow::Resu
         let mut bar = Progress::new(printer, PROGRESS);
         let mut watch =
             |done, all, workload: &str| bar.update(done, all, format!("keys: {workload}"));
-        client.wait(plan.run(&client.store, cluster.as_ref(), &mut watch)).map_err(explain)?
+        connection
+            .wait(plan.run(&connection.store, cluster.as_ref(), &mut watch))
+            .map_err(explain)?
     };
     for warning in &outcome.warnings {
         printer.warning(warning);

@@ -2,7 +2,7 @@
 
 use lamport_seq_bench::{Mode, Target, Worker};
 
-use crate::client;
+use crate::connection;
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::printer::OutputError;
@@ -21,9 +21,9 @@ pub(super) fn measure(context: &Context) -> anyhow::Result<Exit> {
 fn run(context: &Context, worker: &Worker) -> anyhow::Result<()> {
     let runner = context.threaded_runner(worker.timeout(), super::threads())?;
     let target = match worker.mode() {
-        Mode::Naive => Target::Cluster(client::cluster(&runner, &context.silent_settings()?)?),
+        Mode::Naive => Target::Cluster(connection::cluster(&runner, &context.silent_settings()?)?),
         mode if mode.is_shared() => {
-            Target::Store(client::store(&runner, &context.silent_settings()?)?)
+            Target::Store(connection::store(&runner, &context.silent_settings()?)?)
         }
         _ => Target::None,
     };

@@ -58,15 +58,15 @@ impl Args {
         let ids = [self.id, self.last.unwrap_or(self.id)];
         // Read the list before connecting: it may be invalid or slow to arrive.
         let used = self.used.as_deref().map(|file| Used::read(file, ids, context)).transpose()?;
-        let client = context.connect_existing()?;
+        let connection = context.connect_existing()?;
         let Target { name, key } =
-            client.wait(Target { name, key: None }.resolve(&client.catalog()))?;
-        if key.is_some() || client.wait(client.catalog().inspect(&name))?.per_key {
+            connection.wait(Target { name, key: None }.resolve(&connection.catalog()))?;
+        if key.is_some() || connection.wait(connection.catalog().inspect(&name))?.per_key {
             let message = format!("`{name}` is a per-key sequence, which keeps no records");
             let hint = format!("{} shows each key's last ID", Suggestion::Keys(name.as_str()));
             return Err(Failure::refused(message).hint(hint).into());
         }
-        let explained = client.wait(client.catalog().explain(&name, ids))?;
+        let explained = connection.wait(connection.catalog().explain(&name, ids))?;
         if explained.is_empty() {
             return Err(no_id(&name, self.id, self.last).into());
         }

@@ -10,7 +10,7 @@ use lamport_seq::store::StoreErrorKind;
 use lamport_seq::store::cql::CqlOptions;
 use tokio::time::Instant;
 
-use crate::client::Client;
+use crate::connection::Connection;
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
@@ -150,20 +150,20 @@ pub(super) fn apply(
     }
     let Some(wanted) = wanted else { return Ok(()) };
     let timeout = settings.timeout.unwrap_or(super::TIMEOUT);
-    let client = connect(context, settings, independent)?;
-    let catalog = client.catalog().timeout(timeout);
+    let connection = connect(context, settings, independent)?;
+    let catalog = connection.catalog().timeout(timeout);
     if matches!(wanted, Declaration::Skip { .. }) {
         context.printer.note("waiting until the protection is on disk");
     }
     let former =
         is_replacement.then(|| connect_to_replaced(context, settings, former)).transpose()?;
     let old = former.as_ref().map(|it| it.catalog().timeout(timeout));
-    client.wait(catalog.hand_over(old.as_ref(), wanted)).map_err(unfinished)?;
-    client.wait(catalog.declare(wanted)).map_err(unfinished)?;
+    connection.wait(catalog.hand_over(old.as_ref(), wanted)).map_err(unfinished)?;
+    connection.wait(catalog.declare(wanted)).map_err(unfinished)?;
     if wanted == Declaration::Independent {
         let mut progress = Progress::new(context.printer, "{spinner} {human_pos} {msg}, {per_sec}");
         let fill = catalog.reconcile(move |rows| progress.update(rows, rows, "rows compared"));
-        let filled = client.wait(fill).map_err(unfinished)?;
+        let filled = connection.wait(fill).map_err(unfinished)?;
         if !filled.is_empty() {
             let sequences = counted(filled.len() as u64, "sequence");
             context.printer.note(&format!("copied {sequences} to the independent store"));
@@ -188,8 +188,8 @@ fn remove_independent(
     wanted: Declaration,
 ) -> anyhow::Result<()> {
     let has_url = former.is_some();
-    let client = context.connect_with(settings.clone(), false)?;
-    let is_declared = claims(&client)?;
+    let connection = context.connect_with(settings.clone(), false)?;
+    let is_declared = claims(&connection)?;
     // The store may have lost the declaration too, so any independent store is asked.
     let former = connect(context, settings, former).and_then(|former| {
         let deadline = Instant::now() + former.timeout();
@@ -211,9 +211,10 @@ fn remove_independent(
         context.printer.warning(UNREAD);
     }
     let timeout = settings.timeout.unwrap_or(super::TIMEOUT);
-    let [old, new] = [former.unwrap_or(&client), &client].map(|it| it.catalog().timeout(timeout));
-    client.wait(new.hand_over(Some(&old), wanted)).map_err(unfinished)?;
-    client.wait(client.store.register_independent_store(client.timeout()))?;
+    let [old, new] =
+        [former.unwrap_or(&connection), &connection].map(|it| it.catalog().timeout(timeout));
+    connection.wait(new.hand_over(Some(&old), wanted)).map_err(unfinished)?;
+    connection.wait(connection.store.register_independent_store(connection.timeout()))?;
     context.printer.note("clients no longer need an independent store");
     Ok(())
 }
@@ -222,17 +223,18 @@ fn connect_to_replaced(
     context: &Context,
     settings: &Settings,
     former: Option<Independent>,
-) -> Result<Client, Failure> {
+) -> Result<Connection, Failure> {
     if former.is_none() {
         context.printer.warning(UNREAD);
     }
-    let client = connect(context, settings, former).and_then(|client| {
+    let connection = connect(context, settings, former).and_then(|connection| {
         // Other errors concern the declaration, which the replacement checks itself.
-        let (_, mut failures) =
-            client.wait(client.store.list_watermarks(client.timeout())).unwrap_or_default();
-        failures.pop().map_or(Ok(client), |failure| Err(failure.error.into()))
+        let (_, mut failures) = connection
+            .wait(connection.store.list_watermarks(connection.timeout()))
+            .unwrap_or_default();
+        failures.pop().map_or(Ok(connection), |failure| Err(failure.error.into()))
     });
-    client.map_err(|error| {
+    connection.map_err(|error| {
         let message =
             format!("cannot read the old independent store, so it was not replaced: {error:#}");
         Failure::refused(message).hint(
@@ -246,30 +248,34 @@ fn connect(
     context: &Context,
     settings: &Settings,
     independent: Option<Independent>,
-) -> anyhow::Result<Client> {
+) -> anyhow::Result<Connection> {
     let mut settings = settings.clone();
     settings.watermarks.independent = independent;
     context.connect_with(settings, false)
 }
 
-/// Returns whether the store has declared an independent store, even one that `client` lacks.
-fn claims(client: &Client) -> anyhow::Result<bool> {
-    identify(client)?;
-    match client.wait(client.store.check_independent_store(Instant::now() + client.timeout())) {
-        Err(error) if error.kind() != StoreErrorKind::Refused && !client.store.is_suspended() => {
+/// Returns whether the store has declared an independent store, even one that `connection` lacks.
+fn claims(connection: &Connection) -> anyhow::Result<bool> {
+    identify(connection)?;
+    match connection
+        .wait(connection.store.check_independent_store(Instant::now() + connection.timeout()))
+    {
+        Err(error)
+            if error.kind() != StoreErrorKind::Refused && !connection.store.is_suspended() =>
+        {
             let message = "the store is initialized, but its protection cannot be read";
             Err(Failure::new(Exit::Unknown, message)
                 .source(error)
                 .hint("run the same command again")
                 .into())
         }
-        _ => Ok(client.store.declaration() == Declaration::Independent),
+        _ => Ok(connection.store.declaration() == Declaration::Independent),
     }
 }
 
 /// Checks the store once. Concurrent reads of its journal would each do so, and contend for a row.
-pub(super) fn identify(client: &Client) -> anyhow::Result<()> {
-    client.wait(client.catalog().timeout(client.timeout()).tag()).map(drop).map_err(unfinished)
+pub(super) fn identify(connection: &Connection) -> anyhow::Result<()> {
+    connection.wait(connection.client().catalog().tag()).map(drop).map_err(unfinished)
 }
 
 fn unfinished(error: Error) -> anyhow::Error {

@@ -6,10 +6,11 @@ use lamport_seq::store::sql::SqlWatermarks;
 use lamport_seq::store::{StoreError, StoreErrorKind, WatermarkStore as _};
 use tokio::time::Instant;
 
-use crate::client::{Client, Runner};
+use crate::connection::Connection;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::Printer;
+use crate::runner::Runner;
 
 /// The table `lseq_watermarks` in a database that is suitable for it.
 pub(super) struct Table {
@@ -28,11 +29,11 @@ impl Table {
     }
 
     /// Fails if the table is missing because the store's clients use another database.
-    pub(super) fn check_allowed(&self, client: &Client) -> Result<(), Failure> {
+    pub(super) fn check_allowed(&self, connection: &Connection) -> Result<(), Failure> {
         let (url, deadline) =
             (self.database.watermark_location(), Instant::now() + self.runner.timeout);
-        match client.wait(client.store.check_independent_store(deadline)) {
-            Err(error) if !self.exists && !client.store.is_declared_at(&url) => {
+        match connection.wait(connection.store.check_independent_store(deadline)) {
+            Err(error) if !self.exists && !connection.store.is_declared_at(&url) => {
                 Err(failure(format!("cannot use {url}"), Exit::Unavailable, error))
             }
             _ => Ok(()),

@@ -25,10 +25,10 @@ pub(crate) struct Args {
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let name = crate::commands::name(&self.name)?;
-        let client = context.connect()?;
-        let catalog = client.catalog();
+        let connection = context.connect()?;
+        let catalog = connection.catalog();
         if !self.yes {
-            let held = client.wait(catalog.lease(&name))?.filter(|info| info.ttl.is_some());
+            let held = connection.wait(catalog.lease(&name))?.filter(|info| info.ttl.is_some());
             let Some(info) = held else {
                 context.printer.note("the lease is not held; nothing was changed");
                 return Ok(Exit::Done);
@@ -40,7 +40,7 @@ impl Args {
             let hint = format!("to confirm, run {}", Suggestion::BreakLease(name.as_str()));
             return Err(Failure::refused(message).hint(hint).into());
         }
-        match client.wait(catalog.break_lease(&name))? {
+        match connection.wait(catalog.break_lease(&name))? {
             Some(info) => {
                 let text = format!("freed {name}, which {} held", info.holder);
                 crate::commands::check_output(

@@ -24,8 +24,8 @@ pub(crate) struct Args {
 
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
-        let (client, prefix) = (context.connect()?, self.prefix.unwrap_or_default());
-        let corrupt = listing::print::<LeaseInfo>(context, &client, &prefix, u64::MAX)?.corrupt;
+        let (connection, prefix) = (context.connect()?, self.prefix.unwrap_or_default());
+        let corrupt = listing::print::<LeaseInfo>(context, &connection, &prefix, u64::MAX)?.corrupt;
         if corrupt == 0 {
             return Ok(Exit::Done);
         }

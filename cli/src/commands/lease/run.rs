@@ -9,7 +9,7 @@ use lamport_seq::__private::since_boot;
 use lamport_seq::{Error, Lease, SequenceName};
 
 use super::job::{self, Job};
-use crate::client::Client;
+use crate::connection::Connection;
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
@@ -104,10 +104,10 @@ impl Args {
             return Err(Failure::usage(message).hint(hint).into());
         }
         // Install the handlers after connecting, so that signals can interrupt a slow connection.
-        let client = context.connect()?;
+        let connection = context.connect()?;
         let mut signals = job::signals()
             .map_err(|error| Failure::refused("cannot install signal handlers").source(error))?;
-        let lease = match client.wait(self.acquire(&client, &name, &mut signals, context)) {
+        let lease = match connection.wait(self.acquire(&connection, &name, &mut signals, context)) {
             Ok(Acquired::Lease(lease)) => lease,
             Ok(Acquired::Signal(signal)) => {
                 return Ok(Exit::Command(job::signal_exit_code(signal)));
@@ -122,7 +122,7 @@ impl Args {
         let json = context.printer.is_json();
         let outcome = match Job::start(&self.command, lease.fencing_token(), kill_after, json) {
             Ok(job) => {
-                client.wait(job.wait(&mut signals, self.drain_timeout, || lease.remaining()))
+                connection.wait(job.wait(&mut signals, self.drain_timeout, || lease.remaining()))
             }
             Err(error) => Err(error),
         };
@@ -136,9 +136,9 @@ impl Args {
             && !ended.interrupted
         {
             let until = granted + self.at_least.unwrap_or_default();
-            client.wait(hold_until(&lease, until, &mut signals));
+            connection.wait(hold_until(&lease, until, &mut signals));
         }
-        release(lease, &client, context);
+        release(lease, &connection, context);
         let ended = outcome.map_err(|error| {
             Failure::refused("cannot start a process")
                 .source(error)
@@ -165,12 +165,12 @@ impl Args {
 
     async fn acquire(
         &self,
-        client: &Client,
+        connection: &Connection,
         name: &SequenceName,
         signals: &mut Signals,
         context: &Context,
     ) -> Result<Acquired, Error> {
-        let mut lease = Lease::acquire(&client.store, name).ttl(self.ttl);
+        let mut lease = Lease::acquire(&connection.store, name).ttl(self.ttl);
         if self.no_wait {
             lease = lease.no_wait();
         }
@@ -220,9 +220,9 @@ async fn hold_until(lease: &Lease, until: Duration, signals: &mut Signals) {
 }
 
 /// Releases the lease. A failure is only a warning, because the command has already run.
-fn release(lease: Lease, client: &Client, context: &Context) {
-    let released =
-        client.wait(async { tokio::time::timeout(client.timeout(), lease.release()).await });
+fn release(lease: Lease, connection: &Connection, context: &Context) {
+    let released = connection
+        .wait(async { tokio::time::timeout(connection.timeout(), lease.release()).await });
     let why = match released {
         Ok(Ok(()) | Err(Error::LeaseLost { .. })) => return,
         Ok(Err(error)) => error.to_string(),

@@ -26,8 +26,8 @@ pub(crate) struct Args {
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let name = crate::commands::name(&self.name)?;
-        let client = context.connect()?;
-        let (text, object) = match client.wait(client.catalog().lease(&name))? {
+        let connection = context.connect()?;
+        let (text, object) = match connection.wait(connection.catalog().lease(&name))? {
             Some(info) => (text(&info), object(&info)),
             None => (
                 format!("lease          {}\nstate          free", visible_name(name.as_str())),

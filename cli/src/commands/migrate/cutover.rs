@@ -53,12 +53,18 @@ pub(crate) struct Args {
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let (printer, execute) = (context.printer, self.change.execute);
-        let (plan, mut source, client) = self.plan.open_both(context)?;
+        let (plan, mut source, connection) = self.plan.open_both(context)?;
         let only = if self.except.is_empty() { self.only } else { all_but(&plan, &self.except)? };
         let options = Cutover { over: self.measure, in_use: self.in_use, only };
-        let (store, change) = (&client.store, self.change.into());
-        let report =
-            client.wait(cutover_with(&plan, &mut source, store, change, &options, self.idle))?;
+        let (store, change) = (&connection.store, self.change.into());
+        let report = connection.wait(cutover_with(
+            &plan,
+            &mut source,
+            store,
+            change,
+            &options,
+            self.idle,
+        ))?;
         let mut outcome = Outcome::new(context, execute);
         let report = match report {
             Ok(report) => report,

@@ -41,12 +41,12 @@ pub(crate) struct Args {
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let (printer, execute) = (context.printer, self.change.execute);
-        let (mut plan, mut source, client) = self.plan.open_both(context)?;
+        let (mut plan, mut source, connection) = self.plan.open_both(context)?;
         let options =
             Headroom { ids: self.headroom, over: self.measure, days: DAYS, only: self.only };
         let extend =
-            add_headroom(&mut plan, &mut source, &client.store, self.change.into(), &options);
-        let report = client.wait(extend)?;
+            add_headroom(&mut plan, &mut source, &connection.store, self.change.into(), &options);
+        let report = connection.wait(extend)?;
         let mut outcome = Outcome::new(context, execute);
         outcome.problems(&report.problems);
         for Extended { sequence, range: [first, last], statements } in &report.done {
@@ -70,7 +70,7 @@ impl Args {
             outcome.answer(text, &object);
         }
         let extended: Vec<_> = report.done.iter().map(|own| own.sequence.clone()).collect();
-        match client.wait(extension_warnings(&plan, &mut source, &extended)) {
+        match connection.wait(extension_warnings(&plan, &mut source, &extended)) {
             Ok(warnings) => {
                 for warning in warnings {
                     printer.warning(&warning.to_string());

@@ -37,10 +37,10 @@ impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let (mut outcome, execute) =
             (Outcome::new(context, self.change.execute), self.change.execute);
-        let (plan, mut source, client) = self.plan.open_both(context)?;
+        let (plan, mut source, connection) = self.plan.open_both(context)?;
         context.printer.note(source.about_limits());
-        let fence = fence(&plan, &mut source, &client.store, self.change.into(), self.measure);
-        let report = client.wait(fence)?;
+        let fence = fence(&plan, &mut source, &connection.store, self.change.into(), self.measure);
+        let report = connection.wait(fence)?;
         outcome.problems(&report.problems);
         for Fenced { sequence, statements, left, measured } in &report.done {
             let Affected { tables, statements: what, rejects_target_ids } =

@@ -21,9 +21,10 @@ use lamport_seq_migrate::{__private, Change, Fence, Plan, Source};
 use self::outcome::Outcome;
 use self::source::SourceArgs;
 use super::Context;
-use crate::client::{Client, Runner};
+use crate::connection::Connection;
 use crate::duration;
 use crate::exit::Exit;
+use crate::runner::Runner;
 
 /// Migrate auto-increment columns from PostgreSQL, MySQL, MariaDB or SQLite
 ///
@@ -78,9 +79,13 @@ impl PlanArgs {
     }
 
     /// Reads the plan, and connects to its source and to the store.
-    fn open_both(self, context: &Context) -> anyhow::Result<(Plan, Source, Client)> {
+    fn open_both(self, context: &Context) -> anyhow::Result<(Plan, Source, Connection)> {
         let (plan, source, runner) = self.open(context)?;
-        Ok((plan, source, Client::on(runner, context.existing_settings()?, false)?.after_skip()?))
+        Ok((
+            plan,
+            source,
+            Connection::on(runner, context.existing_settings()?, false)?.after_skip()?,
+        ))
     }
 }
 

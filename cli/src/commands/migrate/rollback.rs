@@ -32,12 +32,13 @@ pub(crate) struct Args {
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let execute = self.change.execute;
-        let (plan, mut source, client) = self.plan.open_both(context)?;
-        for warning in client.wait(rollback_warnings(&plan, &mut source, &self.only))? {
+        let (plan, mut source, connection) = self.plan.open_both(context)?;
+        for warning in connection.wait(rollback_warnings(&plan, &mut source, &self.only))? {
             context.printer.warning(&warning.to_string());
         }
-        let rollback = rollback(&plan, &mut source, &client.store, self.change.into(), &self.only);
-        let report = client.wait(rollback)?;
+        let rollback =
+            rollback(&plan, &mut source, &connection.store, self.change.into(), &self.only);
+        let report = connection.wait(rollback)?;
         let mut outcome = Outcome::new(context, execute);
         outcome.problems(&report.problems);
         for Returned { sequence, reserved, statements } in &report.done {

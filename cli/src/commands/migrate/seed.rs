@@ -4,7 +4,7 @@ use lamport_seq_migrate::{Placed, Seed, Seeded, seed};
 use serde_json::json;
 
 use super::{Context, Outcome, PlanArgs, RETRY_HINT};
-use crate::client::Client;
+use crate::connection::Connection;
 use crate::exit::Exit;
 use crate::printer::Printer;
 
@@ -41,9 +41,9 @@ impl Args {
         let (mut plan, mut source, runner) = self.plan.open(context)?;
         // A seeded plan must use its existing store.
         let may_create = self.execute && !plan.is_seeded();
-        let client = Client::on(runner, context.settings()?, may_create)?.after_skip()?;
+        let connection = Connection::on(runner, context.settings()?, may_create)?.after_skip()?;
         let options = Seed { execute: self.execute, adopt: self.adopt, recreate: self.recreate };
-        let report = client.wait(seed(&mut plan, &mut source, &client.store, options))?;
+        let report = connection.wait(seed(&mut plan, &mut source, &connection.store, options))?;
         let mut outcome = Outcome::new(context, self.execute);
         outcome.problems(&report.problems);
         for seeded in &report.done {

@@ -7,10 +7,10 @@ use lamport_seq::__private::text;
 use lamport_seq_migrate::{Progress, Source, SourceOptions, connect_shards};
 
 use super::Context;
-use crate::client::Runner;
 use crate::failure::Failure;
 use crate::printer::Printer;
 use crate::progress;
+use crate::runner::Runner;
 
 const PASSWORD_HINT: &str = "remove the password from the URL and set PGPASSWORD or PGPASSFILE \
      (PostgreSQL), MYSQL_PWD (MySQL), or LSEQ_SOURCE_PASSWORD_FILE (either)";

@@ -8,7 +8,7 @@ use lamport_seq_migrate::{Target, Targeted, Verified, verify, verify_targets};
 use serde_json::json;
 
 use super::{Context, Outcome, PlanArgs};
-use crate::client::Client;
+use crate::connection::Connection;
 use crate::exit::Exit;
 use crate::failure::Failure;
 
@@ -33,13 +33,13 @@ pub(crate) struct Args {
 
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
-        let (plan, mut source, client) = self.plan.open_both(context)?;
+        let (plan, mut source, connection) = self.plan.open_both(context)?;
         let session = match &self.targets[..] {
             [] => None,
-            _ => Some(connect(&client)?),
+            _ => Some(connect(&connection)?),
         };
         let mut outcome = Outcome::new(context, false);
-        let report = client.wait(verify(&plan, &mut source, &client.store))?;
+        let report = connection.wait(verify(&plan, &mut source, &connection.store))?;
         outcome.problems(&report.problems);
         for Verified { sequence, value, furthest } in &report.done {
             let object =
@@ -48,8 +48,8 @@ impl Args {
         }
         if let Some(session) = session {
             let tables =
-                verify_targets(&self.targets, &plan, &session, &client.store, source.options());
-            let (tables, problems) = client.wait(tables);
+                verify_targets(&self.targets, &plan, &session, &connection.store, source.options());
+            let (tables, problems) = connection.wait(tables);
             outcome.problems(&problems);
             for Targeted { sequence, value, furthest } in &tables {
                 let Some(furthest) = furthest else {
@@ -72,12 +72,12 @@ impl Args {
 }
 
 /// Returns a driver session for the cluster that stores the sequences.
-fn connect(client: &Client) -> anyhow::Result<Arc<Session>> {
-    if client.store.location().starts_with("sqlite:") {
+fn connect(connection: &Connection) -> anyhow::Result<Arc<Session>> {
+    if connection.store.location().starts_with("sqlite:") {
         let message = "--target requires a Cassandra or ScyllaDB store, but the store is SQLite";
         return Err(Failure::usage(message)
             .hint("omit --target, or select the cluster with --store")
             .into());
     }
-    Ok(client.cluster()?.session().clone())
+    Ok(connection.cluster()?.session().clone())
 }

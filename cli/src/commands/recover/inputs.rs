@@ -14,7 +14,7 @@ use tokio::task::block_in_place;
 
 use super::args::Args;
 use crate::backup::{self, Backup};
-use crate::client::Client;
+use crate::connection::Connection;
 use crate::context::Context;
 use crate::key_list::KeyFile;
 use crate::key_report::Console;
@@ -70,15 +70,20 @@ impl Files {
 pub(super) struct Inputs<'a> {
     args: &'a Args,
     files: Files,
-    client: &'a Client,
+    connection: &'a Connection,
     printer: Printer,
     /// The problem with a key list that has ended the run.
     pub(super) error: Option<anyhow::Error>,
 }
 
 impl<'a> Inputs<'a> {
-    pub(super) fn new(args: &'a Args, files: Files, client: &'a Client, printer: Printer) -> Self {
-        Self { args, files, client, printer, error: None }
+    pub(super) fn new(
+        args: &'a Args,
+        files: Files,
+        connection: &'a Connection,
+        printer: Printer,
+    ) -> Self {
+        Self { args, files, connection, printer, error: None }
     }
 
     /// Returns the files and columns that were read for a sequence.
@@ -96,7 +101,7 @@ impl<'a> Inputs<'a> {
 
     fn read_key_lists(&self, name: &SequenceName, values: &mut KeyValues) -> anyhow::Result<()> {
         for path in self.key_lists(name) {
-            let file = KeyFile::open(path, self.client.timeout())?;
+            let file = KeyFile::open(path, self.connection.timeout())?;
             let format = self.args.list.format(name.as_str(), values.definition());
             file.read(format, self.printer, |entry| values.add(&entry.key, entry.value))?;
         }
@@ -131,9 +136,9 @@ impl Input for Inputs<'_> {
 
     fn data(&mut self, name: &SequenceName, definition: Definition) -> Found {
         let scan = |column: &Column| {
-            let Self { args, client, printer, .. } = *self;
+            let Self { args, connection, printer, .. } = *self;
             let summary =
-                block_in_place(|| args.scan.scan(client, printer, column, Some(definition)));
+                block_in_place(|| args.scan.scan(connection, printer, column, Some(definition)));
             let furthest = summary.map(|summary| {
                 printer.note(&format!("scanned {column}: {summary}"));
                 summary.furthest(definition.increment_by() > 0)
@@ -152,9 +157,9 @@ impl Input for Inputs<'_> {
             self.error = Some(error);
             return Err(Error::InvalidOption(message));
         }
-        let (Self { args, client, printer, .. }, mut failed) = (&*self, Vec::new());
+        let (Self { args, connection, printer, .. }, mut failed) = (&*self, Vec::new());
         for column in self.files.columns(name) {
-            match block_in_place(|| args.scan.scan_keys(client, *printer, column, values)) {
+            match block_in_place(|| args.scan.scan_keys(connection, *printer, column, values)) {
                 Ok(summary) => printer.note(&format!("scanned {column}: {summary}")),
                 Err(error) => failed.push((Source::Data(column.to_string()), Err(error))),
             }

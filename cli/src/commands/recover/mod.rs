@@ -14,7 +14,7 @@ use lamport_seq::{Error, Key, SequenceName};
 
 pub(crate) use self::args::Args;
 use self::inputs::Inputs;
-use crate::client::Client;
+use crate::connection::Connection;
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
@@ -30,14 +30,14 @@ impl Args {
             let message = "--publish copies only watermarks, and takes no other evidence";
             return Err(Failure::usage(message).hint("pass that evidence with --execute").into());
         }
-        let client = &context.connect_existing()?;
-        let catalog = client.catalog().timeout(client.timeout());
-        let inputs = Inputs::new(&self, files, client, context.printer);
+        let connection = &context.connect_existing()?;
+        let catalog = connection.client().catalog();
+        let inputs = Inputs::new(&self, files, connection, context.printer);
         let mut recovery = Recovery::with_input(&catalog, options, inputs).only(names.clone());
         let result = match (self.publish, self.execute) {
-            (true, _) => client.wait(recovery.publish()),
-            (_, true) => client.wait(recovery.execute()),
-            _ => client.wait(recovery.plan()),
+            (true, _) => connection.wait(recovery.publish()),
+            (_, true) => connection.wait(recovery.execute()),
+            _ => connection.wait(recovery.plan()),
         };
         match recovery.input_mut().error.take() {
             Some(error) if error.is::<Failure>() => return Err(error),
@@ -46,7 +46,7 @@ impl Args {
             }
             None => {}
         }
-        Run { args: &self, context, client, names, recovery: &recovery }.report(result)
+        Run { args: &self, context, connection, names, recovery: &recovery }.report(result)
     }
 }
 
@@ -54,7 +54,7 @@ impl Args {
 struct Run<'a> {
     args: &'a Args,
     context: &'a Context,
-    client: &'a Client,
+    connection: &'a Connection,
     names: BTreeSet<SequenceName>,
     recovery: &'a Recovery<Inputs<'a>>,
 }
@@ -104,7 +104,7 @@ impl Run<'_> {
             hint => hint.unwrap_or(summary::RETRY),
         };
         let verb = if self.args.publish { "publish to" } else { "recover" };
-        Failure::refused(format!("cannot {verb} {}", self.client.store.location()))
+        Failure::refused(format!("cannot {verb} {}", self.connection.store.location()))
             .hint(hint)
             .source(error)
     }
@@ -136,7 +136,8 @@ impl Run<'_> {
     /// Returns every source that was read for a sequence, whether or not it held evidence.
     fn sources(&self, plan: &Plan) -> Vec<Source> {
         let Evidence { name, is_per_key, observations, unreadable, .. } = &plan.evidence;
-        let watermarks = self.client.store.watermark_origins().into_iter().map(Source::Watermark);
+        let watermarks =
+            self.connection.store.watermark_origins().into_iter().map(Source::Watermark);
         let records =
             (!is_per_key && plan.evidence.definition.is_some()).then_some(Source::Records);
         let given = observations.iter().map(|seen| seen.source.clone());

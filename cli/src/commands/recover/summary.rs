@@ -24,7 +24,7 @@ impl Run<'_> {
             self.note(&format!("ignored: {source}"));
         });
         if total == 0 && !args.publish {
-            let message = format!("found no sequences for {}", self.client.store.location());
+            let message = format!("found no sequences for {}", self.connection.store.location());
             let hint = "check the store and the watermark options, or pass a backup with --from";
             return Err(Failure::refused(message).hint(hint).into());
         }
@@ -68,7 +68,7 @@ impl Run<'_> {
         if is_answered || !self.any(may_lack_evidence) {
             return Ok(());
         }
-        let hosts = self.client.wait(self.recovery.hosts())?;
+        let hosts = self.connection.wait(self.recovery.hosts())?;
         if hosts.iter().all(|host| host.published.is_none()) {
             self.note("no host has published its evidence");
         }

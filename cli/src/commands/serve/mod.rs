@@ -9,7 +9,7 @@ use std::path::Path;
 use std::{fs, io};
 
 use lamport_seq::store::WatermarkKind;
-use lamport_seq::{Definition, Error, SequenceName, StopCause};
+use lamport_seq::{Catalog, Definition, Error, SequenceName, StopCause};
 use lamport_seq_serve::{Options, Server, View};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use tokio::sync::oneshot;
@@ -18,7 +18,7 @@ use self::announce::announce;
 pub(crate) use self::arguments::Args;
 use self::system::{notify, raise_descriptor_limit};
 use super::Context;
-use crate::client::Client;
+use crate::connection::Connection;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::history::History;
@@ -50,22 +50,22 @@ impl Args {
         let runner = context.runner(timeout)?;
         let history = self.history(&file).map(History::start).transpose()?;
         options.history = history.map(|history| history.recorder);
-        let client = Client::on(runner, context.settings()?, !created.is_empty())?;
-        create_watermark_directory(&client);
+        let connection = Connection::on(runner, context.settings()?, !created.is_empty())?;
+        create_watermark_directory(&connection);
         let config = self.server_config(&file, options.clone(), &password);
-        let bound = client.wait(Server::bind_with(client.store.clone(), config));
+        let bound = connection.wait(Server::bind_with(connection.store.clone(), config));
         let server = bound.map_err(to_failure)?;
-        created.iter().try_for_each(|name| create(&client, name))?;
+        created.iter().try_for_each(|name| create(&connection, name))?;
         let signals = listen_for(&[SIGINT, SIGTERM])?;
         announce(context.printer, &server, &options, created)?;
-        Ok(client.wait(until_stopped(server, signals, hangups)))
+        Ok(connection.wait(until_stopped(server, signals, hangups)))
     }
 }
 
 /// Creates the host's watermark directory, so that `lseq recover` does not report it as missing on
 /// a host that has reserved nothing yet.
-fn create_watermark_directory(client: &Client) {
-    for origin in client.store.watermark_origins() {
+fn create_watermark_directory(connection: &Connection) {
+    for origin in connection.store.watermark_origins() {
         let (path, directory) = (Path::new(&*origin.location), &origin.location);
         if origin.kind != WatermarkKind::Host || path.exists() {
             continue;
@@ -90,10 +90,10 @@ fn create_watermark_directory(client: &Client) {
 
 /// Creates a sequence unless it exists. One that was lost does not prevent startup: the server
 /// refuses it until it is recovered, and serves the others (S20).
-fn create(client: &Client, name: &SequenceName) -> Result<(), Error> {
+fn create(connection: &Connection, name: &SequenceName) -> Result<(), Error> {
     // Confirming that a row is missing takes half of the timeout, so each name gets its own.
-    let catalog = client.catalog().timeout(client.timeout());
-    match client.wait(catalog.create(name, Definition::default())) {
+    let catalog = Catalog::new(&connection.store).timeout(connection.timeout());
+    match connection.wait(catalog.create(name, Definition::default())) {
         Ok(_) | Err(Error::AlreadyExists { .. }) => Ok(()),
         Err(Error::Stopped(stop))
             if matches!(

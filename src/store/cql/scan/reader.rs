@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep};
 use super::column::Column;
 use super::options::ScanOptions;
 use super::summary::INTEGER_TYPES;
-use crate::store::cql::client::{Values, decoded};
+use crate::store::cql::executor::{Values, decoded};
 use crate::store::cql::failure::{self, is_read_failure};
 use crate::store::cql::statements::apply_safe_defaults;
 use crate::store::cql::tables::quoted;

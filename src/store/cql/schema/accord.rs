@@ -10,22 +10,22 @@ use super::query::{Query, first_response};
 use crate::error::Suggestion;
 use crate::server::Server;
 use crate::server::accord::{PAXOS_OPTION, unsupported_option};
-use crate::store::cql::client::Client;
+use crate::store::cql::executor::Executor;
 use crate::store::cql::tables::quoted;
 use crate::store::{StoreError, StoreErrorKind};
 
 /// Returns the store's tables that may run on Accord, each with the option that shows it.
 pub(in crate::store::cql) async fn tables(
-    client: &Arc<Client>,
+    executor: &Arc<Executor>,
     deadline: Instant,
 ) -> Result<BTreeMap<String, String>, StoreError> {
     // `system_schema.tables` does not have the mode. `DESCRIBE` requires no privilege.
-    let cql = &format!("DESCRIBE KEYSPACE {}", quoted(&client.tables.keyspace));
+    let cql = &format!("DESCRIBE KEYSPACE {}", quoted(&executor.tables.keyspace));
     let describe = |query: Query| async move { query.rows(cql).await };
     let rows: Vec<(String, String, String, String)> =
-        first_response(client, deadline, describe).await?;
+        first_response(executor, deadline, describe).await?;
     let found = rows.into_iter().filter_map(|(_, kind, name, statement)| {
-        let mut ours = all().map(|expected| client.tables.name(expected.table));
+        let mut ours = all().map(|expected| executor.tables.name(expected.table));
         let table = ours.find(|table| kind == "table" && table == name.trim_matches('"'))?;
         Some((table, unsupported_option(&statement)?))
     });
@@ -34,15 +34,17 @@ pub(in crate::store::cql) async fn tables(
 
 /// Fails unless all existing tables of the store run on Paxos (S9). The keyspace must exist.
 pub(super) async fn require_paxos(
-    client: &Arc<Client>,
+    executor: &Arc<Executor>,
     server: &Server,
     deadline: Instant,
 ) -> Result<(), StoreError> {
     if !server.has_accord() {
         return Ok(());
     }
-    let Some((table, option)) = tables(client, deadline).await?.pop_first() else { return Ok(()) };
-    let keyspace = &client.tables.keyspace;
+    let Some((table, option)) = tables(executor, deadline).await?.pop_first() else {
+        return Ok(());
+    };
+    let keyspace = &executor.tables.keyspace;
     let message = format!("table {keyspace}.{table} has {option}, but Accord is not supported");
     let hint =
         format!("migrate it to `{PAXOS_OPTION}`; {} prints the commands", Suggestion::Doctor);

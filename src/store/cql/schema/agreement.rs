@@ -9,8 +9,8 @@ use uuid::Uuid;
 
 use super::layout::{ExpectedTable, Keyspace, LEASES, Layout, SEQUENCE_TABLES, Table, all};
 use super::query::{QUERY_LABEL, Query};
-use crate::store::cql::client::Client;
 use crate::store::cql::connection::AGREEMENT_INTERVAL;
+use crate::store::cql::executor::Executor;
 use crate::store::cql::failure;
 use crate::store::cql::tables::Tables;
 use crate::store::{StoreError, StoreErrorKind};
@@ -54,7 +54,7 @@ struct View {
 /// Table IDs must match too (S9), because concurrent creation on two nodes produces two tables with
 /// one name. Unresponsive nodes are ignored; they fetch the schema when they return.
 pub(super) async fn await_agreement(
-    client: &Arc<Client>,
+    executor: &Arc<Executor>,
     scope: Scope,
     deadline: Instant,
 ) -> Result<Layout, StoreError> {
@@ -62,7 +62,7 @@ pub(super) async fn await_agreement(
     let mut max_responses = 0;
     let mut last_disagreement = None;
     loop {
-        let mut views = match views(client, scope, deadline).await {
+        let mut views = match views(executor, scope, deadline).await {
             Ok(views) => views,
             Err(error) => return Err(last_disagreement.unwrap_or(error)),
         };
@@ -101,18 +101,18 @@ fn disagreement(tables_agree: bool) -> StoreError {
 
 /// Collects the views of all responding nodes.
 async fn views(
-    client: &Arc<Client>,
+    executor: &Arc<Executor>,
     scope: Scope,
     deadline: Instant,
 ) -> Result<Vec<View>, StoreError> {
-    let cluster = client.session.get_cluster_state();
+    let cluster = executor.session.get_cluster_state();
     let mut requests = JoinSet::new();
     let nodes = cluster.get_nodes_info();
     // A request to a disconnected node fails at once, with the reason why it is disconnected.
     let none_connected = !nodes.iter().any(|node| node.is_connected());
     for node in nodes.iter().filter(|node| none_connected || node.is_connected()) {
-        let query = Query::new(client, deadline).on_node(node);
-        let tables = client.tables.clone();
+        let query = Query::new(executor, deadline).on_node(node);
+        let tables = executor.tables.clone();
         requests.spawn(async move { view(&query, scope, &tables).await });
     }
     let mut views = Vec::new();

@@ -15,7 +15,7 @@ use super::layout::{LEASES, Layout, SEQUENCE_TABLES, TableStatus};
 use crate::error::Suggestion;
 use crate::runtime::lock;
 use crate::server::{Server, repair_instruction};
-use crate::store::cql::client::Client;
+use crate::store::cql::executor::Executor;
 use crate::store::cql::identify;
 use crate::store::cql::statements::{Action, RowOrigin};
 use crate::store::cql::tables::{FORMAT, Tables, quoted};
@@ -35,56 +35,61 @@ const LEASE_STATEMENTS: [Action; 6] = [
     Action::Free,
 ];
 
-pub(crate) async fn check(client: &Arc<Client>, deadline: Instant) -> Result<(), StoreError> {
-    let (server, layout) = server_and_layout(client, Scope::Sequences, deadline).await?;
-    keyspace(client, &layout)?;
+pub(crate) async fn check(executor: &Arc<Executor>, deadline: Instant) -> Result<(), StoreError> {
+    let (server, layout) = server_and_layout(executor, Scope::Sequences, deadline).await?;
+    keyspace(executor, &layout)?;
     for expected in &SEQUENCE_TABLES {
-        require_valid(&client.tables, expected.table, expected.validate(&layout, &client.tables))?;
+        require_valid(
+            &executor.tables,
+            expected.table,
+            expected.validate(&layout, &executor.tables),
+        )?;
     }
-    let counters = layout.tables.get(&client.tables.name(Tables::COUNTERS));
-    *lock(&client.counters_id) = counters.and_then(|table| table.id);
+    let counters = layout.tables.get(&executor.tables.name(Tables::COUNTERS));
+    *lock(&executor.counters_id) = counters.and_then(|table| table.id);
     let (paxos, format) =
-        join(require_paxos(client, &server, deadline), format(client, deadline)).await;
+        join(require_paxos(executor, &server, deadline), format(executor, deadline)).await;
     paxos?;
-    require_supported(client, format?.as_deref())?;
-    prepare(client, &SEQUENCE_STATEMENTS, deadline).await
+    require_supported(executor, format?.as_deref())?;
+    prepare(executor, &SEQUENCE_STATEMENTS, deadline).await
 }
 
 /// Validates the lease table and prepares its statements, unless that has already succeeded.
 pub(crate) async fn check_leases(
-    client: &Arc<Client>,
+    executor: &Arc<Executor>,
     deadline: Instant,
 ) -> Result<(), StoreError> {
-    if client.leases_checked.load(Ordering::Acquire) {
+    if executor.leases_checked.load(Ordering::Acquire) {
         return Ok(());
     }
-    let (server, layout) = server_and_layout(client, Scope::Leases, deadline).await?;
-    require_valid(&client.tables, LEASES.table, LEASES.validate(&layout, &client.tables))?;
-    require_paxos(client, &server, deadline).await?;
-    prepare(client, &LEASE_STATEMENTS, deadline).await?;
-    client.leases_checked.store(true, Ordering::Release);
+    let (server, layout) = server_and_layout(executor, Scope::Leases, deadline).await?;
+    require_valid(&executor.tables, LEASES.table, LEASES.validate(&layout, &executor.tables))?;
+    require_paxos(executor, &server, deadline).await?;
+    prepare(executor, &LEASE_STATEMENTS, deadline).await?;
+    executor.leases_checked.store(true, Ordering::Release);
     Ok(())
 }
 
 /// Identifies the server while reading the schema. An unsupported server is reported first.
 pub(super) async fn server_and_layout(
-    client: &Arc<Client>,
+    executor: &Arc<Executor>,
     scope: Scope,
     deadline: Instant,
 ) -> Result<(Server, Layout), StoreError> {
     let (server, layout) =
-        join(identify::cluster(client, deadline), await_agreement(client, scope, deadline)).await;
+        join(identify::cluster(executor, deadline), await_agreement(executor, scope, deadline))
+            .await;
     Ok((server?, layout?))
 }
 
 /// Prepares statements early, so that a node that stalls later cannot delay callers (S13).
 async fn prepare(
-    client: &Arc<Client>,
+    executor: &Arc<Executor>,
     actions: &[Action],
     deadline: Instant,
 ) -> Result<(), StoreError> {
     for action in actions {
-        client.prepared(*action, deadline).await?;
+        executor.prepared(*action, deadline).await?;
     }
     Ok(())
 }
@@ -104,11 +109,11 @@ pub fn missing_keyspace_hint(session: &Session) -> String {
     format!("check the keyspace in the store URL. If it is new, create it with {create}")
 }
 
-fn keyspace(client: &Arc<Client>, layout: &Layout) -> Result<(), StoreError> {
-    let name = quoted(&client.tables.keyspace);
+fn keyspace(executor: &Arc<Executor>, layout: &Layout) -> Result<(), StoreError> {
+    let name = quoted(&executor.tables.keyspace);
     match &layout.keyspace {
         None => Err(refused(format!("there is no keyspace {name}"))
-            .with_hint(missing_keyspace_hint(&client.session))),
+            .with_hint(missing_keyspace_hint(&executor.session))),
         Some(keyspace) if !keyspace.durable_writes => Err(refused(format!(
             "keyspace {name} has durable_writes = false, so a crash would roll back its sequences"
         ))
@@ -140,22 +145,26 @@ pub(super) fn require_valid(
 
 /// Reads the format version from `lseq_meta`.
 pub(super) async fn format(
-    client: &Arc<Client>,
+    executor: &Arc<Executor>,
     deadline: Instant,
 ) -> Result<Option<String>, StoreError> {
-    let rows: Vec<(Option<String>,)> = client.read(Action::ReadFormat, None, (), deadline).await?;
+    let rows: Vec<(Option<String>,)> =
+        executor.read(Action::ReadFormat, None, (), deadline).await?;
     Ok(rows.into_iter().next().and_then(|(value,)| value))
 }
 
 /// Fails unless this version supports the stored format (S9).
-pub(super) fn require_supported(client: &Client, format: Option<&str>) -> Result<(), StoreError> {
+pub(super) fn require_supported(
+    executor: &Executor,
+    format: Option<&str>,
+) -> Result<(), StoreError> {
     match format {
         Some(FORMAT) => Ok(()),
         // A majority lacks the row: it was never written, or new replicas have not been repaired.
         None => Err(refused("the tables have no format version").with_hint(format!(
             "if replicas were added, replaced or restored, first run {}. Otherwise {} did not \
              finish; run it again",
-            repair_instruction(&client.tables.keyspace, client.distribution()),
+            repair_instruction(&executor.tables.keyspace, executor.distribution()),
             Suggestion::Init
         ))),
         Some(other) => Err(refused(format!(

@@ -128,22 +128,23 @@ impl Schema {
     }
 
     async fn read(store: &CqlStore, deadline: Instant) -> Result<Self, StoreError> {
-        let client = &store.client;
-        let (server, layout) = check::server_and_layout(client, Scope::Tables, deadline).await?;
+        let executor = &store.executor;
+        let (server, layout) = check::server_and_layout(executor, Scope::Tables, deadline).await?;
         if layout.keyspace.is_some() {
-            accord::require_paxos(client, &server, deadline).await?;
+            accord::require_paxos(executor, &server, deadline).await?;
         }
-        let meta = SEQUENCE_TABLES[2].validate(&layout, &client.tables);
+        let meta = SEQUENCE_TABLES[2].validate(&layout, &executor.tables);
         let format = match meta {
-            TableStatus::Valid => check::format(client, deadline).await?,
+            TableStatus::Valid => check::format(executor, deadline).await?,
             _ => None,
         };
         Ok(Self {
             store: store.clone(),
-            datacenters: datacenters(&Query::new(client, deadline)).await?,
+            datacenters: datacenters(&Query::new(executor, deadline)).await?,
             // Otherwise the choice is left to the cluster, which may enforce tablets.
-            without_tablets: server.has_tablets() && !tablets::supports_lwt(client, deadline).await,
-            settings: warnings::settings(client, &server, deadline).await.into(),
+            without_tablets: server.has_tablets()
+                && !tablets::supports_lwt(executor, deadline).await,
+            settings: warnings::settings(executor, &server, deadline).await.into(),
             server,
             layout: Arc::new(layout),
             format,
@@ -175,7 +176,8 @@ impl Schema {
         let tables = self.tables();
         let replicas = match &self.layout.keyspace {
             Some(keyspace) => {
-                let repair = repair_instruction(&tables.keyspace, self.store.client.distribution());
+                let repair =
+                    repair_instruction(&tables.keyspace, self.store.executor.distribution());
                 plan.warnings =
                     warnings::for_keyspace(keyspace, tables, &self.datacenters, &repair);
                 if replication.is_some() {
@@ -204,7 +206,7 @@ impl Schema {
     }
 
     fn tables(&self) -> &Tables {
-        &self.store.client.tables
+        &self.store.executor.tables
     }
 
     /// Returns the step that creates or adopts `table`, if one is needed.
@@ -262,7 +264,7 @@ impl Schema {
                 plan.steps.push(Step::WriteFormat(text));
             }
             some => {
-                let require_supported = check::require_supported(&self.store.client, some);
+                let require_supported = check::require_supported(&self.store.executor, some);
                 require_supported.map_err(|error| self.store.error(error, Instant::now()))?;
             }
         }
@@ -348,7 +350,7 @@ impl Schema {
             records += done.map_err(|error| self.store.error(error, started))?;
         }
         if self.server.has_lwt_on_tablets() {
-            let created = tablets::create_paxos_tables(&self.store.client, deadline).await;
+            let created = tablets::create_paxos_tables(&self.store.executor, deadline).await;
             created.map_err(|error| self.store.error(error, started))?;
         }
         Ok(records)
@@ -358,7 +360,7 @@ impl Schema {
         match step {
             Step::Create(_) | Step::AddColumns(_) => {
                 retry(deadline, || self.change_schema(step, deadline)).await?;
-                let agreement = || await_agreement(&self.store.client, Scope::Schema, deadline);
+                let agreement = || await_agreement(&self.store.executor, Scope::Schema, deadline);
                 retry(deadline, agreement).await.map(|_| 0)
             }
             Step::WriteFormat(_) => {
@@ -373,37 +375,37 @@ impl Schema {
 
     /// Sends a DDL statement once the nodes agree, so that they all know of an earlier attempt.
     async fn change_schema(&self, step: &Step, deadline: Instant) -> Result<(), StoreError> {
-        let client = &self.store.client;
-        let layout = await_agreement(client, Scope::Schema, deadline).await?;
+        let executor = &self.store.executor;
+        let layout = await_agreement(executor, Scope::Schema, deadline).await?;
         // `ALTER TABLE ... ADD` fails if the columns exist.
         if matches!(step, Step::AddColumns(_))
             && SEQUENCE_TABLES[0].validate(&layout, self.tables()) == TableStatus::Valid
         {
             return Ok(());
         }
-        client.execute_ddl(step.text(), deadline).await
+        executor.execute_ddl(step.text(), deadline).await
     }
 
     async fn write_format(&self, deadline: Instant) -> Result<(), StoreError> {
-        let client = &self.store.client;
-        if client.write(Action::WriteFormat, None, (), deadline).await? == Swapped::Applied {
+        let executor = &self.store.executor;
+        if executor.write(Action::WriteFormat, None, (), deadline).await? == Swapped::Applied {
             return Ok(());
         }
         // An earlier attempt or a concurrent `init` wrote the format first.
-        let format = check::format(client, deadline).await?;
-        check::require_supported(client, format.as_deref())
+        let format = check::format(executor, deadline).await?;
+        check::require_supported(executor, format.as_deref())
     }
 
     /// Writes a creation record for each row that lacks one and that `action` applies to (S6).
     async fn write_creations(&self, action: Action, deadline: Instant) -> Result<u64, StoreError> {
-        let client = &self.store.client;
+        let executor = &self.store.executor;
         let no_entropy =
             |error: Error| StoreError::new(StoreErrorKind::NotApplied, error.to_string());
         let rng = ClientRng::draw(Arc::new(OsEntropy)).map_err(no_entropy)?;
         let mut written = 0;
         let mut last = None;
         loop {
-            let page = || super::list::list::<Counter>(client, last.as_ref(), 1000, deadline);
+            let page = || super::list::list::<Counter>(executor, last.as_ref(), 1000, deadline);
             let rows = retry(deadline, page).await?;
             let Some(end) = rows.last().map(|row| row.name.clone()) else {
                 return Ok(written);
@@ -417,7 +419,7 @@ impl Schema {
                     _ => continue,
                 };
                 let (name, values) = (&listed.name, (listed.name.as_str(), created));
-                let write = || client.write(action, Some(name), values, deadline);
+                let write = || executor.write(action, Some(name), values, deadline);
                 written += u64::from(retry(deadline, write).await? == Swapped::Applied);
             }
         }

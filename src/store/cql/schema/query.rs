@@ -14,7 +14,7 @@ use scylla::serialize::row::SerializeRow;
 use scylla::statement::{Consistency, Statement};
 use tokio::time::Instant;
 
-use crate::store::cql::client::{Client, Values, decoded};
+use crate::store::cql::executor::{Executor, Values, decoded};
 use crate::store::cql::failure;
 use crate::store::cql::liveness::Liveness;
 use crate::store::cql::routing::{Route, Suspects};
@@ -35,15 +35,15 @@ pub(in crate::store::cql) struct Query {
 }
 
 impl Query {
-    pub(in crate::store::cql) fn new(client: &Arc<Client>, deadline: Instant) -> Self {
+    pub(in crate::store::cql) fn new(executor: &Arc<Executor>, deadline: Instant) -> Self {
         let left = deadline.saturating_duration_since(Instant::now());
         Self {
-            session: client.session.clone(),
-            liveness: client.liveness.clone(),
-            suspects: client.suspects.clone(),
+            session: executor.session.clone(),
+            liveness: executor.liveness.clone(),
+            suspects: executor.suspects.clone(),
             node: None,
             // Leave time for a second query before the deadline.
-            timeout: client.request_timeout.min(left / 2),
+            timeout: executor.request_timeout.min(left / 2),
             consistency: Consistency::One,
         }
     }
@@ -81,7 +81,7 @@ impl Query {
             .map_err(|error| failure::unreadable(QUERY_LABEL, StoreErrorKind::Refused, error))
     }
 
-    /// Takes type-erased values to reduce compile time, like [`Client::send`].
+    /// Takes type-erased values to reduce compile time, like [`Executor::send`].
     fn send<'a>(&'a self, cql: &'a str, values: Values<'a>) -> StoreFuture<'a, QueryResult> {
         Box::pin(self.send_once(cql, values))
     }
@@ -118,7 +118,7 @@ impl Query {
 /// Sends a request to every node and returns the first success or the last failure, so that a
 /// stalled node causes no delay (S13).
 pub(in crate::store::cql) async fn first_response<T, F>(
-    client: &Arc<Client>,
+    executor: &Arc<Executor>,
     deadline: Instant,
     request: impl Fn(Query) -> F,
 ) -> Result<T, StoreError>
@@ -126,8 +126,8 @@ where
     F: Future<Output = Result<T, StoreError>>,
 {
     let mut requests = Vec::new();
-    for node in client.session.get_cluster_state().get_nodes_info() {
-        requests.push(Box::pin(request(Query::new(client, deadline).on_node(node))));
+    for node in executor.session.get_cluster_state().get_nodes_info() {
+        requests.push(Box::pin(request(Query::new(executor, deadline).on_node(node))));
     }
     if requests.is_empty() {
         let message = format!("{QUERY_LABEL}: no node is known");

@@ -10,7 +10,7 @@ use super::query::Query;
 use super::retry::retry;
 use crate::server::Server;
 use crate::store::StoreError;
-use crate::store::cql::client::Client;
+use crate::store::cql::executor::Executor;
 use crate::store::cql::identify;
 use crate::store::cql::tables::Tables;
 
@@ -26,11 +26,11 @@ const PAXOS_TABLES: [(&str, &str); 4] = [
 ];
 
 /// Returns whether every node supports lightweight transactions on tablets.
-pub(super) async fn supports_lwt(client: &Arc<Client>, deadline: Instant) -> bool {
-    let cluster = client.session.get_cluster_state();
+pub(super) async fn supports_lwt(executor: &Arc<Executor>, deadline: Instant) -> bool {
+    let cluster = executor.session.get_cluster_state();
     let mut requests = JoinSet::new();
     for node in cluster.get_nodes_info().iter().filter(|node| node.is_connected()) {
-        requests.spawn(identify::node(Query::new(client, deadline).on_node(node)));
+        requests.spawn(identify::node(Query::new(executor, deadline).on_node(node)));
     }
     let nodes = requests.join_all().await;
     nodes.iter().all(|node| node.as_ref().is_ok_and(Server::has_lwt_on_tablets))
@@ -40,14 +40,14 @@ pub(super) async fn supports_lwt(client: &Arc<Client>, deadline: Instant) -> boo
 ///
 /// A serial read is a transaction that leaves no row and needs only the `SELECT` privilege.
 pub(super) async fn create_paxos_tables(
-    client: &Arc<Client>,
+    executor: &Arc<Executor>,
     deadline: Instant,
 ) -> Result<(), StoreError> {
     for (table, key) in PAXOS_TABLES {
-        let table = client.tables.cql(table);
+        let table = executor.tables.cql(table);
         let cql = format!("SELECT {key} FROM {table} WHERE {key} = 'init'");
         let read = || async {
-            let query = Query::new(client, deadline).consistency(Consistency::Serial);
+            let query = Query::new(executor, deadline).consistency(Consistency::Serial);
             query.rows::<(String,)>(&cql).await
         };
         match retry(deadline, read).await {

@@ -13,7 +13,7 @@ use crate::error::Suggestion;
 use crate::server::settings::{self, COMMIT_LOG, DETERMINISTIC_TABLE_IDS, PAXOS, Settings};
 use crate::server::{Product, Server, Support};
 use crate::store::cql::CqlStore;
-use crate::store::cql::client::Client;
+use crate::store::cql::executor::Executor;
 use crate::store::cql::tables::{Tables, quoted};
 use crate::store::{StoreError, StoreErrorKind};
 
@@ -22,7 +22,7 @@ pub(super) type NodeSettings = (String, Result<Settings, StoreError>);
 
 /// Reads the relevant settings from every Cassandra node, if its version exposes them.
 pub(super) async fn settings(
-    client: &Arc<Client>,
+    executor: &Arc<Executor>,
     server: &Server,
     deadline: Instant,
 ) -> Vec<NodeSettings> {
@@ -30,8 +30,8 @@ pub(super) async fn settings(
         return Vec::new();
     }
     let mut requests = JoinSet::new();
-    for node in client.session.get_cluster_state().get_nodes_info() {
-        let (name, query) = (CqlStore::name_of(node), Query::new(client, deadline).on_node(node));
+    for node in executor.session.get_cluster_state().get_nodes_info() {
+        let (name, query) = (CqlStore::name_of(node), Query::new(executor, deadline).on_node(node));
         requests.spawn(async move { (name, settings_of(&query).await) });
     }
     let mut nodes = requests.join_all().await;

@@ -10,12 +10,12 @@ use super::request::{Arguments, MAX_BYTES};
 use super::session::{Pause, Session};
 use crate::net::{Event, FLUSH_THRESHOLD, MAX_LOGIN_BYTES, Wire};
 
-pub(super) struct Client {
+pub(super) struct Connection {
     pub(super) wire: Wire,
     pub(super) session: Session,
 }
 
-impl Client {
+impl Connection {
     /// Serves until disconnect or shutdown. The client must authenticate by `deadline`.
     pub(super) async fn serve(mut self, deadline: Instant) -> io::Result<()> {
         let mut before_login = MAX_LOGIN_BYTES;

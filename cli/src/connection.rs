@@ -1,86 +1,32 @@
-//! A blocking interface to the store and the Tokio runtime behind it.
+//! A command's connection to a store.
 
-use std::future::IntoFuture;
-use std::pin::Pin;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use lamport_seq::__private::Declaration;
 use lamport_seq::__private::settings::{self, Settings};
+use lamport_seq::__private::{Declaration, without_background_work};
 use lamport_seq::store::cql::{CqlOptions, CqlStore};
-use lamport_seq::{Catalog, Definition, Error, SequenceName, StoreHandle};
-use tokio::runtime::{Builder, Runtime};
+use lamport_seq::{Catalog, Client, Error, StoreHandle};
 
 use crate::exit::Exit;
 use crate::failure::Failure;
-use crate::lookup::Connection;
+use crate::lookup::Lookup;
+use crate::runner::Runner;
 
 /// The range of connect timeouts that the driver accepts.
 const CONNECT_TIMEOUT_RANGE: (Duration, Duration) =
     (Duration::from_millis(100), Duration::from_secs(300));
 
-const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// A Tokio runtime with a deadline. Only commands that need a connection start one.
-pub(crate) struct Runner {
-    /// The timeout for one operation.
-    pub(crate) timeout: Duration,
-    deadline: Instant,
-    /// `None` only during `drop`.
-    runtime: Option<Runtime>,
-}
-
-impl Runner {
-    pub(crate) fn new(timeout: Duration, threads: usize) -> Result<Self, Failure> {
-        let runtime = Builder::new_multi_thread().worker_threads(threads).enable_all().build();
-        let runtime = runtime.map_err(|error| {
-            Failure::refused("cannot start a thread")
-                .source(error)
-                .hint("check the process limit with `ulimit -u`")
-        })?;
-        let deadline = Instant::now() + timeout;
-        Ok(Self { timeout, deadline, runtime: Some(runtime) })
-    }
-
-    /// Blocks on `future`. Adds no timeout, because every library call has its own.
-    pub(crate) fn wait<F: IntoFuture>(&self, future: F) -> F::Output {
-        let mut output = None;
-        self.run(Box::pin(async { output = Some(future.into_future().await) }));
-        output.unwrap_or_else(|| unreachable!("the future has completed"))
-    }
-
-    /// Takes a boxed future so that `block_on`, which is slow to compile, is instantiated once.
-    fn run(&self, future: Pin<Box<dyn Future<Output = ()> + '_>>) {
-        match &self.runtime {
-            Some(runtime) => runtime.block_on(future),
-            None => unreachable!("the runtime is taken only on drop"),
-        }
-    }
-
-    /// Returns the time left until the deadline, which connecting and the first request share.
-    pub(crate) fn remaining(&self) -> Duration {
-        let left = self.deadline.saturating_duration_since(Instant::now());
-        left.max(Duration::from_millis(1))
-    }
-}
-
-impl Drop for Runner {
-    fn drop(&mut self) {
-        // The command has finished. Background tasks only need to close the store.
-        if let Some(runtime) = self.runtime.take() {
-            runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
-        }
-    }
-}
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A store connection and its runtime.
-pub(crate) struct Client {
+pub(crate) struct Connection {
     pub(crate) store: StoreHandle,
     settings: Settings,
     runner: Arc<Runner>,
 }
 
-impl Client {
+impl Connection {
     /// Connects on `runner`. With `create`, a missing SQLite file is created.
     pub(crate) fn on(runner: Runner, mut settings: Settings, create: bool) -> anyhow::Result<Self> {
         settings.creates |= create;
@@ -93,9 +39,9 @@ impl Client {
         self.wait(self.catalog().await_skip()).map(|_| self)
     }
 
-    /// Returns a connection that outlives this client.
-    pub(crate) fn connection(&self) -> Connection {
-        Connection { store: self.store.clone(), runner: self.runner.clone() }
+    /// Returns what is needed to explain an error after this connection has been dropped.
+    pub(crate) fn lookup(&self) -> Lookup {
+        Lookup { store: self.store.clone(), runner: self.runner.clone() }
     }
 
     /// Returns the timeout for one operation.
@@ -120,23 +66,21 @@ impl Client {
         cluster(&self.runner, &self.settings)
     }
 
-    pub(crate) fn catalog(&self) -> Catalog {
-        Catalog::new(&self.store).timeout(self.remaining())
+    /// Returns a client without background work. Each of its calls has the whole timeout.
+    pub(crate) fn client(&self) -> Client {
+        without_background_work(self.store.clone(), self.timeout())
     }
 
-    /// Creates a sequence with the default definition, unless it exists with any definition.
-    pub(crate) fn create_if_missing(&self, name: &SequenceName) -> Result<(), Error> {
-        match self.wait(self.catalog().create(name, Definition::default())) {
-            Ok(_) | Err(Error::AlreadyExists { .. }) => Ok(()),
-            Err(error) => Err(error),
-        }
+    /// Returns a catalog for the first request, which shares its timeout with connecting.
+    pub(crate) fn catalog(&self) -> Catalog {
+        self.client().catalog().timeout(self.remaining())
     }
 }
 
-impl Drop for Client {
+impl Drop for Connection {
     fn drop(&mut self) {
         // S18, S19: the process is about to exit, possibly because of a rollback.
-        self.wait(self.store.flush_watermarks(SHUTDOWN_TIMEOUT));
+        self.wait(self.store.flush_watermarks(FLUSH_TIMEOUT));
     }
 }
 

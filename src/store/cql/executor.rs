@@ -31,7 +31,7 @@ use crate::values::SequenceName;
 pub(super) type Values<'a> = &'a (dyn SerializeRow + Sync);
 
 /// A driver session with its prepared statements and node health.
-pub(super) struct Client {
+pub(super) struct Executor {
     pub(super) session: Arc<Session>,
     pub(super) liveness: Liveness,
     pub(super) tables: Tables,
@@ -56,7 +56,7 @@ struct Prepared {
 /// How long statements are sent unprepared after a node has stalled preparation.
 const UNPREPARED_PERIOD: Duration = Duration::from_secs(10);
 
-impl Client {
+impl Executor {
     pub(super) fn new(
         session: Arc<Session>,
         liveness: Liveness,
