@@ -3,12 +3,12 @@
 mod builder;
 
 use std::fmt;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{join, select};
 use tokio::runtime::Handle;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 
 pub use self::builder::ClientBuilder;
 use crate::catalog::Catalog;
@@ -151,7 +151,8 @@ impl Client {
         let follower =
             if auto_recover { follower.auto_recover() } else { follower.recover_if_declared() };
         let (supervisor, ended) = Supervisor::new(runtime);
-        let work = join(follower.run(), resume(store.clone(), Arc::downgrade(&supervisor)));
+        let work =
+            join(follower.run(), Supervisor::run(Arc::downgrade(&supervisor), store.clone()));
         runtime::spawn(async move { drop(select(ended, Box::pin(work)).await) });
         Ok(Self { supervisor: Some(supervisor), ..without_background_work(store, timeout) })
     }
@@ -174,15 +175,6 @@ async fn check_protection(
         Declaration::Independent => Ok(()),
         Declaration::None if !auto_recover => Ok(()),
         _ => store.check_nodes(deadline).await,
-    }
-}
-
-/// Reopens sequences as soon as they are recovered, and tries again after a failure.
-async fn resume(store: StoreHandle, supervisor: Weak<Supervisor>) {
-    loop {
-        drop(timeout(Follower::INTERVAL, store.recoveries().resumed.notified()).await);
-        let Some(supervisor) = supervisor.upgrade() else { return };
-        supervisor.resume().await;
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! A stopped generator never issues another ID (S5). Once the follower has accepted the recovery
 //! (S20), the supervisor opens a new one, and links it to the old one as its *successor*. All clones
-//! of the sequence then find it.
+//! of the sequence then find it. A per-key sequence replaces its parent instead, at its next call.
 
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::Duration;
@@ -10,12 +10,13 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::generator::Generator;
 use super::{Sequence, SequenceBuilder};
 use crate::error::{Error, Stop, parent_of};
 use crate::handle::{SequenceState, StoreHandle};
+use crate::protocol::{Follower, Parent, Protocol, Verify};
 use crate::runtime::lock;
 use crate::values::SequenceName;
 
@@ -63,8 +64,17 @@ impl Supervisor {
         Ok(())
     }
 
+    /// Reopens sequences as soon as they are recovered, and tries again after a failure.
+    pub(crate) async fn run(supervisor: Weak<Self>, store: StoreHandle) {
+        loop {
+            drop(timeout(Follower::INTERVAL, store.recoveries().resumed.notified()).await);
+            let Some(supervisor) = supervisor.upgrade() else { return };
+            supervisor.resume().await;
+        }
+    }
+
     /// Opens a successor for each generator whose sequence has been recovered.
-    pub(crate) async fn resume(&self) {
+    async fn resume(&self) {
         let mut recovered = Vec::new();
         if let Some(generators) = lock(&self.generators).as_mut() {
             generators.retain(|generator| generator.strong_count() > 0);
@@ -194,6 +204,14 @@ impl Generator {
         }
         recovering(&self.protocol.handle, &self.protocol.root().state, stop).unwrap_or(error)
     }
+}
+
+/// Returns the replacement for a parent whose sequence has been recovered. Sends no request.
+pub(super) fn reopen_parent(store: &StoreHandle, parent: &Parent) -> Option<Arc<Parent>> {
+    let old = Some(&parent.protocol).filter(|it| it.state.is_superseded())?;
+    let protocol = Protocol::new(store, old.name(), old.rng.clone(), Verify::Always);
+    // If the name now belongs to an ordinary sequence, this one stays stopped.
+    Parent::from_state(protocol).ok().map(Arc::new)
 }
 
 /// Has a sequence recovered before the others, if a caller's `error` is a stop.

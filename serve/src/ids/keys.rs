@@ -25,15 +25,7 @@ impl Ids {
     ) -> Result<SequenceInfo, AllocError> {
         let parent = self.parent(sequence, key).await?;
         super::check_position(parent.name(), parent.state())?;
-        let catalog = self.catalog();
-        let open = |is_stale| {
-            self.key_catalogs.get_or_open(sequence, is_stale, catalog.keys(parent.name()))
-        };
-        let found = match open(|_| false).await?.get(key).await {
-            // The cached catalog may predate a recovery.
-            Err(Error::Stopped(_)) => open(|_| true).await?.get(key).await,
-            found => found,
-        };
+        let found = self.with_keys(sequence, |keys| async move { keys.get(key).await }).await;
         found?.ok_or_else(|| AllocError::UnusedKey {
             sequence: parent.name().clone(),
             key: key.to_owned(),
@@ -120,39 +112,7 @@ impl Ids {
             }
             allowed => allowed?,
         };
-        self.open_per_key(&name).await
-    }
-
-    /// Opens a per-key sequence.
-    pub(super) async fn open_per_key(
-        &self,
-        name: &SequenceName,
-    ) -> Result<PerKeySequence, AllocError> {
-        if let Some(sequence) = self.per_key.get(name.as_str()) {
-            return Ok(sequence);
-        }
-        if self.open.get(name.as_str()).is_some() {
-            return Err(Error::NotPerKey { sequence: name.clone() }.into());
-        }
-        let opening = async {
-            let mut open = self
-                .client()
-                .await?
-                .per_key(name)
-                .timeout(self.wait)
-                .cache_size(self.key_cache)
-                .label_metrics();
-            if let Some(history) = &self.history {
-                open = open.record(history);
-            }
-            let result = open.await;
-            if self.is_served(name) {
-                self.update_refused(name, result.as_ref().err());
-            }
-            result
-        };
-        let opened = self.per_key.get_or_open(name.as_str(), |_| false, Box::pin(opening));
-        Ok(self.store.unless_down(self.wait, opened).await?)
+        self.per_key(&name).await
     }
 
     /// Admits an allocation. For a key, shutdown waits until the returned permit is dropped.

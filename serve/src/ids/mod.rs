@@ -5,8 +5,8 @@ mod error;
 mod generator;
 mod keys;
 mod missing;
+mod open;
 mod open_map;
-mod refused;
 mod reserves;
 mod spellings;
 mod startup;
@@ -117,51 +117,6 @@ impl Ids {
     /// Splits a name that could be a combined name into its sequence and key.
     fn split<'a>(&self, name: &'a str) -> Option<(&'a str, &'a str)> {
         Key::split(name).filter(|_| self.view_named(name).is_none())
-    }
-
-    /// Returns the generator of an ordinary sequence, opening it once even under concurrent calls.
-    pub(crate) async fn ordinary(&self, name: &str) -> Result<Sequence, AllocError> {
-        if let Some(sequence) = self.get_open(name) {
-            return Ok(sequence);
-        }
-        let sequence = self.allowed(name)?;
-        if self.per_key.get(name).is_some() {
-            return Err(Error::KeyRequired { sequence }.into());
-        }
-        let opening = Box::pin(self.open_ordinary(&sequence));
-        let opened = self.open.get_or_open(name, |_| false, opening);
-        Ok(self.store.unless_down(self.wait, opened).await?)
-    }
-
-    async fn open_ordinary(&self, name: &SequenceName) -> Result<Sequence, Error> {
-        // S6: never create a sequence here; an unknown name is an error.
-        let open = self.client().await?.sequence(name);
-        let mut open = open.timeout(self.wait).ahead(self.ahead).label_metrics();
-        if let Some(history) = &self.history {
-            open = open.record(history);
-        }
-        let result = match (self.block_sizes.get(&Some(name.clone())), self.block_sizes.get(&None))
-        {
-            (Some(own), _) => open.block_sizes(own.clone()).await,
-            (None, Some(default)) => match open.clone().block_sizes(default.clone()).await {
-                // The default applies only to sequences that have blocks.
-                Err(Error::Strict { .. }) => open.await,
-                result => result,
-            },
-            (None, None) => open.await,
-        };
-        self.update_refused(name, result.as_ref().err());
-        result
-    }
-
-    /// Opens a sequence of either kind ahead of any request. Returns `None` for a per-key one.
-    async fn preload(&self, name: &SequenceName) -> Result<Option<Sequence>, AllocError> {
-        match self.sequence(name.as_str()).await {
-            Err(AllocError::Ids(Error::KeyRequired { .. })) => {
-                self.open_per_key(name).await.map(|_| None)
-            }
-            result => result.map(Some),
-        }
     }
 
     /// Returns the generator of an ordinary sequence if it is open.

@@ -25,22 +25,25 @@ impl<T: Clone> OpenMap<T> {
         cells.values().filter_map(|cell| cell.get().cloned()).collect()
     }
 
-    /// Returns the value for `name`, and awaits `open` only if it is missing or stale.
+    /// Removes the value for `name`, unless it is still being opened.
+    pub(super) fn forget(&self, name: &str) {
+        let mut cells = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        if cells.get(name).is_some_and(|cell| cell.initialized()) {
+            cells.remove(name);
+        }
+    }
+
+    /// Returns the value for `name`, and awaits `open` only if it is missing.
     pub(super) async fn get_or_open(
         &self,
         name: &str,
-        is_stale: fn(&T) -> bool,
         open: impl Future<Output = Result<T, Error>>,
     ) -> Result<T, Error> {
         // Declared first so that it is dropped after `cell`, also if the request is canceled.
         let _cleanup = RemoveIfUnused { map: self, name };
         let cell = {
             let mut cells = self.0.write().unwrap_or_else(PoisonError::into_inner);
-            let cell = cells.entry(name.into()).or_default();
-            if cell.get().is_some_and(is_stale) {
-                *cell = Arc::default();
-            }
-            cell.clone()
+            cells.entry(name.into()).or_default().clone()
         };
         cell.get_or_try_init(|| open).await.cloned()
     }
@@ -75,8 +78,8 @@ mod tests {
     #[tokio::test]
     async fn failed_and_canceled_opens_leave_no_entry() {
         let map = OpenMap::<u8>::new();
-        map.get_or_open("a", |_| false, ready(Err(InvalidName::Empty.into()))).await.unwrap_err();
-        timeout(Duration::ZERO, map.get_or_open("b", |_| false, pending())).await.unwrap_err();
+        map.get_or_open("a", ready(Err(InvalidName::Empty.into()))).await.unwrap_err();
+        timeout(Duration::ZERO, map.get_or_open("b", pending())).await.unwrap_err();
         assert!(map.0.read().unwrap().is_empty());
     }
 }

@@ -73,20 +73,13 @@ impl Ids {
         if others.is_empty() {
             return Ok(());
         }
-        let catalog = self.catalog();
-        let open =
-            |is_stale| self.key_catalogs.get_or_open(sequence, is_stale, catalog.keys(sequence));
-        match advance_past(&open(|_| false).await?, standard, &others).await {
-            // The cached catalog may predate a recovery.
-            Err(Error::Stopped(_)) => advance_past(&open(|_| true).await?, standard, &others).await,
-            result => result,
-        }?;
+        self.with_keys(sequence, |keys| advance_past(keys, standard, &others)).await?;
         self.compared.touch(&entry, true);
         Ok(())
     }
 }
 
-async fn advance_past(keys: &KeyCatalog, key: &str, others: &[String]) -> Result<(), Error> {
+async fn advance_past(keys: KeyCatalog, key: &str, others: &[String]) -> Result<(), Error> {
     let mut reads = JoinSet::new();
     for other in others {
         let (keys, other) = (keys.clone(), other.clone());

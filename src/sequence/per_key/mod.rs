@@ -12,11 +12,11 @@ use tokio::time::{Instant, timeout_at};
 pub use self::builder::PerKeySequenceBuilder;
 use self::cache::Cache;
 use super::generator::{Generator, Policy};
-use super::supervisor::{prioritize, recovering};
+use super::supervisor::{prioritize, recovering, reopen_parent};
 use super::{Sequence, State, Statistics};
 use crate::error::Error;
 use crate::handle::StoreHandle;
-use crate::protocol::{Parent, Protocol, Verify, escalated};
+use crate::protocol::{Parent, Protocol, escalated};
 use crate::recording::MaybeRecorder;
 use crate::runtime::{self, GRACE, lock};
 use crate::values::{Definition, Key, SequenceName};
@@ -166,13 +166,8 @@ impl PerKeySequence {
     /// Returns the parent, replacing a stopped one that a follower has found recovered (S20).
     fn parent(&self) -> Arc<Parent> {
         let mut parent = lock(&self.0.parent);
-        if parent.protocol.state.is_superseded() {
-            let rng = parent.protocol.rng.clone();
-            let protocol = Protocol::new(&self.0.store, self.name(), rng, Verify::Always);
-            // If the name now belongs to an ordinary sequence, this one stays stopped.
-            if let Ok(recovered) = Parent::from_state(protocol) {
-                *parent = Arc::new(recovered);
-            }
+        if let Some(recovered) = reopen_parent(&self.0.store, &parent) {
+            *parent = recovered;
         }
         parent.clone()
     }
