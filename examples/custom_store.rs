@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use lamport_seq::store::{
     Change, Listed, Notices, Row, Store, StoreFuture, StoreIdentity, Swapped, WatermarkStore,
 };
-use lamport_seq::{Definition, Sequence, SequenceName, StoreHandle, testing::MemoryStore};
+use lamport_seq::{Client, Definition, SequenceName, StoreHandle, testing::MemoryStore};
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -112,7 +112,9 @@ impl Store for CountingStore {
 async fn main() -> Result<(), lamport_seq::Error> {
     let swaps = Arc::new(AtomicU32::new(0));
     let store = StoreHandle::new(CountingStore { inner: MemoryStore::new(), swaps: swaps.clone() });
-    let orders = Sequence::open(&store, "orders")
+    let client = Client::from_handle(store).await?;
+    let orders = client
+        .sequence("orders")
         .block_size(100)
         .prefetch(false)
         .create_if_missing(Definition::default())
@@ -121,5 +123,6 @@ async fn main() -> Result<(), lamport_seq::Error> {
         orders.next_id().await?;
     }
     println!("1000 IDs, {} conditional writes", swaps.load(Ordering::Relaxed));
+    client.shutdown().await;
     Ok(())
 }

@@ -4,14 +4,14 @@
 
 #![expect(clippy::print_stdout, reason = "examples print their results")]
 
-use lamport_seq::{Advance, Catalog, Definition, Sequence, StoreHandle};
+use lamport_seq::{Advance, Client, Definition};
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let url = std::env::var("LSEQ_STORE").unwrap_or_else(|_| "sqlite:several.db".to_owned());
-    // Use one handle per process. It holds each sequence's watermark and stop state.
-    let store = StoreHandle::connect(&url).await?;
-    let catalog = Catalog::new(&store);
+    // One client serves all sequences of a process.
+    let client = Client::connect(url).create(true).await?;
+    let catalog = client.catalog();
 
     let definitions = [
         ("customers", Definition::builder().int().start_value(5001).build()?),
@@ -26,7 +26,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     catalog.advance("customers", Advance::above(6000)).await?;
 
     for (name, _) in definitions {
-        let sequence = Sequence::open(&store, name).block_size(10).await?;
+        let sequence = client.sequence(name).block_size(10).await?;
         let ids = [sequence.next_id().await?, sequence.next_id().await?];
         println!("{name}: {ids:?}");
     }
@@ -34,5 +34,6 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         let info = info?;
         println!("{}: {} left", info.name, info.remaining());
     }
+    client.shutdown().await;
     Ok(())
 }

@@ -13,6 +13,8 @@ use crate::store::WatermarkStore;
 /// A store's own watermarks are lost together with its rows in a crash or a full restore.
 /// Watermarks elsewhere survive, so clients refuse to reissue the lost IDs.
 ///
+/// A [`Client`](crate::Client) takes these locations from its [settings](crate::ClientBuilder).
+///
 /// # Examples
 ///
 /// ```no_run

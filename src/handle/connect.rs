@@ -25,6 +25,9 @@ pub struct Connect {
 impl StoreHandle {
     /// Returns a builder that connects to the store at `url` when awaited.
     ///
+    /// To take IDs, use [`Client::connect`](crate::Client::connect). This function reads no
+    /// settings, so the handle has no independent store and no watermark directory.
+    ///
     /// | URL | store | feature |
     /// |---|---|---|
     /// | `cassandra://[user@]host[:port][,host...]/keyspace[?...]` | Apache Cassandra | `cassandra` |
@@ -38,25 +41,7 @@ impl StoreHandle {
     /// Surrounding whitespace and quotes, which environment files often leave, are removed. The
     /// name of a new SQLite file must not contain invisible characters.
     ///
-    /// # Example: an embedded file
-    ///
-    #[cfg_attr(feature = "sqlite", doc = "```")]
-    #[cfg_attr(not(feature = "sqlite"), doc = "```ignore")]
-    /// use lamport_seq::{Catalog, Definition, Sequence, StoreHandle};
-    ///
-    /// # #[tokio::main(flavor = "current_thread")]
-    /// # async fn main() -> Result<(), lamport_seq::Error> {
-    /// # let directory = tempfile::tempdir().unwrap();
-    /// # let url = format!("sqlite:{}/ids.db", directory.path().display());
-    /// let store = StoreHandle::connect(url).await?;
-    /// Catalog::new(&store).create("orders", Definition::default()).await?;
-    /// let orders = Sequence::open(&store, "orders").await?;
-    /// assert_eq!(orders.next_id().await?, 1);
-    /// # Ok(())
-    /// # }
-    /// ```
-    ///
-    /// # Example: password authentication
+    /// # Examples
     ///
     /// ```no_run
     /// # async fn example() -> Result<(), Box<dyn std::error::Error>> {

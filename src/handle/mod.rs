@@ -77,6 +77,8 @@ struct Inner {
 
 impl StoreHandle {
     /// Wraps a store. Sends no request.
+    ///
+    /// To take IDs, pass the handle to [`Client::from_handle`](crate::Client::from_handle).
     pub fn new(store: impl Store) -> Self {
         Self::from_arc(Arc::new(store))
     }

@@ -63,6 +63,9 @@ enum BlockSizing {
 
 impl Sequence {
     /// Returns a builder that opens the sequence `name` in `store` when awaited.
+    ///
+    /// Prefer [`Client::sequence`](crate::Client::sequence), whose sequences continue after a
+    /// recovery.
     pub fn open<N>(store: &StoreHandle, name: N) -> SequenceBuilder
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,

@@ -22,9 +22,8 @@ use crate::values::{IdRange, Reservation};
 /// # #[cfg(feature = "testing")]
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() -> Result<(), lamport_seq::Error> {
-/// # use lamport_seq::{Definition, Sequence, StoreHandle, testing::MemoryStore};
-/// # let store = StoreHandle::new(MemoryStore::new());
-/// let orders = Sequence::open(&store, "orders").create_if_missing(Definition::default()).await?;
+/// # let client = lamport_seq::Client::in_memory();
+/// let orders = client.sequence("orders").await?;
 /// let mut local = orders.local();
 /// assert_eq!((local.next_id().await?, local.next_id().await?), (1, 2));
 /// # Ok(())

@@ -26,6 +26,9 @@ pub struct PerKeySequenceBuilder {
 
 impl PerKeySequence {
     /// Returns a builder that opens the per-key sequence `name` in `store` when awaited.
+    ///
+    /// Prefer [`Client::per_key`](crate::Client::per_key), which needs no separate
+    /// [`Follower`](crate::Follower) to continue after a recovery.
     pub fn open<N>(store: &StoreHandle, name: N) -> PerKeySequenceBuilder
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,

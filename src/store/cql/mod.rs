@@ -82,6 +82,9 @@ impl CqlStore {
     /// Connects to a cluster within the connect timeout. Does not write anything or validate the
     /// tables.
     ///
+    /// To take IDs, use [`Client::connect`](crate::Client::connect), which also reads the watermark
+    /// settings and recovers from lost writes.
+    ///
     /// # Errors
     ///
     /// - [`Error::InvalidOption`]: an option is invalid, or a certificate or password file cannot
@@ -114,6 +117,9 @@ impl CqlStore {
 
     /// Creates a store on an existing session. Sends no request, so an unsupported server is
     /// refused on first use.
+    ///
+    /// To take IDs, use [`Client::from_session`](crate::Client::from_session), which also reads the
+    /// watermark settings and recovers from lost writes.
     ///
     /// The store sets consistency levels, retry policy, timeouts and routing on its own statements
     /// only, and follows the session's preferred datacenter. A session without schema metadata

@@ -53,6 +53,8 @@ const GRACE: Duration = Duration::from_millis(500);
 /// Dropping the last clone closes the file, which takes a few milliseconds if no other client has
 /// it open.
 ///
+/// To take IDs, pass `sqlite:FILE` to [`Client::connect`](crate::Client::connect).
+///
 /// # File checks
 ///
 /// If the file is removed, replaced or hard-linked, or its log is removed, every call fails with
