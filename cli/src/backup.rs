@@ -8,6 +8,7 @@ use std::io::{self, Read, Write};
 use std::path::Path;
 use std::time::Duration;
 
+use anyhow::{Context as _, anyhow, ensure};
 use lamport_seq::__private::text;
 use lamport_seq::recovery::KeyValues;
 use lamport_seq::{Key, SequenceName};
@@ -73,7 +74,7 @@ pub(crate) fn open(path: &Path, timeout: Duration, printer: Printer) -> Result<B
     })
 }
 
-pub(crate) fn read(mut input: impl Read, on_progress: impl FnMut(u64)) -> Result<Backup, String> {
+pub(crate) fn read(mut input: impl Read, on_progress: impl FnMut(u64)) -> anyhow::Result<Backup> {
     let mut start = Vec::new();
     input.by_ref().take(CHUNK_BYTES as u64).read_to_end(&mut start).map_err(unreadable)?;
     let input = start.as_slice().chain(input);
@@ -87,7 +88,7 @@ fn has_header(start: &[u8]) -> bool {
     matches!(first, Some(Ok(object)) if object.get("backup").is_some())
 }
 
-fn read_list(input: impl Read) -> Result<Backup, String> {
+fn read_list(input: impl Read) -> anyhow::Result<Backup> {
     let mut bytes = Vec::new();
     input.take(MAX_LIST_SIZE + 1).read_to_end(&mut bytes).map_err(unreadable)?;
     if bytes.len() as u64 > MAX_LIST_SIZE {
@@ -97,23 +98,22 @@ fn read_list(input: impl Read) -> Result<Backup, String> {
     let mut keys = BTreeMap::new();
     for (name, definition, key, value) in saved_list::take_keys(&mut entries) {
         let values = keys.entry(name).or_insert_with(|| KeyValues::new(definition));
-        let added =
-            values.as_mut().map_err(|error| error.clone()).and_then(|it| it.add(&key, value));
-        added.map_err(|error| error.to_string())?;
+        values.as_mut().map_err(|error| error.clone())?.add(&key, value)?;
     }
     let keys = keys.into_iter().flat_map(|(name, values)| values.map(|values| (name, values)));
     Ok(Backup { entries, keys: keys.collect() })
 }
 
-fn read_backup(input: impl Read, mut on_progress: impl FnMut(u64)) -> Result<Backup, String> {
+fn read_backup(input: impl Read, mut on_progress: impl FnMut(u64)) -> anyhow::Result<Backup> {
     let (mut chunks, mut parser) = (Chunks::new(input), Parser::default());
     while let Some(Chunk { text, first_line }) = chunks.read()? {
         for (number, line) in (first_line..).zip(text.lines()) {
-            parser.line(line).map_err(|problem| format!("line {number}: {problem}"))?;
+            parser.line(line).map_err(|problem| anyhow!("line {number}: {problem}"))?;
         }
         on_progress(parser.lines);
     }
-    if parser.has_ended { Ok(parser.backup) } else { Err("the backup is cut short".to_owned()) }
+    ensure!(parser.has_ended, "the backup is cut short");
+    Ok(parser.backup)
 }
 
 #[derive(Default)]
@@ -124,37 +124,33 @@ struct Parser {
 }
 
 impl Parser {
-    fn line(&mut self, line: &str) -> Result<(), String> {
+    fn line(&mut self, line: &str) -> anyhow::Result<()> {
         if line.trim().is_empty() {
             return Ok(());
         }
-        if self.has_ended {
-            return Err("there is text after the end of the backup".to_owned());
-        }
+        ensure!(!self.has_ended, "there is text after the end of the backup");
         let object: Value =
-            serde_json::from_str(line).map_err(|error| format!("invalid JSON: {error}"))?;
+            serde_json::from_str(line).map_err(|error| anyhow!("invalid JSON: {error}"))?;
         let Backup { entries, keys } = &mut self.backup;
         if self.lines == 0 {
-            if object["backup"] != FORMAT {
-                return Err(format!("this release cannot read format {}", object["backup"]));
-            }
+            let format = &object["backup"];
+            ensure!(*format == FORMAT, "this release cannot read format {format}");
         } else if !object["end"].is_null() {
-            if object["end"] != self.lines {
-                return Err("lines have been added to the backup or removed from it".to_owned());
-            }
+            let is_intact = object["end"] == self.lines;
+            ensure!(is_intact, "lines have been added to the backup or removed from it");
             self.has_ended = true;
         } else if let Some(key) = object["key"].as_str() {
-            let key = Key::new(key).map_err(|error| error.to_string())?;
-            let value = object["value"].as_i64().ok_or("`value` must be a 64-bit integer")?;
+            let key = Key::new(key)?;
+            let value = object["value"].as_i64().context("`value` must be a 64-bit integer")?;
             let owner = entries.last().map(|(name, _)| name);
             let keys = keys.last_mut().filter(|(name, _)| Some(name) == owner);
-            let (_, values) = keys.ok_or("a key must follow its per-key sequence")?;
-            values.add(&key, value).map_err(|error| error.to_string())?;
+            let (_, values) = keys.context("a key must follow its per-key sequence")?;
+            values.add(&key, value)?;
         } else {
             let (name, saved) =
-                saved_list::entry(&object)?.ok_or("expected a sequence or a key")?;
+                saved_list::entry(&object)?.context("expected a sequence or a key")?;
             if let Some(saved) = saved.as_ref().ok().filter(|saved| saved.is_per_key) {
-                let values = KeyValues::new(saved.definition).map_err(|error| error.to_string())?;
+                let values = KeyValues::new(saved.definition)?;
                 keys.push((name.clone(), values));
             }
             entries.push((name, saved));
@@ -164,8 +160,8 @@ impl Parser {
     }
 }
 
-fn unreadable(error: impl std::fmt::Display) -> String {
-    format!("cannot read the list: {error}")
+fn unreadable(error: impl std::fmt::Display) -> anyhow::Error {
+    anyhow!("cannot read the list: {error}")
 }
 
 #[cfg(test)]
@@ -190,7 +186,8 @@ mod tests {
     }
 
     fn count_keys(bytes: &[u8]) -> Result<u64, String> {
-        read(bytes, |_| ()).map(|backup| backup.keys.iter().map(|(_, keys)| keys.total()).sum())
+        let backup = read(bytes, |_| ()).map_err(|error| error.to_string())?;
+        Ok(backup.keys.iter().map(|(_, keys)| keys.total()).sum())
     }
 
     fn keys() -> impl Strategy<Value = Vec<(String, i64)>> {

@@ -1,16 +1,12 @@
 //! Duration arguments.
 
-use std::time::Duration;
-
 pub(crate) use lamport_seq::__private::settings::parse_timeout as parse;
-
-/// Parses a duration such as `500ms`, `1.5s` or `1m30s`, including zero.
-pub(crate) fn of_any_length(text: &str) -> Result<Duration, String> {
-    lamport_seq::__private::text::duration(text).map_err(|error| error.to_string())
-}
+pub(crate) use lamport_seq::__private::text::duration as of_any_length;
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
 
     #[test]

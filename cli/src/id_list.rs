@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use lamport_seq::__private::text::table::{self, Reader, excerpt, is_heading};
+use lamport_seq::__private::text::table::{self, Reader, TableError, excerpt, is_heading};
 
 /// Returns how often each ID within `range` occurs in `text`.
 ///
 /// Skips table borders, row counts, empty rows and columns, a header, and titles that are followed
 /// by an empty row. Anything else is an error, because a skipped ID would be reported as missing.
-pub(crate) fn parse(text: &str, range: [i64; 2]) -> Result<BTreeMap<i64, u32>, String> {
+pub(crate) fn parse(text: &str, range: [i64; 2]) -> Result<BTreeMap<i64, u32>, TableError> {
     let range = range[0].min(range[1])..=range[0].max(range[1]);
     let mut ids = BTreeMap::new();
     let mut id_column = None;
@@ -37,13 +37,13 @@ pub(crate) fn parse(text: &str, range: [i64; 2]) -> Result<BTreeMap<i64, u32>, S
     }
     // A failed export produces an empty list, which would make every ID look missing.
     if !has_ids {
-        return Err("the list contains no IDs".to_owned());
+        return Err(TableError::Table("the list contains no IDs".to_owned()));
     }
     Ok(ids)
 }
 
 /// Returns the first separator on a line that has one, apart from titles and borders.
-fn separator(text: &str) -> Result<char, String> {
+fn separator(text: &str) -> Result<char, TableError> {
     let separators = table::separators(text)?;
     let is_padding = |c: char| c.is_whitespace() || c == '"' || separators.contains(&c);
     let entries = text.lines().filter(|line| {
@@ -62,7 +62,7 @@ mod tests {
 
     fn read(bytes: &[u8]) -> Result<Vec<i64>, String> {
         let text = text::saved(bytes).map_err(|error| error.to_string())?;
-        Ok(parse(&text, [1, 100])?.into_keys().collect())
+        Ok(parse(&text, [1, 100]).map_err(|error| error.to_string())?.into_keys().collect())
     }
 
     #[test]
@@ -138,7 +138,7 @@ mod tests {
 
         #[test]
         fn arbitrary_text_parses_or_fails_clearly(text in "[0-9a-z\"(),;|│１. \n-]{0,60}") {
-            if let Err(error) = parse(&text, [0, 9]) {
+            if let Err(error) = parse(&text, [0, 9]).map_err(|error| error.to_string()) {
                 prop_assert!(error.starts_with("line ") || error.ends_with("no IDs"), "{error}");
             }
         }

@@ -2,33 +2,35 @@
 
 use std::collections::BTreeMap;
 
+use anyhow::{Context as _, anyhow, bail};
 use lamport_seq::__private::text::line_at;
 use lamport_seq::recovery::SavedSequence;
+use lamport_seq::store::{StoreError, StoreErrorKind};
 use lamport_seq::{Definition, Key, SequenceName};
 use serde_json::{Deserializer, Value};
 
 const NIL_NODE: &str = "00000000-0000-0000-0000-000000000000";
 
 /// A name, and either its state or the reason why it was listed as corrupt or rolled back.
-pub(crate) type Entry = (SequenceName, Result<SavedSequence, String>);
+pub(crate) type Entry = (SequenceName, Result<SavedSequence, StoreError>);
 
 /// Parses a series of JSON objects or arrays of objects. Unknown keys are ignored.
-pub(crate) fn parse(text: &str) -> Result<Vec<Entry>, String> {
+pub(crate) fn parse(text: &str) -> anyhow::Result<Vec<Entry>> {
     // Concatenated files keep their byte-order marks.
     let text = text.replace("\n\u{feff}", "\n");
     let mut values = Deserializer::from_str(&text).into_iter();
     let mut entries = Vec::new();
     while let Some(value) = values.next() {
-        let objects = match value.map_err(|error| format!("invalid JSON: {error}"))? {
+        let objects = match value.map_err(|error| anyhow!("invalid JSON: {error}"))? {
             Value::Array(objects) => objects,
             object => vec![object],
         };
         for object in &objects {
-            let locate = |problem| format!("{}: {problem}", line_at(&text, values.byte_offset()));
+            let locate = |problem| anyhow!("{}: {problem}", line_at(&text, values.byte_offset()));
             entries.extend(entry(object).map_err(locate)?);
         }
     }
-    if entries.is_empty() { Err("the list contains no sequences".to_owned()) } else { Ok(entries) }
+    if entries.is_empty() { bail!("the list contains no sequences") } else { Ok(entries) }
 }
 
 /// Removes and returns the keys in a list from a release without per-key sequences, which shows
@@ -60,42 +62,47 @@ fn has_parent_value(saved: &SavedSequence) -> bool {
 }
 
 /// Parses one object. Returns `None` for a note or warning captured from standard error.
-pub(crate) fn entry(object: &Value) -> Result<Option<Entry>, String> {
+pub(crate) fn entry(object: &Value) -> anyhow::Result<Option<Entry>> {
     if let Some(error) = object["error"].as_str() {
-        return Err(format!("the listing failed, so it may be incomplete: {error}"));
+        bail!("the listing failed, so it may be incomplete: {error}");
     }
     let name = match object["sequence"].as_str() {
-        Some(name) => SequenceName::new(name).map_err(|error| error.to_string())?,
+        Some(name) => SequenceName::new(name)?,
         None if object["note"].is_string() || object["warning"].is_string() => return Ok(None),
-        None => return Err("expected an object with a `sequence` name".to_owned()),
+        None => bail!("expected an object with a `sequence` name"),
     };
     if !object["key"].is_null() {
-        return Err(format!("this is a key of `{name}`; pass keys as CSV with --keys"));
+        bail!("this is a key of `{name}`; pass keys as CSV with --keys");
     }
     if let Some(problem) = object["corrupt"].as_str() {
-        return Ok(Some((name, Err(problem.to_owned()))));
+        return Ok(Some((name, Err(unusable(problem)))));
     }
     if let Some(evidence) = object["rolled_back"].as_str() {
         // The value would pass for the last ID, although later ones were issued.
-        return Ok(Some((name, Err(format!("it was rolled back: {evidence}")))));
+        return Ok(Some((name, Err(unusable(&format!("it was rolled back: {evidence}"))))));
     }
-    let saved = state(object).map_err(|problem| format!("sequence `{name}`: {problem}"))?;
+    let saved = state(object).map_err(|problem| anyhow!("sequence `{name}`: {problem}"))?;
     Ok(Some((name, Ok(saved))))
 }
 
-fn state(object: &Value) -> Result<SavedSequence, String> {
-    let integer =
-        |key: &str| object[key].as_i64().ok_or_else(|| format!("`{key}` must be a 64-bit integer"));
+fn unusable(problem: &str) -> StoreError {
+    let message = format!("the sequence is listed as corrupt or rolled back: {problem}");
+    StoreError::new(StoreErrorKind::Corrupt, message)
+}
+
+fn state(object: &Value) -> anyhow::Result<SavedSequence> {
+    let integer = |key: &str| {
+        object[key].as_i64().with_context(|| format!("`{key}` must be a 64-bit integer"))
+    };
     let flag =
-        |key: &str| object[key].as_bool().ok_or_else(|| format!("`{key}` must be true or false"));
+        |key: &str| object[key].as_bool().with_context(|| format!("`{key}` must be true or false"));
     let definition = Definition::builder()
         .start_value(integer("start_value")?)
         .increment_by(integer("increment_by")?)
         .min_value(integer("min_value")?)
         .max_value(integer("max_value")?)
         .strict(flag("strict")?)
-        .build()
-        .map_err(|error| error.to_string())?;
+        .build()?;
     // Clients open an adopted sequence with the default definition.
     let definition = if flag("defined")? { definition } else { Definition::default() };
     let mut saved = SavedSequence::new(integer("value")?, definition, flag("retired")?);
@@ -106,7 +113,7 @@ fn state(object: &Value) -> Result<SavedSequence, String> {
             .as_str()
             .and_then(|tag| tag.parse().ok())
             .map(Some)
-            .ok_or_else(|| format!("`{key}` must be a UUID")),
+            .with_context(|| format!("`{key}` must be a UUID")),
     };
     (saved.store_tag, saved.moved_to) = (tag("store_tag")?, tag("moved_to")?);
     saved.is_per_key = if object["per_key"].is_null() {
@@ -152,7 +159,7 @@ mod tests {
             (line().replace("retired", "other"), "`retired` must be"),
             (line().replace("by\":1", "by\":0"), "must not be 0"),
         ] {
-            let error = parse(&text).unwrap_err();
+            let error = parse(&text).unwrap_err().to_string();
             assert!(error.contains(expected), "{text}: {error}");
         }
     }
@@ -187,10 +194,12 @@ mod tests {
         ) {
             let objects: Vec<_> = list.iter().map(|(name, saved)| object(name, *saved)).collect();
             let lines: Vec<_> = objects.iter().map(Value::to_string).collect();
-            let expected: Vec<Entry> =
-                list.iter().map(|(name, saved)| (name.parse().unwrap(), Ok(*saved))).collect();
+            let expected: Vec<(SequenceName, _)> =
+                list.iter().map(|(name, saved)| (name.parse().unwrap(), *saved)).collect();
             for text in [lines.join(separator), format!("{:#}", json!(objects))] {
-                prop_assert_eq!(&parse(&text).unwrap(), &expected);
+                let entries = parse(&text).unwrap().into_iter();
+                let parsed: Vec<_> = entries.map(|(name, state)| (name, state.unwrap())).collect();
+                prop_assert_eq!(&parsed, &expected);
             }
         }
 

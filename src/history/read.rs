@@ -60,13 +60,12 @@ impl Source {
     pub(super) fn check_header(&self) -> Result<(), HistoryError> {
         let mut lines = self.lines()?;
         let Some((line, _)) = lines.next()? else { return Ok(()) };
-        let problem = match line.event() {
-            Ok(Event::Process(_)) => return Ok(()),
-            Err(_) if line.is_torn() => return Ok(()),
-            Ok(_) => MISSING_HEADER.to_owned(),
-            Err(problem) => problem,
-        };
-        Err(self.malformed(line.number, problem))
+        match line.event() {
+            Ok(Event::Process(_)) => Ok(()),
+            Ok(_) => Err(self.malformed(line.number, MISSING_HEADER)),
+            Err(_) if line.is_torn() => Ok(()),
+            Err(error) => Err(error),
+        }
     }
 
     fn unreadable(&self, error: io::Error) -> HistoryError {
@@ -114,6 +113,7 @@ pub(super) struct Lines<'a> {
 /// A line without its newline, and without the trailing NUL bytes that a host crash can leave.
 #[derive(Clone, Copy)]
 pub(super) struct Line<'a> {
+    source: &'a Source,
     pub(super) number: u32,
     pub(super) text: &'a [u8],
     /// Whether the line ended with a newline. Only the last line of a file can lack one.
@@ -144,7 +144,7 @@ impl Lines<'_> {
         if long && (is_event(&self.text) || is_event_prefix(&self.text)) {
             (complete, long) = self.skip_line().map_err(|error| self.source.unreadable(error))?;
         }
-        let line = Line { number, text: &self.text, complete, long };
+        let line = Line { source: self.source, number, text: &self.text, complete, long };
         Ok(Some((line, self.bytes)))
     }
 
@@ -190,17 +190,20 @@ impl Lines<'_> {
 
 impl<'a> Line<'a> {
     /// Parses the line as an event.
-    pub(super) fn event(&self) -> Result<Event<'a>, String> {
+    pub(super) fn event(&self) -> Result<Event<'a>, HistoryError> {
+        let malformed = |problem: &str| self.source.malformed(self.number, problem);
         if self.long {
-            return Err("the line is too long for an event".to_owned());
+            return Err(malformed("the line is too long for an event"));
         }
-        let event = serde_json::from_slice(self.text).map_err(|error| self.problem(&error))?;
+        let event =
+            serde_json::from_slice(self.text).map_err(|error| malformed(&self.problem(&error)))?;
         if has_array(self.text) {
-            return Err("unexpected array in an event".to_owned());
+            return Err(malformed("unexpected array in an event"));
         }
         match event {
             Event::Process(process) if process.format != FORMAT => {
-                Err(format!("unsupported format {}; this version reads {FORMAT}", process.format))
+                let format = process.format;
+                Err(malformed(&format!("unsupported format {format}; this version reads {FORMAT}")))
             }
             event => Ok(event),
         }

@@ -109,7 +109,7 @@ impl Args {
     ) -> anyhow::Result<(KeyValues, u64)> {
         let mut values = KeyValues::new(keys.definition())?;
         let (format, mut rows) = (self.list.format(&self.name, keys.definition()), 0);
-        file.read(format, context.printer, |Entry { key, value, .. }| {
+        file.read(format, context.printer, &mut |Entry { key, value, .. }| {
             rows += 1;
             values.add(key, *value)?;
             if !self.yes && values.is_far_from_start(*value) {

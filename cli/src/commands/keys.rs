@@ -1,7 +1,7 @@
 //! `lseq keys`
 
-use lamport_seq::Key;
 use lamport_seq::recovery::KeyChange;
+use lamport_seq::{CorruptSequence, Key};
 use serde_json::json;
 
 use crate::context::Context;
@@ -58,7 +58,7 @@ impl Args {
             for (key, row) in selected.take(usize::try_from(left).unwrap_or(usize::MAX)) {
                 left -= 1;
                 corrupt += u64::from(row.is_err());
-                let value = row.map(|info| info.timestamp.value).map_err(|row| row.problem);
+                let value = row.map(|info| info.timestamp.value);
                 lines += &self.line(&key, value, is_json);
             }
             Printer::lines(&lines)?;
@@ -90,10 +90,10 @@ impl Args {
         Ok(())
     }
 
-    fn line(&self, key: &Key, value: Result<i64, String>, is_json: bool) -> String {
+    fn line(&self, key: &Key, value: Result<i64, CorruptSequence>, is_json: bool) -> String {
         let (field, content) = match value {
             Ok(value) if is_json => ("value", json!(value)),
-            Err(problem) if is_json => ("corrupt", json!(problem)),
+            Err(row) if is_json => ("corrupt", json!(row.problem)),
             Ok(value) => return key_list::line(key, value),
             Err(_) => return key_list::line(key, "corrupt"),
         };

@@ -2,6 +2,7 @@
 
 use std::io::Read;
 
+use anyhow::Context as _;
 use lamport_seq::__private::text;
 
 pub(crate) const CHUNK_BYTES: usize = 64 << 10;
@@ -27,12 +28,12 @@ impl<R: Read> Chunks<R> {
     }
 
     /// Returns the next chunk, or `None` at the end of the input.
-    pub(crate) fn read(&mut self) -> Result<Option<Chunk>, String> {
+    pub(crate) fn read(&mut self) -> anyhow::Result<Option<Chunk>> {
         if self.is_at_end {
             return Ok(None);
         }
         let mut reader = self.reader.by_ref().take((CHUNK_BYTES - self.buffer.len()) as u64);
-        reader.read_to_end(&mut self.buffer).map_err(|error| error.to_string())?;
+        reader.read_to_end(&mut self.buffer)?;
         self.is_at_end = self.buffer.len() < CHUNK_BYTES;
 
         let first_line = self.lines_read + 1;
@@ -48,11 +49,12 @@ impl<R: Read> Chunks<R> {
             // A final CR may be the first half of a CRLF.
             let bytes = self.buffer.strip_suffix(cr).unwrap_or(&self.buffer);
             let last = bytes.chunks(lf.len()).rposition(|unit| unit == lf || unit == cr);
-            (last.ok_or_else(|| format!("line {first_line} is longer than 64 KiB"))? + 1) * lf.len()
+            (last.with_context(|| format!("line {first_line} is longer than 64 KiB"))? + 1)
+                * lf.len()
         };
         let text = text::saved(&self.buffer[..end]).map_err(|mut error| {
             error.line += self.lines_read;
-            error.to_string()
+            error
         })?;
         self.buffer.drain(bom..end);
 

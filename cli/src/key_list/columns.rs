@@ -95,7 +95,10 @@ impl Columns {
             return Ok(());
         }
         let key = excerpt(&keys().collect::<Vec<_>>().join(":"));
-        let cause = table::number(value).err().unwrap_or(format!("key `{key}` has no value"));
+        let cause = match table::number(value) {
+            Ok(_) => format!("key `{key}` has no value"),
+            Err(error) => error.to_string(),
+        };
         if !is_heading(value) && !suggests_value(value) {
             return Err(first.problem(cause).into());
         }

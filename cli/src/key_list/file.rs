@@ -40,7 +40,7 @@ impl KeyFile {
         self,
         format: Format<'_>,
         printer: Printer,
-        mut accept: impl FnMut(&Entry) -> Result<(), Error>,
+        accept: &mut dyn FnMut(&Entry) -> Result<(), Error>,
     ) -> anyhow::Result<()> {
         let Self { name, reader } = self;
         let invalid =

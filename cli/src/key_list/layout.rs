@@ -2,7 +2,7 @@
 //!
 //! A skipped or misread line would restart a key, so anything ambiguous is an error.
 
-use lamport_seq::__private::text::table::{self, Reader, Row, SEPARATORS, excerpt};
+use lamport_seq::__private::text::table::{self, Reader, Row, SEPARATORS, TableError, excerpt};
 
 use super::checks::option;
 use super::columns::{self, Columns, has_word, is_named_header, is_remark, is_value_heading};
@@ -50,7 +50,7 @@ impl Layout {
             .or_else(|| find(&has_several_cells));
         let Some((separator, rows, mut index)) = found else {
             let row = Reader::new(separators[0]).rows(text).next();
-            let row = row.ok_or("it is empty".to_owned())??;
+            let row = row.ok_or_else(|| Problem::malformed("it is empty"))??;
             let cause = format!("{EXPECTED}, but found no separator between two cells");
             let hint = "put each key and its value on one line, separated by a comma, a \
                 semicolon, a tab or `|`; docs/guides/import.md has commands for common databases";
@@ -178,7 +178,7 @@ impl Layout {
     }
 
     /// Checks that the cells of `row` are in the columns of the first row.
-    pub(super) fn check_cells(&self, row: &Row<'_>) -> Result<(), String> {
+    pub(super) fn check_cells(&self, row: &Row<'_>) -> Result<(), TableError> {
         let Self { first, columns, .. } = self;
         if row.text.contains('\n') {
             return Err(row.problem("a quotation mark is not closed on this line"));

@@ -75,7 +75,7 @@ impl<'a, R: Read> Parser<'a, R> {
 
     /// Returns the next entries, or `None` at the end.
     pub(crate) fn next_batch(&mut self) -> Result<Option<Vec<Entry>>, Problem> {
-        let Some(chunk) = self.chunks.read()? else { return Ok(None) };
+        let Some(chunk) = self.chunks.read().map_err(Problem::malformed)? else { return Ok(None) };
         if let Some(index) = chunk.text.lines().position(|line| line == INCOMPLETE) {
             let cause = "`lseq keys` failed, so the list is incomplete";
             return Err(Problem::new(chunk.first_line + index, cause, "save the list again"));
@@ -97,7 +97,7 @@ impl<'a, R: Read> Parser<'a, R> {
     /// Checks the list as a whole after the last batch, and returns any warnings.
     pub(crate) fn finish(self) -> Result<Vec<String>, Problem> {
         // A failed export leaves an empty file.
-        let (_, entries) = self.table.ok_or("it is empty".to_owned())?;
+        let (_, entries) = self.table.ok_or_else(|| Problem::malformed("it is empty"))?;
         entries.finish()
     }
 }

@@ -130,8 +130,7 @@ impl<'a> Driver<'a> {
         while let Some((line, bytes)) = lines.next()? {
             let event = match line.event() {
                 Ok(event) => event,
-                Err(problem) => {
-                    let error = source.malformed(line.number, problem);
+                Err(error) => {
                     torn.add(line, error)?;
                     if !line.complete {
                         torn.accept(source, &mut self.findings);

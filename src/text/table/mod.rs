@@ -24,6 +24,22 @@ const MAX_EXACT_FLOAT: u64 = 1 << 53;
 const PLACEHOLDERS: [&str; 12] =
     ["null", "(null)", "<null>", "\\n", "nan", "n/a", "#n/a", "na", "none", "nil", "(nil)", "-"];
 
+/// The reason why a table cannot be read.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum TableError {
+    /// A problem on the line with this 1-based number.
+    #[error("line {0}: {1}")]
+    Line(usize, String),
+    /// A problem with the table as a whole.
+    #[error("{0}")]
+    Table(String),
+}
+
+/// The error for a cell that is neither an ID nor a NULL marker.
+#[derive(Debug, thiserror::Error)]
+#[error("`{0}` is not a bigint: write all its digits, without separators")]
+pub struct NotANumber(String);
+
 /// A row with at least one cell that is not empty.
 #[derive(Clone, Debug)]
 pub struct Row<'a> {
@@ -48,9 +64,9 @@ impl Row<'_> {
         self.cells.get(index).map_or("", String::as_str)
     }
 
-    /// Adds the line number to an error message.
-    pub fn problem(&self, problem: impl Display) -> String {
-        format!("line {}: {problem}", self.line)
+    /// Returns an error on this row's line.
+    pub fn problem(&self, problem: impl Display) -> TableError {
+        TableError::Line(self.line, problem.to_string())
     }
 }
 
@@ -73,11 +89,14 @@ impl Reader {
     /// Returns the rows of `text`, whose lines end with `\n`. An error names the line.
     ///
     /// A table can be passed in several parts, provided that no row spans two of them.
-    pub fn rows<'a>(&mut self, mut text: &'a str) -> impl Iterator<Item = Result<Row<'a>, String>> {
+    pub fn rows<'a>(
+        &mut self,
+        mut text: &'a str,
+    ) -> impl Iterator<Item = Result<Row<'a>, TableError>> {
         std::iter::from_fn(move || self.next_row(&mut text))
     }
 
-    fn next_row<'a>(&mut self, rest: &mut &'a str) -> Option<Result<Row<'a>, String>> {
+    fn next_row<'a>(&mut self, rest: &mut &'a str) -> Option<Result<Row<'a>, TableError>> {
         while !rest.is_empty() {
             let line = self.lines_read + 1;
             let first = rest.split('\n').next().unwrap_or_default();
@@ -89,7 +108,7 @@ impl Reader {
                 row
             } else {
                 *rest = "";
-                return Some(Err(format!("line {line}: a quotation mark is not closed")));
+                return Some(Err(TableError::Line(line, "a quotation mark is not closed".into())));
             };
             let text = &rest[..length];
             *rest = rest.get(length + 1..).unwrap_or_default();
@@ -109,13 +128,13 @@ impl Reader {
 /// # Errors
 ///
 /// If the text is JSON.
-pub fn separators(text: &str) -> Result<Vec<char>, String> {
+pub fn separators(text: &str) -> Result<Vec<char>, TableError> {
     let mut start = text.chars().filter(|c| !c.is_whitespace());
     if let (Some('{'), Some('"')) | (Some('['), Some('{' | '[' | '"')) =
         (start.next(), start.next())
     {
         let line = text.lines().take_while(|line| line.trim().is_empty()).count() + 1;
-        return Err(format!("line {line}: JSON is not supported: export the data as CSV"));
+        return Err(TableError::Line(line, "JSON is not supported: export the data as CSV".into()));
     }
     let declared = text.lines().next().and_then(declared_separator);
     Ok(declared.map_or(SEPARATORS.to_vec(), |separator| vec![separator]))
@@ -152,7 +171,7 @@ pub fn excerpt(text: &str) -> String {
 
 /// Parses an ID or a NULL marker. Scientific notation and digit grouping are rejected, because a
 /// misread value would cause duplicate IDs.
-pub fn number(cell: &str) -> Result<Option<i64>, String> {
+pub fn number(cell: &str) -> Result<Option<i64>, NotANumber> {
     if cell.is_empty() || cell == r"\N" || cell.eq_ignore_ascii_case("null") {
         return Ok(None);
     }
@@ -160,7 +179,5 @@ pub fn number(cell: &str) -> Result<Option<i64>, String> {
     let integer = cell.strip_suffix(".0").and_then(|integer| integer.parse::<i64>().ok());
     let number =
         integer.filter(|integer| integer.unsigned_abs() <= MAX_EXACT_FLOAT).or(cell.parse().ok());
-    number.map(Some).ok_or_else(|| {
-        format!("`{}` is not a bigint: write all its digits, without separators", excerpt(cell))
-    })
+    number.map(Some).ok_or_else(|| NotANumber(excerpt(cell)))
 }

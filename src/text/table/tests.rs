@@ -2,7 +2,7 @@ use proptest::prelude::*;
 
 use super::*;
 
-fn read(text: &str, separator: char) -> Result<Vec<Vec<String>>, String> {
+fn read(text: &str, separator: char) -> Result<Vec<Vec<String>>, TableError> {
     Reader::new(separator).rows(text).map(|row| row.map(|row| row.cells)).collect()
 }
 
@@ -41,13 +41,13 @@ fn quotation_marks_are_removed_only_around_a_whole_cell() {
         assert_eq!(read(text, ',').unwrap(), [[cell, "1"]], "{text}");
     }
     let unclosed = read("\"a\nb\",1\n\"c,2\n\"d\",3\n", ',');
-    assert_eq!(unclosed.unwrap_err(), "line 3: a quotation mark is not closed");
+    assert_eq!(unclosed.unwrap_err().to_string(), "line 3: a quotation mark is not closed");
 }
 
 #[test]
 fn json_is_refused_by_name() {
     for text in ["{\"_id\":\"a\",\"seq\":1}", "[\n  {\"a\": 1}\n]"] {
-        assert!(separators(text).unwrap_err().starts_with("line 1: JSON"), "{text}");
+        assert!(separators(text).unwrap_err().to_string().starts_with("line 1: JSON"), "{text}");
     }
     assert_eq!(separators("{a},1").unwrap(), SEPARATORS);
 }

@@ -39,7 +39,7 @@ impl Used {
             text::read(file, MAX_FILE_SIZE, context.timeout()?)
         };
         let text = text.map_err(|error| refused("cannot read the list").source(error))?;
-        id_list::parse(&text, range).map(Self).map_err(|problem| refused(&problem))
+        id_list::parse(&text, range).map(Self).map_err(|problem| refused(&problem.to_string()))
     }
 
     /// Returns the IDs in `part` that are missing, duplicated, or used without being issued.

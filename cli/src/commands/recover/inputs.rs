@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use lamport_seq::recovery::{Input, KeyValues, RecoveryOptions, SavedSequence, Source};
+use lamport_seq::store::StoreError;
 use lamport_seq::store::cql::scan::Column;
-use lamport_seq::store::{StoreError, StoreErrorKind};
 use lamport_seq::{Definition, Error, SequenceName};
 #[cfg(feature = "migrate")]
 use lamport_seq_migrate::{__private::source_ends, Plan};
@@ -25,7 +25,7 @@ type Found = Vec<(Source, Result<i64, StoreError>)>;
 /// One sequence's entry in a backup or a saved list.
 struct ListEntry {
     file: String,
-    state: Result<SavedSequence, String>,
+    state: Result<SavedSequence, StoreError>,
 }
 
 /// The inputs that are read and validated before connecting.
@@ -103,7 +103,7 @@ impl<'a> Inputs<'a> {
         for path in self.key_lists(name) {
             let file = KeyFile::open(path, self.connection.timeout())?;
             let format = self.args.list.format(name.as_str(), values.definition());
-            file.read(format, self.printer, |entry| values.add(&entry.key, entry.value))?;
+            file.read(format, self.printer, &mut |entry| values.add(&entry.key, entry.value))?;
         }
         Ok(())
     }
@@ -118,12 +118,7 @@ impl Input for Inputs<'_> {
         for ListEntry { file, state } in self.files.saved.get(name).into_iter().flatten() {
             options = match state {
                 Ok(saved) => options.saved(file, *saved),
-                Err(problem) => {
-                    let message =
-                        format!("the sequence is listed as corrupt or rolled back: {problem}");
-                    let error = StoreError::new(StoreErrorKind::Corrupt, message);
-                    options.unreadable(Source::Saved(file.clone()), error)
-                }
+                Err(error) => options.unreadable(Source::Saved(file.clone()), error.clone()),
             };
         }
         for (_, id) in self.files.source_ends.iter().filter(|(owner, _)| owner == name) {

@@ -1,5 +1,6 @@
 //! The options of `lseq serve`, on the command line and in the configuration file.
 
+use std::error::Error;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::thread::available_parallelism;
@@ -159,17 +160,14 @@ impl Args {
     }
 
     /// Sets one option by its key. Errors omit the value, which may be a password.
-    fn set(&mut self, name: &str, value: &str) -> Result<(), String> {
-        let path = || text::path(value).map(Some).map_err(|error| error.to_string());
+    fn set(&mut self, name: &str, value: &str) -> Result<(), Box<dyn Error>> {
+        let path = || text::path(value).map(Some);
         let boolean = || value.parse().map_err(|_| "expected true or false");
         match name {
             "redis" => self.redis = Some(address(value)?),
             "postgres" => self.postgres = Some(address(value)?),
             "http" => self.http = Some(address(value)?),
-            "password" => {
-                let password = text::password(value).map_err(|error| error.to_string())?;
-                self.password = Some(password.to_owned());
-            }
+            "password" => self.password = Some(text::password(value)?.to_owned()),
             "password_file" => self.password_file = path()?,
             "no_password" => self.no_password = boolean()?,
             "public_metrics" => self.public_metrics = boolean()?,
@@ -192,7 +190,7 @@ impl Args {
             "ahead" => self.ahead = Some(duration::of_any_length(value)?),
             "linger" => self.linger = Some(duration::of_any_length(value)?),
             "history" => self.history = path()?,
-            _ => return Err("unknown option".to_owned()),
+            _ => return Err("unknown option".into()),
         }
         Ok(())
     }

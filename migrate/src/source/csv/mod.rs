@@ -111,7 +111,7 @@ impl Catalog for Csv {
 /// Returns the parse error for a CSV source, if any.
 #[cfg(fuzzing)]
 pub(crate) fn problem_of_list(text: &str) -> Option<String> {
-    parse::parse(text).err()
+    parse::parse(text).err().map(|error| error.to_string())
 }
 
 #[cfg(test)]

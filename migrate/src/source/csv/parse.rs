@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use lamport_seq::__private::text::is_hidden;
-use lamport_seq::__private::text::table::{Reader, Row, excerpt, normalize, number, separators};
+use lamport_seq::__private::text::table::{
+    Reader, Row, TableError, excerpt, normalize, number, separators,
+};
 
 use crate::source::bounds_of;
 
@@ -22,14 +24,15 @@ const COLUMNS: [&str; 5] = ["table", "column", "type", "max_id", "counter"];
 
 /// Parses a CSV source, skipping titles, blank rows, table borders and extra columns. Errors
 /// include the line number.
-pub(super) fn parse(text: &str) -> Result<Vec<Entry>, String> {
+pub(super) fn parse(text: &str) -> Result<Vec<Entry>, TableError> {
     let found = separators(text)?.into_iter().find_map(|separator| {
         let mut reader = Reader::new(separator);
         let index = reader.rows(text).map_while(Result::ok).position(|row| is_header(&row))?;
         Some((separator, index))
     });
     let Some((separator, index)) = found else {
-        return Err("missing header with the columns table, column and type".to_owned());
+        let problem = "missing header with the columns table, column and type";
+        return Err(TableError::Table(problem.to_owned()));
     };
     let rows = Reader::new(separator).rows(text).collect::<Result<Vec<_>, _>>()?;
     let (titles, first, rows) = (&rows[..index], &rows[index], &rows[index + 1..]);
@@ -48,9 +51,9 @@ pub(super) fn parse(text: &str) -> Result<Vec<Entry>, String> {
         if let Some(earlier) = numbers.insert(column, row.line) {
             let (table, column) = (&entry.table, &entry.column);
             let number = row.line;
-            return Err(format!(
+            return Err(TableError::Table(format!(
                 "lines {earlier} and {number} both describe {table}.{column}: remove one of them"
-            ));
+            )));
         }
         entries.push(entry);
     }
@@ -69,7 +72,7 @@ struct Header<'r> {
 }
 
 impl<'r> Header<'r> {
-    fn new(row: &'r Row<'_>) -> Result<Self, String> {
+    fn new(row: &'r Row<'_>) -> Result<Self, TableError> {
         let mut indexes = [None; COLUMNS.len()];
         for (index, cell) in row.cells.iter().enumerate() {
             if let Some(known) = COLUMNS.iter().position(|heading| *heading == normalize(cell))
@@ -82,7 +85,7 @@ impl<'r> Header<'r> {
     }
 
     /// Checks that ignoring the cells outside the known columns cannot lose an ID.
-    fn check_extra_cells(&self, row: &Row<'_>) -> Result<(), String> {
+    fn check_extra_cells(&self, row: &Row<'_>) -> Result<(), TableError> {
         let [.., max_id, counter] = self.indexes;
         for (index, cell) in row.cells.iter().enumerate().filter(|(_, cell)| !cell.is_empty()) {
             let name = self.names.get(index).map_or("", String::as_str);
@@ -112,7 +115,7 @@ impl<'r> Header<'r> {
         Ok(())
     }
 
-    fn entry(&self, row: &Row<'_>) -> Result<Entry, String> {
+    fn entry(&self, row: &Row<'_>) -> Result<Entry, TableError> {
         self.check_extra_cells(row)?;
         let cells = self.indexes.map(|index| index.and_then(|at| row.cells.get(at)));
         let [table, column, kind, max_id, counter] =
@@ -211,7 +214,7 @@ mod tests {
     fn duplicate_rows_are_rejected_with_both_line_numbers() {
         let twice = format!("{PLAIN}\n\nORDERS,id,int,1,\norders , id,int,99,");
         assert_eq!(
-            parse(&twice).unwrap_err(),
+            parse(&twice).unwrap_err().to_string(),
             "lines 2 and 7 both describe orders.id: remove one of them"
         );
     }
@@ -235,7 +238,7 @@ mod tests {
             ("us\u{200b}ers,id,int,1,", r"`us\u{200b}ers` contains an invisible character"),
             ("\"users,id,int,1,", "a quotation mark is not closed"),
         ] {
-            let error = parse(&format!("{PLAIN}{entry}\n")).unwrap_err();
+            let error = parse(&format!("{PLAIN}{entry}\n")).unwrap_err().to_string();
             assert!(error.starts_with("line 4: ") && error.contains(problem), "{entry}: {error}");
         }
         for (text, problem) in [
@@ -248,7 +251,7 @@ mod tests {
             ("table,column,type,max_id,Max ID\n", "line 1: duplicate column `Max ID`"),
             ("users,id,int,5,\ntable,column,type,max_id\n", "line 1: data row before the header"),
         ] {
-            let error = parse(text).unwrap_err();
+            let error = parse(text).unwrap_err().to_string();
             assert!(error.contains(problem), "{text}: {error}");
         }
     }
@@ -265,7 +268,7 @@ mod tests {
             inserted in "[ -~\n\t]{0,2}",
         ) {
             let changed = [&PLAIN[..at], &inserted, &PLAIN[at..]].concat();
-            match parse(&changed) {
+            match parse(&changed).map_err(|error| error.to_string()) {
                 Ok(entries) => {
                     let ids = entries.iter().flat_map(|entry| [entry.max_id, entry.counter]);
                     for id in ids.flatten() {
