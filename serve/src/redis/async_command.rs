@@ -2,13 +2,14 @@
 
 use lamport_seq::Error;
 
+use super::error::RedisError;
 use super::reply::{self, Version};
 use super::request::Arguments;
 use crate::ids::{AllocError, Ids};
 use crate::pipeline::Turn;
 
-/// An encoded reply or an error message.
-pub(super) type Response = Result<Vec<u8>, String>;
+/// An encoded reply or an error.
+pub(super) type Response = Result<Vec<u8>, RedisError>;
 
 /// An allocation or lookup. Names stay as bytes so that the fast path skips UTF-8 validation.
 #[derive(Clone, Debug)]
@@ -66,29 +67,29 @@ impl<'a> AsyncCommand<'a> {
     }
 }
 
-async fn allocate(ids: &Ids, turn: &Turn, name: &[u8], count: u64) -> Result<i64, String> {
+async fn allocate(ids: &Ids, turn: &Turn, name: &[u8], count: u64) -> Result<i64, RedisError> {
     let sequence = match ids.sequence(text(name)?).await {
         Ok(sequence) => sequence,
-        Err(error) => return Err(with_hint(ids.explain(error, false).await)),
+        Err(error) => return Err(ids.explain(error, false).await.into()),
     };
     if count == 1 {
-        return turn.next_id(ids, &sequence).await.map_err(with_hint);
+        return Ok(turn.next_id(ids, &sequence).await?);
     }
-    Ok(ids.range(&sequence, count).await.map_err(with_hint)?.last())
+    Ok(ids.range(&sequence, count).await?.last())
 }
 
 /// Checks that a set-if-absent can be ignored. An unused key must start from `value` anyway, or it
 /// would issue numbers that the client meant to skip.
-async fn check_initialized(ids: &Ids, name: &[u8], value: &[u8]) -> Result<(), String> {
+async fn check_initialized(ids: &Ids, name: &[u8], value: &[u8]) -> Result<(), RedisError> {
     match ids.check_exists(text(name)?).await {
         Err(AllocError::UnusedKey { initial, .. }) if value == initial.to_string().as_bytes() => {
             Ok(())
         }
-        Err(AllocError::UnusedKey { initial, .. }) => Err(format!(
+        Err(AllocError::UnusedKey { initial, .. }) => Err(RedisError::new(format!(
             "cannot set an unused key to any value but {initial}; nothing was changed; hint: use \
              `lseq advance` to skip its first IDs"
-        )),
-        Err(error) => Err(with_hint(ids.explain(error, false).await)),
+        ))),
+        Err(error) => Err(ids.explain(error, false).await.into()),
         Ok(()) => Ok(()),
     }
 }
@@ -100,7 +101,7 @@ impl LookupKind {
         names: Arguments<'_>,
         version: Version,
         output: &mut Vec<u8>,
-    ) -> Result<(), String> {
+    ) -> Result<(), RedisError> {
         match self {
             Self::Get | Self::MultiGet => {
                 if self == Self::MultiGet {
@@ -109,9 +110,8 @@ impl LookupKind {
                 for name in names {
                     match found(ids.lookup(text(name)?).await)? {
                         Some(info) if info.per_key => {
-                            return Err(with_hint(
-                                Error::KeyRequired { sequence: info.name }.into(),
-                            ));
+                            let error = Error::KeyRequired { sequence: info.name };
+                            return Err(AllocError::Ids(error).into());
                         }
                         Some(info) => {
                             reply::bulk(output, info.timestamp.value.to_string().as_bytes());
@@ -136,7 +136,7 @@ impl LookupKind {
 
 /// Counts the sequences that exist. Django sends EXISTS before every increment, so this must not
 /// read the store for an open sequence.
-async fn count_existing(ids: &Ids, names: Arguments<'_>) -> Result<usize, String> {
+async fn count_existing(ids: &Ids, names: Arguments<'_>) -> Result<usize, RedisError> {
     let mut count = 0;
     for name in names {
         count += usize::from(found(ids.check_exists(text(name)?).await)?.is_some());
@@ -146,22 +146,13 @@ async fn count_existing(ids: &Ids, names: Arguments<'_>) -> Result<usize, String
 
 /// Maps a missing sequence or unused key to `None`. Other failures must stay errors, because
 /// clients start counting from zero when they see nil.
-fn found<T>(result: Result<T, AllocError>) -> Result<Option<T>, String> {
+fn found<T>(result: Result<T, AllocError>) -> Result<Option<T>, RedisError> {
     match result {
         Err(AllocError::Ids(Error::NotFound { .. }) | AllocError::UnusedKey { .. }) => Ok(None),
-        result => result.map(Some).map_err(with_hint),
+        result => Ok(Some(result?)),
     }
 }
 
-fn text(name: &[u8]) -> Result<&str, String> {
-    str::from_utf8(name).map_err(|_| "sequence name or key is not valid UTF-8".to_owned())
-}
-
-/// Formats an error with its hint.
-#[expect(clippy::needless_pass_by_value, reason = "passed to `map_err`")]
-fn with_hint(error: AllocError) -> String {
-    match error.hint() {
-        Some(hint) => format!("{}; hint: {hint}", error.with_causes()),
-        None => error.with_causes(),
-    }
+fn text(name: &[u8]) -> Result<&str, RedisError> {
+    str::from_utf8(name).map_err(|_| RedisError::new("sequence name or key is not valid UTF-8"))
 }

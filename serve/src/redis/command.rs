@@ -1,6 +1,7 @@
 //! Parsing of Redis commands.
 
 use super::async_command::{AsyncCommand, LookupKind};
+use super::error::RedisError;
 use super::reply::Version;
 use super::request::Arguments;
 
@@ -40,12 +41,13 @@ const CANNOT_EXPIRE_KEY: &str = "a key never expires, so no expiry was set; hint
     expiry; the key keeps its value, and each new key starts its own counter";
 const INVALID_INCREMENT: &str =
     "the increment must be a positive integer; hint: use INCR or INCRBY";
+const INVALID_VERSION: &str = "unsupported protocol version; hint: use 2 or 3";
 const INVALID_DATABASE: &str = "only database 0 exists; hint: omit the database, and use \
     distinct sequence names per application";
 
 impl<'a> Command<'a> {
-    /// Parses a non-empty request. An error is the complete message for the client.
-    pub(super) fn read(mut request: Arguments<'a>) -> Result<Self, String> {
+    /// Parses a non-empty request.
+    pub(super) fn read(mut request: Arguments<'a>) -> Result<Self, RedisError> {
         let word = request.next().unwrap_or_default();
         let mut buffer = [0; 16];
         let command = match uppercase(word, &mut buffer) {
@@ -62,7 +64,7 @@ impl<'a> Command<'a> {
                 Self::Async(AsyncCommand::SetIfAbsent { name, value, integer_reply: true })
             }
             b"SET" => {
-                Self::Async(set_if_absent(request).ok_or_else(|| format!("ERR {CANNOT_SET}"))?)
+                Self::Async(set_if_absent(request).ok_or_else(|| RedisError::new(CANNOT_SET))?)
             }
             b"GET" if request.clone().eq([b"__Booksleeve_TieBreak"]) => Self::TieBreaker,
             b"GET" => Self::parse_lookup(word, request, LookupKind::Get)?,
@@ -79,7 +81,7 @@ impl<'a> Command<'a> {
             b"AUTH" => exactly(word, request).map(|[password]| Self::Auth(password))?,
             b"SELECT" => match exactly(word, request)? {
                 [b"0"] => Self::NoOp,
-                [_] => return Err(format!("ERR {INVALID_DATABASE}")),
+                [_] => return Err(RedisError::new(INVALID_DATABASE)),
             },
             b"MULTI" => exactly(word, request).map(|[]| Self::Multi)?,
             b"EXEC" => exactly(word, request).map(|[]| Self::Exec)?,
@@ -92,7 +94,11 @@ impl<'a> Command<'a> {
         Ok(command)
     }
 
-    fn parse_lookup(word: &[u8], names: Arguments<'a>, kind: LookupKind) -> Result<Self, String> {
+    fn parse_lookup(
+        word: &[u8],
+        names: Arguments<'a>,
+        kind: LookupKind,
+    ) -> Result<Self, RedisError> {
         let takes_several = matches!(kind, LookupKind::MultiGet | LookupKind::Exists);
         if names.len() == 0 || names.len() > 1 && !takes_several {
             return Err(wrong_arity(word));
@@ -119,52 +125,59 @@ fn set_if_absent(mut request: Arguments<'_>) -> Option<AsyncCommand<'_>> {
     has_nx.then_some(AsyncCommand::SetIfAbsent { name, value, integer_reply: false })
 }
 
-fn hello(mut request: Arguments<'_>) -> Result<Command<'_>, String> {
+fn hello(mut request: Arguments<'_>) -> Result<Command<'_>, RedisError> {
     let version = match request.next() {
         None => None,
         Some(b"2") => Some(Version::Two),
         Some(b"3") => Some(Version::Three),
-        Some(_) => {
-            return Err("NOPROTO unsupported protocol version; hint: use 2 or 3".to_owned());
-        }
+        Some(_) => return Err(RedisError::with_code("NOPROTO", INVALID_VERSION)),
     };
     let mut password = None;
     while let Some(option) = request.next() {
         match (uppercase(option, &mut [0; 16]), request.next(), request.len()) {
             (b"AUTH", Some(_user), 1..) => password = request.next(),
             (b"SETNAME", Some(_name), _) => {}
-            _ => return Err(format!("ERR syntax error in HELLO option '{}'", excerpt(option))),
+            _ => {
+                return Err(RedisError::new(format!(
+                    "syntax error in HELLO option '{}'",
+                    excerpt(option)
+                )));
+            }
         }
     }
     Ok(Command::Hello { version, password })
 }
 
-fn subcommand<'a>(word: &'a [u8], mut request: Arguments<'a>) -> Result<Command<'a>, String> {
+fn subcommand<'a>(word: &'a [u8], mut request: Arguments<'a>) -> Result<Command<'a>, RedisError> {
     let name = request.next().unwrap_or_default();
     match (uppercase(word, &mut [0; 16]), uppercase(name, &mut [0; 16])) {
         (b"COMMAND", b"") => Ok(Command::Help),
         (b"CLIENT", b"ID") => Ok(Command::Id),
         (b"CLIENT", b"SETNAME" | b"SETINFO") => Ok(Command::NoOp),
-        _ => Err(format!("ERR unknown subcommand '{}' of '{}'", excerpt(name), excerpt(word))),
+        _ => Err(RedisError::new(format!(
+            "unknown subcommand '{}' of '{}'",
+            excerpt(name),
+            excerpt(word)
+        ))),
     }
 }
 
 /// Parses the count of INCRBY. Zero is rejected: Redis treats it as a read, whose result could be
 /// mistaken for a new ID.
-fn read_count(count: &[u8]) -> Result<u64, String> {
+fn read_count(count: &[u8]) -> Result<u64, RedisError> {
     let number = str::from_utf8(count).ok().and_then(|count| count.parse::<i64>().ok());
     match number.map(u64::try_from) {
         Some(Ok(0)) => {
-            Err("ERR requested 0 IDs; hint: use GET to read the high-water mark".to_owned())
+            Err(RedisError::new("requested 0 IDs; hint: use GET to read the high-water mark"))
         }
         Some(Ok(count)) => Ok(count),
-        Some(Err(_)) => Err(format!("ERR {INVALID_INCREMENT}")),
-        None => Err("ERR value is not an integer or out of range".to_owned()),
+        Some(Err(_)) => Err(RedisError::new(INVALID_INCREMENT)),
+        None => Err(RedisError::new("value is not an integer or out of range")),
     }
 }
 
-/// Returns the error message for an unsupported command.
-fn unsupported(name: &[u8], word: &[u8], first_argument: Option<&[u8]>) -> String {
+/// Returns the error for an unsupported command.
+fn unsupported(name: &[u8], word: &[u8], first_argument: Option<&[u8]>) -> RedisError {
     let reason = match name {
         b"SETEX" | b"PSETEX" | b"GETSET" | b"MSET" | b"MSETNX" | b"APPEND" | b"SETRANGE" => {
             CANNOT_SET
@@ -177,11 +190,9 @@ fn unsupported(name: &[u8], word: &[u8], first_argument: Option<&[u8]>) -> Strin
             if is_key { CANNOT_EXPIRE_KEY } else { CANNOT_EXPIRE }
         }
         b"DECR" | b"DECRBY" | b"INCRBYFLOAT" => INVALID_INCREMENT,
-        _ => {
-            return format!("ERR unknown command '{}'; hint: {}", excerpt(word), alternative(name));
-        }
+        _ => &format!("unknown command '{}'; hint: {}", excerpt(word), alternative(name)),
     };
-    format!("ERR {reason}")
+    RedisError::new(reason)
 }
 
 /// Returns the hint for an unknown command.
@@ -200,7 +211,7 @@ fn alternative(name: &[u8]) -> &'static str {
 fn exactly<'a, const N: usize>(
     word: &[u8],
     request: Arguments<'a>,
-) -> Result<[&'a [u8]; N], String> {
+) -> Result<[&'a [u8]; N], RedisError> {
     if request.len() != N {
         return Err(wrong_arity(word));
     }
@@ -209,8 +220,9 @@ fn exactly<'a, const N: usize>(
     Ok(arguments)
 }
 
-fn wrong_arity(word: &[u8]) -> String {
-    format!("ERR wrong number of arguments for '{}' command", excerpt(word).to_lowercase())
+fn wrong_arity(word: &[u8]) -> RedisError {
+    let command = excerpt(word).to_lowercase();
+    RedisError::new(format!("wrong number of arguments for '{command}' command"))
 }
 
 /// Uppercases `word` into `buffer`. A word too long to be a command is returned unchanged.

@@ -94,7 +94,7 @@ impl Connection {
     fn respond(&mut self, response: Response) {
         self.wire.insert(|output| match response {
             Ok(reply) => output.extend(reply),
-            Err(error) => self.session.fail(output, &format!("ERR {error}")),
+            Err(error) => self.session.fail(output, &error),
         });
     }
 

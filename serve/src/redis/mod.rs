@@ -6,6 +6,7 @@
 mod async_command;
 mod command;
 mod connection;
+mod error;
 mod reply;
 mod request;
 mod session;

@@ -6,6 +6,7 @@ use lamport_seq::Sequence;
 
 use super::async_command::{AsyncCommand, Response};
 use super::command::Command;
+use super::error::RedisError;
 use super::reply::{self, Version};
 use super::request::Arguments;
 use super::transaction::Transaction;
@@ -15,9 +16,6 @@ use crate::shared::Shared;
 
 /// The advertised Redis version.
 const VERSION: &str = "7.2.0";
-const NO_LOGIN: &str = "NOAUTH Authentication required; hint: AUTH with the server's password";
-const WRONG_PASSWORD: &str =
-    "WRONGPASS invalid username-password pair; hint: use the server's password with any user name";
 
 /// The protocol state of one connection.
 pub(super) struct Session {
@@ -73,7 +71,7 @@ impl Session {
                 Ok(Some(request)) => request,
                 Ok(None) => return (used, Pause::Input),
                 Err(malformed) => {
-                    self.fail(output, &format!("ERR Protocol error: {malformed}"));
+                    self.fail(output, &RedisError::new(format!("Protocol error: {malformed}")));
                     return (used, Pause::End);
                 }
             };
@@ -108,13 +106,15 @@ impl Session {
                 reply::simple(output, "OK");
                 return Some(Pause::End);
             }
-            (Command::Multi, Some(_)) => self.fail(output, "ERR MULTI calls can not be nested"),
+            (Command::Multi, Some(_)) => {
+                self.fail(output, &RedisError::new("MULTI calls can not be nested"));
+            }
             (Command::Multi, none) => {
                 *none = Some(Transaction::new(&self.context.budget));
                 reply::simple(output, "OK");
             }
             (Command::Exec | Command::Discard, None) => {
-                self.fail(output, "ERR no MULTI is in progress");
+                self.fail(output, &RedisError::new("no MULTI is in progress"));
             }
             (Command::Discard, some) => {
                 *some = None;
@@ -126,10 +126,8 @@ impl Session {
                     return Some(Pause::Exec(transaction));
                 }
                 _ => {
-                    self.fail(
-                        output,
-                        "EXECABORT Transaction discarded because of previous errors.",
-                    );
+                    let message = "Transaction discarded because of previous errors.";
+                    self.fail(output, &RedisError::with_code("EXECABORT", message));
                 }
             },
             (_, Some(transaction)) => match transaction.push(request) {
@@ -147,20 +145,20 @@ impl Session {
         None
     }
 
-    /// Writes an error reply and counts it by its code, the first word of `message`.
-    pub(super) fn fail(&self, output: &mut Vec<u8>, message: &str) {
-        self.context.count_error(message.split(' ').next().unwrap_or_default());
-        reply::error(output, &message);
+    /// Writes an error reply and counts it by its code.
+    pub(super) fn fail(&self, output: &mut Vec<u8>, error: &RedisError) {
+        self.context.count_error(error.code);
+        reply::error(output, error);
     }
 
-    fn read<'a>(&self, arguments: Arguments<'a>) -> Result<Command<'a>, String> {
+    fn read<'a>(&self, arguments: Arguments<'a>) -> Result<Command<'a>, RedisError> {
         let command = Command::read(arguments);
         // Allow PING before AUTH for load balancer health checks.
         let allowed_before_auth = matches!(
             command,
             Ok(Command::Ping(_) | Command::Hello { .. } | Command::Auth(_) | Command::Quit)
         );
-        if self.authenticated || allowed_before_auth { command } else { Err(NO_LOGIN.to_owned()) }
+        if self.authenticated || allowed_before_auth { command } else { Err(no_login()) }
     }
 
     /// Executes a command, or returns it if it may have to wait for the store.
@@ -178,7 +176,7 @@ impl Session {
             Command::Ping(Some(text)) | Command::Echo(text) => reply::bulk(output, text),
             Command::Hello { version, password } => self.hello(version, password, output),
             Command::Auth(password) if self.log_in(password) => reply::simple(output, "OK"),
-            Command::Auth(_) => self.fail(output, WRONG_PASSWORD),
+            Command::Auth(_) => self.fail(output, &wrong_password()),
             Command::Info => reply::bulk(output, info().as_bytes()),
             Command::Help => reply::array(output, 0),
             Command::Id => reply::integer(output, self.id),
@@ -216,10 +214,10 @@ impl Session {
 
     fn hello(&mut self, version: Option<Version>, password: Option<&[u8]>, output: &mut Vec<u8>) {
         if password.is_some_and(|password| !self.log_in(password)) {
-            return self.fail(output, WRONG_PASSWORD);
+            return self.fail(output, &wrong_password());
         }
         if !self.authenticated {
-            return self.fail(output, NO_LOGIN);
+            return self.fail(output, &no_login());
         }
         self.version = version.unwrap_or(self.version);
         self.version.map(output, 7);
@@ -236,6 +234,17 @@ impl Session {
         reply::bulk(output, b"modules");
         reply::array(output, 0);
     }
+}
+
+fn no_login() -> RedisError {
+    let message = "Authentication required; hint: AUTH with the server's password";
+    RedisError::with_code("NOAUTH", message)
+}
+
+fn wrong_password() -> RedisError {
+    let message =
+        "invalid username-password pair; hint: use the server's password with any user name";
+    RedisError::with_code("WRONGPASS", message)
 }
 
 /// Returns the INFO fields that clients check when connecting.

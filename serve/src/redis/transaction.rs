@@ -1,10 +1,11 @@
 //! The command queue between MULTI and EXEC.
 
+use super::error::RedisError;
 use crate::memory::{ALLOWANCE, Budget, Charge};
 
 /// The queue limit: enough for 10,000 increments from redis-py, with room for long names.
 const MAX_BYTES: usize = 512 * 1024;
-const TOO_LARGE: &str = "ERR transaction is too large; hint: use INCRBY to allocate many IDs";
+const TOO_LARGE: &str = "transaction is too large; hint: use INCRBY to allocate many IDs";
 
 /// Raw requests waiting for EXEC.
 #[derive(Debug)]
@@ -21,17 +22,18 @@ impl Transaction {
         Self { requests: Vec::new(), count: 0, aborted: false, memory: budget.account(ALLOWANCE) }
     }
 
-    /// Queues a well-formed request. An error is the message for the client.
-    pub(super) fn push(&mut self, request: &[u8]) -> Result<(), String> {
+    /// Queues a well-formed request.
+    pub(super) fn push(&mut self, request: &[u8]) -> Result<(), RedisError> {
         if self.aborted {
             return Ok(());
         }
         let length = self.requests.len() + request.len();
         if length > MAX_BYTES {
-            return Err(TOO_LARGE.to_owned());
+            return Err(RedisError::new(TOO_LARGE));
         }
         let capacity = length.next_power_of_two();
-        self.memory.resize(capacity).map_err(|error| format!("OOM {error}"))?;
+        let charged = self.memory.resize(capacity);
+        charged.map_err(|error| RedisError::with_code("OOM", error.to_string()))?;
         self.requests.reserve_exact(capacity - self.requests.len());
         self.requests.extend_from_slice(request);
         self.count += 1;
