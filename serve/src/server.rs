@@ -116,13 +116,13 @@ impl Server {
         let listener = Listener { threads, limits, budget, stages, idle_timeout };
         let mut listeners = JoinSet::new();
         if let Some(socket) = redis {
-            listeners.spawn(listener.clone().run(socket, Redis::new(shared.clone())));
+            listeners.spawn(listener.clone().run(socket, Arc::new(Redis::new(shared.clone()))));
         }
         if let Some(socket) = postgres {
-            listeners.spawn(listener.clone().run(socket, Postgres::new(shared.clone())));
+            listeners.spawn(listener.clone().run(socket, Arc::new(Postgres::new(shared.clone()))));
         }
         if let Some(socket) = http {
-            listeners.spawn(listener.clone().run(socket, Http::new(shared.clone())));
+            listeners.spawn(listener.clone().run(socket, Arc::new(Http::new(shared.clone()))));
         }
         // The set aborts these tasks if the server is dropped.
         let mut background = JoinSet::new();

@@ -38,7 +38,7 @@ use self::response::{HttpError, JSON, Response, guarded, response};
 use self::route::Route;
 use self::status::Status;
 use crate::memory::ALLOWANCE;
-use crate::net::{Context, LOGIN_TIMEOUT, Protocol, Stage, Stream, WRITE_TIMEOUT};
+use crate::net::{Context, LOGIN_TIMEOUT, Protocol, Served, Stage, Stream, WRITE_TIMEOUT};
 use crate::shared::Shared;
 
 /// The maximum size of the request line and headers, in bytes.
@@ -158,48 +158,54 @@ impl Http {
 }
 
 impl Protocol for Http {
-    const NAME: &'static str = "http";
-
-    async fn serve_connection(&self, stream: Stream, context: Arc<Context>) -> io::Result<()> {
-        let stream = self.prepare(stream).await?;
-        let (mut stages, has_request) = (context.stages.clone(), AtomicBool::new(false));
-        let session = &Session { context, login: Login::default(), is_overflow: false };
-        let service = service_fn(|request| {
-            has_request.store(true, Ordering::Relaxed);
-            async move { Ok::<_, Infallible>(self.respond(request, session).await) }
-        });
-        let connection =
-            server(self.shared.config.http_idle_timeout).serve_connection(stream, service);
-        let (login_timeout, mut awaiting_request, mut is_closing) =
-            (sleep(LOGIN_TIMEOUT), true, false);
-        tokio::pin!(connection, login_timeout);
-        loop {
-            tokio::select! {
-                done = connection.as_mut() => return done.map_err(io::Error::other),
-                () = login_timeout.as_mut(), if awaiting_request => {
-                    if !has_request.load(Ordering::Relaxed) {
-                        return Err(io::ErrorKind::TimedOut.into());
-                    }
-                    awaiting_request = false;
-                }
-                () = stages.reached(Stage::Closing), if !is_closing => {
-                    connection.as_mut().graceful_shutdown();
-                    is_closing = true;
-                }
-            }
-        }
+    fn name(&self) -> &'static str {
+        "http"
     }
 
-    async fn serve_overflow(&self, stream: Stream, context: Arc<Context>) -> io::Result<()> {
-        let stream = self.prepare(stream).await?;
-        let session = &Session { context, login: Login::default(), is_overflow: true };
-        let service = service_fn(|request| async move {
-            Ok::<_, Infallible>(self.respond(request, session).await)
-        });
-        server(self.shared.config.http_idle_timeout)
-            .serve_connection(stream, service)
-            .await
-            .map_err(io::Error::other)
+    fn serve_connection(&self, stream: Stream, context: Arc<Context>) -> Served<'_> {
+        Box::pin(async move {
+            let stream = self.prepare(stream).await?;
+            let (mut stages, has_request) = (context.stages.clone(), AtomicBool::new(false));
+            let session = &Session { context, login: Login::default(), is_overflow: false };
+            let service = service_fn(|request| {
+                has_request.store(true, Ordering::Relaxed);
+                async move { Ok::<_, Infallible>(self.respond(request, session).await) }
+            });
+            let connection =
+                server(self.shared.config.http_idle_timeout).serve_connection(stream, service);
+            let (login_timeout, mut awaiting_request, mut is_closing) =
+                (sleep(LOGIN_TIMEOUT), true, false);
+            tokio::pin!(connection, login_timeout);
+            loop {
+                tokio::select! {
+                    done = connection.as_mut() => return done.map_err(io::Error::other),
+                    () = login_timeout.as_mut(), if awaiting_request => {
+                        if !has_request.load(Ordering::Relaxed) {
+                            return Err(io::ErrorKind::TimedOut.into());
+                        }
+                        awaiting_request = false;
+                    }
+                    () = stages.reached(Stage::Closing), if !is_closing => {
+                        connection.as_mut().graceful_shutdown();
+                        is_closing = true;
+                    }
+                }
+            }
+        })
+    }
+
+    fn serve_overflow(&self, stream: Stream, context: Arc<Context>) -> Served<'_> {
+        Box::pin(async move {
+            let stream = self.prepare(stream).await?;
+            let session = &Session { context, login: Login::default(), is_overflow: true };
+            let service = service_fn(|request| async move {
+                Ok::<_, Infallible>(self.respond(request, session).await)
+            });
+            server(self.shared.config.http_idle_timeout)
+                .serve_connection(stream, service)
+                .await
+                .map_err(io::Error::other)
+        })
     }
 }
 

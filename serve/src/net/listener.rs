@@ -5,6 +5,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use lamport_seq::__private::BoxFuture;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::OwnedSemaphorePermit;
@@ -24,24 +25,19 @@ const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 /// How long an overflow connection is protected from eviction.
 const OVERFLOW_GRACE: Duration = Duration::from_millis(100);
 
+/// The future that serves one connection.
+pub(crate) type Served<'a> = BoxFuture<'a, io::Result<()>>;
+
 /// The server side of a wire protocol.
 pub(crate) trait Protocol: Send + Sync + 'static {
     /// The protocol's name in logs and metrics.
-    const NAME: &'static str;
+    fn name(&self) -> &'static str;
 
     /// Serves a client until it disconnects or the server is [closing](Stage::Closing).
-    fn serve_connection(
-        &self,
-        stream: Stream,
-        context: Arc<Context>,
-    ) -> impl Future<Output = io::Result<()>> + Send;
+    fn serve_connection(&self, stream: Stream, context: Arc<Context>) -> Served<'_>;
 
     /// Responds once to a client that is over the connection limit.
-    fn serve_overflow(
-        &self,
-        stream: Stream,
-        context: Arc<Context>,
-    ) -> impl Future<Output = io::Result<()>> + Send;
+    fn serve_overflow(&self, stream: Stream, context: Arc<Context>) -> Served<'_>;
 }
 
 /// The resources for accepting connections. Clones share their limits.
@@ -56,9 +52,9 @@ pub(crate) struct Listener {
 
 impl Listener {
     /// Accepts clients until the server is closing, then waits for them to finish.
-    pub(crate) async fn run<P: Protocol>(mut self, socket: TcpListener, protocol: P) {
-        register_counters(P::NAME);
-        let protocol = Arc::new(protocol);
+    pub(crate) async fn run(mut self, socket: TcpListener, protocol: Arc<dyn Protocol>) {
+        let name = protocol.name();
+        register_counters(name);
         let (limit_log, auth_log) = (Throttle::default(), Arc::<Throttle>::default());
         let (mut connections, mut overflow) = (JoinSet::new(), Overflow::default());
         loop {
@@ -73,7 +69,7 @@ impl Listener {
                 Ok(accepted) => accepted,
                 Err(error) => {
                     if limit_log.allow() {
-                        tracing::warn!(protocol = P::NAME, %error, "cannot accept a connection");
+                        tracing::warn!(protocol = name, %error, "cannot accept a connection");
                     }
                     sleep(ACCEPT_RETRY_DELAY).await;
                     continue;
@@ -81,7 +77,7 @@ impl Listener {
             };
             let (stages, budget) = (self.stages.clone(), self.budget.clone());
             let context =
-                Context::new(P::NAME, peer, stages, budget, self.idle_timeout, auth_log.clone());
+                Context::new(name, peer, stages, budget, self.idle_timeout, auth_log.clone());
             let permit = self.limits.permits.clone().try_acquire_owned().ok();
             let is_admitted = permit.is_some();
             let task = handle(protocol.clone(), client, Arc::new(context), permit);
@@ -91,7 +87,7 @@ impl Listener {
             }
             if limit_log.allow() {
                 tracing::warn!(
-                    protocol = P::NAME,
+                    protocol = name,
                     "connection limit reached; raise `--connections` or set `--idle-timeout`"
                 );
             }
@@ -103,7 +99,7 @@ impl Listener {
             () = drained => {}
             () = self.stages.reached(Stage::Aborting) => {
                 let count = connections.len();
-                tracing::info!(protocol = P::NAME, count, "aborted connections");
+                tracing::info!(protocol = name, count, "aborted connections");
             }
         }
     }
@@ -129,8 +125,8 @@ impl Overflow {
     }
 }
 
-async fn handle<P: Protocol>(
-    protocol: Arc<P>,
+async fn handle(
+    protocol: Arc<dyn Protocol>,
     client: std::net::TcpStream,
     context: Arc<Context>,
     permit: Option<OwnedSemaphorePermit>,
@@ -148,6 +144,6 @@ async fn handle<P: Protocol>(
     };
     // Log at debug level, because TCP health checks disconnect abruptly all the time.
     if let Err(error) = served.await {
-        tracing::debug!(protocol = P::NAME, %error, "connection closed");
+        tracing::debug!(protocol = protocol.name(), %error, "connection closed");
     }
 }

@@ -43,7 +43,7 @@ use self::login::{log_in, open};
 use self::reply::Reply;
 use self::sequences::SessionSequences;
 use self::session::Session;
-use crate::net::{Context, LOGIN_TIMEOUT, Protocol, Stage, Stream, Wire};
+use crate::net::{Context, LOGIN_TIMEOUT, Protocol, Served, Stage, Stream, Wire};
 use crate::shared::Shared;
 
 /// The PostgreSQL protocol handler.
@@ -98,34 +98,40 @@ async fn report_fatal(wire: &mut Wire, outcome: Result<(), RequestError>) -> io:
 }
 
 impl Protocol for Postgres {
-    const NAME: &'static str = "postgres";
-
-    async fn serve_connection(&self, stream: Stream, context: Arc<Context>) -> io::Result<()> {
-        let Some(mut session) =
-            timeout(LOGIN_TIMEOUT, self.start_session(stream, &context)).await??
-        else {
-            return Ok(());
-        };
-        let mut outcome = session.serve_connection().await;
-        if !matches!(outcome, Err(RequestError::Connection(_))) {
-            session.drain().await?;
-            session.wire.flush().await?;
-        }
-        if outcome.is_ok() && context.stages.now() >= Stage::Closing {
-            // Connection pools discard the connection on this code.
-            let message = "terminating connection due to administrator command";
-            outcome = Err(PgError::new("57P01", message).into());
-        }
-        report_fatal(&mut session.wire, outcome).await.map(drop)
+    fn name(&self) -> &'static str {
+        "postgres"
     }
 
-    async fn serve_overflow(&self, stream: Stream, context: Arc<Context>) -> io::Result<()> {
-        let opened =
-            open(stream, &context, self.shared.credentials.tls.load_full(), &self.keys).await?;
-        let Some((mut wire, _)) = opened else { return Ok(()) };
-        context.count_rejection();
-        let error = PgError::new("53300", "sorry, too many clients already");
-        report_fatal(&mut wire, Err(error.into())).await.map(drop)
+    fn serve_connection(&self, stream: Stream, context: Arc<Context>) -> Served<'_> {
+        Box::pin(async move {
+            let Some(mut session) =
+                timeout(LOGIN_TIMEOUT, self.start_session(stream, &context)).await??
+            else {
+                return Ok(());
+            };
+            let mut outcome = session.serve_connection().await;
+            if !matches!(outcome, Err(RequestError::Connection(_))) {
+                session.drain().await?;
+                session.wire.flush().await?;
+            }
+            if outcome.is_ok() && context.stages.now() >= Stage::Closing {
+                // Connection pools discard the connection on this code.
+                let message = "terminating connection due to administrator command";
+                outcome = Err(PgError::new("57P01", message).into());
+            }
+            report_fatal(&mut session.wire, outcome).await.map(drop)
+        })
+    }
+
+    fn serve_overflow(&self, stream: Stream, context: Arc<Context>) -> Served<'_> {
+        Box::pin(async move {
+            let opened =
+                open(stream, &context, self.shared.credentials.tls.load_full(), &self.keys).await?;
+            let Some((mut wire, _)) = opened else { return Ok(()) };
+            context.count_rejection();
+            let error = PgError::new("53300", "sorry, too many clients already");
+            report_fatal(&mut wire, Err(error.into())).await.map(drop)
+        })
     }
 }
 

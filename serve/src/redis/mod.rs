@@ -12,7 +12,6 @@ mod request;
 mod session;
 mod transaction;
 
-use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -21,7 +20,7 @@ use tokio::time::Instant;
 
 use self::connection::Connection;
 use self::session::Session;
-use crate::net::{Context, LOGIN_TIMEOUT, Protocol, Stream, Wire};
+use crate::net::{Context, LOGIN_TIMEOUT, Protocol, Served, Stream, Wire};
 use crate::shared::Shared;
 
 /// The Redis protocol handler.
@@ -37,20 +36,26 @@ impl Redis {
 }
 
 impl Protocol for Redis {
-    const NAME: &'static str = "redis";
-
-    async fn serve_connection(&self, stream: Stream, context: Arc<Context>) -> io::Result<()> {
-        let deadline = Instant::now() + LOGIN_TIMEOUT;
-        let stream = self.shared.accept_tls(stream).await?;
-        let id = self.clients.fetch_add(1, Ordering::Relaxed);
-        let session = Session::new(self.shared.clone(), context.clone(), id);
-        Connection { wire: Wire::new(stream, context), session }.serve(deadline).await
+    fn name(&self) -> &'static str {
+        "redis"
     }
 
-    async fn serve_overflow(&self, mut stream: Stream, context: Arc<Context>) -> io::Result<()> {
-        context.count_rejection();
-        // Some clients retry on this exact message. TLS clients see a failed handshake instead.
-        stream.write_all(b"-ERR max number of clients reached\r\n").await
+    fn serve_connection(&self, stream: Stream, context: Arc<Context>) -> Served<'_> {
+        Box::pin(async move {
+            let deadline = Instant::now() + LOGIN_TIMEOUT;
+            let stream = self.shared.accept_tls(stream).await?;
+            let id = self.clients.fetch_add(1, Ordering::Relaxed);
+            let session = Session::new(self.shared.clone(), context.clone(), id);
+            Connection { wire: Wire::new(stream, context), session }.serve(deadline).await
+        })
+    }
+
+    fn serve_overflow(&self, mut stream: Stream, context: Arc<Context>) -> Served<'_> {
+        Box::pin(async move {
+            context.count_rejection();
+            // Some clients retry on this exact message. TLS clients see a failed handshake instead.
+            stream.write_all(b"-ERR max number of clients reached\r\n").await
+        })
     }
 }
 
