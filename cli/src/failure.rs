@@ -1,12 +1,12 @@
 //! Errors raised by the CLI itself. Library errors are propagated unchanged.
 
 use std::error::Error;
-use std::fmt;
 
 use crate::exit::Exit;
 
 /// An error with an exit code and an optional hint.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
 pub(crate) struct Failure {
     pub(crate) exit: Exit,
     message: String,
@@ -53,18 +53,5 @@ impl From<lamport_seq::Error> for Failure {
             failure = failure.source(source);
         }
         failure
-    }
-}
-
-impl fmt::Display for Failure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.message)
-    }
-}
-
-impl Error for Failure {
-    fn source(&self) -> Option<&(dyn Error + 'static)> {
-        let source: &(dyn Error + 'static) = self.source.as_deref()?;
-        Some(source)
     }
 }

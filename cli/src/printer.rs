@@ -18,31 +18,14 @@ pub(crate) struct Printer {
 }
 
 /// A failed write to standard output.
-#[derive(Debug)]
-pub(crate) struct OutputError(io::Error);
+#[derive(Debug, thiserror::Error)]
+#[error("standard output cannot be written")]
+pub(crate) struct OutputError(#[from] io::Error);
 
 impl OutputError {
     /// Returns whether the reader closed the pipe, as `head` does.
     pub(crate) fn is_broken_pipe(&self) -> bool {
         self.0.kind() == io::ErrorKind::BrokenPipe
-    }
-}
-
-impl From<io::Error> for OutputError {
-    fn from(error: io::Error) -> Self {
-        Self(error)
-    }
-}
-
-impl Display for OutputError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("standard output cannot be written")
-    }
-}
-
-impl std::error::Error for OutputError {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        Some(&self.0)
     }
 }
 

@@ -83,22 +83,17 @@ impl ScanArgs {
             .timeout(connection.timeout())
     }
 
-    /// Scans one column. With a `definition`, only the IDs that it can issue count.
+    /// Scans one column. Only the IDs that `definition` can issue count.
     pub(crate) fn scan(
         &self,
         connection: &Connection,
         printer: Printer,
         column: &Column,
-        definition: Option<Definition>,
+        definition: Definition,
     ) -> Result<ScanSummary, StoreError> {
-        let options = self.options(connection);
-        let options = definition.map_or(options, |definition| options.definition(definition));
-        connection.wait(scan(
-            cluster(connection)?.session(),
-            column,
-            options,
-            &mut progress_bar(printer),
-        ))
+        let options = self.options(connection).definition(definition);
+        let session = cluster(connection)?.session();
+        connection.wait(scan(session, column, options, &mut progress_bar(printer)))
     }
 
     /// Scans one column of a per-key sequence into `values`.

@@ -12,6 +12,7 @@ use serde_json::json;
 use super::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
+use crate::key_report::counted;
 use crate::progress::Progress;
 
 /// Check recorded histories for duplicate IDs and other violations
@@ -119,29 +120,25 @@ fn text(report: &Report) -> String {
     let _ = writeln!(
         lines,
         "{} of {}: {} of {} issued by {}",
-        plural(summary.events, "event"),
-        plural(summary.processes, "run"),
-        plural(summary.ids, "ID"),
-        plural(summary.sequences, "sequence"),
-        plural(summary.generators, "generator")
+        counted(summary.events, "event"),
+        counted(summary.processes, "run"),
+        counted(summary.ids, "ID"),
+        counted(summary.sequences, "sequence"),
+        counted(summary.generators, "generator")
     );
     let _ = writeln!(
         lines,
         "{}, {} failed, {} unknown; {}, {}",
-        plural(summary.reserved, "reservation"),
+        counted(summary.reserved, "reservation"),
         summary.failed,
         summary.unknown,
-        plural(faults, "fault"),
-        plural(summary.stops, "stop")
+        counted(faults, "fault"),
+        counted(summary.stops, "stop")
     );
     if summary.unplaced > 0 {
-        let unplaced = plural(summary.unplaced, "reservation");
+        let unplaced = counted(summary.unplaced, "reservation");
         let why = "because they may overlap a restore";
         let _ = writeln!(lines, "excluded from overlap checks {why}: {unplaced}");
     }
-    lines + &plural(found, "violation")
-}
-
-fn plural(count: u64, what: &str) -> String {
-    format!("{count} {what}{}", if count == 1 { "" } else { "s" })
+    lines + &counted(found, "violation")
 }

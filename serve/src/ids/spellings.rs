@@ -4,8 +4,9 @@
 //! its type would restart the counter.
 
 use std::collections::HashSet;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 
+use lamport_seq::__private::lock;
 use lamport_seq::{Advance, Error, Key, KeyCatalog, Sequence};
 use tokio::task::JoinSet;
 
@@ -25,7 +26,7 @@ impl Compared {
 
     /// Returns whether `entry` is known. It becomes recent if it is known or `is_added` is set.
     fn touch(&self, entry: &str, is_added: bool) -> bool {
-        let mut generations = self.generations.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut generations = lock(&self.generations);
         let [recent, older] = &mut *generations;
         if recent.contains(entry) {
             return true;

@@ -21,9 +21,8 @@ pub(super) fn run(context: &Context, plan: Plan, warm_keys: u64) -> anyhow::Resu
         let mut bar = Progress::new(printer, PROGRESS);
         let mut watch =
             |done, all, workload: &str| bar.update(done, all, format!("keys: {workload}"));
-        connection
-            .wait(plan.run(&connection.store, cluster.as_ref(), &mut watch))
-            .map_err(explain)?
+        let run = plan.run(&connection.store, cluster.as_ref(), &mut watch);
+        connection.wait(run).map_err(explain)?
     };
     for warning in &outcome.warnings {
         printer.warning(warning);

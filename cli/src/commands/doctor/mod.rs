@@ -88,7 +88,7 @@ impl Args {
             Ok(examined) => examined,
             Err(error) => {
                 // Replace the previous run's metrics so that they are not taken as current.
-                if let Err(unwritten) = self.write_metrics(|| NO_ANSWER.to_owned()) {
+                if let Err(unwritten) = self.write_metrics(NO_ANSWER) {
                     // Print this even with -q, which cron jobs use.
                     context.printer.important_note(&unwritten.to_string());
                 }
@@ -98,7 +98,7 @@ impl Args {
         report.accept(&accepted);
         text::add_store_options(&mut report, context);
         let printed = print(&report, &location, context);
-        self.write_metrics(|| report.metrics(SystemTime::now()))?;
+        self.write_metrics(&report.metrics(SystemTime::now()))?;
         let has_failed = report.has(self.fail_on.into()) || report.has_incomplete_scan();
         let found =
             if has_failed { "the store failed the checks" } else { "the store passed the checks" };
@@ -119,11 +119,8 @@ impl Args {
         Ok((connection.store.location().to_owned(), report))
     }
 
-    fn write_metrics(&self, metrics: impl FnOnce() -> String) -> Result<(), Failure> {
-        match &self.metrics {
-            Some(path) => metrics_file::replace(path, &metrics()),
-            None => Ok(()),
-        }
+    fn write_metrics(&self, metrics: &str) -> Result<(), Failure> {
+        self.metrics.as_ref().map_or(Ok(()), |path| metrics_file::replace(path, metrics))
     }
 }
 

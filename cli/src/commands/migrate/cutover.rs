@@ -57,14 +57,8 @@ impl Args {
         let only = if self.except.is_empty() { self.only } else { all_but(&plan, &self.except)? };
         let options = Cutover { over: self.measure, in_use: self.in_use, only };
         let (store, change) = (&connection.store, self.change.into());
-        let report = connection.wait(cutover_with(
-            &plan,
-            &mut source,
-            store,
-            change,
-            &options,
-            self.idle,
-        ))?;
+        let cutover = cutover_with(&plan, &mut source, store, change, &options, self.idle);
+        let report = connection.wait(cutover)?;
         let mut outcome = Outcome::new(context, execute);
         let report = match report {
             Ok(report) => report,

@@ -81,11 +81,8 @@ impl PlanArgs {
     /// Reads the plan, and connects to its source and to the store.
     fn open_both(self, context: &Context) -> anyhow::Result<(Plan, Source, Connection)> {
         let (plan, source, runner) = self.open(context)?;
-        Ok((
-            plan,
-            source,
-            Connection::on(runner, context.existing_settings()?, false)?.after_skip()?,
-        ))
+        let connection = Connection::on(runner, context.existing_settings()?, false)?;
+        Ok((plan, source, connection.after_skip()?))
     }
 }
 

@@ -9,6 +9,7 @@ use crate::commands::check_output;
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
+use crate::key_report::counted;
 use crate::printer::OutputError;
 use crate::report::on_the_same_store;
 
@@ -18,7 +19,7 @@ pub(super) struct Outcome<'a> {
     context: &'a Context,
     /// Whether the step changes anything.
     execute: bool,
-    failed: usize,
+    failed: u64,
     unknown: bool,
     /// The first output error, after which nothing more is printed.
     output: Result<(), OutputError>,
@@ -43,12 +44,8 @@ impl<'a> Outcome<'a> {
 
     pub(super) fn error(&mut self, problem: &str) {
         self.failed += 1;
-        self.context.printer.error(
-            &on_the_same_store(problem, self.context),
-            &[],
-            &[],
-            Exit::Refused.code(),
-        );
+        let problem = on_the_same_store(problem, self.context);
+        self.context.printer.error(&problem, &[], &[], Exit::Refused.code());
     }
 
     pub(super) fn problems(&mut self, problems: &[Problem]) {
@@ -69,8 +66,7 @@ impl<'a> Outcome<'a> {
     pub(super) fn exit(self, summary: &str, hint: &str) -> anyhow::Result<Exit> {
         if self.failed > 0 {
             let exit = if self.unknown { Exit::Unknown } else { Exit::Refused };
-            let plural = if self.failed == 1 { "" } else { "s" };
-            let message = format!("{summary}: {} problem{plural}", self.failed);
+            let message = format!("{summary}: {}", counted(self.failed, "problem"));
             return Err(Failure::new(exit, message).hint(hint).into());
         }
         check_output(self.output, self.execute)?;

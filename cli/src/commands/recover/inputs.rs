@@ -133,7 +133,7 @@ impl Input for Inputs<'_> {
         let scan = |column: &Column| {
             let Self { args, connection, printer, .. } = *self;
             let summary =
-                block_in_place(|| args.scan.scan(connection, printer, column, Some(definition)));
+                block_in_place(|| args.scan.scan(connection, printer, column, definition));
             let furthest = summary.map(|summary| {
                 printer.note(&format!("scanned {column}: {summary}"));
                 summary.furthest(definition.increment_by() > 0)
