@@ -1,7 +1,7 @@
 //! Opens each sequence once.
 //!
-//! The client keeps an open sequence working after a recovery. A sequence is *refused* if opening it
-//! found a stop. It then has no generator, so the server tries again.
+//! The client keeps an open sequence working after a recovery. A sequence is *refused* if opening
+//! it found a stop. It then has no generator, so the server tries again.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
