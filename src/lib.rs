@@ -133,6 +133,11 @@ pub mod __private {
     pub mod settings {
         pub use crate::settings::*;
     }
+    /// What the simulator shares with [`simulation`](crate::testing::simulation).
+    #[cfg(all(feature = "testing", feature = "history"))]
+    pub mod simulation {
+        pub use crate::testing::simulation::internals::*;
+    }
     /// What the independent store shares with the sources of a migration.
     #[cfg(feature = "sql")]
     pub mod sql {

@@ -99,6 +99,8 @@ fn released_functions_exist() {
     used((MemoryStore::new, MemoryStore::tamper));
     used((simulation::Chance::new, simulation::Chance::number, simulation::Chance::happens));
     used(simulation::Run::is_clean);
+    // These are hidden, but an earlier release documented them.
+    used((simulation::keys::run, simulation::rollbacks::run));
     used((simulation::SimulatedStore::new, simulation::SimulatedStore::connect,
         simulation::SimulatedStore::set_faults, simulation::SimulatedStore::go_away,
         simulation::SimulatedStore::heal, simulation::SimulatedStore::past,

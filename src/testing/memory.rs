@@ -41,7 +41,7 @@ impl Client {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Tables {
+struct Tables {
     creations: BTreeMap<SequenceName, Uuid>,
     counters: BTreeMap<SequenceName, Row>,
     watermarks: BTreeMap<String, Scope>,
@@ -96,14 +96,8 @@ impl MemoryStore {
 
     /// Copies all tables.
     #[cfg(feature = "history")]
-    pub(super) fn backup(&self) -> Tables {
-        self.lock().clone()
-    }
-
-    /// Replaces all tables with a [`backup`](Self::backup).
-    #[cfg(feature = "history")]
-    pub(super) fn restore(&self, tables: Tables) {
-        *self.lock() = tables;
+    pub(super) fn backup(&self) -> Self {
+        Self(Arc::new(Mutex::new(self.lock().clone())))
     }
 
     /// Exchanges all tables with those of `other`.

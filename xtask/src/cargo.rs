@@ -14,7 +14,7 @@ pub(crate) const OPTIMIZED: &str = "ci";
 
 /// The packages, features and tests of the optimized build that the test suites share. It leaves
 /// out `lseq bench` and `lseq migrate`, which take long to compile.
-const OPTIMIZED_BUILD: [&str; 10] = [
+const OPTIMIZED_BUILD: [&str; 11] = [
     "--locked",
     "--profile",
     OPTIMIZED,
@@ -25,6 +25,7 @@ const OPTIMIZED_BUILD: [&str; 10] = [
     "--features=lamport-seq-cli/serve,lamport-seq-cli/tls",
     "--test=core",
     "--test=history",
+    "--test=simulate",
 ];
 
 /// Returns a Cargo command that runs in the workspace root.
@@ -75,8 +76,8 @@ pub(crate) fn prebuild() -> anyhow::Result<()> {
     exec::run(model_tests().args(["--quiet", "--no-run"]), 3 * BUILD_TIMEOUT)
 }
 
-/// Returns a command that runs the library's tests of the safety rules and of the history checker
-/// on optimized code.
+/// Returns a command that runs the tests of the safety rules, the history checker and the
+/// simulations on optimized code.
 pub(crate) fn optimized_tests() -> Command {
     let mut command = command(&["test", "--no-fail-fast"]);
     // The tests of the examples would start another build.

@@ -227,9 +227,18 @@ impl CaughtBy {
             Self::ClaimSimulation => simulate(sources, &["--claims"], seeds),
             Self::LeaseSimulation => simulate(sources, &["--leases"], seeds),
             // The examples are not built here, so their tests would fail without any mutation.
-            Self::RuleTests => {
-                test(sources, &["lamport-seq", "--test", "core", "--", "--skip", "examples::"])
-            }
+            Self::RuleTests => test(
+                sources,
+                &[
+                    "lamport-seq",
+                    "--package=lamport-seq-simulate",
+                    "--test=core",
+                    "--test=simulate",
+                    "--",
+                    "--skip",
+                    "examples::",
+                ],
+            ),
             Self::StatementTests => test(sources, &["lamport-seq", "--lib", "store::cql"]),
             Self::AnalysisTests => {
                 test(sources, &["lamport-seq-migrate", "--lib", "source::analysis"])

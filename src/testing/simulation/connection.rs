@@ -1,5 +1,6 @@
 //! A client's unreliable connection to the simulated store.
 
+use std::fmt::Debug;
 use std::future::Future;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
@@ -8,8 +9,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::nodes::Cluster;
-use super::store::{Delivery, REQUEST_TIMEOUT, Servers};
+use super::store::{Delivery, REQUEST_TIMEOUT, Servers, SimulatedStore};
 use super::watermarks::{RecentKeys, SimulatedWatermarks};
 use crate::runtime::{self, BoxFuture, lock};
 use crate::store::Nodes;
@@ -19,7 +19,7 @@ use crate::store::{
 };
 use crate::values::{LamportTimestamp, SequenceName};
 
-/// One client's connection to a [`SimulatedStore`](super::SimulatedStore). Clones share it.
+/// One client's connection to a [`SimulatedStore`]. Clones share it.
 #[derive(Clone, Debug)]
 pub struct SimulatedConnection(Arc<Client>);
 
@@ -36,21 +36,39 @@ struct State {
     partitioned_until: Option<Instant>,
     /// The probability that a swap panics, in thousandths.
     panics: u32,
+    options: ConnectionOptions,
+}
+
+/// What a client can reach through its connection.
+#[derive(Debug, Default)]
+pub struct ConnectionOptions {
     /// How the client maintains the store's durable watermarks, if it uses them.
-    upkeep: Option<Upkeep>,
-    has_notices: bool,
+    pub upkeep: Option<Upkeep>,
+    /// Whether the client can post and follow notices.
+    pub has_notices: bool,
     /// The probability that a request reaches the second copy of a split store, in thousandths.
-    to_copy: u32,
-    hides_declaration: bool,
+    pub to_copy: u32,
+    /// Whether the store's declaration is hidden, so that the client behaves like release 0.1.4.
+    pub hides_declaration: bool,
     /// The nodes that the client can watch.
-    cluster: Option<Arc<Cluster>>,
+    pub cluster: Option<Arc<dyn NodeView>>,
+}
+
+impl ConnectionOptions {
+    /// Creates a connection for one client.
+    pub fn connect(self, store: &SimulatedStore) -> SimulatedConnection {
+        let state = Mutex::new(State { options: self, ..State::default() });
+        SimulatedConnection(Arc::new(Client { servers: store.servers().clone(), state }))
+    }
+}
+
+/// The nodes behind a simulated store.
+pub trait NodeView: Debug + Send + Sync {
+    /// Returns what the nodes report to a client, or to one that is cut off from them.
+    fn view(&self, is_reachable: bool) -> Nodes;
 }
 
 impl SimulatedConnection {
-    pub(super) fn to(servers: Arc<Servers>) -> Self {
-        Self(Arc::new(Client { servers, state: Mutex::default() }))
-    }
-
     fn state(&self) -> MutexGuard<'_, State> {
         lock(&self.0.state)
     }
@@ -80,31 +98,11 @@ impl SimulatedConnection {
 
     /// Exposes the store's durable watermarks to handles that are created afterward.
     pub(super) fn enable_watermarks(&self, upkeep: Upkeep) {
-        self.state().upkeep = Some(upkeep);
-    }
-
-    /// Lets the client post and follow notices.
-    pub(super) fn enable_notices(&self) {
-        self.state().has_notices = true;
-    }
-
-    /// Lets the client ask the nodes of `cluster` for their status.
-    pub(super) fn enable_nodes(&self, cluster: Arc<Cluster>) {
-        self.state().cluster = Some(cluster);
-    }
-
-    /// Sends `per_mille` of 1,000 requests to the second copy while the store is split.
-    pub(super) fn route_to_copy(&self, per_mille: u32) {
-        self.state().to_copy = per_mille;
-    }
-
-    /// Hides the store's declaration, so that the client behaves like release 0.1.4.
-    pub(super) fn hide_declaration(&self) {
-        self.state().hides_declaration = true;
+        self.state().options.upkeep = Some(upkeep);
     }
 
     pub(super) fn hides(&self, scope: &str) -> bool {
-        self.state().hides_declaration && scope.starts_with("journal/protection")
+        self.state().options.hides_declaration && scope.starts_with("journal/protection")
     }
 
     /// Sends a request at most once and waits for the response.
@@ -154,7 +152,7 @@ impl SimulatedConnection {
         let (sender, receiver) = oneshot::channel();
         let partitioned_until = self.state().partitioned_until;
         if let Some(request) = request.filter(|_| partitioned_until <= Some(Instant::now())) {
-            let (servers, to_copy) = (self.0.servers.clone(), self.state().to_copy);
+            let (servers, to_copy) = (self.0.servers.clone(), self.state().options.to_copy);
             // Use a separate task so that the request arrives even if the caller is dropped.
             runtime::spawn(async move {
                 tokio::time::sleep(request).await;
@@ -189,17 +187,17 @@ impl Store for SimulatedConnection {
     }
 
     fn watermarks(&self) -> Option<Arc<dyn WatermarkStore>> {
-        let upkeep = self.state().upkeep?;
+        let upkeep = self.state().options.upkeep?;
         let (storage, recent) = (self.0.servers.memory.clone(), RecentKeys::default());
         Some(Arc::new(SimulatedWatermarks { connection: self.clone(), storage, recent, upkeep }))
     }
 
     fn notices(&self) -> Option<&dyn Notices> {
-        self.state().has_notices.then_some(self)
+        self.state().options.has_notices.then_some(self)
     }
 
     fn nodes<'a>(&'a self, _: &'a Nodes, _: Instant) -> Option<BoxFuture<'a, Nodes>> {
-        let cluster = self.state().cluster.clone()?;
+        let cluster = self.state().options.cluster.clone()?;
         Some(Box::pin(async move {
             let nodes = cluster.view(self.state().partitioned_until <= Some(Instant::now()));
             // A silent node may keep the client waiting for its timeout.

@@ -27,24 +27,21 @@
 //! ```
 
 mod buffer;
-#[doc(hidden)]
-pub mod claims;
 mod client;
 mod connection;
 mod context;
-#[doc(hidden)]
-pub mod crashes;
+pub(crate) mod internals;
 #[doc(hidden)]
 pub mod keys;
 pub mod leases;
 mod location;
-mod nodes;
 mod notices;
 mod operator;
 mod rng;
 #[doc(hidden)]
 pub mod rollbacks;
 mod store;
+mod tasks;
 mod watermarks;
 
 use std::collections::BTreeMap;
@@ -53,7 +50,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::task::JoinSet;
-use tokio::time::{Instant, timeout_at};
 
 use self::buffer::SharedBuffer;
 pub use self::connection::SimulatedConnection;
@@ -61,6 +57,7 @@ use self::context::Simulation;
 use self::operator::Operator;
 pub use self::rng::Chance;
 pub use self::store::{Faults, SimulatedStore};
+use self::tasks::{finish, in_virtual_time};
 use crate::history::{Options, Report, Source, check};
 use crate::values::{Definition, SequenceName};
 
@@ -116,27 +113,6 @@ pub fn run(seed: u64) -> Run {
         Report::default()
     });
     Run { seed, histories, report, stuck, happened }
-}
-
-/// Runs a future on a paused clock that advances whenever all tasks are idle.
-fn in_virtual_time<T>(sim: impl Future<Output = T>) -> T {
-    let runtime =
-        tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
-    runtime.expect("failed to create a Tokio runtime").block_on(sim)
-}
-
-/// Waits for all tasks until `end`, and reports panics and hangs.
-async fn finish(mut tasks: JoinSet<()>, end: Instant, report: impl Fn(String)) {
-    let all = async {
-        while let Some(ended) = tasks.join_next().await {
-            if let Err(error) = ended {
-                report(format!("a task panicked: {error}"));
-            }
-        }
-    };
-    if timeout_at(end, all).await.is_err() {
-        report("the simulation did not terminate".to_owned());
-    }
 }
 
 async fn simulate(

@@ -8,7 +8,8 @@ use futures_util::FutureExt as _;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::connection::SimulatedConnection;
+use super::connection::{ConnectionOptions, SimulatedConnection};
+use super::leases::Run;
 use super::rng::Chance;
 use crate::runtime::lock;
 use crate::store::{Change, LeaseChange, LeaseRow, Row, Store as _, StoreError, Swapped};
@@ -40,14 +41,17 @@ pub struct Faults {
 #[derive(Clone, Debug)]
 pub struct SimulatedStore(Arc<Servers>);
 
+/// The state of a [`SimulatedStore`].
 #[derive(Debug)]
-pub(super) struct Servers {
-    pub(super) memory: MemoryStore,
-    pub(super) rng: Chance,
+pub struct Servers {
+    /// The tables.
+    pub memory: MemoryStore,
+    /// The source of delays and faults.
+    pub rng: Chance,
     /// The second copy of a store that has split in two.
-    pub(super) copy: Mutex<Option<MemoryStore>>,
+    pub copy: Mutex<Option<MemoryStore>>,
     /// Changes when the store is restored into new tables.
-    pub(super) instance: Mutex<Uuid>,
+    pub instance: Mutex<Uuid>,
     state: Mutex<FaultState>,
 }
 
@@ -74,21 +78,17 @@ impl SimulatedStore {
 
     /// Creates a connection for one client.
     pub fn connect(&self) -> SimulatedConnection {
-        SimulatedConnection::to(self.0.clone())
+        ConnectionOptions::default().connect(self)
     }
 
-    pub(super) fn servers(&self) -> &Servers {
+    #[doc(hidden)]
+    pub fn servers(&self) -> &Arc<Servers> {
         &self.0
     }
 
     /// Sets the fault rates for subsequent calls.
     pub fn set_faults(&self, faults: Faults) {
         self.0.state().faults = faults;
-    }
-
-    /// Makes half of the slow calls execute promptly and delay their response instead.
-    pub(super) fn enable_slow_responses(&self) {
-        self.0.state().slow_responses = true;
     }
 
     /// Simulates a total outage that lasts until `until`.
@@ -108,11 +108,6 @@ impl SimulatedStore {
     /// Returns every version of a sequence's row, oldest first.
     pub fn past(&self, name: &SequenceName) -> Vec<Row> {
         self.0.past(name)
-    }
-
-    /// Returns the current row, without a delay or a fault.
-    pub(super) fn current(&self, name: &SequenceName) -> Option<Row> {
-        self.0.memory.read(name, Instant::now()).now_or_never()?.ok()?
     }
 
     /// Replaces the row with an earlier version, simulating a restore from backup.
@@ -159,7 +154,33 @@ impl Servers {
         lock(&self.state)
     }
 
-    pub(super) fn count(&self, event: &'static str) {
+    /// Makes half of the slow calls execute promptly and delay their response instead.
+    pub fn enable_slow_responses(&self) {
+        self.state().slow_responses = true;
+    }
+
+    /// Returns the current row, without a delay or a fault.
+    pub fn current(&self, name: &SequenceName) -> Option<Row> {
+        self.memory.read(name, Instant::now()).now_or_never()?.ok()?
+    }
+
+    /// Copies all tables.
+    pub fn backup(&self) -> MemoryStore {
+        self.memory.backup()
+    }
+
+    /// Replaces all tables with those of `backup`.
+    pub fn restore(&self, backup: &MemoryStore) {
+        self.memory.exchange(&backup.backup());
+    }
+
+    /// Returns the result of a run on this store.
+    pub fn result(&self, seed: u64, violations: Vec<String>) -> Run {
+        Run { seed, violations, happened: self.state().happened.clone() }
+    }
+
+    /// Counts one occurrence of a fault or another event.
+    pub fn count(&self, event: &'static str) {
         self.state().count(event);
     }
 

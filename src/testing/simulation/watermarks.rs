@@ -42,6 +42,15 @@ pub(super) struct SimulatedWatermarks {
     pub(super) upkeep: Upkeep,
 }
 
+/// Returns a location that keeps its watermarks in `storage`, and is reached through `connection`.
+pub fn watermark_location(
+    connection: SimulatedConnection,
+    storage: &MemoryStore,
+) -> Arc<dyn WatermarkStore> {
+    let (storage, recent, upkeep) = (storage.clone(), RecentKeys::default(), Upkeep::Immediate);
+    Arc::new(SimulatedWatermarks { connection, storage, recent, upkeep })
+}
+
 impl WatermarkStore for SimulatedWatermarks {
     fn watermark_location(&self) -> String {
         self.storage.watermark_location()

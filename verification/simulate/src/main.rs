@@ -13,7 +13,8 @@ use std::thread;
 use std::time::Instant;
 
 use clap::Parser;
-use lamport_seq::testing::simulation::{self, claims, crashes, keys, leases, rollbacks};
+use lamport_seq::testing::simulation::{self, keys, leases, rollbacks};
+use lamport_seq_simulate::{Run, claims, crashes};
 
 /// Run the library under seeded fault injection in virtual time
 #[derive(Parser)]
@@ -55,7 +56,7 @@ struct Args {
     print: bool,
 }
 
-type Simulate = fn(u64) -> leases::Run;
+type Simulate = fn(u64) -> Run;
 
 impl Args {
     /// Returns the flag and entry point of the selected scenario, unless it is the default.

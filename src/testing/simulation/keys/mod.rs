@@ -30,6 +30,7 @@ use tokio::time::Instant;
 
 use self::monitor::Monitor;
 use super::buffer::SharedBuffer;
+use super::connection::ConnectionOptions;
 use super::context::Simulation;
 pub use super::leases::Run;
 use super::location::{Location, attach};
@@ -132,7 +133,7 @@ fn row_name(key: u64) -> SequenceName {
 impl Scenario {
     fn new(rng: &Chance) -> Self {
         let store = SimulatedStore::new(rng.clone());
-        store.enable_slow_responses();
+        store.servers().enable_slow_responses();
         let increment = rng.choose(&[1, 1, 3, -1]).copied().unwrap_or(1);
         let definition = Definition::builder().increment_by(increment).strict(true).build();
         let losses = [None, Some(Loss::Table), Some(Loss::Keys)];
@@ -151,9 +152,7 @@ impl Scenario {
     }
 
     fn connect(&self) -> SimulatedConnection {
-        let connection = self.sim.store.connect();
-        connection.enable_notices();
-        connection
+        ConnectionOptions { has_notices: true, ..Default::default() }.connect(&self.sim.store)
     }
 
     /// Returns a handle on `host`, and the locations that every reservation must read and raise.
@@ -167,7 +166,7 @@ impl Scenario {
     }
 
     fn row(&self, key: u64) -> Option<Row> {
-        self.sim.store.current(&row_name(key))
+        self.sim.store.servers().current(&row_name(key))
     }
 
     /// Returns the keys that `host` raised last and whose rows are behind an ID that it has issued.

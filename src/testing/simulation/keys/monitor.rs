@@ -71,13 +71,14 @@ impl Monitor {
     }
 
     fn mark(&self) -> Option<Row> {
-        self.store.current(&parent_name()).filter(Row::is_awaiting_recovery)
+        self.store.servers().current(&parent_name()).filter(Row::is_awaiting_recovery)
     }
 
     /// Checks that a client which has finished publishing the rollback of a key has stopped all
     /// others (S19).
     pub(super) fn published(&self) {
-        let is_unmarked = self.store.current(&parent_name()).is_some() && self.mark().is_none();
+        let is_unmarked =
+            self.store.servers().current(&parent_name()).is_some() && self.mark().is_none();
         let mut state = lock(&self.state);
         if is_unmarked && !state.is_recovery_started {
             state

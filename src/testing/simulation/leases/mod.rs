@@ -102,7 +102,7 @@ async fn simulate(seed: u64) -> Run {
         has_disasters: rng.happens(400),
         rng,
     });
-    sim.store.enable_slow_responses();
+    sim.store.servers().enable_slow_responses();
     let mut tasks = JoinSet::new();
     tasks.spawn(nemesis::inject_network_faults(sim.clone()));
     tasks.spawn(nemesis::inject_disasters(sim.clone()));

@@ -49,7 +49,7 @@ pub fn run(seed: u64) -> Run {
 async fn simulate(seed: u64) -> Run {
     let rng = Chance::new(seed);
     let store = SimulatedStore::new(rng.clone());
-    store.enable_slow_responses();
+    store.servers().enable_slow_responses();
     let name: SequenceName = "orders".parse().expect("the name is valid");
     let increment = rng.choose(&[1, 1, 3, -1, -2]).copied().unwrap_or(1);
     let definition = Definition::builder().increment_by(increment).strict(rng.happens(200));

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 
+use lamport_seq::__private::lock;
+use lamport_seq::{SequenceInfo, StopCause};
+
 use super::{Counter, DROPPED, PER_KEY};
-use crate::catalog::SequenceInfo;
-use crate::error::StopCause;
-use crate::runtime::lock;
 
 #[derive(Default)]
 pub(super) struct Monitor(Mutex<State>);

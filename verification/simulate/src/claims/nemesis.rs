@@ -2,16 +2,16 @@
 
 use std::time::Duration;
 
-use futures_util::future::{join, join_all};
+use futures::future::{join, join_all};
+use lamport_seq::testing::MemoryStore;
+use lamport_seq::testing::simulation::Faults;
+use lamport_seq::{Error, SequenceName};
 use tokio::time::{Instant, sleep};
 
 use super::database::Database;
 use super::{COUNTERS, Losses, Scenario};
-use crate::error::Error;
-use crate::testing::memory::Tables;
-use crate::testing::simulation::Faults;
-use crate::testing::simulation::nodes::{Cluster, NODES};
-use crate::values::SequenceName;
+use crate::cluster::{Cluster, NODES};
+use crate::rng::ChanceExt as _;
 
 /// A server notices a restore and reconciles the databases within this time, and every delayed
 /// request arrives.
@@ -89,7 +89,7 @@ impl Scenario {
                     if is_independent { "independent store split" } else { "store split" }
                 }
                 6 => {
-                    database.memory().restore(Tables::default());
+                    database.servers().restore(&MemoryStore::new());
                     "store emptied"
                 }
                 _ => {

@@ -16,21 +16,20 @@ mod server;
 use std::sync::Arc;
 use std::time::Duration;
 
+use lamport_seq::__private::Declaration;
+use lamport_seq::__private::simulation::{finish, in_virtual_time, is_from_recovery};
+use lamport_seq::store::NodeStatus;
+use lamport_seq::testing::MemoryStore;
+use lamport_seq::testing::simulation::{Chance, SimulatedStore};
+use lamport_seq::{Catalog, Definition, Error, SequenceName};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use self::monitor::Monitor;
 use self::nemesis::Nemesis;
-pub use super::leases::Run;
-use super::{Chance, SimulatedStore, finish, in_virtual_time};
-use crate::catalog::Catalog;
-use crate::error::Error;
-use crate::evidence::Declaration;
-use crate::runtime::Tag;
-use crate::store::NodeStatus;
-use crate::testing::MemoryStore;
-use crate::testing::simulation::nodes::Cluster;
-use crate::values::{Definition, SequenceName};
+use crate::Run;
+use crate::cluster::Cluster;
+use crate::rng::ChanceExt as _;
 
 /// Issues IDs from blocks.
 const BUFFERED: &str = "orders";
@@ -128,13 +127,13 @@ async fn simulate(deployment: Deployment, seed: u64) -> Run {
     finish(jobs, Instant::now() + 2 * server::RECOVERY_TIME, |message| monitor.report(message))
         .await;
     scenario.check_rows();
-    Run { seed, violations: monitor.violations(), happened: scenario.store.happened() }
+    scenario.store.servers().result(seed, monitor.violations())
 }
 
 impl Scenario {
     fn new(deployment: Deployment, rng: Chance) -> Self {
         let store = SimulatedStore::new(rng.clone());
-        store.enable_slow_responses();
+        store.servers().enable_slow_responses();
         let is_synced = deployment == Deployment::Synced;
         let sync_period = if is_synced { Duration::ZERO } else { NodeStatus::DEFAULT_SYNC_PERIOD };
         Self {
@@ -190,7 +189,7 @@ impl Scenario {
     fn check_rows(&self) {
         for name in self.sequences().iter().copied() {
             let past = self.store.past(&SequenceName::new(name).expect("the name is valid"));
-            if past.iter().all(|row| Tag::of(row.timestamp.node).recovery_time().is_none()) {
+            if !past.iter().any(is_from_recovery) {
                 continue;
             }
             self.count("recovered automatically");

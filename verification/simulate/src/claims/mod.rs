@@ -17,21 +17,21 @@ mod nemesis;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{join, join_all};
+use futures::future::{join, join_all};
+use lamport_seq::__private::Declaration;
+use lamport_seq::__private::simulation::in_virtual_time;
+use lamport_seq::store::NodeStatus;
+use lamport_seq::testing::MemoryStore;
+use lamport_seq::testing::simulation::Chance;
+use lamport_seq::{Catalog, Definition, Error, SequenceName};
 use tokio::time::{Instant, sleep, timeout};
 
 use self::client::{Client, Role};
 use self::database::Database;
 use self::monitor::Monitor;
-pub use super::leases::Run;
-use super::nodes::Cluster;
-use super::{Chance, in_virtual_time};
-use crate::catalog::Catalog;
-use crate::error::Error;
-use crate::evidence::Declaration;
-use crate::store::NodeStatus;
-use crate::testing::MemoryStore;
-use crate::values::{Definition, SequenceName};
+use crate::Run;
+use crate::cluster::Cluster;
+use crate::rng::ChanceExt as _;
 
 /// A sequence, and one of its keys if it has any.
 type Counter = (&'static str, Option<&'static str>);
@@ -88,11 +88,7 @@ pub fn run(seed: u64) -> Run {
             Ok(Err(error)) => scenario.monitor.report(format!("a command failed: {error}")),
             Err(_) => scenario.monitor.report("the simulation did not terminate".to_owned()),
         }
-        Run {
-            seed,
-            violations: scenario.monitor.violations(),
-            happened: scenario.store.network.happened(),
-        }
+        scenario.store.servers().result(seed, scenario.monitor.violations())
     })
 }
 
@@ -105,7 +101,7 @@ impl Scenario {
     }
 
     fn count(&self, event: &'static str) {
-        self.store.network.servers().count(event);
+        self.store.servers().count(event);
     }
 
     fn pick<T: Copy>(&self, list: &[T]) -> T {
@@ -209,8 +205,8 @@ impl Scenario {
     /// That client must read the watermark just before the claim, which rarely happens by chance.
     async fn crash_during_claim(&self) {
         let name = &SequenceName::new(STRICT.0).expect("the name is valid");
-        let value = || self.store.network.current(name).map_or(0, |row| row.timestamp.value);
-        let (before, backup) = (value(), self.store.memory().backup());
+        let value = || self.store.servers().current(name).map_or(0, |row| row.timestamp.value);
+        let (before, backup) = (value(), self.store.servers().backup());
         let crash = async {
             while value() == before {
                 sleep(Duration::from_millis(1)).await;
@@ -221,22 +217,22 @@ impl Scenario {
             if !self.monitor.has_issued(STRICT, value()) {
                 self.monitor.issued(STRICT, value());
             }
-            self.store.memory().restore(backup);
+            self.store.servers().restore(&backup);
         };
         drop(join(Client::start(self, Role::Library).call(STRICT, false), crash).await);
     }
 
     /// Replaces the store with empty tables, and later lets the independent store lose a drop.
     async fn lose_drop_in_turn(&self) -> Result<(), Error> {
-        let before_drop = self.independent.memory().backup();
+        let before_drop = self.independent.servers().backup();
         // This fails if a round has dropped the sequence.
         drop(self.catalog().drop(DROPPED.0).await);
         // The independent store first forgets the drop, and that the tables were replaced before.
         self.store.change_instance();
         self.catalog().reconcile(|_| ()).await?;
-        self.independent.memory().restore(before_drop);
+        self.independent.servers().restore(&before_drop);
         self.catalog().reconcile(|_| ()).await?;
-        self.store.memory().restore(MemoryStore::new().backup());
+        self.store.servers().restore(&MemoryStore::new());
         self.store.change_instance();
         self.catalog().reconcile(|_| ()).await?;
         self.independent.restore_first();

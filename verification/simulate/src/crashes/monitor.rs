@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
-use crate::runtime::lock;
-use crate::values::IdRange;
+use lamport_seq::__private::lock;
+use lamport_seq::IdRange;
 
 #[derive(Default)]
 pub(super) struct Monitor(Mutex<State>);

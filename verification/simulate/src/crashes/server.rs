@@ -3,20 +3,19 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{join_all, select};
+use futures::future::{join_all, select};
+use lamport_seq::__private::simulation::{
+    ConnectionOptions, finish, recover_if_declared, seeded_follower, watermark_location,
+};
+use lamport_seq::store::{Upkeep, WatermarkOptions};
+use lamport_seq::testing::simulation::SimulatedConnection;
+use lamport_seq::testing::{MemoryStore, SimulatedClock};
+use lamport_seq::{Error, PerKeySequence, Sequence, StoreHandle};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::{BOUNDED, BUFFERED, DROPPED, Deployment, PER_KEY, STRICT, Scenario};
-use crate::error::Error;
-use crate::evidence::WatermarkOptions;
-use crate::handle::StoreHandle;
-use crate::protocol::Follower;
-use crate::sequence::{PerKeySequence, Sequence};
-use crate::store::Upkeep;
-use crate::testing::simulation::watermarks::{RecentKeys, SimulatedWatermarks};
-use crate::testing::simulation::{SimulatedConnection, finish};
-use crate::testing::{MemoryStore, SimulatedClock};
+use crate::rng::ChanceExt as _;
 
 /// How long a caller may go without an ID once the faults have ended.
 pub(super) const RECOVERY_TIME: Duration = Duration::from_secs(120);
@@ -36,15 +35,15 @@ pub(super) fn connect(
     scenario: &Scenario,
     directory: Option<&MemoryStore>,
 ) -> (StoreHandle, [SimulatedConnection; 2]) {
-    let (cluster, elsewhere) = (scenario.store.connect(), scenario.elsewhere.connect());
-    cluster.enable_watermarks(Upkeep::Coalesced);
-    cluster.enable_notices();
-    cluster.enable_nodes(scenario.cluster.clone());
-    let reach = |storage: &MemoryStore| {
-        let (connection, storage) = (elsewhere.clone(), storage.clone());
-        let (recent, upkeep) = (RecentKeys::default(), Upkeep::Immediate);
-        Arc::new(SimulatedWatermarks { connection, storage, recent, upkeep })
-    };
+    let cluster = ConnectionOptions {
+        upkeep: Some(Upkeep::Coalesced),
+        has_notices: true,
+        cluster: Some(scenario.cluster.clone()),
+        ..ConnectionOptions::default()
+    }
+    .connect(&scenario.store);
+    let elsewhere = scenario.elsewhere.connect();
+    let reach = |storage| watermark_location(elsewhere.clone(), storage);
     let mut options = WatermarkOptions::default();
     if let Some(directory) = directory {
         options = options.host(reach(directory));
@@ -87,10 +86,10 @@ impl Drop for Process {
 
 async fn serve(scenario: Arc<Scenario>, handle: StoreHandle) {
     let rng = &scenario.rng;
-    let follower = Follower::with_entropy(&handle, Arc::new(rng.clone())).await;
+    let follower = seeded_follower(&handle, rng).await;
     let follower = match scenario.deployment {
         Deployment::Declared if rng.happens(500) => follower,
-        Deployment::Declared => follower.recover_if_declared(),
+        Deployment::Declared => recover_if_declared(follower),
         _ => follower.auto_recover(),
     };
     // The servers have very different loads.

@@ -6,7 +6,7 @@ use std::process::Command;
 fn the_block_size_chart_is_current() {
     let output = Command::new(env!("CARGO_BIN_EXE_blocks")).output().unwrap();
     assert!(
-        output.status.success() && output.stdout == include_bytes!("../../../docs/blocks.svg"),
+        output.status.success() && output.stdout == include_bytes!("../../../../docs/blocks.svg"),
         "regenerate: cargo run --release -p lamport-seq-simulate --bin blocks > docs/blocks.svg"
     );
 }

@@ -3,15 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures::future::join_all;
+use lamport_seq::SequenceName;
+use lamport_seq::testing::MemoryStore;
+use lamport_seq::testing::simulation::Faults;
 use tokio::time::{Instant, sleep};
 
 use super::server::Process;
 use super::{DROPPED, Deployment, STRICT, Scenario};
-use crate::testing::MemoryStore;
-use crate::testing::simulation::Faults;
-use crate::testing::simulation::nodes::NODES;
-use crate::values::SequenceName;
+use crate::cluster::NODES;
+use crate::rng::ChanceExt as _;
 
 pub(super) struct Nemesis<'a> {
     scenario: &'a Arc<Scenario>,
@@ -146,8 +147,9 @@ impl<'a> Nemesis<'a> {
     async fn await_reservation(&self) {
         let Scenario { rng, store, .. } = &**self.scenario;
         let name = SequenceName::new(STRICT).expect("the name is valid");
-        let (before, end) = (store.current(&name), Instant::now() + Duration::from_secs(2));
-        while store.current(&name) == before && Instant::now() < end {
+        let (before, end) =
+            (store.servers().current(&name), Instant::now() + Duration::from_secs(2));
+        while store.servers().current(&name) == before && Instant::now() < end {
             sleep(Duration::from_millis(5)).await;
         }
         sleep(rng.millis(0..=10)).await;

@@ -2,15 +2,13 @@
 
 use std::sync::Arc;
 
-use futures_util::future::join;
+use futures::future::join;
+use lamport_seq::{Advance, Definition, Error, Sequence};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::server::{RECOVERY_TIME, connect};
 use super::{BULK, REVIVED, Scenario};
-use crate::catalog::Advance;
-use crate::error::Error;
-use crate::sequence::Sequence;
-use crate::values::Definition;
+use crate::rng::ChanceExt as _;
 
 /// Runs commands until the faults have ended, and then until one succeeds.
 pub(super) async fn repeat(scenario: Arc<Scenario>, name: &'static str) {

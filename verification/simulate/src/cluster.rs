@@ -4,22 +4,23 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use lamport_seq::__private::lock;
+use lamport_seq::__private::simulation::NodeView;
+use lamport_seq::store::{NodeStatus, Nodes};
+use lamport_seq::testing::simulation::SimulatedStore;
+use lamport_seq::testing::{Clock as _, MemoryStore, SimulatedClock};
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
-use super::SimulatedStore;
-use crate::runtime::{self, Clock as _, lock};
-use crate::store::{NodeStatus, Nodes};
-use crate::testing::SimulatedClock;
-use crate::testing::memory::Tables;
+use crate::rng::ChanceExt as _;
 
-pub(super) const NODES: usize = 3;
+pub(crate) const NODES: usize = 3;
 /// How often the store's contents are saved as a state that a crash can return to.
 const SNAPSHOT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Three replicas. The store is unavailable while two are down, and has then lost recent writes.
 #[derive(Debug)]
-pub(super) struct Cluster {
+pub(crate) struct Cluster {
     store: SimulatedStore,
     clock: SimulatedClock,
     sync_period: Duration,
@@ -31,7 +32,7 @@ struct State {
     /// The start time of each node that is serving.
     started: [Option<i64>; NODES],
     /// The store's contents during the last sync period, oldest first.
-    unsynced: VecDeque<(Instant, Tables)>,
+    unsynced: VecDeque<(Instant, MemoryStore)>,
 }
 
 impl State {
@@ -42,12 +43,12 @@ impl State {
 
 impl Cluster {
     /// Starts nodes that have been running for an hour.
-    pub(super) fn start(store: SimulatedStore, sync_period: Duration) -> Arc<Self> {
+    pub(crate) fn start(store: SimulatedStore, sync_period: Duration) -> Arc<Self> {
         let clock = SimulatedClock::new();
         let started = [Some(unix_time(&clock) - 3600); NODES];
         let state = Mutex::new(State { started, unsynced: VecDeque::new() });
         let cluster = Arc::new(Self { store, clock, sync_period, state });
-        runtime::spawn(cluster.clone().take_snapshots());
+        tokio::spawn(cluster.clone().take_snapshots());
         cluster
     }
 
@@ -67,11 +68,11 @@ impl Cluster {
     fn take_snapshot(&self) {
         let unsynced = &mut self.state().unsynced;
         unsynced.retain(|(taken, _)| taken.elapsed() < self.sync_period);
-        unsynced.push_back((Instant::now(), self.store.servers().memory.backup()));
+        unsynced.push_back((Instant::now(), self.store.servers().backup()));
     }
 
     /// Kills a node.
-    pub(super) fn stop(&self, node: usize) {
+    pub(crate) fn stop(&self, node: usize) {
         let mut state = self.state();
         state.started[node] = None;
         if !state.has_quorum() {
@@ -80,7 +81,7 @@ impl Cluster {
     }
 
     /// Starts a stopped node after `delay`, and waits until it serves.
-    pub(super) async fn boot(&self, node: usize, delay: Duration) {
+    pub(crate) async fn boot(&self, node: usize, delay: Duration) {
         sleep(delay).await;
         let started = unix_time(&self.clock);
         sleep(self.store.servers().rng.millis(4_000..=8_000)).await;
@@ -99,13 +100,14 @@ impl Cluster {
         let oldest = unsynced.front().cloned().filter(|_| servers.rng.happens(500));
         let survivor = oldest.or_else(|| servers.rng.choose(unsynced.make_contiguous()).cloned());
         if let Some((_, tables)) = survivor {
-            servers.memory.restore(tables);
+            servers.restore(&tables);
             self.take_snapshot();
         }
     }
+}
 
-    /// Returns what the nodes report to a client, or to one that is cut off from them.
-    pub(super) fn view(&self, is_reachable: bool) -> Nodes {
+impl NodeView for Cluster {
+    fn view(&self, is_reachable: bool) -> Nodes {
         let (seen, sync_period) = (unix_time(&self.clock), self.sync_period);
         let statuses = self.state().started.map(|started| {
             started.filter(|_| is_reachable).map(|started| NodeStatus {

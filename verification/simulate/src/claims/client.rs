@@ -5,19 +5,18 @@ use std::mem::take;
 use std::sync::Arc;
 use std::time::Duration;
 
+use lamport_seq::__private::simulation::{
+    ConnectionOptions, NodeView, seeded_follower, watermark_location,
+};
+use lamport_seq::store::{Upkeep, WatermarkOptions};
+use lamport_seq::testing::simulation::SimulatedStore;
+use lamport_seq::testing::{MemoryStore, SimulatedClock};
+use lamport_seq::{Error, PerKeySequence, Sequence, StoreHandle};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::{Counter, DROPPED, Losses, STRICT, Scenario};
-use crate::error::Error;
-use crate::evidence::WatermarkOptions;
-use crate::handle::StoreHandle;
-use crate::protocol::Follower;
-use crate::sequence::{PerKeySequence, Sequence};
-use crate::store::Upkeep;
-use crate::testing::simulation::SimulatedStore;
-use crate::testing::simulation::watermarks::{RecentKeys, SimulatedWatermarks};
-use crate::testing::{MemoryStore, SimulatedClock};
+use crate::rng::ChanceExt as _;
 
 /// How long a client may go without an ID once the faults have ended.
 const RECOVERY_TIME: Duration = Duration::from_secs(60);
@@ -48,33 +47,30 @@ pub(super) struct Client<'a> {
 }
 
 pub(super) fn connect(scenario: &Scenario, role: Role, host: Option<&MemoryStore>) -> StoreHandle {
-    let connect = |network: &SimulatedStore| {
-        let connection = network.connect();
-        connection.route_to_copy(scenario.pick(&[0, 0, 500, 1000, 1000]));
-        if role == Role::Legacy {
-            connection.hide_declaration();
-        }
-        connection
+    let route = || ConnectionOptions {
+        to_copy: scenario.pick(&[0, 0, 500, 1000, 1000]),
+        hides_declaration: role == Role::Legacy,
+        ..ConnectionOptions::default()
     };
-    let reach = |network: &SimulatedStore, storage: &MemoryStore| {
-        let (connection, storage) = (connect(network), storage.clone());
-        let (recent, upkeep) = (RecentKeys::default(), Upkeep::Immediate);
-        Arc::new(SimulatedWatermarks { connection, storage, recent, upkeep })
-    };
+    let reach =
+        |network: &SimulatedStore, storage| watermark_location(route().connect(network), storage);
     let mut options = WatermarkOptions::default();
     if let Some(host) = host {
         options = options.host(reach(&SimulatedStore::new(scenario.rng.clone()), host));
     }
     if role != Role::Unconfigured {
-        options = options
-            .independent(reach(&scenario.independent.network, scenario.independent.memory()));
+        options = options.independent(reach(
+            &scenario.independent.network,
+            &scenario.independent.servers().memory,
+        ));
     }
-    let store = connect(&scenario.store.network);
-    store.enable_watermarks(Upkeep::Coalesced);
-    store.enable_notices();
-    if let Some(cluster) = &scenario.cluster {
-        store.enable_nodes(cluster.clone());
+    let store = ConnectionOptions {
+        upkeep: Some(Upkeep::Coalesced),
+        has_notices: true,
+        cluster: scenario.cluster.clone().map(|cluster| cluster as Arc<dyn NodeView>),
+        ..route()
     }
+    .connect(&scenario.store.network);
     StoreHandle::with_clock(store, Arc::new(SimulatedClock::new())).with_watermarks(options)
 }
 
@@ -85,10 +81,10 @@ impl<'a> Client<'a> {
 
     pub(super) fn start_on(scenario: &'a Scenario, role: Role, host: Option<MemoryStore>) -> Self {
         let (handle, mut tasks) = (connect(scenario, role, host.as_ref()), JoinSet::new());
-        let (store, entropy) = (handle.clone(), Arc::new(scenario.rng.clone()));
+        let (store, rng) = (handle.clone(), scenario.rng.clone());
         if matches!(role, Role::Server | Role::Legacy) {
             tasks.spawn(async move {
-                Follower::with_entropy(&store, entropy).await.auto_recover().run().await;
+                seeded_follower(&store, &rng).await.auto_recover().run().await;
             });
         }
         Self { scenario, role, host, handle, sequences: BTreeMap::new(), keys: None, _tasks: tasks }

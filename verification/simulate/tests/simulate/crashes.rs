@@ -1,0 +1,71 @@
+//! A sample of the simulations of automatic recovery.
+
+use std::collections::BTreeSet;
+
+use lamport_seq_simulate::crashes::{Deployment, run, run_on};
+
+/// Asserts that the first `seeds` runs are clean, and that together they cover `events`.
+fn assert_clean(deployment: Deployment, seeds: u64, events: &[&str]) {
+    let mut happened = BTreeSet::new();
+    for seed in 0..seeds {
+        let run = run_on(deployment, seed);
+        assert!(run.is_clean(), "{run}");
+        if seed == 0 {
+            assert_eq!(run.happened, run_on(deployment, seed).happened, "not deterministic");
+        }
+        happened.extend(run.happened.into_keys());
+    }
+    for event in events {
+        assert!(happened.contains(event), "{event} is missing from {happened:?}");
+    }
+}
+
+#[test]
+fn s24_faults_that_lose_no_write_cause_no_skip() {
+    let events = ["rolling restart", "one node lost", "cut off", "server replaced"];
+    assert_clean(Deployment::Undamaged, 12, &events);
+}
+
+#[test]
+fn s24_a_cluster_that_syncs_every_write_never_skips() {
+    assert_clean(Deployment::Synced, 6, &["power loss", "server replaced"]);
+}
+
+#[test]
+fn s25_power_losses_cause_no_duplicate_and_no_lasting_stop() {
+    let events = [
+        "power loss",
+        "two nodes lost power",
+        "recovery cut short",
+        "server restarted",
+        "server replaced",
+        "recovered automatically",
+        "skip refused",
+    ];
+    assert_clean(Deployment::Unsynced, 20, &events);
+}
+
+#[test]
+fn s33_commands_and_large_ranges_survive_power_losses_in_a_declared_store() {
+    let events = [
+        "power loss",
+        "command",
+        "large range",
+        "revived sequence used",
+        "recovered automatically",
+    ];
+    assert_clean(Deployment::Declared, 6, &events);
+}
+
+#[test]
+fn s26_sequences_and_keys_continue_from_an_independent_store() {
+    let events = ["power loss", "drop", "recovered automatically", "resumed after a stop"];
+    assert_clean(Deployment::Independent, 10, &events);
+}
+
+/// In this run, a second crash overlaps the examination of a sequence that has already skipped.
+#[test]
+fn s25_a_further_crash_does_not_make_a_recovery_refuse_its_sequence() {
+    let run = run(1199);
+    assert!(run.is_clean(), "{run}");
+}
