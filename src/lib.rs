@@ -128,6 +128,8 @@ pub mod __private {
     pub use crate::store::address;
     #[cfg(feature = "cassandra")]
     pub use crate::store::cql::{Login, missing_keyspace_hint};
+    #[cfg(feature = "__memory-store")]
+    pub use crate::store::memory::MemoryStore;
     pub use crate::store::watermark::{Claim, Claimed, Claims};
     /// What the command shares with [`Client`](crate::Client).
     pub mod settings {

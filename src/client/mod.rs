@@ -69,9 +69,21 @@ pub struct Client {
 }
 
 impl Client {
-    /// Returns a client without background work, for a store that nothing else can change.
+    /// Returns a client with an empty store in memory, for unit tests. It creates each sequence
+    /// when that is first opened. Requires the `testing` feature.
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), lamport_seq::Error> {
+    /// let orders = lamport_seq::Client::in_memory().sequence("orders").await?;
+    /// assert_eq!(orders.next_id().await?, 1);
+    /// # Ok(())
+    /// # }
+    /// ```
     #[cfg(feature = "testing")]
-    pub(crate) fn of_private_store(store: StoreHandle) -> Self {
+    pub fn in_memory() -> Self {
+        // Nothing else can change this store, so the client needs no background work.
+        let store = StoreHandle::new(crate::store::memory::MemoryStore::new());
         let supervisor = Some(Supervisor::new(None).0);
         Self { supervisor, creates: true, ..without_background_work(store, runtime::TIMEOUT) }
     }

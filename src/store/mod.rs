@@ -8,6 +8,8 @@ mod address;
 pub mod cql;
 mod key_row;
 mod lease;
+#[cfg(feature = "__memory-store")]
+pub(crate) mod memory;
 mod nodes;
 mod notice;
 mod record;

@@ -3,11 +3,10 @@
 
 mod clock;
 pub mod conformance;
-mod memory;
 #[cfg(feature = "history")]
 pub mod simulation;
 
 pub use self::clock::SimulatedClock;
-pub use self::memory::MemoryStore;
 pub use crate::runtime::clock::Clock;
 pub use crate::runtime::rng::{Entropy, OsEntropy};
+pub use crate::store::memory::MemoryStore;

@@ -5,10 +5,10 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use lamport_seq::__private::MemoryStore;
 use lamport_seq::__private::lock;
 use lamport_seq::StoreHandle;
 use lamport_seq::store::cql::CqlStore;
-use lamport_seq::testing::MemoryStore;
 use tokio::task::{JoinSet, spawn_blocking};
 
 use super::report::{Report, Response};

@@ -8,7 +8,6 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use crate::client::Client;
 use crate::runtime::lock;
 use crate::store::watermark::key_scope::{SCAN_PAGE, push_recent};
 use crate::store::{
@@ -22,23 +21,6 @@ use crate::values::SequenceName;
 /// Clones share their contents, as two connections to one server do.
 #[derive(Clone, Debug, Default)]
 pub struct MemoryStore(Arc<Mutex<Tables>>);
-
-impl Client {
-    /// Returns a client with an empty store in memory, for unit tests. It creates each sequence
-    /// when that is first opened. Requires the `testing` feature.
-    ///
-    /// ```
-    /// # #[tokio::main(flavor = "current_thread")]
-    /// # async fn main() -> Result<(), lamport_seq::Error> {
-    /// let orders = lamport_seq::Client::in_memory().sequence("orders").await?;
-    /// assert_eq!(orders.next_id().await?, 1);
-    /// # Ok(())
-    /// # }
-    /// ```
-    pub fn in_memory() -> Self {
-        Self::of_private_store(MemoryStore::new().into())
-    }
-}
 
 #[derive(Clone, Debug, Default)]
 struct Tables {
@@ -95,14 +77,14 @@ impl MemoryStore {
     }
 
     /// Copies all tables.
-    #[cfg(feature = "history")]
-    pub(super) fn backup(&self) -> Self {
+    #[cfg(all(feature = "testing", feature = "history"))]
+    pub(crate) fn backup(&self) -> Self {
         Self(Arc::new(Mutex::new(self.lock().clone())))
     }
 
     /// Exchanges all tables with those of `other`.
-    #[cfg(feature = "history")]
-    pub(super) fn exchange(&self, other: &Self) {
+    #[cfg(all(feature = "testing", feature = "history"))]
+    pub(crate) fn exchange(&self, other: &Self) {
         std::mem::swap(&mut *self.lock(), &mut *other.lock());
     }
 
