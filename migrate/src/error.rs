@@ -103,6 +103,35 @@ impl Error {
     }
 }
 
+/// Why a step cannot plan or process one entry, and what to do about it. The step reports it, usually
+/// as a [`Problem`], and continues with the other entries.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{0}")]
+pub(crate) struct EntryError(pub(crate) String);
+
+impl From<Error> for EntryError {
+    fn from(error: Error) -> Self {
+        Self(error.in_one_line())
+    }
+}
+
+impl<T: Into<String>> From<T> for EntryError {
+    fn from(message: T) -> Self {
+        Self(message.into())
+    }
+}
+
+/// What is wrong with the text of a plan or a routine. The caller adds its name.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub(crate) struct ParseError(pub(crate) String);
+
+impl<T: Into<String>> From<T> for ParseError {
+    fn from(message: T) -> Self {
+        Self(message.into())
+    }
+}
+
 /// A failure that affects one sequence or column without aborting the step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
@@ -115,8 +144,8 @@ pub struct Problem {
 }
 
 impl Problem {
-    pub(crate) fn new(what: &dyn fmt::Display, problem: impl Into<String>) -> Self {
-        Self { what: what.to_string(), problem: problem.into(), is_unknown: false }
+    pub(crate) fn new(what: &dyn fmt::Display, problem: impl Into<EntryError>) -> Self {
+        Self { what: what.to_string(), problem: problem.into().0, is_unknown: false }
     }
 
     pub(crate) fn from_store(what: &dyn fmt::Display, error: &lamport_seq::Error) -> Self {

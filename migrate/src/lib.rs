@@ -72,7 +72,7 @@ pub mod __private {
 pub mod fuzzing {
     /// Parses a plan and returns the error, if any.
     pub fn plan(text: &str) -> Option<String> {
-        crate::Plan::parse(text).err()
+        crate::Plan::parse(text).err().map(|error| error.0)
     }
 
     /// Analyzes a trigger body in every dialect and returns the number of findings.

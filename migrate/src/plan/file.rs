@@ -10,6 +10,7 @@ use serde_json::json;
 use super::{
     Acceptance, Details, Plan, Planned, Review, Rows, Scope, Seeded, ShardPosition, Sharding,
 };
+use crate::error::ParseError;
 use crate::source::{CounterTable, Identity, Opaque};
 use crate::supply::{ColumnPath, CounterPath, Fence, Supply};
 
@@ -72,7 +73,7 @@ struct Entry {
     shards: Vec<ShardPosition>,
 }
 
-pub(super) fn parse(text: &str) -> Result<Plan, String> {
+pub(super) fn parse(text: &str) -> Result<Plan, ParseError> {
     let file: File = toml::from_str(text).map_err(|error| {
         let at = error.span().map_or(0, |span| span.start);
         format!("{}: {}", line_at(text, at), one_line(error.message()))
@@ -90,16 +91,18 @@ pub(super) fn parse(text: &str) -> Result<Plan, String> {
         accepted,
     } = file;
     if !(1..=VERSION).contains(&version) {
-        return Err(format!("unsupported plan version {version}; expected 1 to {VERSION}"));
+        return Err(ParseError(format!(
+            "unsupported plan version {version}; expected 1 to {VERSION}"
+        )));
     }
     let listed = sequence.into_iter().map(|mut entry| match entry.name.take() {
         Some(name) => planned(name, entry),
-        None => Err("a [[sequence]] has no `name`".to_owned()),
+        None => Err("a [[sequence]] has no `name`".into()),
     });
     let named = sequences.into_iter().map(|(name, entry)| match &entry.name {
-        Some(other) => {
-            Err(format!("sequence `{name}` has a second name, `{other}`: remove `name`"))
-        }
+        Some(other) => Err(ParseError(format!(
+            "sequence `{name}` has a second name, `{other}`: remove `name`"
+        ))),
         None => planned(name, entry),
     });
     let entries: Vec<(Planned, Details)> = listed.chain(named).collect::<Result<_, _>>()?;
@@ -107,7 +110,9 @@ pub(super) fn parse(text: &str) -> Result<Plan, String> {
         entries.iter().map(|(own, details)| (own.name.clone(), details.clone())).collect();
     let sequences = entries.into_iter().map(|(planned, _)| planned).collect();
     if let Some((label, _)) = accepted.iter().find(|(_, entry)| entry.reason.trim().is_empty()) {
-        return Err(format!("[accepted]: the `reason` for {label} is empty: state why it is safe"));
+        return Err(ParseError(format!(
+            "[accepted]: the `reason` for {label} is empty: state why it is safe"
+        )));
     }
     let ScopeTable { schemas, tables, ignored, independent } = scope;
     let scope = Scope { schemas, tables, ignored };
@@ -115,7 +120,7 @@ pub(super) fn parse(text: &str) -> Result<Plan, String> {
     Ok(Plan { seeded, independent, accepted, ..plan })
 }
 
-fn planned(name: String, entry: Entry) -> Result<(Planned, Details), String> {
+fn planned(name: String, entry: Entry) -> Result<(Planned, Details), ParseError> {
     let name = SequenceName::new(name).map_err(|error| error.to_string())?;
     let increment_by = entry.increment_by.unwrap_or(1);
     let mut definition = Definition::builder()
@@ -132,9 +137,9 @@ fn planned(name: String, entry: Entry) -> Result<(Planned, Details), String> {
     let supply = Supply { counter: entry.counter, columns: entry.columns };
     let Entry { furthest, fence, accepted, counter_table, clock, shards, .. } = entry;
     if accepted.as_ref().is_some_and(|text| text.trim().is_empty()) {
-        return Err(format!(
+        return Err(ParseError(format!(
             "sequence `{name}`: `accepted` is empty: state a reason or remove the key"
-        ));
+        )));
     }
     let details = Details { shards, counter_table, is_clock: clock };
     Ok((Planned { name, definition, furthest, supply, fence, accepted }, details))

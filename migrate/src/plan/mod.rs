@@ -22,7 +22,7 @@ pub(crate) use self::review::Review;
 pub use self::seeded::source_ends;
 pub(crate) use self::seeded::{SeedRecord, Seeded};
 use crate::direction::Direction;
-use crate::error::Error;
+use crate::error::{EntryError, Error, ParseError};
 use crate::source::{Found, Identity, Survey};
 use crate::supply::{Fence, Supply, dotted};
 
@@ -98,22 +98,22 @@ impl Planned {
     }
 
     /// Fails if the source's high-water mark is beyond the boundary.
-    pub(crate) fn check_boundary(&self, furthest: i64) -> Result<(), String> {
+    pub(crate) fn check_boundary(&self, furthest: i64) -> Result<(), EntryError> {
         let (start, last) = (self.definition.start_value(), self.last_of_source());
         let (direction, supply) = (self.direction(), &self.supply);
         if !direction.is_beyond(start, furthest) {
-            return Err(format!(
+            return Err(EntryError(format!(
                 "the source has reached {furthest} in {supply}, but the target starts at {start}, \
                  so IDs may be duplicated; if the source was extended, use the copy of the plan \
                  that records it; if the column copies another table's IDs, list it in `ignored`; \
                  if the store was restored, recover it; otherwise discover again"
-            ));
+            )));
         }
         if direction.is_beyond(furthest, last) {
-            return Err(format!(
+            return Err(EntryError(format!(
                 "the source has reached {furthest} in {supply}, but the plan's boundary is \
                  {last}: discover again"
-            ));
+            )));
         }
         Ok(())
     }
@@ -211,35 +211,41 @@ impl Plan {
         }
     }
 
-    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str) -> Result<Self, ParseError> {
         let plan = file::parse(text)?;
         let (mut names, mut supplied) = (BTreeSet::new(), BTreeSet::new());
         for planned in &plan.sequences {
             let Planned { name, definition, furthest, supply, .. } = planned;
             if !names.insert(name) {
-                return Err(format!("sequence `{name}` appears twice"));
+                return Err(ParseError(format!("sequence `{name}` appears twice")));
             }
             for path in supply.paths() {
                 if !supplied.insert(path) {
-                    return Err(format!("{} appears twice", dotted(path)));
+                    return Err(ParseError(format!("{} appears twice", dotted(path))));
                 }
             }
             if supply.counter.is_none() && supply.columns.is_empty() {
-                return Err(format!("sequence `{name}` has neither a counter nor columns"));
+                return Err(ParseError(format!(
+                    "sequence `{name}` has neither a counter nor columns"
+                )));
             }
             let start = definition.start_value();
             if !planned.direction().is_beyond(start, *furthest) {
-                return Err(format!(
+                return Err(ParseError(format!(
                     "sequence `{name}` would start at {start}, but the source had already reached \
                      {furthest}"
-                ));
+                )));
             }
             let positions = &plan.details(planned).shards;
             if !positions.is_empty() && positions.iter().all(|own| own.keeps_range) {
-                return Err(format!("the furthest shard of `{name}` must not have `keeps_range`"));
+                return Err(ParseError(format!(
+                    "the furthest shard of `{name}` must not have `keeps_range`"
+                )));
             }
             if positions.len() != plan.shards.len() + usize::from(!plan.shards.is_empty()) {
-                return Err(format!("`shards` of sequence `{name}` needs one item for each shard"));
+                return Err(ParseError(format!(
+                    "`shards` of sequence `{name}` needs one item for each shard"
+                )));
             }
         }
         Ok(plan)

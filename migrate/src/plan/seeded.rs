@@ -7,7 +7,7 @@ use lamport_seq::__private::Suggestion;
 use lamport_seq::SequenceName;
 
 use super::{Plan, Planned};
-use crate::error::Error;
+use crate::error::{EntryError, Error};
 use crate::source::Gap;
 use crate::supply::dotted;
 
@@ -181,29 +181,29 @@ impl Plan {
 
     /// Rejects an entry whose columns were seeded under another name, because both sequences would
     /// issue the same IDs.
-    pub(crate) fn check_name(&self, planned: &Planned) -> Result<(), String> {
+    pub(crate) fn check_name(&self, planned: &Planned) -> Result<(), EntryError> {
         let Some(Seeded { sequences: seeded, .. }) = &self.seeded else { return Ok(()) };
         let name = planned.name.as_str();
         let mut others = seeded.iter().filter(|(other, _)| *other != name);
         if let Some((other, shared_path)) =
             others.find_map(|(other, record)| Some((other, record.shared_path(planned)?)))
         {
-            return Err(format!(
+            return Err(EntryError(format!(
                 "`{other}` was seeded for {shared_path}, and the plan was edited since: revert \
                  the edit. To use a different sequence, run {} and discover again",
                 Suggestion::RollBack(&self.file)
-            ));
+            )));
         }
         if seeded.contains_key(name) {
             return Ok(());
         }
         let start = planned.definition.start_value();
         match self.orphaned_records().find(|(_, record)| record.start(planned) == Some(start)) {
-            Some((former, _)) => Err(format!(
+            Some((former, _)) => Err(EntryError(format!(
                 "this plan was seeded with `{former}`, which has the same start and no longer \
                  has an entry: if you renamed it, restore the name to avoid duplicate IDs; \
                  otherwise delete `{former}` from [seeded.sequences]"
-            )),
+            ))),
             None => Ok(()),
         }
     }
@@ -225,17 +225,17 @@ impl Plan {
         planned: &Planned,
         identity: &str,
         location: &str,
-    ) -> Result<(), String> {
+    ) -> Result<(), EntryError> {
         let Some(seeded) = self.seeded.as_ref().filter(|_| self.is_replaced(planned, identity))
         else {
             return Ok(());
         };
-        Err(if seeded.store == location {
+        Err(EntryError(if seeded.store == location {
             format!("{OTHER_SEQUENCE}: {}", self.replaced_hint())
         } else {
             let (store, hint) = (&seeded.store, self.other_store_hint(location));
             format!("{OTHER_SEQUENCE}, and the plan was seeded into {store}: {hint}")
-        })
+        }))
     }
 
     /// Returns advice for a sequence whose identity has changed in the store that it was seeded into.
@@ -268,27 +268,29 @@ impl Plan {
         &self,
         planned: &Planned,
         found: Option<&str>,
-    ) -> Result<(), String> {
+    ) -> Result<(), EntryError> {
         let seed = Suggestion::Seed(&self.file);
         let Some(seeded) = &self.seeded else {
-            return Err(format!("the plan was not seeded: run {seed}"));
+            return Err(EntryError(format!("the plan was not seeded: run {seed}")));
         };
         let store = &seeded.store;
         let record =
             self.seed_record(planned).and_then(|record| Some((record, record.start(planned)?)));
         match (record, found) {
-            (None, _) => Err(format!("seeding did not complete: run {seed} again")),
-            (Some(_), None) => Err(format!(
+            (None, _) => Err(EntryError(format!("seeding did not complete: run {seed} again"))),
+            (Some(_), None) => Err(EntryError(format!(
                 "the sequence does not exist in this store: the plan was seeded into {store}. If \
                  that store was restored, follow docs/guides/recovery.md"
-            )),
+            ))),
             (Some((record, _)), Some(found)) if record.identity != found => {
-                Err(OTHER_SEQUENCE.to_owned())
+                Err(OTHER_SEQUENCE.into())
             }
-            (Some((_, start)), _) if start != planned.definition.start_value() => Err(format!(
-                "the sequence was seeded to start at {start}, and the plan was edited since: \
+            (Some((_, start)), _) if start != planned.definition.start_value() => {
+                Err(EntryError(format!(
+                    "the sequence was seeded to start at {start}, and the plan was edited since: \
                  revert the edit, or run {seed} again"
-            )),
+                )))
+            }
             _ => self.check_name(planned),
         }
     }

@@ -18,7 +18,7 @@ columns = [["public", "orders", "id"]]
 
 fn problem(from: &str, to: &str) -> String {
     assert!(GOOD.contains(from), "{from}");
-    Plan::parse(&GOOD.replace(from, to)).unwrap_err()
+    Plan::parse(&GOOD.replace(from, to)).unwrap_err().0
 }
 
 #[test]
@@ -87,7 +87,7 @@ fn a_start_that_the_source_has_passed_is_refused() {
 fn contradictions_are_refused() {
     let entry = &GOOD[GOOD.find("[[sequence]]").unwrap()..];
     let twice = |change: &dyn Fn(&str) -> String| {
-        Plan::parse(&(GOOD.to_owned() + &change(entry))).unwrap_err()
+        Plan::parse(&(GOOD.to_owned() + &change(entry))).unwrap_err().0
     };
     assert_eq!(twice(&str::to_owned), "sequence `orders` appears twice");
     let renamed = |entry: &str| entry.replace("name = \"orders\"", "name = \"other\"");

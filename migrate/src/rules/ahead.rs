@@ -3,7 +3,7 @@
 use super::counter_tables::row_behind;
 use super::findings::bypass;
 use super::limits::is_closed;
-use crate::error::Error;
+use crate::error::{EntryError, Error};
 use crate::plan::Planned;
 use crate::source::{Database, Feed, Limit, Reading, Survey};
 use crate::supply::{Fence, dotted};
@@ -110,22 +110,22 @@ pub(crate) async fn check_ids_follow_counter(
     planned: &Planned,
     survey: &Survey,
     reading: Reading,
-) -> Result<(), String> {
+) -> Result<(), EntryError> {
     if planned.fence == Fence::Table {
         return Ok(());
     }
-    let ahead = ids_ahead_of_counter(source, planned, survey, reading).await;
-    let Some(evidence) = ahead.map_err(|error| error.in_one_line())? else { return Ok(()) };
+    let ahead = ids_ahead_of_counter(source, planned, survey, reading).await?;
+    let Some(evidence) = ahead else { return Ok(()) };
     let counter = planned.supply.without_columns();
     if source.holds(&counter, Fence::Counter, Limit::Close(planned.last_of_source())).await
         || is_closed(source, planned).await
     {
         return Ok(());
     }
-    Err(format!(
+    Err(EntryError(format!(
         "{evidence}. If the counter was reset, or those rows were imported or inserted by hand, \
          advance the counter past them. If they come from another generator, or are computed as \
          with hi/lo, bounding the counter does not bound them: set `fence = \"table\"` in the plan \
          entry, which also rejects target IDs"
-    ))
+    )))
 }

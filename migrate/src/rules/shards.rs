@@ -7,7 +7,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::error::Error;
+use crate::error::EntryError;
 use crate::plan::{ShardPosition, Sharding};
 use crate::source::{Database, Found, Reading, Survey};
 use crate::supply::Supply;
@@ -32,7 +32,7 @@ pub(crate) async fn positions(
     parts: &mut [Part<'_>],
     first: &Found,
     sharding: Sharding,
-) -> Result<Vec<ShardPosition>, String> {
+) -> Result<Vec<ShardPosition>, EntryError> {
     let direction = first.direction();
     // Only the operator moves a generator that has no counter.
     let counters: Option<Vec<i64>> = parts.iter().map(|part| part.reading.counter).collect();
@@ -64,24 +64,19 @@ pub(crate) async fn positions(
 pub(crate) async fn against_interleaving(
     mut tables: Vec<(&mut Database, &Supply)>,
     range: [i64; 2],
-) -> Result<Option<String>, String> {
+) -> Result<Option<String>, EntryError> {
     if !tables[0].0.is_mysql() {
         return Ok(Some("cannot interleave, because SQLite always counts by 1".to_owned()));
     }
-    let failure = |error: Error| error.in_one_line();
     let mut newest = Vec::new();
     for index in 0..tables.len() {
         let (source, supply) = &mut tables[index];
         let mut own = Vec::new();
-        for id in
-            source.largest_ids(&supply.columns[0], range, NEWEST_ROWS).await.map_err(failure)?
-        {
+        for id in source.largest_ids(&supply.columns[0], range, NEWEST_ROWS).await? {
             // A row that several shards have is from before they were split.
             let mut copies = 0;
             for (source, supply) in &mut tables {
-                copies += usize::from(
-                    source.has_rows(&supply.columns[0], [id, id], 1).await.map_err(failure)?,
-                );
+                copies += usize::from(source.has_rows(&supply.columns[0], [id, id], 1).await?);
             }
             own.extend((copies == 1).then_some(id));
         }
@@ -103,7 +98,7 @@ fn common_divisor(a: u64, b: u64) -> u64 {
 }
 
 /// Fails unless the sequences have one increment and different offsets.
-fn check_offsets(parts: &[Part<'_>], first: &Found, counters: &[i64]) -> Result<(), String> {
+fn check_offsets(parts: &[Part<'_>], first: &Found, counters: &[i64]) -> Result<(), EntryError> {
     let mut offsets = BTreeSet::new();
     for (Part { survey, supply, .. }, counter) in parts.iter().zip(counters) {
         let own = survey.found.iter().find(|found| found.supply.counter == supply.counter);
@@ -120,15 +115,14 @@ async fn check_ranges(
     parts: &mut [Part<'_>],
     first: &Found,
     counters: &[i64],
-) -> Result<(), String> {
+) -> Result<(), EntryError> {
     let direction = first.direction();
     for (own, &counter) in counters.iter().enumerate() {
         let [near, far] = [1, NEARBY].map(|ids| direction.after(counter, ids));
         for (other, part) in parts.iter_mut().enumerate().filter(|(other, _)| *other != own) {
             let mut overlaps = counters[other].abs_diff(counter) <= NEARBY;
             for column in &part.supply.columns {
-                let rows = part.source.has_rows(column, [near.min(far), near.max(far)], 1).await;
-                overlaps |= rows.map_err(|error| error.in_one_line())?;
+                overlaps |= part.source.has_rows(column, [near.min(far), near.max(far)], 1).await?;
             }
             if overlaps {
                 let shard = &part.source.address;
@@ -141,9 +135,9 @@ async fn check_ranges(
     Ok(())
 }
 
-fn mismatch(evidence: &str) -> String {
-    format!(
+fn mismatch(evidence: &str) -> EntryError {
+    EntryError(format!(
         "its counters {evidence}. Correct --shards, or leave the table out with --ignore and give it \
          a plan of its own"
-    )
+    ))
 }

@@ -4,7 +4,7 @@
 //! that table's counter the IDs of the first.
 
 use super::some_of;
-use crate::error::Problem;
+use crate::error::{EntryError, Problem};
 use crate::plan::{Plan, Planned};
 use crate::source::{Found, Survey};
 use crate::supply::{ColumnPath, Fence, Supply, dotted};
@@ -54,17 +54,17 @@ pub(crate) fn check_rollback(
     plan: &Plan,
     planned: &Planned,
     survey: &Survey,
-) -> Result<(), String> {
+) -> Result<(), EntryError> {
     let keys = unplanned(plan, planned, survey).into_iter().filter(|key| !key.lacks_counter());
     let keys = some_of(keys.map(|key| &key.supply));
     if keys.is_empty() {
         return Ok(());
     }
-    Err(format!(
+    Err(EntryError(format!(
         "{keys} may take IDs from this sequence, but has a counter that a rollback would not \
          advance. Let it share the entry's counter (see {SECTION}), or list it in `ignored` if it \
          has never used the sequence. Then repeat this step"
-    ))
+    )))
 }
 
 /// Reports the tenants outside the plan that have no counter.

@@ -9,7 +9,7 @@ use lamport_seq::{Error as StoreError, SequenceName};
 use super::place::is_missing;
 use super::stored::{is_unused, starts_before};
 use super::{Lookup, Placed, Placement, STORE_UNAVAILABLE, Sequences, StoredSequence, stored};
-use crate::error::{Error, Problem, with_hint};
+use crate::error::{EntryError, Error, Problem, with_hint};
 use crate::plan::{Plan, Planned, SeedRecord, Seeded};
 use crate::rules::limits::is_fenced;
 use crate::source::{Database, Limit, flatten};
@@ -135,11 +135,11 @@ impl Sequences {
             };
             let checked = match lookup {
                 Some(Ok(now)) => confirm_record(plan, planned, *before, *placed, now),
-                Some(Err(error)) => Err(format!(
+                Some(Err(error)) => Err(EntryError(format!(
                     "the sequence was seeded, but reading it back failed: {}",
                     with_hint(&error)
-                )),
-                None => Err(STORE_UNAVAILABLE.to_owned()),
+                ))),
+                None => Err(STORE_UNAVAILABLE.into()),
             };
             match checked {
                 Ok(record) => {
@@ -166,7 +166,7 @@ pub(crate) async fn check_ownership(
     furthest: i64,
     adopt: bool,
     source: &mut Database,
-) -> Result<(), String> {
+) -> Result<(), EntryError> {
     plan.check_name(planned)?;
     match lookup {
         // The rollback may be incomplete. A complete one moves the source past this plan's
@@ -177,10 +177,10 @@ pub(crate) async fn check_ownership(
                 && plan.start_of(planned, &stored.identity)
                     == Some(planned.definition.start_value()) =>
         {
-            Err(format!(
+            Err(EntryError(format!(
                 "the sequence was dropped by a rollback: finish {}, then discover again",
                 Suggestion::RollBack(&plan.file)
-            ))
+            )))
         }
         Some(Ok(stored)) if is_owned(plan, planned, stored) => Ok(()),
         // `lookup_plan` has required `--adopt`.
@@ -195,40 +195,40 @@ pub(crate) async fn check_ownership(
             let removal = removal(planned, boundary, source).await;
             let is_limited = !removal.is_empty();
             if let Some(start) = plan.start_of(planned, &stored.identity).filter(|_| is_limited) {
-                return Err(format!(
+                return Err(EntryError(format!(
                     "the sequence was seeded and fenced to start at {start}, and the plan was \
                      edited since: revert the edit"
-                ));
+                )));
             }
             check_adoptable(plan, planned, stored, furthest, adopt)?;
             if is_limited && !is_fenced_at_boundary(planned, source).await {
-                return Err(format!(
+                return Err(EntryError(format!(
                     "the source is fenced by an earlier plan: roll that plan back first. {}",
                     existing_fence_hint(&removal)
-                ));
+                )));
             }
             Ok(())
         }
         Some(Err(StoreError::NotFound { .. })) if plan.seed_record(planned).is_some() => {
             Err("the sequence was seeded but no longer exists in this store: recover the original \
              store, which has the only record of the issued IDs"
-                .to_owned())
+                .into())
         }
         Some(Err(StoreError::NotFound { .. })) => {
             let removal = removal(planned, planned.last_of_source(), source).await;
             if removal.is_empty() {
                 return Ok(());
             }
-            Err(format!(
+            Err(EntryError(format!(
                 "the source is already fenced or bounded, but the sequence does not exist in this \
                  store: another store may be issuing its IDs. Use that store and its plan. {}",
                 existing_fence_hint(&removal)
-            ))
+            )))
         }
         // `--recreate` decides later whether a missing row is restored.
         Some(Err(error)) if is_missing(error) => Ok(()),
-        Some(Err(error)) => Err(with_hint(error)),
-        None => Err(STORE_UNAVAILABLE.to_owned()),
+        Some(Err(error)) => Err(EntryError(with_hint(error))),
+        None => Err(STORE_UNAVAILABLE.into()),
     }
 }
 
@@ -254,18 +254,18 @@ async fn check_recovered(
     planned: &Planned,
     stored: &StoredSequence,
     source: &mut Database,
-) -> Result<(), String> {
+) -> Result<(), EntryError> {
     if stored.info.retired {
-        return Err(format!(
+        return Err(EntryError(format!(
             "the sequence was dropped: run {}, then discover again",
             Suggestion::RollBack(&plan.file)
-        ));
+        )));
     }
     if !stored.may_be_recovered(planned) {
         return Err("the sequence was created again, so it may reissue the IDs of the one that \
                     this plan seeded: follow docs/guides/recovery.md, so that the evidence of \
                     every host moves it past them"
-            .to_owned());
+            .into());
     }
     let (Planned { supply, fence, .. }, boundary) = (planned, planned.last_of_source());
     let nearer = boundary.saturating_sub(planned.direction().unit());
@@ -274,7 +274,7 @@ async fn check_recovered(
         && is_fenced(source, planned, nearer).await
         && !source.holds(supply, *fence, Limit::Close(boundary)).await
     {
-        return Err("the source is fenced by another plan: continue with that plan".to_owned());
+        return Err("the source is fenced by another plan: continue with that plan".into());
     }
     Ok(())
 }
@@ -302,7 +302,7 @@ fn check_adoptable(
     stored: &StoredSequence,
     furthest: i64,
     adopt: bool,
-) -> Result<(), String> {
+) -> Result<(), EntryError> {
     let definition = &stored.info.definition;
     let (first, last) = (definition.start_value(), stored.info.timestamp.value);
     let is_dropped = stored.info.retired;
@@ -312,24 +312,24 @@ fn check_adoptable(
         } else {
             ("already exists", other_plan_hint(planned, first, furthest))
         };
-        return Err(format!(
+        return Err(EntryError(format!(
             "the sequence {is} and may have issued IDs from {first} to {last}, but the source \
              may continue up to {}: {advice}. {}",
             planned.last_of_source(),
             other_database_hint(plan, planned)
-        ));
+        )));
     }
     // The default start indicates a sequence that was created manually, not by a plan.
     let is_free = is_dropped || first.unsigned_abs() == 1;
     if is_free || adopt || plan.seed_record(planned).is_some() {
         return Ok(());
     }
-    Err(format!(
+    Err(EntryError(format!(
         "the sequence already exists and was not created by this plan. If an earlier plan for \
          this database created it, retry with --adopt: a second sequence for the same table \
          would issue duplicate IDs. {}",
         other_database_hint(plan, planned)
-    ))
+    )))
 }
 
 /// Asks how a database relates to the one whose plan has taken the name of a sequence.
@@ -366,7 +366,7 @@ fn confirm_record(
     before: Option<&StoredSequence>,
     placed: Placed,
     now: StoredSequence,
-) -> Result<SeedRecord, String> {
+) -> Result<SeedRecord, EntryError> {
     let is_owned = plan.check_seed_record(planned, Some(&now.identity)).is_ok();
     let found = match placed {
         Placed::Advanced { before, .. } => before,
@@ -380,11 +380,11 @@ fn confirm_record(
         });
     let is_safe = is_owned || is_adopted || is_untouched || plan.is_pending_at(planned, found);
     if starts_before(&now.info.definition, planned) && !is_safe {
-        return Err(format!(
+        return Err(EntryError(format!(
             "another client created or used the sequence during seeding: inspect it with {} before \
              fencing the source",
             Suggestion::Status(planned.name.as_str())
-        ));
+        )));
     }
     let ranges = if plan.has_seeded_start(planned) { plan.ranges(planned) } else { &[] };
     Ok(SeedRecord { ranges: ranges.to_vec(), ..SeedRecord::new(planned, now.identity) })

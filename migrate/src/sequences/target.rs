@@ -10,7 +10,7 @@ use lamport_seq::{SequenceName, StoreHandle};
 
 use super::Sequences;
 use crate::direction::Direction;
-use crate::error::Problem;
+use crate::error::{EntryError, Problem};
 use crate::plan::Plan;
 use crate::source::{Progress, SourceOptions};
 
@@ -85,7 +85,7 @@ impl Sequences {
         let planned = plan.sequences.iter().find(|planned| planned.name == *name);
         let planned = planned
             .ok_or_else(|| Problem::new(name, "the target's sequence is not in the plan"))?;
-        self.check_locations().await.map_err(|error| Problem::new(name, error.in_one_line()))?;
+        self.check_locations().await.map_err(|error| Problem::new(name, error))?;
         let direction = planned.direction();
         let furthest = self.furthest(session, target, direction).await;
         let furthest = furthest.map_err(|problem| Problem::new(name, problem))?;
@@ -107,7 +107,7 @@ impl Sequences {
         session: &Arc<Session>,
         target: &Target,
         direction: Direction,
-    ) -> Result<Option<i64>, String> {
+    ) -> Result<Option<i64>, EntryError> {
         // QUORUM reads see every write that a quorum acknowledged.
         let options = ScanOptions::default()
             .consistency(Consistency::Quorum)
@@ -123,7 +123,7 @@ impl Sequences {
             None => error.to_string(),
         })?;
         if summary.ignored > 0 {
-            return Err("the target table contains an ID outside the bigint range".to_owned());
+            return Err("the target table contains an ID outside the bigint range".into());
         }
         Ok(summary.furthest(direction.unit() > 0))
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use lamport_seq::__private::text::one_line;
 
 use super::shard::Shard;
-use crate::error::Error;
+use crate::error::{EntryError, Error};
 use crate::plan::Planned;
 use crate::rules::limits::pending_statements;
 use crate::source::{Batch, Limit, flatten};
@@ -37,17 +37,16 @@ impl Change {
         entry: usize,
         planned: &Planned,
         limit: Limit,
-    ) -> Result<Vec<String>, String> {
+    ) -> Result<Vec<String>, EntryError> {
         let statements = self.apply(shard, planned, limit).await;
-        let mut statements =
-            flatten(statements.map_err(|error| shard.locate(error.in_one_line()))?);
+        let mut statements = flatten(statements.map_err(|error| shard.locate(error))?);
         if self.execute {
             let done = if statements.is_empty() { "" } else { "the change was applied, but " };
             let checked = shard.check_result(entry, limit).await;
             checked.map_err(|problem| shard.locate(format!("{done}{problem}")))?;
         }
         if let Some(first) = statements.first_mut().filter(|_| shard.index.is_some()) {
-            *first = format!("-- {}\n{first}", one_line(shard.locate("").trim_end()));
+            *first = format!("-- {}\n{first}", one_line(shard.locate("").0.trim_end()));
         }
         Ok(statements)
     }

@@ -8,7 +8,7 @@ use lamport_seq::{Error as StoreError, SequenceInfo};
 
 use super::measure::Measured;
 use super::shard::{Shard, measure_entries};
-use crate::error::{Error, ErrorKind, with_hint};
+use crate::error::{EntryError, Error, ErrorKind, with_hint};
 use crate::plan::{Plan, Planned, Sharding};
 use crate::rules::limits::tables_hold;
 use crate::rules::range_problem;
@@ -18,7 +18,7 @@ use crate::source::{Database, Found, Limit, Survey};
 use crate::supply::Fence;
 
 /// The target sequence and the measurement of each shard, or the problem with a plan entry.
-type Checked = Result<(SequenceInfo, Vec<Measured>), String>;
+type Checked = Result<(SequenceInfo, Vec<Measured>), EntryError>;
 
 /// Checks every plan entry against the source and the store. The results are in plan order.
 pub(super) async fn check_entries(
@@ -84,7 +84,10 @@ const MOVED_ROWS: &str = "rows were moved between shards";
 
 /// Fails if the rows show that the auto-increment counters of an entry do not interleave as the plan
 /// says. Advancing them all would then make them issue the same IDs.
-pub(super) async fn check_sharding(shards: &mut [Shard<'_>], entry: usize) -> Result<(), String> {
+pub(super) async fn check_sharding(
+    shards: &mut [Shard<'_>],
+    entry: usize,
+) -> Result<(), EntryError> {
     let Shard { plan, survey, source, .. } = &shards[0];
     let planned = &plan.sequences[entry];
     if plan.sharding != Some(Sharding::Interleaved)
@@ -99,11 +102,11 @@ pub(super) async fn check_sharding(shards: &mut [Shard<'_>], entry: usize) -> Re
     let tables = shards.iter_mut().map(|shard| shard.entry(entry));
     let tables = tables.map(|(planned, source)| (source, &planned.supply)).collect();
     match against_interleaving(tables, range.unwrap_or([i64::MIN, last])).await? {
-        Some(evidence) => Err(format!(
+        Some(evidence) => Err(EntryError(format!(
             "its counters {evidence}. If each shard has its own range, set `sharding = \"ranges\"` in \
              the plan, and `keeps_range = true` for all but the furthest shard of each entry. If \
              the rows were moved between shards, set `accepted = {MOVED_ROWS:?}` in the entry"
-        )),
+        ))),
         None => Ok(()),
     }
 }
@@ -113,7 +116,7 @@ pub(super) async fn check_crossing(
     source: &mut Database,
     planned: &Planned,
     measured: &Measured,
-) -> Result<(), String> {
+) -> Result<(), EntryError> {
     let crossing = planned.check_boundary(measured.furthest);
     // The table fences of earlier releases left the counter free, and rejected its values instead.
     if crossing.is_err() && tables_hold(source, planned, planned.last_of_source()).await {
@@ -136,15 +139,15 @@ pub(super) fn read_failure(planned: &Planned, error: Error) -> String {
 }
 
 /// Rejects a sequence whose range exceeds its column's.
-pub(super) fn check_bounds(planned: &Planned, survey: &Survey) -> Result<(), String> {
+pub(super) fn check_bounds(planned: &Planned, survey: &Survey) -> Result<(), EntryError> {
     let mut own = survey.found.iter().filter(|found| planned.supply.covers(&found.supply));
-    own.find_map(|found| range_problem(planned, found)).map_or(Ok(()), Err)
+    own.find_map(|found| range_problem(planned, found)).map(EntryError).map_or(Ok(()), Err)
 }
 
 /// Fails if a sequence at `value` has forgotten a range that the plan records for the source.
-pub(super) fn check_ranges(plan: &Plan, planned: &Planned, value: i64) -> Result<(), String> {
+pub(super) fn check_ranges(plan: &Plan, planned: &Planned, value: i64) -> Result<(), EntryError> {
     match plan.source_end(planned) {
-        Some(last) if planned.direction().is_beyond(last, value) => Err(format!(
+        Some(last) if planned.direction().is_beyond(last, value) => Err(EntryError(format!(
             "the store has lost the reservation of the source's IDs up to {last}, so both sides \
              can issue them: stop the source's writers, and follow every step of \
              docs/guides/recovery.md, because the target may have issued later IDs. Its command is \
@@ -152,7 +155,7 @@ pub(super) fn check_ranges(plan: &Plan, planned: &Planned, value: i64) -> Result
             Suggestion::RecoverMigration(&plan.file),
             Suggestion::Extend(&plan.file),
             shell_word(planned.name.as_str())
-        )),
+        ))),
         _ => Ok(()),
     }
 }
@@ -163,30 +166,33 @@ fn target(
     planned: &Planned,
     lookup: Lookup,
     location: &str,
-) -> Result<SequenceInfo, String> {
+) -> Result<SequenceInfo, EntryError> {
     let StoredSequence { info, identity } = match lookup {
         Some(Ok(known)) => known,
         Some(Err(StoreError::NotFound { .. })) if plan.seed_record(planned).is_some() => {
             plan.check_seed_record(planned, None)?;
-            return Err("the sequence does not exist".to_owned());
+            return Err("the sequence does not exist".into());
         }
         Some(Err(StoreError::NotFound { .. })) => {
-            return Err(format!("it was not seeded: run {}", Suggestion::Seed(&plan.file)));
+            return Err(EntryError(format!(
+                "it was not seeded: run {}",
+                Suggestion::Seed(&plan.file)
+            )));
         }
-        Some(Err(error)) => return Err(with_hint(&error)),
-        None => return Err(STORE_UNAVAILABLE.to_owned()),
+        Some(Err(error)) => return Err(EntryError(with_hint(&error))),
+        None => return Err(STORE_UNAVAILABLE.into()),
     };
     let (direction, start) = (planned.direction(), planned.definition.start_value());
     let value = info.timestamp.value;
     if info.retired && plan.seed_record(planned).is_none() {
-        return Err(format!(
+        return Err(EntryError(format!(
             "it was dropped, and this plan has not seeded it: run {}",
             Suggestion::Seed(&plan.file)
-        ));
+        )));
     }
     if info.retired {
         check_ranges(plan, planned, value)?;
-        return Err(format!(
+        return Err(EntryError(format!(
             "it was dropped: if the source is to issue its IDs again, run {} with `--only {}`. Then \
              discover a new plan, or remove the entry and either list it in `ignored` or run {}. \
              After a restore, first see \"After a crash, restore or move\" in \
@@ -194,24 +200,24 @@ fn target(
             Suggestion::RollBack(&plan.file),
             shell_word(planned.name.as_str()),
             plan.add_columns()
-        ));
+        )));
     }
     plan.check_identity(planned, &identity, location)?;
     if !suits(&info.definition, planned) {
-        return Err(format!(
+        return Err(EntryError(format!(
             "the sequence is defined as {}, but its columns need {}",
             info.definition, planned.definition
-        ));
+        )));
     }
     check_ranges(plan, planned, value)?;
     let is_behind = direction.is_beyond(planned.last_of_source(), value);
     match plan.check_seed_record(planned, Some(&identity)) {
         // A plan edited after seeding is the more useful explanation of a low value.
         Err(problem) if plan.seed_record(planned).is_some() => Err(problem),
-        _ if is_behind => Err(format!(
+        _ if is_behind => Err(EntryError(format!(
             "the sequence is at {value} but must start at {start}: run {}",
             Suggestion::Seed(&plan.file)
-        )),
+        ))),
         checked => checked.map(|()| info),
     }
 }

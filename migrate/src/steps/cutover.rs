@@ -8,7 +8,7 @@ use lamport_seq::{SequenceName, StoreHandle};
 use super::checks::{check_entries, furthest};
 use super::shard::Shard;
 use super::{Change, Measured, Report};
-use crate::error::{Error, Problem};
+use crate::error::{EntryError, Error, Problem};
 use crate::plan::{Plan, Planned};
 use crate::rules::limits::pending_statements;
 use crate::rules::{dynamic_trigger, filling_trigger};
@@ -122,9 +122,9 @@ pub async fn cutover_with(
                 let (own, source) = shard.entry(entry);
                 let can_close =
                     pending_statements(source, own, limit(own, filled_by.is_some())).await;
-                can_close.map_err(|error| shard.locate(error.in_one_line()))?;
+                can_close.map_err(|error| shard.locate(error))?;
             }
-            Ok::<_, String>(measured)
+            Ok::<_, EntryError>(measured)
         };
         let measured = match checked.await {
             Ok(measured) => measured,

@@ -12,7 +12,7 @@ use super::measure::{Measured, measure};
 use super::propose::{Wishes, names, propose};
 use super::shard::Shard;
 use super::{Discover, Discovery};
-use crate::error::Error;
+use crate::error::{EntryError, Error};
 use crate::plan::{Details, Plan, Planned, Review, Rows, ShardPosition, acceptance};
 use crate::rules::shards::{Part, positions};
 use crate::rules::{
@@ -177,7 +177,7 @@ impl<'a> Draft<'a> {
         &mut self,
         found: &[Found],
         over: Duration,
-    ) -> Result<Vec<Result<Vec<Measured>, String>>, Error> {
+    ) -> Result<Vec<Result<Vec<Measured>, EntryError>>, Error> {
         let plan = &self.plan;
         let shards = self.shards.iter_mut().enumerate().map(async |(index, shard)| {
             let mut supplies = Vec::new();
@@ -204,9 +204,9 @@ impl<'a> Draft<'a> {
         &mut self,
         name: SequenceName,
         found: &mut Found,
-        all: Result<Vec<Measured>, String>,
+        all: Result<Vec<Measured>, EntryError>,
         others: Option<i64>,
-    ) -> Result<Proposal, String> {
+    ) -> Result<Proposal, EntryError> {
         let (all, direction) = (all?, found.direction());
         let shards = self.positions(found, &all).await?;
         let mut advancing = all.iter().enumerate();
@@ -256,7 +256,7 @@ impl<'a> Draft<'a> {
         &mut self,
         found: &Found,
         all: &[Measured],
-    ) -> Result<Vec<ShardPosition>, String> {
+    ) -> Result<Vec<ShardPosition>, EntryError> {
         let Some(sharding) = self.plan.sharding else { return Ok(Vec::new()) };
         let parts = self.shards.iter_mut().zip(all).enumerate();
         let parts = parts.map(|(index, (Shard { source, survey, .. }, measured))| {
@@ -294,7 +294,7 @@ const NO_TARGET_IDS: &str = "its IDs are not a counter's own values, so only a t
     them, and that also rejects target IDs. Discover again with --ignore for it, or switch it with a \
     short downtime: see \"Keys that need a table fence\" in docs/reference/migration-reference.md";
 
-fn unreadable(shard: &Shard<'_>, error: &Error) -> String {
+fn unreadable(shard: &Shard<'_>, error: &Error) -> EntryError {
     let advice =
         "; if only some shards have it, leave it out with --ignore and give it a plan of its own";
     shard.locate(error.in_one_line() + if shard.index.is_some() { advice } else { "" })
@@ -323,7 +323,7 @@ fn named_part(source: &Database, survey: &Survey, Found { supply, .. }: &Found) 
 /// Returns, for each supply, the high-water mark of the other counters that also feed its columns.
 fn other_counters(
     found: &[Found],
-    measured: &[Result<Vec<Measured>, String>],
+    measured: &[Result<Vec<Measured>, EntryError>],
     survey: &Survey,
 ) -> Vec<Option<i64>> {
     let positions = found.iter().zip(measured).filter_map(|(found, measured)| {

@@ -7,7 +7,7 @@ use lamport_seq::{SequenceName, StoreHandle};
 use super::checks::check_entries;
 use super::shard::Shard;
 use super::{Change, Measured, Report};
-use crate::error::Error;
+use crate::error::{EntryError, Error};
 use crate::plan::Plan;
 use crate::sequences::Sequences;
 use crate::source::{Limit, Source};
@@ -59,7 +59,12 @@ pub async fn fence(
             let statements = statements.into_iter().collect::<Result<Vec<_>, _>>()?.concat();
             headrooms.sort_by_key(|(left, measured)| measured.urgency(*left));
             let (left, measured) = headrooms[0];
-            Ok::<_, String>(Fenced { sequence: planned.name.clone(), statements, left, measured })
+            Ok::<_, EntryError>(Fenced {
+                sequence: planned.name.clone(),
+                statements,
+                left,
+                measured,
+            })
         };
         report.add(&planned.name, fenced.await);
     }

@@ -5,6 +5,7 @@
 
 use std::num::NonZeroU32;
 
+use crate::error::EntryError;
 use crate::plan::{Plan, Planned};
 use crate::rules::counter_tables;
 use crate::source::{CounterTable, Database, Found, Reading, Survey};
@@ -37,15 +38,15 @@ pub(super) fn is_independent(found: &Found) -> bool {
 pub(super) fn counter_table(
     found: &Found,
     pool_size: Option<NonZeroU32>,
-) -> Result<Option<CounterTable>, String> {
+) -> Result<Option<CounterTable>, EntryError> {
     let Some(column) = found.counter_column.clone() else { return Ok(None) };
     if pool_size.is_none() {
-        return Err(format!(
+        return Err(EntryError(format!(
             "how many IDs does the application take from {} at once? Repeat --counter with \
              `--pool-size N`, where N is the largest allocationSize of any entity, or 1 without \
              pooling. A larger number is safe, but a smaller one causes duplicates",
             found.supply.without_columns()
-        ));
+        )));
     }
     Ok(Some(CounterTable { column, pool_size, block: 0 }))
 }

@@ -13,7 +13,7 @@ use super::resumption::why_manual;
 use super::shard::Shard;
 use super::watch::{Watched, is_low};
 use super::{Change, Measured, Report};
-use crate::error::{Error, with_hint};
+use crate::error::{EntryError, Error, with_hint};
 use crate::plan::{Plan, Planned};
 use crate::rules::end_of_columns;
 use crate::rules::limits::pending_statements;
@@ -114,7 +114,7 @@ impl Need {
         entry: usize,
         shards: &mut [(&mut Shard<'_>, Measured)],
         options: &Headroom,
-    ) -> Result<Option<Self>, String> {
+    ) -> Result<Option<Self>, EntryError> {
         let (planned, is_named) = (&plan.sequences[entry], !options.only.is_empty());
         let direction = planned.direction();
         let (mut is_needed, mut per_day, mut skipped) = (is_named, 0.0_f64, 0_u64);
@@ -132,7 +132,7 @@ impl Need {
             is_needed |= shard.repeats_ids(entry, measured.reading).await?;
             per_day = per_day.max(measured.per_day());
             let manual = why_manual(shard, entry, measured.reading).await;
-            need.manual = need.manual.or(manual.map_err(|own| shard.locate(own.in_one_line()))?);
+            need.manual = need.manual.or(manual.map_err(|own| shard.locate(own))?);
             // A SQLite table without `AUTOINCREMENT` continues after its largest row.
             if need.manual.is_none() && measured.reading.counter.is_none() {
                 need.manual = Some("its IDs do not come from a counter".to_owned());
@@ -153,7 +153,9 @@ impl Need {
             return Ok(None);
         }
         if let Some(why) = need.manual.as_ref().filter(|_| planned.fence == Fence::Counter) {
-            return Err(format!("cannot move the source past the target's IDs, because {why}"));
+            return Err(EntryError(format!(
+                "cannot move the source past the target's IDs, because {why}"
+            )));
         }
         if plan.details(planned).is_clock && options.ids.is_none() {
             return Err("its IDs come from a clock: state how far it may go with --headroom".into());
@@ -162,7 +164,7 @@ impl Need {
             let (own, source) = shard.entry(entry);
             let can_fence =
                 pending_statements(source, own, Limit::Fence(own.last_of_source())).await;
-            can_fence.map_err(|error| shard.locate(error.in_one_line()))?;
+            can_fence.map_err(|error| shard.locate(error))?;
         }
         let ids = options.ids.unwrap_or_else(|| default_headroom(per_day, need.end));
         let [ids, fewest] =
@@ -178,7 +180,7 @@ impl Need {
         value: i64,
         sequences: &Sequences,
         change: Change,
-    ) -> Result<[i64; 2], String> {
+    ) -> Result<[i64; 2], EntryError> {
         let planned = plan.sequences[entry].clone();
         let (direction, definition) = (planned.direction(), planned.definition);
         let target_end = direction.furthest(definition.min_value(), definition.max_value());
@@ -193,7 +195,7 @@ impl Need {
             )
         };
         if ids < self.fewest {
-            return Err(full(value));
+            return Err(EntryError(full(value)));
         }
         if definition.increment_by() != direction.unit() {
             return Err("its sequence must count by 1".into());
@@ -208,7 +210,7 @@ impl Need {
         let reserved = reserved.map_err(|error| with_hint(&error))?;
         let range = [reserved.first(), direction.nearest(reserved.last(), self.end)];
         if direction.is_beyond(range[0], range[1]) {
-            return Err(full(reserved.last()));
+            return Err(EntryError(full(reserved.last())));
         }
         plan.add_range(&planned, range, timeout).map_err(|error| {
             format!("{}; the source was not changed, so run this step again", error.in_one_line())
@@ -224,7 +226,7 @@ impl Need {
         shards: &mut [(&mut Shard<'_>, Measured)],
         range @ [first, last]: [i64; 2],
         change: Change,
-    ) -> Result<Extended, String> {
+    ) -> Result<Extended, EntryError> {
         let planned = &plan.sequences[entry];
         let before = first.saturating_sub(planned.direction().unit());
         let (mut statements, mut has_gap) = (Vec::new(), false);
@@ -249,11 +251,11 @@ impl Need {
             })?);
         }
         match &self.manual {
-            Some(why) if has_gap && !plan.details(planned).is_clock => Err(format!(
+            Some(why) if has_gap && !plan.details(planned).is_clock => Err(EntryError(format!(
                 "the fence {} the IDs from {first} to {last}, but the source may not have moved \
                  there, because {why}: if its generator is still before {first}, advance it to that",
                 if change.execute { "now allows" } else { "would allow" }
-            )),
+            ))),
             _ => Ok(Extended { sequence: planned.name.clone(), range, statements }),
         }
     }

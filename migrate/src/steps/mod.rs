@@ -31,7 +31,7 @@ pub use self::verify::{Verified, verify};
 pub use self::warnings::{extension_warnings, rollback_warnings};
 pub use self::watch::{Watched, is_low, watch};
 pub use crate::error::Problem;
-use crate::error::{Error, ErrorKind};
+use crate::error::{EntryError, Error, ErrorKind};
 
 /// The per-sequence results of a step. A failure for one sequence does not stop the others.
 #[derive(Debug)]
@@ -65,7 +65,7 @@ impl<T> Report<T> {
         Self { done: Vec::new(), problems: Vec::new() }
     }
 
-    fn add(&mut self, what: &dyn std::fmt::Display, result: Result<T, String>) {
+    fn add(&mut self, what: &dyn std::fmt::Display, result: Result<T, EntryError>) {
         match result {
             Ok(done) => self.done.push(done),
             Err(problem) => self.problems.push(Problem::new(what, problem)),

@@ -11,7 +11,7 @@ use super::checks::{check_crossing, read_failure};
 use super::measure::Measured;
 use super::resumption::why_manual;
 use super::shard::Shard;
-use crate::error::Error;
+use crate::error::EntryError;
 use crate::plan::Planned;
 use crate::rules::limits::{has_fence, is_closed, pending_statements};
 use crate::rules::{check_ids_follow_counter, manual_generator, repeats_ids};
@@ -45,7 +45,7 @@ impl Shard<'_> {
         &mut self,
         entry: usize,
         position: &Position,
-    ) -> Result<(), String> {
+    ) -> Result<(), EntryError> {
         self.check_position(entry, position).await?;
         // Rows of the later ranges may have moved here.
         if self.has_own_range(entry) {
@@ -56,7 +56,11 @@ impl Shard<'_> {
     }
 
     /// Fails unless the entry is closed, or its next ID is in its range and accepted by its tables.
-    async fn check_position(&mut self, entry: usize, position: &Position) -> Result<(), String> {
+    async fn check_position(
+        &mut self,
+        entry: usize,
+        position: &Position,
+    ) -> Result<(), EntryError> {
         let (planned, reading) = (&self.plan.sequences[entry].clone(), position.measured.reading);
         if position.is_closed || !has_fence(planned, self.source) {
             return Ok(());
@@ -78,7 +82,10 @@ impl Shard<'_> {
         } else {
             "the source has no IDs left, so its inserts fail"
         };
-        Err(format!("{problem}: cut over, or run {}", Suggestion::Extend(&self.plan.file)))
+        Err(EntryError(format!(
+            "{problem}: cut over, or run {}",
+            Suggestion::Extend(&self.plan.file)
+        )))
     }
 
     /// Returns whether the plan gave the source no headroom, or is from release 0.1.0, which closed
@@ -114,15 +121,14 @@ impl Shard<'_> {
         &mut self,
         entry: usize,
         reading: Reading,
-    ) -> Result<bool, String> {
-        let failure = |error: Error| error.in_one_line();
+    ) -> Result<bool, EntryError> {
         let planned = &self.plan.sequences[entry];
         Ok(!self.has_own_range(entry)
-            && repeats_ids(self.source, planned, &self.survey, reading).await.map_err(failure)?
-            && why_manual(self, entry, reading).await.map_err(failure)?.is_none())
+            && repeats_ids(self.source, planned, &self.survey, reading).await?
+            && why_manual(self, entry, reading).await?.is_none())
     }
 
-    async fn check_next_id(&mut self, entry: usize, reading: Reading) -> Result<(), String> {
+    async fn check_next_id(&mut self, entry: usize, reading: Reading) -> Result<(), EntryError> {
         let before_all = self.plan.sequences[entry].direction().before_all();
         self.check_move(entry, reading, before_all).await
     }
@@ -133,8 +139,8 @@ impl Shard<'_> {
         entry: usize,
         reading: Reading,
         last: i64,
-    ) -> Result<(), String> {
-        let manual = why_manual(self, entry, reading).await.map_err(|error| error.in_one_line())?;
+    ) -> Result<(), EntryError> {
+        let manual = why_manual(self, entry, reading).await?;
         // Only the operator knows the next ID of any other generator.
         let Some(counter) = reading.nearest_counter().filter(|_| manual.is_none()) else {
             return Ok(());
@@ -151,41 +157,46 @@ impl Shard<'_> {
     }
 
     /// Fails if one of the entry's tables would reject `id`.
-    pub(super) async fn check_accepts(&mut self, planned: &Planned, id: i64) -> Result<(), String> {
+    pub(super) async fn check_accepts(
+        &mut self,
+        planned: &Planned,
+        id: i64,
+    ) -> Result<(), EntryError> {
         for column in &planned.supply.columns {
             // An entry may have been accepted for any other reason.
             let waiver = format!("{} gets no new IDs", dotted(&column[..2]));
             if planned.accepted.as_ref().is_some_and(|reason| reason.contains(&waiver)) {
                 continue;
             }
-            let rejection = self.source.rejection(column, id).await;
-            if let Some(rejection) = rejection.map_err(|error| error.in_one_line())? {
-                return Err(format!(
+            if let Some(rejection) = self.source.rejection(column, id).await? {
+                return Err(EntryError(format!(
                     "{rejection}: add a partition or change the constraint. If the table never \
                      gets such an ID, set `accepted = {waiver:?}` in the plan entry"
-                ));
+                )));
             }
         }
         Ok(())
     }
 
     /// Fails unless the whole fence of an entry is in place.
-    pub(super) async fn check_fence(&mut self, entry: usize) -> Result<(), String> {
+    pub(super) async fn check_fence(&mut self, entry: usize) -> Result<(), EntryError> {
         let planned = &self.plan.sequences[entry];
         let limit = Limit::Fence(planned.last_of_source());
-        let pending = pending_statements(self.source, planned, limit).await;
+        let pending = pending_statements(self.source, planned, limit).await?;
         // A table fence, which the first release always installed, is stricter and also suffices.
-        if pending.map_err(|error| error.in_one_line())?.is_empty()
-            || self.source.holds(&planned.supply, Fence::Table, limit).await
-        {
+        if pending.is_empty() || self.source.holds(&planned.supply, Fence::Table, limit).await {
             return Ok(());
         }
         let fence = Suggestion::Fence(&self.plan.file);
-        Err(format!("the source is not fenced, or only in part; run {fence}"))
+        Err(EntryError(format!("the source is not fenced, or only in part; run {fence}")))
     }
 
     /// Reads the database again, and fails unless a step has left it as `limit` requires.
-    pub(super) async fn check_result(&mut self, entry: usize, limit: Limit) -> Result<(), String> {
+    pub(super) async fn check_result(
+        &mut self,
+        entry: usize,
+        limit: Limit,
+    ) -> Result<(), EntryError> {
         if let Limit::Extend { boundary, .. } = limit {
             self.plan.sequences[entry].move_boundary(boundary);
         }
@@ -194,7 +205,7 @@ impl Shard<'_> {
         let reading = reading.map_err(|error| read_failure(planned, error))?;
         if let Limit::Reopen { .. } = limit {
             if source.has_counters() && !source.holds(&planned.supply, planned.fence, limit).await {
-                return Err("the source was changed meanwhile".to_owned());
+                return Err("the source was changed meanwhile".into());
             }
             return self.check_next_id(entry, reading).await;
         }
@@ -204,7 +215,7 @@ impl Shard<'_> {
         let (planned, source) = self.entry(entry);
         check_crossing(source, planned, &position.measured).await?;
         if matches!(limit, Limit::Close(_)) && !position.is_closed && has_fence(planned, source) {
-            return Err("the source is still open: run this step again".to_owned());
+            return Err("the source is still open: run this step again".into());
         }
         self.check_position(entry, &position).await
     }

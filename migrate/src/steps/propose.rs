@@ -7,6 +7,7 @@ use lamport_seq::{Definition, SequenceName};
 use unicode_normalization::UnicodeNormalization as _;
 
 use super::measure::Measured;
+use crate::error::EntryError;
 use crate::plan::Planned;
 use crate::source::Found;
 use crate::supply::{Fence, Supply, dotted};
@@ -41,7 +42,7 @@ pub(super) fn propose(
     found: &Found,
     measured: &Measured,
     Wishes { others, headroom, per_day, is_wide, is_strict }: Wishes,
-) -> Result<(Planned, Vec<String>), String> {
+) -> Result<(Planned, Vec<String>), EntryError> {
     let (direction, furthest, end) = (found.direction(), measured.furthest, found.end_of_columns());
     let (min, max) = if is_wide { (i64::MIN, i64::MAX) } else { found.bounds };
     let others = others.filter(|id| direction.is_beyond(end, *id));
@@ -51,19 +52,19 @@ pub(super) fn propose(
     let wanted = match found.clock {
         Some(last) if direction.is_beyond(last, from) => direction.distance(from, last),
         Some(last) => {
-            return Err(format!(
+            return Err(EntryError(format!(
                 "its IDs have reached {from}: give --clock a boundary beyond that, not {last}"
-            ));
+            )));
         }
         None => headroom.unwrap_or_else(|| default_headroom(per_day, end).min(target_left / 2)),
     };
     let wanted = if target_left > left { wanted.min(left) } else { wanted };
     if wanted >= target_left {
-        return Err(format!(
+        return Err(EntryError(format!(
             "the source is at {furthest} of {end}, so a headroom of {wanted} leaves no IDs for \
              the target{}",
             if max == i64::MAX { "" } else { "; with `--rows move`, the target is a bigint" }
-        ));
+        )));
     }
     let start = direction.after(from, wanted + 1);
     let definition = Definition::builder()

@@ -6,7 +6,7 @@ use super::Change;
 use super::checks::read_failure;
 use super::shard::Shard;
 use crate::direction::Direction;
-use crate::error::Error;
+use crate::error::{EntryError, Error};
 use crate::plan::Planned;
 use crate::rules::counter_tables::missing_row;
 use crate::rules::limits::{has_fenced_table, pending_statements};
@@ -37,7 +37,7 @@ impl Resumption {
         entry: usize,
         info: &SequenceInfo,
         change: Change,
-    ) -> Result<Option<Self>, String> {
+    ) -> Result<Option<Self>, EntryError> {
         let planned = &shard.plan.sequences[entry].clone();
         let reading = shard.source.read(&planned.supply).await;
         let reading = reading.map_err(|error| read_failure(planned, error))?;
@@ -58,30 +58,28 @@ impl Resumption {
         if info.retired && resumption.has_resumed(shard.source, planned, reading, info).await {
             return Ok(None);
         }
-        let failure = |error: Error| error.in_one_line();
         if !is_unused(info) {
             tenants::check_rollback(&shard.plan, planned, &shard.survey)?;
         }
-        if may_be_reset(shard.source, planned, &shard.survey, reading).await.map_err(failure)? {
+        if may_be_reset(shard.source, planned, &shard.survey, reading).await? {
             let direction = planned.direction();
             resumption.ahead =
                 Some(direction.furthest(planned.furthest, reading.furthest(direction)));
         }
         if resumption.manual.is_none() {
-            resumption.manual = why_manual(shard, entry, reading).await.map_err(failure)?;
+            resumption.manual = why_manual(shard, entry, reading).await?;
         }
         if resumption.manual.is_none() {
-            resumption.manual =
-                missing_row(shard.source, planned, &shard.survey).await.map_err(failure)?;
+            resumption.manual = missing_row(shard.source, planned, &shard.survey).await?;
         }
         let limit = resumption.limit(planned, info)?;
         if let Some(last) = resumption.last(info) {
             shard.check_move(entry, reading, last).await?;
         }
-        let batches = pending_statements(shard.source, planned, limit).await.map_err(failure)?;
+        let batches = pending_statements(shard.source, planned, limit).await?;
         if change.execute && !info.retired {
             let rehearsed = shard.source.run(&batches, change.lock_timeout, true).await;
-            rehearsed.map_err(|error| failure(error.about(&planned.supply)))?;
+            rehearsed.map_err(|error| error.about(&planned.supply))?;
         }
         Ok(Some(resumption))
     }
@@ -106,14 +104,18 @@ impl Resumption {
     ///
     /// Requires confirmation if only the operator can advance the generator. `accepted` must contain
     /// the last reserved ID, so that an earlier note does not count.
-    pub(super) fn limit(&self, planned: &Planned, info: &SequenceInfo) -> Result<Limit, String> {
+    pub(super) fn limit(
+        &self,
+        planned: &Planned,
+        info: &SequenceInfo,
+    ) -> Result<Limit, EntryError> {
         let Some(last) = self.last(info) else { return Ok(self.reopen(planned, info)) };
         if planned.direction().distance(last, self.end) < self.pool {
-            return Err(format!(
+            return Err(EntryError(format!(
                 "the target has reserved IDs up to {last}, but the source's columns end at {}: \
                  widen them and their counter, then retry",
                 self.end
-            ));
+            )));
         }
         let confirms_last_id = |text: &String| {
             let is_not_numeric = |c: char| !c.is_ascii_digit() && c != '-';
@@ -122,11 +124,13 @@ impl Resumption {
         };
         // No generator can collide with a target that has reserved nothing.
         match self.manual.as_ref().filter(|_| !is_unused(info)) {
-            Some(why) if !planned.accepted.as_ref().is_some_and(confirms_last_id) => Err(format!(
-                "cannot advance the source past {last} because {why}: stop the target's clients, \
+            Some(why) if !planned.accepted.as_ref().is_some_and(confirms_last_id) => {
+                Err(EntryError(format!(
+                    "cannot advance the source past {last} because {why}: stop the target's clients, \
                  make sure that the source's next ID will be beyond that number, then confirm it \
                  in the plan entry, including the number: `accepted = \"... {last} ...\"`"
-            )),
+                )))
+            }
             _ => Ok(self.reopen(planned, info)),
         }
     }

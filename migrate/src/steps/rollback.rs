@@ -11,7 +11,7 @@ use super::checks::{check_ranges, check_sharding};
 use super::resumption::Resumption;
 use super::shard::Shard;
 use super::{Change, Report};
-use crate::error::{Error, Problem};
+use crate::error::{EntryError, Error, Problem};
 use crate::plan::{Plan, Planned};
 use crate::rules::dependents;
 use crate::sequences::{Sequences, StoredSequence, is_unused};
@@ -109,7 +109,8 @@ async fn roll_back_entry(
     let Some(stored) = seeded_sequence(plan, planned, sequences).await? else { return Ok(None) };
     let name = &planned.name;
     check_evidence(plan, planned, &stored.info, sequences).await?;
-    let refused = |shard: &Shard<'_>, problem: String| Problem::new(name, shard.locate(problem));
+    let refused =
+        |shard: &Shard<'_>, problem: EntryError| Problem::new(name, shard.locate(problem));
     // Do not drop the sequence unless every shard can resume.
     if !is_unused(&stored.info) {
         check_sharding(shards, entry).await.map_err(|problem| Problem::new(name, problem))?;
@@ -137,7 +138,7 @@ async fn roll_back_entry(
     } else {
         stored.info
     };
-    let unfinished = |problem: String| {
+    let unfinished = |problem: EntryError| {
         if !info.retired {
             return Problem::new(name, problem);
         }
@@ -158,7 +159,7 @@ async fn roll_back_entry(
             statements.extend(change.set(shard, entry, &own, limit).await.map_err(unfinished)?);
         }
         let last = last_used_id(&own, shard.source, &info).await;
-        let last = last.map_err(|error| refused(shard, error.in_one_line()))?;
+        let last = last.map_err(|error| refused(shard, error.into()))?;
         reserved = planned.direction().furthest(reserved, last);
     }
     Ok(Some(Returned { sequence: name.clone(), reserved, statements }))
@@ -277,7 +278,7 @@ async fn seeded_sequence(
         let is_dropped = info.retired && plan.is_seeded_into(sequences.store.location());
         is_dropped || plan.is_pending_at(planned, info.timestamp.value)
     });
-    let refused = |problem: String| Problem::new(&planned.name, problem);
+    let refused = |problem: EntryError| Problem::new(&planned.name, problem);
     if !is_owned {
         let identity = stored.as_ref().map(|stored| &*stored.identity);
         if let Some(identity) = identity {
@@ -285,5 +286,5 @@ async fn seeded_sequence(
         }
         plan.check_seed_record(planned, identity).map_err(refused)?;
     }
-    stored.map(Some).ok_or_else(|| refused("the sequence does not exist".to_owned()))
+    stored.map(Some).ok_or_else(|| refused("the sequence does not exist".into()))
 }

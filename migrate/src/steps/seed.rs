@@ -8,7 +8,7 @@ use lamport_seq::{Error as StoreError, SequenceName, StoreHandle};
 use super::checks::{check_bounds, check_crossing, check_ranges};
 use super::shard::{Shard, measure_entries};
 use super::{Measured, Report};
-use crate::error::{Error, Problem, with_hint};
+use crate::error::{EntryError, Error, Problem, with_hint};
 use crate::plan::{Plan, Planned};
 use crate::sequences::{
     Lookup, Placed, PriorState, STORE_UNAVAILABLE, Sequences, WriteMode, check_definition,
@@ -156,12 +156,12 @@ async fn ready<'b>(
             if let Some(dropped) = stored(lookup).filter(|stored| stored.info.retired)
                 && let Err(error) = check_definition(&dropped.info, planned, prior)
             {
-                return Err(format!(
+                return Err(EntryError(format!(
                     "{error}. A dropped sequence keeps its definition, so give this entry a new \
                      name, and use that name in the application"
-                ));
+                )));
             }
-            Ok::<_, String>(Ready {
+            Ok::<_, EntryError>(Ready {
                 planned: planned.clone(),
                 furthest,
                 left,
@@ -185,14 +185,13 @@ async fn check_shard(
     measured: Result<Measured, Error>,
     lookup: &Lookup,
     adopt: bool,
-) -> Result<i64, String> {
+) -> Result<i64, EntryError> {
     let own = &shard.plan.sequences[entry];
     let planned = Planned { supply: own.supply.clone(), ..plan.sequences[entry].clone() };
     // On a rerun, the source may already contain target IDs.
     let reserved =
         stored(lookup).map_or(planned.last_of_source(), |stored| stored.info.timestamp.value);
-    let measured = measured.map_err(|error| error.in_one_line())?;
-    let measured = measured.without_target_ids(shard.source, own, reserved);
+    let measured = measured?.without_target_ids(shard.source, own, reserved);
     let boundary = check_crossing(shard.source, own, &measured).await;
     boundary.map_err(|problem| explain_crossing(plan, &planned, lookup, problem))?;
     if plan.seed_record(&planned).is_none() {
@@ -206,17 +205,22 @@ async fn check_shard(
 }
 
 /// Explains why the source appears to have crossed its boundary.
-fn explain_crossing(plan: &Plan, planned: &Planned, lookup: &Lookup, problem: String) -> String {
+fn explain_crossing(
+    plan: &Plan,
+    planned: &Planned,
+    lookup: &Lookup,
+    problem: EntryError,
+) -> EntryError {
     match lookup {
         // The source's rows may hold IDs from the reservations that the store has lost.
-        Some(Err(error)) if error.stop().is_some() => with_hint(error),
+        Some(Err(error)) if error.stop().is_some() => EntryError(with_hint(error)),
         // The plan cannot adopt this sequence, but it can roll back a dropped one.
         Some(Ok(stored)) if plan.is_replaced(planned, &stored.identity) && !stored.info.retired => {
-            format!(
+            EntryError(format!(
                 "{problem}. Unless another plan uses the sequence, first run {} and {}",
                 Suggestion::Drop(planned.name.as_str()),
                 Suggestion::RollBack(&plan.file)
-            )
+            ))
         }
         _ => problem,
     }

@@ -1,13 +1,12 @@
 //! Pairs each database of a source with its part of the plan. A source without shards has one.
 
-use std::fmt::Display;
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
 
 use super::Change;
 use super::measure::{Measured, measure};
-use crate::error::{Error, Problem};
+use crate::error::{EntryError, Error, Problem};
 use crate::plan::{Plan, Planned};
 use crate::rules::findings;
 use crate::rules::limits::pending_statements;
@@ -150,16 +149,17 @@ impl<'s> Shard<'s> {
         (&self.plan.sequences[entry], self.source)
     }
 
-    /// Names this shard in a message, if the plan has several.
-    pub(super) fn locate(&self, message: impl Display) -> String {
+    /// Names this shard in an error, if the plan has several.
+    pub(super) fn locate(&self, error: impl Into<EntryError>) -> EntryError {
+        let error = error.into();
         match self.index {
-            Some(_) => format!("in shard {}: {message}", self.source.address),
-            None => message.to_string(),
+            Some(_) => EntryError(format!("in shard {}: {error}", self.source.address)),
+            None => error,
         }
     }
 
     pub(super) fn locate_problem(&self, problem: Problem) -> Problem {
-        Problem { problem: self.locate(&problem.problem), ..problem }
+        Problem { problem: self.locate(problem.problem).0, ..problem }
     }
 
     pub(super) fn not_read(&self, error: Error) -> Error {

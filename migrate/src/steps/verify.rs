@@ -7,7 +7,7 @@ use lamport_seq::{SequenceInfo, SequenceName, StoreHandle};
 use super::checks::{check_entries, check_sharding, furthest};
 use super::shard::Shard;
 use super::{Measured, Report};
-use crate::error::Error;
+use crate::error::{EntryError, Error};
 use crate::plan::{Plan, Rows};
 use crate::rules::end_of_columns;
 use crate::sequences::Sequences;
@@ -65,7 +65,7 @@ pub async fn verify(
             }
             check_sharding(&mut shards, entry).await?;
             let (value, furthest) = (target.timestamp.value, furthest(planned, &measured));
-            Ok::<_, String>(Verified { sequence: planned.name.clone(), value, furthest })
+            Ok::<_, EntryError>(Verified { sequence: planned.name.clone(), value, furthest })
         };
         let verified = verified.await;
         report.add(&planned.name, verified);
@@ -79,7 +79,7 @@ async fn check_shard(
     entry: usize,
     measured: Measured,
     target: &SequenceInfo,
-) -> Result<(), String> {
+) -> Result<(), EntryError> {
     let position = shard.position(entry, measured).await;
     shard.audit_position(entry, &position).await?;
     // The shard with the last range is checked.
@@ -95,10 +95,10 @@ async fn check_shard(
     let (direction, end) = (planned.direction(), end_of_columns(planned, &shard.survey));
     let last = direction.furthest(target.definition.min_value(), target.definition.max_value());
     if direction.is_beyond(last, end) {
-        return Err(format!(
+        return Err(EntryError(format!(
             "the sequence ends at {last}, but its columns at {end}: widen them, or cut over and \
              move the rows"
-        ));
+        )));
     }
     match shard.plan.rows {
         Some(Rows::Stay) => {

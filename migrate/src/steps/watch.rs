@@ -41,7 +41,7 @@ pub async fn watch(
         let watched = async {
             let mut all = Vec::new();
             for (shard, measured) in shards.iter_mut().zip(readings) {
-                let measured = measured.map_err(|error| shard.locate(error.in_one_line()))?;
+                let measured = measured.map_err(|error| shard.locate(error))?;
                 let position = shard.position(entry, measured).await;
                 let name = &plan.sequences[entry].name;
                 // The result itself shows an exhausted source.

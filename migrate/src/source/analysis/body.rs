@@ -114,7 +114,7 @@ impl Effects {
                 }
                 effects.block(body);
             }
-            Err(problem) => effects.opaque = Some(Reason::Syntax.at(problem)),
+            Err(problem) => effects.opaque = Some(Reason::Syntax.at(problem.0)),
         }
         effects
     }

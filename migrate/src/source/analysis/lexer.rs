@@ -7,6 +7,8 @@ use std::mem;
 
 use sqlparser::tokenizer::{Token, Tokenizer, Whitespace};
 
+use crate::error::ParseError;
+
 /// Limits bracket nesting, and thereby all recursion in the analysis.
 const MAX_DEPTH: usize = 64;
 /// PostgreSQL truncates longer identifiers.
@@ -128,7 +130,7 @@ impl Node {
     }
 }
 
-pub(super) fn tokenize(text: &str, dialect: Dialect) -> Result<Vec<Node>, String> {
+pub(super) fn tokenize(text: &str, dialect: Dialect) -> Result<Vec<Node>, ParseError> {
     if dialect.engine != Engine::Postgres {
         return build_tree(text, dialect);
     }
@@ -138,25 +140,25 @@ pub(super) fn tokenize(text: &str, dialect: Dialect) -> Result<Vec<Node>, String
     let escaping = Dialect { backslash_escapes: true, ..dialect };
     match (build_tree(&text, dialect), build_tree(&text, escaping)) {
         (Ok(standard), Ok(escaped)) if standard != escaped => {
-            Err("depends on standard_conforming_strings".to_owned())
+            Err("depends on standard_conforming_strings".into())
         }
         (standard, escaped) => standard.or(escaped),
     }
 }
 
-fn build_tree(text: &str, dialect: Dialect) -> Result<Vec<Node>, String> {
+fn build_tree(text: &str, dialect: Dialect) -> Result<Vec<Node>, ParseError> {
     const UNBALANCED: &str = "unbalanced brackets";
     let tokens = Tokenizer::new(&dialect, text).with_unescape(false).tokenize();
     let tokens = tokens.map_err(|error| error.to_string())?;
     let (mut nodes, mut enclosing) = (Vec::<Node>::new(), Vec::new());
     for (index, token) in tokens.iter().enumerate() {
         if is_ambiguous(&tokens[index..], dialect.engine) {
-            return Err(format!("ambiguous syntax near `{token}`"));
+            return Err(ParseError(format!("ambiguous syntax near `{token}`")));
         }
         let node = match token {
             Token::Whitespace(_) => continue,
             Token::LParen | Token::LBracket if enclosing.len() == MAX_DEPTH => {
-                return Err(format!("more than {MAX_DEPTH} nested brackets"));
+                return Err(ParseError(format!("more than {MAX_DEPTH} nested brackets")));
             }
             Token::LParen | Token::LBracket => {
                 enclosing.push(mem::take(&mut nodes));
@@ -189,7 +191,7 @@ fn build_tree(text: &str, dialect: Dialect) -> Result<Vec<Node>, String> {
         };
         nodes.push(node);
     }
-    if enclosing.is_empty() { Ok(nodes) } else { Err(UNBALANCED.to_owned()) }
+    if enclosing.is_empty() { Ok(nodes) } else { Err(UNBALANCED.into()) }
 }
 
 /// Returns the path that ends in `name`, taking a qualifier such as `a.` or `(a).` off `nodes`.

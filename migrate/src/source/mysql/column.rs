@@ -1,6 +1,7 @@
 //! Classifies a MySQL or MariaDB column by how its IDs are generated.
 
 use super::dialect::quoted;
+use crate::error::EntryError;
 use crate::source::survey::Generator;
 use crate::source::{Feed, Found};
 use crate::supply::{CounterPath, Supply};
@@ -56,7 +57,7 @@ impl Column {
         is_indexed: bool,
         engine: Option<&str>,
         has_period: bool,
-    ) -> Result<Found, String> {
+    ) -> Result<Found, EntryError> {
         let bounds = bounds_of(&self.kind).ok_or_else(|| {
             format!(
                 "has type {}, but only integers are supported: change the type, or list it in \

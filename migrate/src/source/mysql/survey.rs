@@ -84,7 +84,7 @@ pub(super) async fn survey(source: &mut MySql) -> Result<Survey, Error> {
                 Some(sequence) => sequence.merge(found),
                 None => survey.found.push(found),
             },
-            Err(problem) if has_counter => survey.unresolved.push((supply, problem)),
+            Err(problem) if has_counter => survey.unresolved.push((supply, problem.0)),
             Err(_) => {}
         }
     }
