@@ -12,7 +12,7 @@ pub(super) enum Engine {
     MySql,
 }
 
-/// Defines a test for SQLite and one for the servers, for each function that takes an [`Engine`].
+/// Defines one test per engine for each function that takes an [`Engine`].
 macro_rules! on_every_engine {
     ($($test:ident),+ $(,)?) => {$(
         mod $test {
@@ -24,81 +24,108 @@ macro_rules! on_every_engine {
             }
 
             #[test]
-            #[ignore = "sources: needs PostgreSQL, MariaDB and MySQL"]
-            fn sources_in_servers() {
-                for engine in [Engine::Postgres, Engine::MariaDb, Engine::MySql] {
-                    super::$test(engine);
-                }
+            #[ignore = "sources: needs PostgreSQL"]
+            fn sources_in_postgres() {
+                super::$test(Engine::Postgres);
+            }
+
+            #[test]
+            #[ignore = "sources: needs MariaDB"]
+            fn sources_in_mariadb() {
+                super::$test(Engine::MariaDb);
+            }
+
+            #[test]
+            #[ignore = "sources: needs MySQL"]
+            fn sources_in_mysql() {
+                super::$test(Engine::MySql);
             }
         }
     )+};
 }
 pub(super) use on_every_engine;
 
+/// An empty source database, and an environment whose `LSEQ_SOURCE` names it.
+pub(super) enum Fixture {
+    File(TestEnv),
+    Server(Database),
+}
+
+impl Fixture {
+    pub(super) fn new(engine: Engine) -> Self {
+        match engine {
+            Engine::Sqlite => Self::File(TestEnv::embedded().with("LSEQ_SOURCE", "sqlite:shop.db")),
+            Engine::Postgres => Self::Server(Database::postgres()),
+            Engine::MariaDb => Self::Server(Database::mariadb()),
+            Engine::MySql => Self::Server(Database::mysql()),
+        }
+    }
+
+    pub(super) fn env(&self) -> &TestEnv {
+        match self {
+            Self::File(env) => env,
+            Self::Server(database) => &database.env,
+        }
+    }
+
+    /// Returns the URL, including any password.
+    pub(super) fn url(&self) -> String {
+        match self {
+            Self::File(env) => format!("sqlite:{}", env.path("shop.db").display()),
+            Self::Server(database) => database.url(),
+        }
+    }
+
+    pub(super) fn session(&self) -> Session {
+        match self {
+            Self::File(env) => Session::sqlite(&env.path("shop.db")),
+            Self::Server(database) => database.session(),
+        }
+    }
+}
+
 /// A source database, with the application's session.
 pub(super) struct Shop {
     // Dropped first, because a database with an open session cannot be dropped.
     pub(super) session: Session,
     pub(super) engine: Engine,
-    place: Place,
-}
-
-enum Place {
-    File(TestEnv),
-    Server(Database),
+    fixture: Fixture,
 }
 
 impl Shop {
     /// Creates a database and runs `sql`, in which `SERIAL` stands for an auto-increment key.
     pub(super) fn new(engine: Engine, sql: &str) -> Self {
-        let place = match engine {
-            Engine::Sqlite => {
-                Place::File(TestEnv::embedded().with("LSEQ_SOURCE", "sqlite:shop.db"))
-            }
-            Engine::Postgres => Place::Server(Database::postgres()),
-            Engine::MariaDb => Place::Server(Database::mariadb()),
-            Engine::MySql => Place::Server(Database::mysql()),
-        };
-        Self::at(engine, place, sql)
+        Self::at(engine, Fixture::new(engine), sql)
     }
 
     /// Creates another database on the same server.
     pub(super) fn sibling(&self, sql: &str) -> Self {
-        match &self.place {
-            Place::File(_) => Self::new(self.engine, sql),
-            Place::Server(database) => {
-                Self::at(self.engine, Place::Server(database.sibling()), sql)
+        match &self.fixture {
+            Fixture::File(_) => Self::new(self.engine, sql),
+            Fixture::Server(database) => {
+                Self::at(self.engine, Fixture::Server(database.sibling()), sql)
             }
         }
     }
 
-    fn at(engine: Engine, place: Place, sql: &str) -> Self {
-        let mut session = match &place {
-            Place::File(env) => Session::sqlite(&env.path("shop.db")),
-            Place::Server(database) => database.session(),
-        };
+    fn at(engine: Engine, fixture: Fixture, sql: &str) -> Self {
+        let mut session = fixture.session();
         let key = match engine {
             Engine::Sqlite => "INTEGER PRIMARY KEY AUTOINCREMENT",
             Engine::Postgres => "serial PRIMARY KEY",
             Engine::MariaDb | Engine::MySql => "int AUTO_INCREMENT PRIMARY KEY",
         };
         session.run(&sql.replace("SERIAL", key)).unwrap();
-        Self { session, engine, place }
+        Self { session, engine, fixture }
     }
 
     pub(super) fn env(&self) -> &TestEnv {
-        match &self.place {
-            Place::File(env) => env,
-            Place::Server(database) => &database.env,
-        }
+        self.fixture.env()
     }
 
     /// Returns the value for `--source`.
     pub(super) fn url(&self) -> String {
-        let database = match &self.place {
-            Place::File(env) => return format!("sqlite:{}", env.path("shop.db").display()),
-            Place::Server(database) => database,
-        };
+        let Fixture::Server(database) = &self.fixture else { return self.fixture.url() };
         database.url().replacen(&format!(":{}@", database.parts()[1]), "@", 1)
     }
 

@@ -8,6 +8,7 @@ mod copied_fences;
 mod counter_rows;
 mod derived_keys;
 mod discover;
+mod driver;
 mod engine;
 mod explicit_ids;
 mod extend;

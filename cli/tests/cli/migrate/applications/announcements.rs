@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use super::application::{Application, Dialect, Insert, Table};
+use super::application::{Application, Insert, Table};
 use super::terminal::{Entry, Reply};
 use super::workload::{Rejection, Write};
+use crate::migrate::engine::Engine;
 
 /// The tables whose inserts a step said will fail, by plan entry.
 type Announcement = BTreeMap<String, Vec<String>>;
@@ -49,14 +50,14 @@ impl Announcements {
         needed.iter().any(|at| may_be_closed(&tables[*at]) && is_in(&self.closed, &tables[*at]))
             || exhausted.iter().any(|at| is_in(&self.fenced, &tables[*at]))
             || matches!(write, Write::InsertTargetId(_))
-                && self.may_reject_target_ids(application.dialect, &tables[*table])
+                && self.may_reject_target_ids(application.engine, &tables[*table])
     }
 
     /// Returns whether the guide says that a table rejects explicit target IDs at this point.
-    fn may_reject_target_ids(&self, dialect: Dialect, table: &Table) -> bool {
+    fn may_reject_target_ids(&self, engine: Engine, table: &Table) -> bool {
         self.entries.iter().filter(|entry| table.is_in(entry)).any(|entry| {
             let is_closed = self.closed.contains_key(&entry.name);
-            entry.has_table_fence || dialect != Dialect::Postgres && !is_closed
+            entry.has_table_fence || engine != Engine::Postgres && !is_closed
         })
     }
 }

@@ -3,6 +3,7 @@
 use std::ops::RangeInclusive;
 
 use super::terminal::Entry;
+use crate::migrate::engine::Engine;
 
 /// How many IDs a client takes from one value of a pooled or hi/lo counter.
 pub(super) const BLOCK: i64 = 4;
@@ -17,15 +18,7 @@ pub(super) const INT_MAX: i64 = 2_147_483_647;
 /// How many values each shard has, if shards are divided by ranges.
 const RANGE: i64 = 10_000_000;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Dialect {
-    Postgres,
-    MySql,
-    MariaDb,
-    Sqlite,
-}
-
-impl Dialect {
+impl Engine {
     pub(super) fn has_sequences(self) -> bool {
         matches!(self, Self::Postgres | Self::MariaDb)
     }
@@ -65,7 +58,7 @@ pub(super) enum Layout {
 
 #[derive(Debug)]
 pub(super) struct Application {
-    pub(super) dialect: Dialect,
+    pub(super) engine: Engine,
     pub(super) layout: Layout,
     /// The number of databases, which all have the same schema.
     pub(super) shards: usize,
@@ -94,12 +87,12 @@ impl Application {
         let (shard, stride) = (i64::try_from(shard).unwrap(), self.stride());
         let start = |space: usize, first: i64| self.start_counter(space, first);
         let all = |first: i64| (0..self.spaces.len()).filter_map(move |space| start(space, first));
-        match (self.layout, self.dialect) {
+        match (self.layout, self.engine) {
             (Layout::Unsharded, _) => {
                 self.near_limit.and_then(|(space, first)| start(space, first)).into_iter().collect()
             }
             (Layout::Ranges, _) => all(BLOCK + shard * RANGE).collect(),
-            (Layout::Interleaved, Dialect::Postgres) => all(BLOCK + shard).collect(),
+            (Layout::Interleaved, Engine::Postgres) => all(BLOCK + shard).collect(),
             (Layout::Interleaved, _) => {
                 let session = format!(
                     "SET SESSION auto_increment_increment = {stride}, auto_increment_offset = {}",
@@ -131,8 +124,8 @@ impl Application {
                 return None;
             }
         };
-        Some(match self.dialect {
-            Dialect::Sqlite => {
+        Some(match self.engine {
+            Engine::Sqlite => {
                 format!("INSERT INTO sqlite_sequence VALUES ('{table}', {first} - 1)")
             }
             _ => format!("ALTER TABLE {table} AUTO_INCREMENT = {first}"),

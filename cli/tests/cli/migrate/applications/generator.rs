@@ -2,26 +2,26 @@
 
 use fastrand::Rng;
 
-use super::application::Dialect::{MariaDb, MySql, Postgres, Sqlite};
 use super::application::{
-    Allocation, Application, Audit, BLOCK, Dialect, Event, INT_MAX, Insert, LARGE_POOL, Layout,
+    Allocation, Application, Audit, BLOCK, Event, INT_MAX, Insert, LARGE_POOL, Layout,
     PARTITION_END, Space, Table, Trigger,
 };
+use crate::migrate::engine::Engine::{self, MariaDb, MySql, Postgres, Sqlite};
 
 /// A second PostgreSQL schema, for `--schema`.
 pub(super) const OTHER_SCHEMA: &str = "sales";
 /// The columns after `id`. Rows are the source's unless they say otherwise.
 const COLUMNS: &str = "side int NOT NULL DEFAULT 1, version int NOT NULL DEFAULT 0";
 
-pub(super) fn generate(dialect: Dialect, rng: &mut Rng) -> Application {
+pub(super) fn generate(engine: Engine, rng: &mut Rng) -> Application {
     let layout = match rng.u8(..6) {
         // A SQLite counter has no increment.
-        0 if dialect != Sqlite => Layout::Interleaved,
+        0 if engine != Sqlite => Layout::Interleaved,
         0 | 1 => Layout::Ranges,
         _ => Layout::Unsharded,
     };
     let application = Application {
-        dialect,
+        engine,
         layout,
         shards: if layout == Layout::Unsharded { 1 } else { [2, 2, 3][rng.usize(..3)] },
         near_limit: None,
@@ -30,8 +30,8 @@ pub(super) fn generate(dialect: Dialect, rng: &mut Rng) -> Application {
         spaces: vec![],
         tables: vec![],
     };
-    let mut generator = Generator { dialect, application, rng };
-    if dialect == Postgres {
+    let mut generator = Generator { engine, application, rng };
+    if engine == Postgres {
         generator.define(format!("CREATE SCHEMA {OTHER_SCHEMA}"));
     }
     for _ in 0..generator.rng.usize(1..=3) {
@@ -56,7 +56,7 @@ enum Shape {
 }
 
 struct Generator<'r> {
-    dialect: Dialect,
+    engine: Engine,
     application: Application,
     rng: &'r mut Rng,
 }
@@ -90,7 +90,7 @@ impl Generator<'_> {
 
     /// Creates a table whose `id` column has the type and default `id`, and returns its index.
     fn table(&mut self, space: usize, id: &str, shape: Shape) -> usize {
-        let schema = (self.dialect == Postgres && self.one_in(4)).then_some(OTHER_SCHEMA);
+        let schema = (self.engine == Postgres && self.one_in(4)).then_some(OTHER_SCHEMA);
         let mut table = Table {
             schema,
             name: self.next_name(),
@@ -117,7 +117,7 @@ impl Generator<'_> {
             Shape::Unconstrained => index.to_owned(),
         };
         let create = format!("CREATE TABLE {path} (id {id}, {COLUMNS}{key})");
-        match (shape, self.dialect) {
+        match (shape, self.engine) {
             (Shape::Partitioned, Postgres) => self.define(format!(
                 "{create} PARTITION BY RANGE (id);
                  CREATE TABLE {path}_old PARTITION OF {path} FOR VALUES FROM (MINVALUE) TO (10);
@@ -154,7 +154,7 @@ impl Generator<'_> {
 
     /// Returns `shape`, or sometimes [`Shape::Bounded`], for a table whose IDs start low.
     fn or_bounded(&mut self, shape: Shape) -> Shape {
-        let is_possible = self.dialect != Sqlite && self.application.layout != Layout::Ranges;
+        let is_possible = self.engine != Sqlite && self.application.layout != Layout::Ranges;
         if is_possible && self.one_in(4) { Shape::Bounded } else { shape }
     }
 
@@ -162,7 +162,7 @@ impl Generator<'_> {
     fn trigger(&mut self, table: usize, when: &str, body: &str) -> &mut Trigger {
         let (path, name) = (self.path(table), format!("g{}", self.application.triggers.len()));
         let head = format!("CREATE TRIGGER {name} {when} ON {path} FOR EACH ROW");
-        let (create, drop) = if self.dialect == Postgres {
+        let (create, drop) = if self.engine == Postgres {
             let create = format!(
                 "CREATE FUNCTION {name}() RETURNS trigger LANGUAGE plpgsql AS
                  $$ BEGIN {body} RETURN NEW; END $$; {head} EXECUTE FUNCTION {name}()"
@@ -177,7 +177,7 @@ impl Generator<'_> {
 
     /// Adds a trigger that gives the ID `value` to rows that have none.
     fn fill_by_trigger(&mut self, table: usize, value: &str) {
-        let body = match (self.dialect, self.rng.bool()) {
+        let body = match (self.engine, self.rng.bool()) {
             (Postgres, true) => format!("IF NEW.id IS NULL THEN NEW.id := {value}; END IF;"),
             (Postgres, false) => format!("NEW.id := coalesce(NEW.id, {value});"),
             (_, true) => format!("IF NEW.id IS NULL THEN SET NEW.id = {value}; END IF;"),
@@ -199,19 +199,19 @@ impl Generator<'_> {
                 self.explicit_table(space, Shape::PrimaryKey);
             }
             1 | 2 if is_unsharded => self.add_independent_generator(),
-            3..=5 if self.dialect.has_sequences() => self.add_shared_sequence(),
-            6..=8 if self.dialect.has_sequences() => self.add_client_allocation(),
-            9 if self.dialect.has_sequences() && self.rng.bool() => self.add_scaled_default(),
-            10 if self.dialect != Postgres => self.add_ticket_table(),
+            3..=5 if self.engine.has_sequences() => self.add_shared_sequence(),
+            6..=8 if self.engine.has_sequences() => self.add_client_allocation(),
+            9 if self.engine.has_sequences() && self.rng.bool() => self.add_scaled_default(),
+            10 if self.engine != Postgres => self.add_ticket_table(),
             11 | 12 | 16 | 17 if layout != Layout::Interleaved => self.add_counter_table(),
             13 => self.add_clock(),
-            14 | 15 if is_unsharded && may_add_limit && self.dialect != Sqlite => {
+            14 | 15 if is_unsharded && may_add_limit && self.engine != Sqlite => {
                 self.add_table_near_limit();
             }
             _ => {
                 let table = self.add_counted_table();
                 // Another table may borrow the sequence of a `serial` column.
-                if self.dialect == Postgres && self.one_in(3) {
+                if self.engine == Postgres && self.one_in(3) {
                     self.add_table_on_sequence(self.application.tables[table].space);
                 }
             }
@@ -220,8 +220,8 @@ impl Generator<'_> {
 
     /// Adds a table with a counter of its own, and returns its index.
     fn add_counted_table(&mut self) -> usize {
-        let dialect = self.dialect;
-        let id = match dialect {
+        let engine = self.engine;
+        let id = match engine {
             Postgres => {
                 self.pick(&["serial", "bigserial", "bigint GENERATED BY DEFAULT AS IDENTITY"])
             }
@@ -232,7 +232,7 @@ impl Generator<'_> {
             }
             Sqlite => "INTEGER PRIMARY KEY AUTOINCREMENT",
         };
-        let shape = if dialect == Sqlite { Shape::Unconstrained } else { self.shape() };
+        let shape = if engine == Sqlite { Shape::Unconstrained } else { self.shape() };
         let shape = self.or_bounded(shape);
         self.table_with_counter(id, shape)
     }
@@ -242,7 +242,7 @@ impl Generator<'_> {
         // A sequence is named after its table, so the space is added afterward.
         let table = self.table(self.application.spaces.len(), id, shape);
         let name = format!("{}_id_seq", self.path(table));
-        self.space(match self.dialect {
+        self.space(match self.engine {
             Postgres => Space::Sequence { name, allocation: Allocation::Single, is_cached: false },
             _ => Space::AutoIncrement,
         });
@@ -251,7 +251,7 @@ impl Generator<'_> {
 
     /// Adds a table whose `int` key has few IDs left, perhaps fewer than the headroom.
     fn add_table_near_limit(&mut self) {
-        let id = match self.dialect {
+        let id = match self.engine {
             Postgres => self.pick(&["serial", "int GENERATED BY DEFAULT AS IDENTITY"]),
             _ => "int AUTO_INCREMENT",
         };
@@ -273,7 +273,7 @@ impl Generator<'_> {
         let name =
             if self.application.spaces.iter().any(is_taken) { format!("ids{space}") } else { name };
         let (start, increment) = (self.pick(&[BLOCK, 500]), allocation.increment());
-        let cache = match self.dialect {
+        let cache = match self.engine {
             // Fencing discards the cache, which would use up the small headroom of computed IDs.
             MariaDb if self.rng.bool() && !allocation.is_computed() => "CACHE 3",
             MariaDb => "NOCACHE",
@@ -294,9 +294,9 @@ impl Generator<'_> {
 
     /// Adds a table that takes its IDs from the sequence of `space`, in any way.
     fn add_table_on_sequence(&mut self, space: usize) {
-        let next = self.dialect.nextval(self.application.spaces[space].counter().unwrap());
+        let next = self.engine.nextval(self.application.spaces[space].counter().unwrap());
         let (name, shape) = (self.next_name(), self.shape());
-        match (self.rng.u8(..8), self.dialect) {
+        match (self.rng.u8(..8), self.engine) {
             (0, _) => {
                 let shape = self.or_bounded(shape);
                 self.table(space, &format!("bigint DEFAULT {next}"), shape);
@@ -346,14 +346,14 @@ impl Generator<'_> {
     fn add_scaled_default(&mut self) {
         let space = self.sequence(Allocation::Scaled);
         let Space::Sequence { name, .. } = &self.application.spaces[space] else { unreachable!() };
-        let id = format!("bigint DEFAULT ({} * {BLOCK})", self.dialect.nextval(name));
+        let id = format!("bigint DEFAULT ({} * {BLOCK})", self.engine.nextval(name));
         self.table(space, &id, Shape::PrimaryKey);
     }
 
     /// Adds tables whose IDs the client takes from the counter of another table.
     fn add_ticket_table(&mut self) {
         let table = format!("{}_tickets", self.next_name());
-        let id = match self.dialect {
+        let id = match self.engine {
             Sqlite => "INTEGER PRIMARY KEY AUTOINCREMENT",
             _ => "bigint AUTO_INCREMENT PRIMARY KEY",
         };
@@ -417,7 +417,7 @@ impl Generator<'_> {
             format!("UPDATE {counter} SET next_val = next_val + 1; SELECT next_val FROM {counter}")
         } else {
             let query = format!("SELECT coalesce(max(id), 0) + 1 FROM {}", self.path(table));
-            if self.dialect != Sqlite && self.rng.bool() {
+            if self.engine != Sqlite && self.rng.bool() {
                 self.fill_by_trigger(table, &format!("({query})"));
             }
             query
@@ -426,7 +426,7 @@ impl Generator<'_> {
     }
 
     fn procedure(&mut self, name: &str, body: &str) {
-        self.define(match self.dialect {
+        self.define(match self.engine {
             Postgres => {
                 format!("CREATE PROCEDURE {name}() LANGUAGE plpgsql AS $$ BEGIN {body} END $$")
             }
@@ -446,7 +446,7 @@ impl Generator<'_> {
     fn dynamic(&self, statement: &str) -> String {
         let (verb, rest) = statement.split_once(' ').unwrap();
         let text = format!("concat('{verb} ', '{}')", rest.replace('\'', "''"));
-        match self.dialect {
+        match self.engine {
             Postgres => format!("EXECUTE {text};"),
             _ => format!("SET @text = {text}; PREPARE run FROM @text; EXECUTE run;"),
         }
@@ -463,7 +463,7 @@ impl Generator<'_> {
         if self.one_in(3) {
             self.add_ordinary_trigger(table);
         }
-        if self.dialect != Sqlite && self.one_in(8) {
+        if self.engine != Sqlite && self.one_in(8) {
             let body = self.dynamic(&format!("SELECT count(*) FROM {}", self.path(table)));
             self.procedure(&format!("report{table}"), &body);
         }
@@ -476,27 +476,27 @@ impl Generator<'_> {
             self.application.spaces[shared],
             Space::Sequence { allocation: Allocation::Single, .. }
         );
-        let (log, values) = if self.dialect.has_sequences() && self.rng.bool() {
+        let (log, values) = if self.engine.has_sequences() && self.rng.bool() {
             let space = if can_share && self.rng.bool() {
                 shared
             } else {
                 self.sequence(Allocation::Single)
             };
-            let next = self.dialect.nextval(self.application.spaces[space].counter().unwrap());
+            let next = self.engine.nextval(self.application.spaces[space].counter().unwrap());
             (self.table(space, "bigint", Shape::PrimaryKey), format!("(id) VALUES ({next})"))
         } else {
             (self.add_counted_table(), "(side) VALUES (1)".to_owned())
         };
         let insert = format!("INSERT INTO {} {values}", self.path(log));
         // Only PostgreSQL allows dynamic SQL in a trigger.
-        let body = match self.dialect {
+        let body = match self.engine {
             Postgres => self.static_or_dynamic(log, &insert),
             _ => format!("{insert};"),
         };
         let (event, when) =
             self.pick(&[(Event::Insert, "AFTER INSERT"), (Event::Update, "AFTER UPDATE")]);
         // MariaDB does not let a trigger use a sequence that its statement is using.
-        let is_in_use = self.dialect == MariaDb
+        let is_in_use = self.engine == MariaDb
             && self.application.tables[log].space == shared
             && self.application.tables[table].insert != Insert::Explicit;
         let (event, when) = if is_in_use { (Event::Update, "AFTER UPDATE") } else { (event, when) };
@@ -511,7 +511,7 @@ impl Generator<'_> {
         self.define(format!("CREATE TABLE {trash} (old_id bigint, restore int)"));
         let body = format!("INSERT INTO {path} (id) SELECT old_id FROM {trash} WHERE restore = 1;");
         let name = format!("t{table}_undelete");
-        if self.dialect == Sqlite {
+        if self.engine == Sqlite {
             self.define(format!("CREATE TRIGGER {name} AFTER UPDATE ON {trash} BEGIN {body} END"));
         } else {
             self.procedure(&name, &body);
@@ -524,7 +524,7 @@ impl Generator<'_> {
         let Table { space, insert, .. } = &self.application.tables[table];
         let is_generated = matches!(self.application.spaces[*space], Space::AutoIncrement)
             && matches!(insert, Insert::Statement(_));
-        let (when, body) = match (self.dialect, self.rng.bool()) {
+        let (when, body) = match (self.engine, self.rng.bool()) {
             (Postgres, _) => ("BEFORE INSERT OR UPDATE", "NEW.version := NEW.version + 1;"),
             (Sqlite, true) => ("AFTER INSERT", "SELECT RAISE(IGNORE) WHERE NEW.side = 1;"),
             (Sqlite, false) => ("BEFORE INSERT", "SELECT RAISE(ABORT, 'no') WHERE NEW.side = 0;"),

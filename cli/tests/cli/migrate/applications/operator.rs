@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use fastrand::Rng;
 
-use super::application::{Application, Dialect, Insert, Layout, Space, TICK, Table};
+use super::application::{Application, Insert, Layout, Space, TICK, Table};
 use super::generator::OTHER_SCHEMA;
 use super::terminal::{Entry, Reply, Terminal};
 use super::workload::Workload;
+use crate::migrate::engine::Engine;
 
 const TABLE_FENCE: &str = ", fence = \"table\"";
 
@@ -207,7 +208,7 @@ impl<'a> Operator<'a> {
                     chosen.map(|(_, table)| format!("--table {}", table.path())).collect();
                 options.join(" ")
             }
-            2 if self.application.dialect == Dialect::Postgres => {
+            2 if self.application.engine == Engine::Postgres => {
                 let is_used = tables.iter().any(|table| table.schema.is_some());
                 format!("--schema {}", if is_used { OTHER_SCHEMA } else { "public" })
             }

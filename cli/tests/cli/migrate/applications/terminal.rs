@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use crate::env::{LSEQ, TestEnv};
+use crate::env::TestEnv;
 
 /// The most writes that the application makes during one command.
 const MAX_WRITES: u32 = 24;
@@ -98,10 +98,7 @@ impl<'a> Terminal<'a> {
     }
 
     fn command(&self, arguments: &str) -> Command {
-        let binary = std::env::var_os("LSEQ_TEST_BINARY").unwrap_or_else(|| LSEQ.into());
-        let mut command = self.env.isolate(Command::new(binary));
-        command.args(arguments.split_whitespace());
-        command
+        self.env.command(&arguments.split_whitespace().collect::<Vec<_>>())
     }
 
     /// Runs `lseq`, which must either succeed or refuse.

@@ -15,9 +15,11 @@ use lamport_seq_migrate::{
 };
 use tokio::runtime::Builder;
 
-use super::super::server::Session;
-use super::Fixture;
 use super::kinds::Kind;
+use crate::env::StopOnDrop;
+use crate::migrate::driver::Outcome;
+use crate::migrate::engine::Fixture;
+use crate::migrate::server::Session;
 
 /// How many IDs each side tries to issue after `verify`.
 const IDS: u64 = 120;
@@ -66,14 +68,10 @@ impl Table {
     }
 }
 
-/// Returns the reason if the migration is refused, and panics if an ID is duplicated.
-pub(super) fn migrate(
-    kinds: &'static [Kind],
-    fixture: &Fixture<'_>,
-    number: u64,
-) -> Result<(), String> {
+/// Migrates tables of some of these kinds, and panics if an ID is duplicated.
+pub(super) fn migrate(kinds: &'static [Kind], fixture: &Fixture, number: u64) -> Outcome {
     let mut rng = Rng::with_seed(number);
-    let mut session = (fixture.session)();
+    let mut session = fixture.session();
     let tables: Vec<Table> = (0..rng.usize(1..5))
         .map(|index| {
             let kind = &kinds[rng.usize(..kinds.len())];
@@ -86,14 +84,14 @@ pub(super) fn migrate(
             table
         })
         .collect();
-    let names = tables.iter().map(|table| table.kind.name).collect::<Vec<_>>().join(", ");
+    let features = tables.iter().map(|table| table.kind.name).collect();
     let stop = AtomicBool::new(false);
     let writes = rng.bool();
     let end = std::thread::scope(|scope| {
         let mut own = rng.fork();
         let (tables, stop) = (&tables, &stop);
         scope.spawn(move || {
-            let mut session = (fixture.session)();
+            let mut session = fixture.session();
             while writes && !stop.load(Ordering::Relaxed) {
                 tables[own.usize(..tables.len())].insert(&mut session, &mut own);
                 std::thread::sleep(Duration::from_millis(10));
@@ -103,21 +101,12 @@ pub(super) fn migrate(
         let _stop = StopOnDrop(stop);
         run_steps(fixture, tables, writes, &mut rng)
     });
-    end.map_err(|reason| format!("{names}: {reason}"))
-}
-
-/// Sets a stop flag when dropped.
-struct StopOnDrop<'a>(&'a AtomicBool);
-
-impl Drop for StopOnDrop<'_> {
-    fn drop(&mut self) {
-        self.0.store(true, Ordering::Relaxed);
-    }
+    Outcome { refusal: end.err(), features, ..Outcome::default() }
 }
 
 /// Runs the migration steps and then issues IDs on both sides.
 fn run_steps(
-    fixture: &Fixture<'_>,
+    fixture: &Fixture,
     tables: &[Table],
     writes: bool,
     rng: &mut Rng,
@@ -126,13 +115,13 @@ fn run_steps(
     let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
     let store = StoreHandle::new(MemoryStore::new());
     let mut source = runtime
-        .block_on(Source::connect(&fixture.url, SourceOptions::default()))
+        .block_on(Source::connect(&fixture.url(), SourceOptions::default()))
         .map_err(describe)?;
     // Without concurrent writes, the boundary can be very close.
     let head_room = if writes { [60, 4000][rng.usize(..2)] } else { 5 };
     let options = Discover { head_room: Some(head_room), ..Discover::default() };
     let found = runtime.block_on(discover(&mut source, options)).map_err(describe)?;
-    let file = fixture.env.path("plan.toml");
+    let file = fixture.env().path("plan.toml");
     let mut text = found.to_toml() + &manual_entries(&found.plan, tables, rng);
     let mut may_fail = !found.missing().is_empty();
     if rng.u8(..6) == 0 {
@@ -150,7 +139,7 @@ fn run_steps(
     // The source may cross the boundary before it is fenced.
     if rng.u8(..4) == 0 {
         may_fail = true;
-        let mut session = (fixture.session)();
+        let mut session = fixture.session();
         for table in tables {
             for _ in 0..10 {
                 table.insert(&mut session, rng);
@@ -192,7 +181,7 @@ fn run_steps(
         let problems = report.map_or_else(|open| open, |report| report.problems);
         assert!(problems.is_empty(), "cutover failed after verification: {problems:?}");
     }
-    let mut session = (fixture.session)();
+    let mut session = fixture.session();
     for (table, planned) in fed {
         let issued = runtime.block_on(reserve(&store, planned));
         if keeps_tables && allows_explicit(table, planned) {

@@ -2,15 +2,13 @@
 //!
 //! Set `LSEQ_TEST_BINARY` to test another build of `lseq`.
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::process::Command;
-
 use fastrand::Rng;
 
 use super::grammar::{Grammar, MARIADB, MYSQL, POSTGRES, SQLITE};
-use super::{Fixture, file, report, seeds, server};
-use crate::env::{LSEQ, TestEnv, ids};
-use crate::migrate::server::{Database, Session};
+use crate::env::ids;
+use crate::migrate::driver::{Outcome, run_seeds};
+use crate::migrate::engine::{Engine, Fixture, on_every_engine};
+use crate::migrate::server::Session;
 
 const DEFAULT_SEEDS: u64 = 8;
 /// Fires every trigger. The explicit ID is below the boundary, and is allowed even after cutover.
@@ -22,15 +20,14 @@ const WORKLOAD: [&str; 3] = [
 
 /// One migration, with its own plan and store.
 struct Migration<'a> {
-    fixture: &'a Fixture<'a>,
+    fixture: &'a Fixture,
     plan: String,
 }
 
 impl Migration<'_> {
     /// Returns standard output on success, and standard error on failure.
     fn lseq(&self, arguments: &str) -> Result<String, String> {
-        let binary = std::env::var_os("LSEQ_TEST_BINARY").unwrap_or_else(|| LSEQ.into());
-        let mut command = self.fixture.env.isolate(Command::new(binary));
+        let mut command = self.fixture.env().command(&[]);
         command.env("LSEQ_STORE", format!("sqlite:{}.db", self.plan));
         let output = command.args(arguments.split(' ')).output().unwrap();
         let [stdout, stderr] =
@@ -45,7 +42,7 @@ impl Migration<'_> {
 
     /// Replaces the contents of the source with `tables`.
     fn reset(&self, tables: &str) -> Session {
-        let url = &self.fixture.url;
+        let url = &self.fixture.url();
         let name = url.rsplit('/').next().unwrap();
         let clear = match url.split_once(':').unwrap() {
             ("sqlite", path) => {
@@ -55,7 +52,7 @@ impl Migration<'_> {
             ("mysql", _) => format!("DROP DATABASE {name}; CREATE DATABASE {name}; USE {name};"),
             _ => "DROP SCHEMA public CASCADE; CREATE SCHEMA public;".to_owned(),
         };
-        let mut session = (self.fixture.session)();
+        let mut session = self.fixture.session();
         session.run(&(clear + tables)).expect(tables);
         session
     }
@@ -84,7 +81,7 @@ impl Migration<'_> {
         let _ = self.step("discover --head-room 10 -o");
         self.step("seed --execute").unwrap();
         // In MySQL and SQLite, a counter fence starts to allow explicit IDs at cutover.
-        let step = if self.fixture.url.starts_with("postgres") { "fence" } else { "cutover" };
+        let step = if self.fixture.url().starts_with("postgres") { "fence" } else { "cutover" };
         self.step(&format!("{step} --execute --measure 1ms"))?;
         if is_added_later {
             session.run(code).unwrap();
@@ -105,7 +102,7 @@ impl Migration<'_> {
         ] {
             self.step(step)?;
         }
-        let plan = std::fs::read_to_string(self.fixture.env.path(&self.plan)).unwrap();
+        let plan = std::fs::read_to_string(self.fixture.env().path(&self.plan)).unwrap();
         if plan.contains("fence = ") {
             return Err(plan);
         }
@@ -113,64 +110,40 @@ impl Migration<'_> {
     }
 }
 
-/// Runs every seed, so that one long run reports all failures. Returns the number of seeds.
-fn for_each_seed(mut test: impl FnMut(u64)) -> usize {
-    let fails = |seed: &u64| catch_unwind(AssertUnwindSafe(|| test(*seed))).is_err();
-    let failed: Vec<_> = seeds(DEFAULT_SEEDS).filter(fails).collect();
-    assert!(failed.is_empty(), "failed seeds: {failed:?}");
-    seeds(DEFAULT_SEEDS).count()
-}
-
-fn verified_plans_prevent_duplicates(grammar: &Grammar, fixture: &Fixture<'_>) {
-    let mut verified = 0;
-    let total = for_each_seed(|seed| {
+fn verified_plans_prevent_duplicates(grammar: &Grammar, fixture: &Fixture) {
+    let is_enough = |verified, _| verified > 0;
+    run_seeds(DEFAULT_SEEDS, is_enough, |seed| {
         let mut rng = Rng::with_seed(seed);
         let [tables, code] = grammar.generate("dangerous", &mut rng);
         let migration = Migration { fixture, plan: format!("dangerous-{seed}") };
-        if let Ok(ids) = migration.duplicates(&tables, &code, &mut rng) {
+        let duplicates = migration.duplicates(&tables, &code, &mut rng);
+        if let Ok(ids) = &duplicates {
             assert!(ids.is_empty(), "seed {seed}: duplicate IDs {ids:?} from {code:?}");
-            verified += 1;
         }
+        Outcome { refusal: duplicates.err(), transcript: code, ..Outcome::default() }
     });
-    report(&format!("{verified} of {total} migrations were verified; the rest were refused"));
-    assert!(total == 1 || verified > 0, "every migration was refused");
 }
 
-fn harmless_triggers_verify_unedited(grammar: &Grammar, fixture: &Fixture<'_>) {
-    for_each_seed(|seed| {
+fn harmless_triggers_verify_unedited(grammar: &Grammar, fixture: &Fixture) {
+    let is_enough = |verified, total| verified == total;
+    run_seeds(DEFAULT_SEEDS, is_enough, |seed| {
         let sql = grammar.generate("harmless", &mut Rng::with_seed(seed)).join("; ");
         let migration = Migration { fixture, plan: format!("harmless-{seed}") };
-
-        migration
-            .verify_unedited(&sql)
-            .unwrap_or_else(|error| panic!("seed {seed}: {error}\n{sql}"));
+        let faults = migration.verify_unedited(&sql).err().into_iter().collect();
+        Outcome { faults, transcript: sql, ..Outcome::default() }
     });
 }
 
-fn check(grammar: &Grammar, fixture: &Fixture<'_>) {
-    verified_plans_prevent_duplicates(grammar, fixture);
-    harmless_triggers_verify_unedited(grammar, fixture);
+fn generated_triggers(engine: Engine) {
+    let grammar = match engine {
+        Engine::Sqlite => &SQLITE,
+        Engine::Postgres => &POSTGRES,
+        Engine::MariaDb => &MARIADB,
+        Engine::MySql => &MYSQL,
+    };
+    let fixture = Fixture::new(engine);
+    verified_plans_prevent_duplicates(grammar, &fixture);
+    harmless_triggers_verify_unedited(grammar, &fixture);
 }
 
-#[test]
-fn generated_triggers_in_sqlite() {
-    check(&SQLITE, &file(&TestEnv::embedded().with("LSEQ_SOURCE", "sqlite:shop.db")));
-}
-
-#[test]
-#[ignore = "sources: needs PostgreSQL"]
-fn sources_generated_triggers_in_postgres() {
-    check(&POSTGRES, &server(&Database::postgres()));
-}
-
-#[test]
-#[ignore = "sources: needs MariaDB"]
-fn sources_generated_triggers_in_mariadb() {
-    check(&MARIADB, &server(&Database::mariadb()));
-}
-
-#[test]
-#[ignore = "sources: needs MySQL"]
-fn sources_generated_triggers_in_mysql() {
-    check(&MYSQL, &server(&Database::mysql()));
-}
+on_every_engine!(generated_triggers);

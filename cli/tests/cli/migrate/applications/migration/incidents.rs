@@ -5,9 +5,9 @@
 use std::collections::BTreeSet;
 
 use super::{CUTOVER, EXCESS, Migration, ROLLBACK, VERIFY};
-use crate::migrate::applications::application::Dialect;
 use crate::migrate::applications::terminal::Reply;
 use crate::migrate::applications::workload::Traffic;
+use crate::migrate::engine::Engine;
 
 /// How many writes the application makes before the operator repeats a step.
 const UNATTENDED_WRITES: usize = 30;
@@ -43,7 +43,7 @@ impl Migration<'_> {
     fn kill(&mut self, step: &str) {
         let (terminal, workload) = (&mut self.operator.terminal, &mut self.operator.workload);
         workload.discard_caches();
-        let is_killed = if self.application.dialect == Dialect::Sqlite || self.rng.u8(..4) == 0 {
+        let is_killed = if self.application.engine == Engine::Sqlite || self.rng.u8(..4) == 0 {
             let moment = 0.4 + self.rng.f64();
             terminal.kill_step(step, |progress| progress >= moment)
         } else {

@@ -8,13 +8,13 @@ use std::ops::RangeInclusive;
 use fastrand::Rng;
 
 use super::announcements::{Announcements, announcement};
-use super::application::{
-    Application, BLOCK, Dialect, INT_MAX, LARGE_POOL, PARTITION_END, Space, TICK,
-};
+use super::application::{Application, BLOCK, INT_MAX, LARGE_POOL, PARTITION_END, Space, TICK};
 use super::operator::{Operator, Rows};
 use super::terminal::{Entry, Reply, Terminal};
 use super::workload::{Rejection, Traffic, Workload, Write};
 use crate::env::TestEnv;
+use crate::migrate::driver::Outcome;
+use crate::migrate::engine::Engine;
 use crate::migrate::server::Session;
 use crate::seeds::report;
 
@@ -33,16 +33,6 @@ const EXCESS: i64 = 6;
 const IDS_PER_TABLE: usize = 4;
 /// The most IDs that the target issues to catch up with a source that has passed it.
 const MAX_CATCH_UP: i64 = 10_000;
-
-pub(super) struct Outcome {
-    /// The error of a step that ended the migration early.
-    pub(super) refusal: Option<String>,
-    /// What went wrong although no step had refused.
-    pub(super) faults: BTreeSet<String>,
-    /// The rarer circumstances that the migration met.
-    pub(super) features: BTreeSet<&'static str>,
-    pub(super) transcript: String,
-}
 
 /// Migrates an application. `shards` has the URL of each empty database, and a connection to it.
 pub(super) fn migrate(
@@ -74,7 +64,8 @@ pub(super) fn migrate(
         features: BTreeSet::new(),
     };
     let refusal = migration.run(sources).err();
-    let transcript = migration.operator.terminal.transcript();
+    let transcript =
+        format!("{}\n{}", application.to_sql(), migration.operator.terminal.transcript());
     Outcome { refusal, faults: migration.faults, features: migration.features, transcript }
 }
 
@@ -165,7 +156,7 @@ impl Migration<'_> {
             let is_deadlock = error.to_lowercase().contains("deadlock");
             // The manual says that MySQL can abort a transaction that starts at the very instant of
             // a lock request. No other source may, and `busy.rs` checks that MySQL seldom does.
-            if is_deadlock && self.application.dialect == Dialect::MySql {
+            if is_deadlock && self.application.engine == Engine::MySql {
                 report(&format!("MySQL aborted a transaction during {during}"));
             } else if !is_expected || is_deadlock {
                 let place = format!("{} in shard {shard} during {during}", tables[*table].name);
@@ -377,7 +368,7 @@ impl Migration<'_> {
         let entries = self.announced.entries.clone();
         let (options, chosen) = self.operator.choose_entries(&entries);
         let mut cutover = format!("{CUTOVER} {options}");
-        if self.application.dialect != Dialect::Postgres && self.rng.bool() {
+        if self.application.engine != Engine::Postgres && self.rng.bool() {
             cutover += " --in-use";
         } else {
             let spaces = chosen.into_iter().flat_map(|entry| self.application.spaces_of(entry));

@@ -1,8 +1,8 @@
 //! The maintenance that a team does on its tables: resetting counters and adding partitions.
 
 use super::Workload;
-use crate::migrate::applications::application::Dialect::{MariaDb, MySql, Postgres, Sqlite};
 use crate::migrate::applications::application::{PARTITION_END, Space};
+use crate::migrate::engine::Engine::{MariaDb, MySql, Postgres, Sqlite};
 
 impl Workload<'_> {
     /// Resets the counter of an unsharded space, and returns a note for the transcript.
@@ -14,7 +14,7 @@ impl Workload<'_> {
         let mut largest = self.stored(space, "true").into_iter().map(|(id, _)| id).max();
         if self.rng.u8(..3) == 0 {
             largest = None;
-            let verb = if self.application.dialect == Sqlite { "DELETE FROM" } else { "TRUNCATE" };
+            let verb = if self.application.engine == Sqlite { "DELETE FROM" } else { "TRUNCATE" };
             let tables = self.application.tables_of(space);
             statements.extend(tables.map(|table| format!("{verb} {}", table.path())));
         }
@@ -37,13 +37,13 @@ impl Workload<'_> {
     }
 
     fn reset_statement(&mut self, space: usize, largest: Option<i64>) -> String {
-        let dialect = self.application.dialect;
+        let engine = self.application.engine;
         let next = largest.unwrap_or(0) + self.application.step(space);
         let table = match &self.application.spaces[space] {
             Space::Sequence { name, .. } => {
                 return match largest {
                     None => format!("ALTER SEQUENCE {name} RESTART"),
-                    Some(id) if dialect == Postgres && self.rng.bool() => {
+                    Some(id) if engine == Postgres && self.rng.bool() => {
                         format!("SELECT setval('{name}', {id})")
                     }
                     Some(_) => format!("ALTER SEQUENCE {name} RESTART WITH {next}"),
@@ -56,7 +56,7 @@ impl Workload<'_> {
             _ => &self.application.tables_of(space).next().unwrap().name,
         };
         // Both continue after the largest row.
-        match dialect {
+        match engine {
             Sqlite => format!("DELETE FROM sqlite_sequence WHERE name = '{table}'"),
             _ => format!("ALTER TABLE {table} AUTO_INCREMENT = 1"),
         }
@@ -73,7 +73,7 @@ impl Workload<'_> {
             return false;
         }
         let path = self.application.tables[table].path();
-        let sql = match self.application.dialect {
+        let sql = match self.application.engine {
             MySql | MariaDb => {
                 format!("ALTER TABLE {path} ADD PARTITION (PARTITION p1 VALUES LESS THAN MAXVALUE)")
             }
@@ -89,7 +89,7 @@ impl Workload<'_> {
     /// Returns a hash of each statement with which another session is changing a shard's server.
     pub(in crate::migrate) fn running_changes(&mut self, shard: usize) -> Vec<i64> {
         let pattern = "'^(ALTER|CREATE|DROP|UPDATE|COMMIT)'";
-        self.sessions[shard].ids(&match self.application.dialect {
+        self.sessions[shard].ids(&match self.application.engine {
             MySql | MariaDb => format!(
                 "SELECT CAST(crc32(info) AS SIGNED) FROM information_schema.processlist
                  WHERE db = database() AND info REGEXP {pattern}"

@@ -7,8 +7,9 @@ use std::collections::{BTreeSet, VecDeque};
 use fastrand::Rng;
 
 use super::application::{
-    Allocation, Application, BLOCK, Dialect, Event, INT_MAX, Insert, Layout, Space, TICK,
+    Allocation, Application, BLOCK, Event, INT_MAX, Insert, Layout, Space, TICK,
 };
+use crate::migrate::engine::Engine;
 use crate::migrate::server::Session;
 
 /// 192.0.2.0, after which the values of natural keys start.
@@ -115,7 +116,7 @@ impl<'a> Workload<'a> {
 
     fn install_shard(&mut self, shard: usize) {
         let application = self.application;
-        if application.dialect == Dialect::Postgres {
+        if application.engine == Engine::Postgres {
             self.run(shard, "SET synchronous_commit = off");
         }
         let triggers = application.triggers.iter().filter(|trigger| !trigger.is_new);
@@ -312,7 +313,7 @@ impl<'a> Workload<'a> {
             self.target_ids[index].pop();
         }
         // SQLite fails such a transaction whenever another connection writes.
-        let reads_first = self.application.dialect != Dialect::Sqlite && self.rng.bool();
+        let reads_first = self.application.engine != Engine::Sqlite && self.rng.bool();
         self.write_with(shard, index, write, |session, statement| {
             if !reads_first {
                 return session.run(statement);
@@ -399,7 +400,7 @@ impl<'a> Workload<'a> {
             return Ok(id);
         }
         self.spend(shard, space);
-        let dialect = self.application.dialect;
+        let engine = self.application.engine;
         let (query, allocation) = match &self.application.spaces[space] {
             Space::Natural => {
                 self.address += 1;
@@ -412,10 +413,10 @@ impl<'a> Workload<'a> {
                 (format!("SELECT id FROM {table}"), Allocation::Single)
             }
             Space::Sequence { name, allocation, .. } => {
-                (format!("SELECT {}", dialect.nextval(name)), *allocation)
+                (format!("SELECT {}", engine.nextval(name)), *allocation)
             }
             Space::CounterTable { table, row, allocation, pool } => {
-                (dialect.take_next_val(table, row, *pool), *allocation)
+                (engine.take_next_val(table, row, *pool), *allocation)
             }
             Space::AutoIncrement | Space::Rowid => unreachable!("the database assigns these IDs"),
         };
@@ -428,7 +429,7 @@ impl<'a> Workload<'a> {
     }
 
     fn ids(&mut self, shard: usize, table: &str, condition: &str) -> Vec<i64> {
-        let id = if self.application.dialect == Dialect::Postgres { "id::bigint" } else { "id" };
+        let id = if self.application.engine == Engine::Postgres { "id::bigint" } else { "id" };
         self.sessions[shard].ids(&format!("SELECT {id} FROM {table} WHERE {condition} ORDER BY 1"))
     }
 
@@ -456,9 +457,9 @@ impl<'a> Workload<'a> {
 
     /// Returns whether a shard has a row with a target ID that would take it out of its range.
     pub(super) fn has_left_range(&mut self, space: usize) -> bool {
-        let Application { dialect, layout, shards, .. } = *self.application;
+        let Application { engine, layout, shards, .. } = *self.application;
         layout == Layout::Ranges
-            && dialect != Dialect::Postgres
+            && engine != Engine::Postgres
             && self.stored(space, "side = 2").iter().any(|(_, shard)| shard + 1 < shards)
     }
 }
