@@ -11,7 +11,7 @@ use anyhow::{Result, ensure};
 use rusqlite::Connection;
 use rustix::process::Signal;
 
-use crate::env::{LSEQ, TestEnv, lock_schema};
+use crate::env::{TestEnv, lock_schema};
 use crate::serve::Served;
 
 /// A host's name, which is also the name of its watermark directory.
@@ -24,15 +24,11 @@ const SERVE: &str = "serve --json --redis 127.0.0.1:0 --postgres 127.0.0.1:0 --h
 
 /// Whether the binary has `backup`, `move` and the answers of `recover`, unlike earlier releases.
 pub(super) static IS_CURRENT: LazyLock<bool> = LazyLock::new(|| {
-    let help = binary().args(["recover", "--help"]).output().unwrap();
+    let help = TestEnv::bare().output(&["recover", "--help"]);
     let is_current = String::from_utf8(help.stdout).unwrap().contains("--incomplete");
     assert!(is_current || std::env::var_os("LSEQ_TEST_BINARY").is_some());
     is_current
 });
-
-fn binary() -> Command {
-    Command::new(std::env::var_os("LSEQ_TEST_BINARY").unwrap_or_else(|| LSEQ.into()))
-}
 
 /// The result of a command.
 pub(super) struct Output {
@@ -125,7 +121,7 @@ impl Deployment {
     }
 
     fn command(&self, host: Host, arguments: &str) -> Command {
-        let mut command = self.env.isolate(binary());
+        let mut command = self.env.command(&[]);
         command.env("LSEQ_CONFIG", format!("{host}.toml"));
         command.env("LSEQ_SOURCE", format!("sqlite:{SOURCE}"));
         command.args(arguments.split_whitespace().map(|word| word.trim_matches('\'')));

@@ -10,6 +10,7 @@ mod hints;
 mod keys;
 mod lifecycle;
 mod limits;
+mod load;
 mod logs;
 mod metrics;
 mod nodes;

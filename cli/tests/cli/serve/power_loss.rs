@@ -4,47 +4,25 @@
 //! old. In `cargo xtask test`, the `stock` suite runs the `stock_` tests on one node, `power-loss`
 //! runs the first of them on three nodes, and `crashes` runs every test on three nodes.
 
-use std::collections::BTreeMap;
-use std::ops::RangeInclusive;
 use std::process::Command;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
-use std::sync::{Mutex, RwLock};
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::thread::{self, sleep};
 use std::time::Duration;
 
 use rustix::process::Signal;
 use test_support::{Fault, assert_contains, nodetool};
 
+use super::load::{Deployment, Load};
 use super::nodes::{Disks, all_nodes, node_count, restart, setting};
 use super::tickets::Tickets;
-use super::{Client, Served};
-use crate::env::{TestEnv, wait_until};
+use crate::env::{StopOnDrop, TestEnv, wait_until};
 use crate::live::Live;
 
 const RECOVERED: &str = "recovered the sequence automatically";
 /// The first server takes large blocks of a busy sequence, and the second the smallest ones.
-const OPTIONS: [&[&str]; 2] = [&[], &["--block-size=1..10"]];
-
-/// The ranges that each server has issued of each sequence.
-type Issued = BTreeMap<(String, usize), Vec<RangeInclusive<i64>>>;
-
-/// Two servers under load, and the IDs that they have issued.
-struct Deployment {
-    hosts: [TestEnv; 2],
-    servers: [RwLock<Served>; 2],
-    names: Vec<String>,
-    issued: Mutex<Issued>,
-    is_done: AtomicBool,
-}
-
-/// Ends the load, even after a panic.
-pub(super) struct Done<'a>(pub(super) &'a AtomicBool);
-
-impl Drop for Done<'_> {
-    fn drop(&mut self) {
-        self.0.store(true, Relaxed);
-    }
-}
+const SERVERS: [&str; 2] = ["serve --auto-recover", "serve --auto-recover --block-size=1..10"];
+/// The server that buffers almost no IDs.
+const SMALL_BLOCKS: usize = 1;
 
 fn keyspace() -> Live {
     let live = Live::new();
@@ -59,105 +37,48 @@ fn cut_power() -> Vec<Fault> {
     disks.cut_power()
 }
 
-fn serve(host: &TestEnv, index: usize) -> Served {
-    let arguments = ["serve", "--auto-recover"].iter().chain(OPTIONS[index]).copied();
-    Served::start_exactly(host.command(&[]), arguments)
+/// Creates `count` sequences, every fourth of them strict, and starts the servers.
+fn deploy(hosts: [TestEnv; 2], count: usize) -> Deployment {
+    let names: Vec<_> = (0..count).map(|number| format!("s{number}")).collect();
+    for (number, name) in names.iter().enumerate() {
+        let strict = (number % 4 == 3).then_some("--strict");
+        hosts[0].ok(&["create", name].into_iter().chain(strict).collect::<Vec<_>>());
+    }
+    // After more than two blocks, the second server must have reserved again.
+    Deployment::start(hosts, SERVERS, Load { clients: 2, names, successes: 21 })
 }
 
-impl Deployment {
-    /// Creates `count` sequences, every fourth of them strict, and starts the servers.
-    fn new(hosts: [TestEnv; 2], count: usize) -> Self {
-        let names: Vec<_> = (0..count).map(|number| format!("s{number}")).collect();
-        for (number, name) in names.iter().enumerate() {
-            let strict = (number % 4 == 3).then_some("--strict");
-            hosts[0].ok(&["create", name].into_iter().chain(strict).collect::<Vec<_>>());
-        }
-        let servers = [0, 1].map(|index| RwLock::new(serve(&hosts[index], index)));
-        Self { hosts, servers, names, issued: Mutex::default(), is_done: AtomicBool::new(false) }
-    }
-
-    fn client(&self, server: usize) -> Client {
-        self.servers[server].read().unwrap().client()
-    }
-
-    /// Runs `work` while both servers issue IDs of every sequence, and asserts that none repeats.
-    fn under_load(&self, work: impl FnOnce()) {
-        thread::scope(|scope| {
-            let _done = Done(&self.is_done);
-            for (number, name) in self.names.iter().enumerate() {
-                // The first sequence gets 40,000 IDs/s from one server, and 4 from the other.
-                let busy = if number == 0 { 10_000 } else { 10 };
-                scope.spawn(move || self.load(name, 0, busy));
-                scope.spawn(move || self.load(name, 1, 1));
-            }
-            self.wait_for_ids();
-            work();
-        });
-        for name in &self.names {
-            let issued = self.issued.lock().unwrap();
-            let mut ranges = [0, 1].map(|server| issued[&(name.clone(), server)].clone()).concat();
-            ranges.sort_by_key(|range| *range.start());
-            let overlap = ranges.windows(2).find(|pair| pair[0].end() >= pair[1].start());
-            assert_eq!(overlap, None, "{name} has reissued IDs");
-        }
-    }
-
-    fn load(&self, name: &str, server: usize, count: i64) {
-        while !self.is_done.load(Relaxed) {
-            let reply = self.client(server).try_request(&format!("INCRBY {name} {count}"));
-            if let Some(last) = reply.unwrap_or_default().strip_prefix(':') {
-                let (last, mut issued) =
-                    (last.parse::<i64>().unwrap(), self.issued.lock().unwrap());
-                issued.entry((name.to_owned(), server)).or_default().push(last - count + 1..=last);
-            }
+/// Runs `work` while both servers issue IDs of every sequence, and asserts that none repeats.
+fn under_load(deployment: &Deployment, work: impl FnOnce()) {
+    let call = |server, name: &str, count| {
+        while !deployment.is_done.load(Relaxed) {
+            deployment.record(server, name, count, deployment.request(server, name, count));
             sleep(Duration::from_millis(250));
         }
-    }
-
-    /// Returns the highest ID of a sequence from the second server, which buffers almost none.
-    fn last(&self, name: &str) -> i64 {
-        let issued = self.issued.lock().unwrap();
-        issued.get(&(name.to_owned(), 1)).map_or(0, |ranges| *ranges.last().unwrap().end())
-    }
-
-    /// Waits until each server has answered so many more requests for every sequence that the second
-    /// one must have reserved again.
-    fn wait_for_ids(&self) {
-        let count =
-            |key: &(String, usize)| self.issued.lock().unwrap().get(key).map_or(0, Vec::len);
-        let keys = self.names.iter().flat_map(|name| [0, 1].map(|server| (name.clone(), server)));
-        for (before, key) in keys.map(|key| (count(&key), key)).collect::<Vec<_>>() {
-            wait_until(&format!("{key:?} issues IDs"), || count(&key) > before + 20);
+    };
+    thread::scope(|scope| {
+        let _done = StopOnDrop(&deployment.is_done);
+        for (number, name) in deployment.load.names.iter().enumerate() {
+            // The first sequence gets 40,000 IDs/s from one server, and 4 from the other.
+            let busy = if number == 0 { 10_000 } else { 10 };
+            scope.spawn(move || call(0, name, busy));
+            scope.spawn(move || call(SMALL_BLOCKS, name, 1));
         }
-    }
-
-    /// Kills a server, and starts it again after `work`.
-    fn without_server(&self, index: usize, work: impl FnOnce()) {
-        let mut server = self.servers[index].write().unwrap();
-        server.signal(Signal::KILL);
+        deployment.wait_for_ids();
         work();
-        *server = serve(&self.hosts[index], index);
-    }
+    });
+    deployment.assert_unique();
+}
 
-    fn signal_servers(&self, number: Signal) {
-        self.servers.iter().for_each(|server| server.read().unwrap().signal(number));
-    }
-
-    fn log(&self) -> String {
-        let logs = self.servers.iter().map(|it| it.read().unwrap().log.lock().unwrap().clone());
-        logs.collect()
-    }
-
-    /// Restarts nodes, and cuts their power again as soon as the servers have begun to recover.
-    fn crash_during_recovery(&self, faults: Vec<Fault>) -> Vec<Fault> {
-        self.signal_servers(Signal::STOP);
-        restart(faults);
-        let (disks, before) = (Disks::copy(&all_nodes()), self.log().matches(RECOVERED).count());
-        self.signal_servers(Signal::CONT);
-        wait_until("a skip", || self.log().matches(RECOVERED).count() > before);
-        sleep(Duration::from_secs(3));
-        disks.cut_power()
-    }
+/// Restarts nodes, and cuts their power again as soon as the servers have begun to recover.
+fn crash_during_recovery(deployment: &Deployment, faults: Vec<Fault>) -> Vec<Fault> {
+    deployment.signal_servers(Signal::STOP);
+    restart(faults);
+    let (disks, before) = (Disks::copy(&all_nodes()), deployment.log().matches(RECOVERED).count());
+    deployment.signal_servers(Signal::CONT);
+    wait_until("a skip", || deployment.log().matches(RECOVERED).count() > before);
+    sleep(Duration::from_secs(3));
+    disks.cut_power()
 }
 
 /// `LSEQ_TEST_TRIALS` sets the number of power losses, and `LSEQ_TEST_SEQUENCES` that of sequences.
@@ -166,17 +87,21 @@ impl Deployment {
 fn stock_files_sequences_skip_ahead() {
     let live = keyspace();
     let hosts = [(); 2].map(|()| live.new_env());
-    let deployment = Deployment::new(hosts, setting("LSEQ_TEST_SEQUENCES", 4));
+    let deployment = deploy(hosts, setting("LSEQ_TEST_SEQUENCES", 4));
     live.env.ok(&["create", "dropped"]);
     live.env.ok(&["drop", "dropped", "--yes"]);
     live.env.ok(&["create", "bounded", "--max", "1000"]);
-    deployment.under_load(|| {
+    under_load(&deployment, || {
         for trial in 0..setting("LSEQ_TEST_TRIALS", 1) {
             let mut faults = cut_power();
-            let before: Vec<_> =
-                deployment.names.iter().map(|name| deployment.last(name)).collect();
+            let before: Vec<_> = deployment
+                .load
+                .names
+                .iter()
+                .map(|name| deployment.last(SMALL_BLOCKS, name))
+                .collect();
             if trial % 2 == 0 {
-                faults = deployment.crash_during_recovery(faults);
+                faults = crash_during_recovery(&deployment, faults);
             }
             // One server loses power too, then both, then neither.
             match trial % 3 {
@@ -186,8 +111,11 @@ fn stock_files_sequences_skip_ahead() {
                 _ => restart(faults),
             }
             deployment.wait_for_ids();
-            for (name, before) in deployment.names.iter().zip(before) {
-                assert!(deployment.last(name) > before + 500_000, "{name} has not skipped");
+            for (name, before) in deployment.load.names.iter().zip(before) {
+                assert!(
+                    deployment.last(SMALL_BLOCKS, name) > before + 500_000,
+                    "{name} has not skipped"
+                );
             }
         }
     });
@@ -220,7 +148,7 @@ fn stock_files_keys_continue_from_an_independent_store() {
     let live = keyspace();
     let hosts = [(); 2].map(|()| host_with_independent_store(&live));
     let tickets = &Tickets::create(&hosts[0]);
-    let deployment = &Deployment::new(hosts, 4);
+    let deployment = &deploy(hosts, 4);
     let keys: Vec<_> = (0..setting("LSEQ_TEST_KEYS", 16)).map(|key| format!("k{key}")).collect();
     let (failures, gaps) = (&AtomicUsize::new(0), &AtomicUsize::new(0));
     let use_keys = |keys: &[String]| {
@@ -248,11 +176,11 @@ fn stock_files_keys_continue_from_an_independent_store() {
     };
     let snapshot = Disks::copy(&all_nodes());
     thread::scope(|scope| {
-        let _done = Done(&deployment.is_done);
+        let _done = StopOnDrop(&deployment.is_done);
         for keys in keys.chunks(keys.len().div_ceil(8)) {
             scope.spawn(move || use_keys(keys));
         }
-        deployment.under_load(|| {
+        under_load(deployment, || {
             wait_for_keys();
             restart(cut_power());
             wait_for_keys();
@@ -261,7 +189,7 @@ fn stock_files_keys_continue_from_an_independent_store() {
         });
     });
     assert_contains!(deployment.log(), RECOVERED);
-    assert!(deployment.last("s1") < 500_000, "the evidence was complete");
+    assert!(deployment.last(SMALL_BLOCKS, "s1") < 500_000, "the evidence was complete");
     let numbers: i64 = keys.iter().map(|key| tickets.last(key)).sum();
     println!("{numbers} numbers of keys; {failures:?} calls failed and burned {gaps:?}");
 }
@@ -283,8 +211,8 @@ fn without_network(work: impl FnOnce()) {
 #[ignore = "crashes: needs three Cassandra nodes with default settings"]
 fn three_nodes_files_harmless_faults_cause_no_skip() {
     let live = keyspace();
-    let deployment = Deployment::new([(); 2].map(|()| live.new_env()), 4);
-    deployment.under_load(|| {
+    let deployment = deploy([(); 2].map(|()| live.new_env()), 4);
+    under_load(&deployment, || {
         for node in all_nodes() {
             nodetool(&node.to_string(), ["drain"]);
             drop(Fault::kill(node));
@@ -300,7 +228,7 @@ fn three_nodes_files_harmless_faults_cause_no_skip() {
         deployment.wait_for_ids();
     });
     assert!(!deployment.log().contains("may have been lost"), "{}", deployment.log());
-    assert!(deployment.last("s1") < 500_000);
+    assert!(deployment.last(SMALL_BLOCKS, "s1") < 500_000);
 }
 
 /// Measures the table in `docs/guides/production.md`.

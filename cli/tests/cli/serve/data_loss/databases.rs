@@ -1,4 +1,4 @@
-//! Backups and restores of a deployment's two databases, and what their tables show.
+//! Backups and restores of an application's two databases, and what their tables show.
 
 use std::fs;
 use std::thread::sleep;
@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use test_support::nodetool;
 
 use super::Both;
-use super::deployment::Deployment;
+use super::application::Application;
 use crate::live::{column, plain};
 use crate::serve::nodes::{all_nodes, node_dir};
 
@@ -16,7 +16,7 @@ const TABLES: [&str; 3] = ["watermarks", "sequences", "counters"];
 const TAG: &str = "backup";
 
 pub(super) fn snapshot(both: &Both) {
-    let [first, second] = both.each_ref().map(|deployment| deployment.live.keyspace());
+    let [first, second] = both.each_ref().map(|application| application.live.keyspace());
     for node in all_nodes() {
         nodetool(&node.to_string(), ["snapshot", "--tag", TAG, first, second]);
     }
@@ -31,7 +31,7 @@ fn poll(what: &str, condition: impl Fn() -> bool) {
     }
 }
 
-impl Deployment {
+impl Application {
     pub(super) fn table(&self, name: &str) -> String {
         format!("\"{}\".{name}", self.live.keyspace())
     }

@@ -1,56 +1,55 @@
 //! With an independent store, either database may lose data while every client keeps running.
 //!
-//! `cargo xtask test data-loss` takes a PostgreSQL and a MySQL deployment through the same faults of
+//! `cargo xtask test data-loss` takes a PostgreSQL and a MySQL application through the same faults of
 //! one cluster with default settings.
 
+mod application;
 mod databases;
-mod deployment;
 
-use std::sync::atomic::AtomicBool;
 use std::thread;
 use std::time::Instant;
 
 use test_support::cluster;
 
-use self::deployment::Deployment;
+use self::application::Application;
 use super::nodes::{Disks, all_nodes, node_dir, restart};
-use super::power_loss::Done;
+use crate::env::StopOnDrop;
 use crate::migrate::watermark_store::Durable;
 
-type Both = [Deployment; 2];
+type Both = [Application; 2];
 
 #[test]
 #[ignore = "data-loss: needs three Cassandra nodes with default settings, PostgreSQL and MySQL"]
 fn three_nodes_files_either_database_may_lose_data() {
-    let both = &[Durable::postgres(), Durable::mysql()].map(Deployment::new);
-    let (is_done, started) = (&AtomicBool::new(false), Instant::now());
+    let both = &[Durable::postgres(), Durable::mysql()].map(Application::new);
+    let started = Instant::now();
     let survive = |name: &str, fault: fn(&Both)| {
         fault(both);
         println!("{:.0?}: {name} is over", started.elapsed());
-        each(both, |deployment| {
-            deployment.wait_for_ids();
-            deployment.wait_for_idle_rows();
-            deployment.use_idle();
+        each(both, |application| {
+            application.deployment.wait_for_ids();
+            application.wait_for_idle_rows();
+            application.use_idle();
         });
     };
     thread::scope(|scope| {
-        let _done = Done(is_done);
-        for deployment in both {
-            deployment.start_load(scope, is_done);
+        let _done = both.each_ref().map(|it| StopOnDrop(&it.deployment.is_done));
+        for application in both {
+            application.start_load(scope);
         }
         survive("the start", |_| ());
-        survive("a power loss", |both| lose_disk_writes(both, Deployment::advance));
+        survive("a power loss", |both| lose_disk_writes(both, Application::advance));
         survive("a restore under running nodes", restore_snapshot);
         survive("TRUNCATE", truncate);
         survive("a restore of each database", |both| lose_disk_writes(both, restore_sql));
         survive("the replacement of a node", |_| join(&["replace", "2"], 2));
         survive("the addition of a node", |_| join(&["add"], 4));
     });
-    each(both, |deployment| println!("{}", deployment.new_host().ok(&["doctor"])));
+    each(both, |application| println!("{}", application.new_host().ok(&["doctor"])));
 }
 
-/// Runs `work` for both deployments at the same time.
-fn each(both: &Both, work: impl Fn(&Deployment) + Sync) {
+/// Runs `work` for both applications at the same time.
+fn each(both: &Both, work: impl Fn(&Application) + Sync) {
     thread::scope(|scope| {
         scope.spawn(|| work(&both[0]));
         work(&both[1]);
@@ -58,11 +57,11 @@ fn each(both: &Both, work: impl Fn(&Deployment) + Sync) {
 }
 
 fn witnesses(both: &Both) -> [i64; 2] {
-    both.each_ref().map(Deployment::witness)
+    both.each_ref().map(Application::witness)
 }
 
 /// Restarts all nodes from the files that they had before `work`.
-fn lose_disk_writes(both: &Both, work: fn(&Deployment)) {
+fn lose_disk_writes(both: &Both, work: fn(&Application)) {
     let disks = Disks::copy(&all_nodes());
     each(both, work);
     let before = witnesses(both);
@@ -75,23 +74,23 @@ fn lose_disk_writes(both: &Both, work: fn(&Deployment)) {
 fn restore_snapshot(both: &Both) {
     let saved = witnesses(both);
     databases::snapshot(both);
-    each(both, Deployment::advance);
+    each(both, Application::advance);
     truncate(both);
-    each(both, Deployment::import_snapshot);
+    each(both, Application::import_snapshot);
     assert_eq!(witnesses(both), saved);
 }
 
 fn truncate(both: &Both) {
-    each(both, Deployment::truncate);
+    each(both, Application::truncate);
     assert_eq!(witnesses(both), [0, 0]);
 }
 
-fn restore_sql(deployment: &Deployment) {
-    deployment.back_up_sql();
-    deployment.advance();
-    deployment.restore_sql();
-    deployment.wait_for_ids();
-    deployment.wait_for_refill();
+fn restore_sql(application: &Application) {
+    application.back_up_sql();
+    application.advance();
+    application.restore_sql();
+    application.deployment.wait_for_ids();
+    application.wait_for_refill();
 }
 
 /// Changes the topology, and asserts that `node` has streamed its data from the others.

@@ -1,44 +1,39 @@
-//! Two servers, a batch job and a Rust service that share an independent store, and the IDs that they have issued.
+//! Two servers, a batch job and a Rust service that share an independent store.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::thread::{Scope, panicking, sleep};
+use std::sync::atomic::Ordering::Relaxed;
+use std::thread::{Scope, sleep};
 use std::time::Duration;
 
 use lamport_seq::{Client, PerKeySequence, Sequence};
 
-use crate::env::{TestEnv, wait_until};
+use crate::env::TestEnv;
 use crate::live::{Live, contact_points, plain};
 use crate::migrate::watermark_store::Durable;
-use crate::seeds::report;
-use crate::serve::Served;
+use crate::serve::load::{Deployment, Load};
 
 /// What every client asks for in turn, and how many IDs it takes at a time.
 const BUSY: [(&str, i64); 3] = [("orders", 1000), ("invoices", 1), ("tickets:busy", 1)];
-/// The two servers and the batch job, which are followed by the service.
-const HOSTS: usize = 3;
-const CLIENTS: usize = HOSTS + 1;
+/// The clients that follow those of the two servers.
+const BATCH_JOB: usize = 2;
+const SERVICE: usize = 3;
 
-pub(super) struct Deployment {
-    servers: [Served; 2],
-    hosts: [TestEnv; HOSTS],
+pub(super) struct Application {
+    pub(super) deployment: Deployment,
+    batch_host: TestEnv,
     /// What the service has opened once: the busy sequences and keys.
     service: ([Sequence; 2], PerKeySequence),
     pub(super) live: Live,
     pub(super) sql: Durable,
-    /// The last ID of each range of a busy sequence or key, and the client that received it.
-    issued: Mutex<BTreeMap<&'static str, Vec<(i64, usize)>>>,
-    /// The last error of each client for each name.
-    errors: Mutex<BTreeMap<(usize, &'static str), String>>,
     /// The last ID of each sequence and key that the running clients never use.
     idle: Mutex<BTreeMap<String, i64>>,
 }
 
-impl Deployment {
+impl Application {
     pub(super) fn new(sql: Durable) -> Self {
         let live = Live::new();
-        let hosts = [(); HOSTS].map(|()| new_host(&live, &sql));
+        let hosts = [(); 2].map(|()| new_host(&live, &sql));
         hosts[0].ok(&["init", "--rf", "3", "--timeout", "2m"]);
         plain(&[format!("ALTER TABLE \"{}\".counters ADD witness bigint", live.keyspace())])
             .unwrap();
@@ -46,13 +41,14 @@ impl Deployment {
         hosts[0].ok(&["create", "idle"]);
         hosts[0].ok(&["create", "invoices", "--strict"]);
         hosts[0].ok(&["create", "tickets", "--per-key"]);
-        let serve =
-            |host: &TestEnv| Served::start_exactly(host.command(&[]), ["serve"].into_iter());
-        let servers = [&hosts[0], &hosts[1]].map(serve);
-        let issued = Mutex::new(BUSY.map(|(name, _)| (name, Vec::new())).into());
+        let names = BUSY.map(|(name, _)| name.to_owned()).into();
+        // A client's first successful request may have begun before the fault.
+        let load = Load { clients: SERVICE + 1, names, successes: 2 };
+        let deployment = Deployment::start(hosts, ["serve"; 2], load);
+        let batch_host = new_host(&live, &sql);
         let idle = Mutex::new(["idle", "tickets:idle"].map(|name| (name.to_owned(), 0)).into());
         let service = start_service(&live, &sql);
-        Self { servers, hosts, service, live, sql, issued, errors: Mutex::default(), idle }
+        Self { deployment, batch_host, service, live, sql, idle }
     }
 
     /// Returns a host that has no watermarks of its own.
@@ -60,24 +56,13 @@ impl Deployment {
         new_host(&self.live, &self.sql)
     }
 
-    pub(super) fn start_load<'s>(&'s self, scope: &'s Scope<'s, '_>, is_done: &'s AtomicBool) {
-        for client in 0..CLIENTS {
+    pub(super) fn start_load<'s>(&'s self, scope: &'s Scope<'s, '_>) {
+        let is_done = &self.deployment.is_done;
+        for client in 0..=SERVICE {
             scope.spawn(move || {
                 for (name, count) in BUSY.into_iter().cycle().take_while(|_| !is_done.load(Relaxed))
                 {
-                    match self.request(client, name, count) {
-                        Ok(last) => {
-                            self.issued
-                                .lock()
-                                .unwrap()
-                                .entry(name)
-                                .or_default()
-                                .push((last, client));
-                        }
-                        Err(error) => {
-                            drop(self.errors.lock().unwrap().insert((client, name), error));
-                        }
-                    }
+                    self.deployment.record(client, name, count, self.request(client, name, count));
                     sleep(Duration::from_millis(400));
                 }
             });
@@ -86,7 +71,7 @@ impl Deployment {
 
     /// Returns the last of `count` consecutive IDs.
     fn request(&self, client: usize, name: &str, count: i64) -> Result<i64, String> {
-        if client == HOSTS {
+        if client == SERVICE {
             let (sequences, tickets) = &self.service;
             let last = match sequences.iter().find(|it| it.name().as_str() == name) {
                 Some(it) => it.blocking_next_range(count.unsigned_abs()).map(|ids| ids.last()),
@@ -97,31 +82,10 @@ impl Deployment {
                 error.to_string()
             });
         }
-        let Some(server) = self.servers.get(client) else {
-            return alloc(&self.hosts[client], name, count);
-        };
-        let reply = server.client().try_request(&format!("INCRBY {name} {count}"));
-        let reply = reply.map_err(|error| error.to_string())?;
-        Ok(reply.strip_prefix(':').ok_or(&reply)?.parse().unwrap())
-    }
-
-    /// Waits until every client has received new IDs under every busy name, and asserts that no ID
-    /// has been issued twice.
-    pub(super) fn wait_for_ids(&self) {
-        let before = self.issued.lock().unwrap().clone();
-        for (name, count) in BUSY {
-            for client in 0..CLIENTS {
-                wait_until(&format!("client {client} receives IDs of {name}"), || {
-                    let new = &self.issued.lock().unwrap()[name][before[name].len()..];
-                    // The first request may have begun earlier.
-                    new.iter().filter(|(_, receiver)| *receiver == client).count() > 1
-                });
-            }
-            let mut ranges = self.issued.lock().unwrap()[name].clone();
-            ranges.sort_unstable();
-            let overlap = ranges.windows(2).find(|pair| pair[1].0 - pair[0].0 < count);
-            assert_eq!(overlap, None, "{name} has reissued IDs");
+        if client == BATCH_JOB {
+            return alloc(&self.batch_host, name, count);
         }
+        self.deployment.request(client, name, count)
     }
 
     pub(super) fn idle(&self) -> BTreeMap<String, i64> {
@@ -145,16 +109,7 @@ impl Deployment {
         let key = format!("tickets:idle-{}", self.idle().len());
         self.idle.lock().unwrap().insert(key, 0);
         self.use_idle();
-        self.wait_for_ids();
-    }
-}
-
-impl Drop for Deployment {
-    fn drop(&mut self) {
-        if panicking() {
-            report(&format!("the last errors in {}: {:#?}", self.live.keyspace(), self.errors));
-            self.servers.iter().for_each(|server| report(&server.log.lock().unwrap()));
-        }
+        self.deployment.wait_for_ids();
     }
 }
 
