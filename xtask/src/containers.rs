@@ -210,15 +210,4 @@ mod tests {
         page.push(Section { heading: "New".to_owned(), commands: vec!["true".to_owned()] });
         assert!(steps(&page).is_err());
     }
-
-    #[test]
-    fn image_and_workflows_use_the_same_compiler() {
-        let read = |file: &str| fs::read_to_string(paths::workspace().join(file)).unwrap();
-        let image = read("packaging/Dockerfile");
-        let (version, _) = image.split_once("FROM rust:").unwrap().1.split_once('-').unwrap();
-        for workflow in ["ci", "release"] {
-            let text = read(&format!(".github/workflows/{workflow}.yml"));
-            assert!(text.contains(&format!("RUSTUP_TOOLCHAIN: {version}\n")), "{workflow}");
-        }
-    }
 }

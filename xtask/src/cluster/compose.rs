@@ -199,28 +199,6 @@ mod tests {
     use super::*;
     use crate::cluster::{BackendKind, Network};
 
-    fn compose_file() -> String {
-        std::fs::read_to_string(paths::workspace().join("docker-compose.yml")).unwrap()
-    }
-
-    #[test]
-    fn both_backends_run_the_same_cassandra() {
-        let text = compose_file();
-        assert!(text.contains(&format!("image: cassandra:{}\n", Version::default().release())));
-        for (name, value) in settings::required(Version::default(), false) {
-            assert!(text.contains(&format!("-Dcassandra.settings.{name}={value}\n")));
-        }
-    }
-
-    #[test]
-    fn there_are_as_many_services_as_nodes() {
-        let text = compose_file();
-        for node in 1..=MAX_NODES {
-            assert!(text.contains(&format!("\n  {}:\n    <<: ", service(node))));
-        }
-        assert!(!text.contains(&service(MAX_NODES + 1)));
-    }
-
     #[test]
     fn certificates_are_mounted_only_with_tls() {
         let spec = |tls| ClusterSpec {

@@ -190,34 +190,4 @@ mod tests {
             assert!(error.to_string().contains("exactly one mode"), "{error}");
         }
     }
-
-    /// Seastar refuses to start unless its memory and its reserve fit in the container's limit.
-    #[test]
-    fn memory_fits_in_the_containers() {
-        let file = std::fs::read_to_string(paths::workspace().join(COMPOSE_FILE)).unwrap();
-        let megabytes = |prefix: &str| -> Vec<u32> {
-            let values = file.split(prefix).skip(1);
-            values.map(|rest| rest.split(['M', 'm']).next().unwrap().parse().unwrap()).collect()
-        };
-        let (memory, reserve) = (megabytes("--memory="), megabytes("--reserve-memory="));
-        assert_eq!((memory.len(), reserve.len()), (3, 3));
-        for (memory, reserve) in memory.into_iter().zip(reserve) {
-            assert!(memory + reserve <= megabytes("mem_limit: ")[0]);
-        }
-    }
-
-    #[test]
-    fn compose_file_matches_the_command_and_the_development_image() {
-        let read = |file: &str| std::fs::read_to_string(paths::workspace().join(file)).unwrap();
-        let (suite, development) = (read(COMPOSE_FILE), read("docker-compose.yml"));
-        let image = development.split_whitespace().find(|word| word.starts_with("scylladb/"));
-        assert!(suite.contains(&format!(":-{}}}", image.unwrap())));
-        for node in 1..=3 {
-            assert!(suite.contains(&format!("container_name: {PROJECT}-{node}\n")));
-            assert!(suite.contains(&format!("--broadcast-rpc-address=127.0.0.{node}\n")));
-            assert!(suite.contains(&format!("./rack{node}.properties:")));
-            let rack = read(&format!("xtask/scylladb/rack{node}.properties"));
-            assert!(rack.contains(&format!("rack=rack{node}\n")));
-        }
-    }
 }

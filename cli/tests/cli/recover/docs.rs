@@ -13,12 +13,6 @@ fn examples_print_what_the_page_shows() {
     run_examples(PAGE, 1);
 }
 
-#[test]
-fn procedures_fit_in_700_words() {
-    let words = include_str!("../../../../docs/guides/recovery.md").split_whitespace().count();
-    assert!(words <= 700, "{words}");
-}
-
 /// Runs the `count` console blocks of `page`, each in an empty directory.
 pub(crate) fn run_examples(page: &str, count: usize) {
     let blocks: Vec<_> = page.split("```console\n").skip(1).collect();

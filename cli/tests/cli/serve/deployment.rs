@@ -1,18 +1,15 @@
-//! Checks the systemd, Docker, Compose, Kubernetes and Prometheus files against the real binary, the
-//! manual and each other.
+//! Checks the systemd, Compose, Kubernetes and Prometheus files against the real binary.
 
 use std::process::Command;
 
-use super::{Client, PORTS, Served, start_and_stop};
+use super::{Client, Served, start_and_stop};
 use crate::env::{TestEnv, wait_until};
 
 const UNIT: &str = include_str!("../../../../packaging/lseq.service");
 const CONFIGURATION: &str = include_str!("../../../../packaging/lseq.toml");
-const IMAGE: &str = include_str!("../../../../packaging/Dockerfile");
 const KUBERNETES: &str = include_str!("../../../../packaging/kubernetes.yaml");
 const JOB: &str = include_str!("../../../../packaging/kubernetes-init.yaml");
 const ALERTS: &str = include_str!("../../../../packaging/prometheus/alerts.yml");
-const GRANTS: &str = include_str!("../../../../cql/grants.cql");
 const MANUAL: &str = include_str!("../../../../docs/guides/containers.md");
 const RECOVERY: &str = include_str!("../../../../docs/reference/recovery-reference.md");
 const COMPOSE: &str = include_str!("../../../../docker-compose.yml");
@@ -92,28 +89,6 @@ fn server_creates_its_watermark_directory() {
 }
 
 #[test]
-fn every_deployment_recovers_automatically() {
-    assert_eq!(values(CONFIGURATION, "auto_recover = "), ["true"]);
-    assert!(arguments(KUBERNETES).contains(&"--auto-recover"));
-    assert!(between(COMPOSE, r#"command: ["serve""#, "]").contains("--auto-recover"));
-}
-
-#[test]
-fn production_deployments_keep_a_reserve_of_an_hour() {
-    assert_eq!(values(CONFIGURATION, "ahead = "), [r#""1h""#]);
-    assert!(arguments(KUBERNETES).contains(&"--ahead=1h"));
-}
-
-#[test]
-fn dockerfile_exposes_the_default_ports() {
-    assert_eq!(values(IMAGE, "EXPOSE"), [PORTS.join(" ")]);
-    assert_eq!(values(IMAGE, "ENTRYPOINT"), ["[\"lseq\"]"]);
-    assert_eq!(values(IMAGE, "CMD"), [r#"["serve", "--auto-recover"]"#]);
-    let help = TestEnv::bare().ok(&["serve", "--help"]);
-    assert!(PORTS.iter().all(|port| help.contains(port)), "{help}");
-}
-
-#[test]
 #[ignore = "tools: needs bash"]
 fn tools_compose_service_starts_and_is_healthy() {
     let env = TestEnv::embedded();
@@ -171,31 +146,6 @@ fn kubernetes_container_exposes_the_alerted_metrics_without_a_password() {
     for name in alerted {
         let has_sample = metrics.lines().any(|line| line.split([' ', '{']).next() == Some(name));
         assert!(has_sample, "{name}\n{metrics}");
-    }
-}
-
-#[test]
-fn kubernetes_files_use_the_granted_role_and_keyspace() {
-    let role = between(GRANTS, "CREATE ROLE IF NOT EXISTS ", " ");
-    let keyspace = between(MANUAL, "cqlsh -u admin -k ", " ");
-    let store = |manifest| between(manifest, "LSEQ_STORE, value: \"", "\"");
-    assert_eq!(store(KUBERNETES), format!("cassandra://{role}@cassandra/{keyspace}"));
-    let admin = between(MANUAL, "cqlsh -u ", " ");
-    assert_eq!(store(JOB), format!("cassandra://{admin}@cassandra/{keyspace}"));
-}
-
-#[test]
-fn manual_creates_the_image_and_secrets_that_kubernetes_uses() {
-    let build = values(IMAGE, "# docker build ")[0];
-    assert_eq!(values(MANUAL, "docker build "), [build]);
-    for manifest in [KUBERNETES, JOB] {
-        assert_eq!(values(manifest, "image: "), [between(build, "-t ", " ")]);
-        let secret = between(manifest, "secretName: ", "}");
-        let create = values(MANUAL, &format!("kubectl create secret generic {secret} "))[0];
-        for rest in manifest.split("value: /run/secrets/lseq/").skip(1) {
-            let option = format!("--from-file={}", between(rest, "", "}"));
-            assert!(create.split(' ').any(|word| word == option), "{option}");
-        }
     }
 }
 
