@@ -7,7 +7,6 @@ use std::process::Command;
 
 use anyhow::Context as _;
 
-use crate::cluster::Version;
 use crate::{cargo, exec, paths};
 
 /// The commit of the last release.
@@ -50,13 +49,6 @@ pub(crate) enum Bench {
     Java(Arguments),
     /// Measure the Python client (bench|compare LSEQ)
     Python(Arguments),
-    /// Compare `lseq serve` with redis-server (LSEQ)
-    Redis(Arguments),
-    /// Compare one shared Redis connection with 64 connections (LSEQ STORE)
-    Connections(Arguments),
-    /// Compare the commit log modes of single nodes (HOST...); requires the JARs that
-    /// `cluster up --backend maven` downloads
-    CommitLog(Arguments),
 }
 
 #[derive(clap::Args)]
@@ -100,9 +92,6 @@ impl Bench {
             Self::Availability(given) => (script("xtask/availability/run"), given),
             Self::Java(given) => (script("clients/java/bench/run"), given),
             Self::Python(given) => (script("clients/python/tools/run"), given),
-            Self::Redis(given) => (python("xtask/redis-bench/versus_redis.py"), given),
-            Self::Connections(given) => (python("xtask/redis-bench/shared_connection.py"), given),
-            Self::CommitLog(given) => (java("xtask/commit-log-bench/Writes.java"), given),
         };
         command.args(&given.arguments);
         command
@@ -130,13 +119,6 @@ fn script(path: &str) -> Command {
 fn python(path: &str) -> Command {
     let mut command = Command::new("python3");
     command.arg(paths::workspace().join(path));
-    command
-}
-
-fn java(path: &str) -> Command {
-    let jars = format!("cassandra-all-{}/*", Version::default().release());
-    let mut command = Command::new("java");
-    command.arg("-cp").arg(paths::cluster_dir().join(jars)).arg(paths::workspace().join(path));
     command
 }
 
