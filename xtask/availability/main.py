@@ -38,7 +38,7 @@ def parse_arguments() -> Namespace:
         add("--cassandra", metavar="HOST,...", help="the nodes, if not those of --xtask")
         files = Path(__file__).parents[2] / "target/cassandra"
         add("--cluster-directory", type=Path, default=files, help="the files of those nodes")
-        add("--postgres-bin", type=Path, help="replaces `pg_config --bindir`")
+        add("--postgres-bin", type=Path, help="PostgreSQL's programs, if not those of --xtask")
         if name != "scale":
             add("--warm-up", type=int, default=45, help="seconds of load before a fault")
         if name in ("outage", "change"):
@@ -65,8 +65,9 @@ def parse_arguments() -> Namespace:
 
 def main(options: Namespace) -> None:
     binary = options.lseq.resolve(strict=True)
-    programs = (options.postgres_bin or Path(run("pg_config", "--bindir").strip())).resolve()
-    nodes = Nodes(shlex.split(options.xtask), options.cluster_directory, options.cassandra)
+    xtask = shlex.split(options.xtask)
+    programs = options.postgres_bin or Path(run(*xtask, "databases", "postgres-bin").strip())
+    nodes = Nodes(xtask, options.cluster_directory, options.cassandra)
     if options.name == "scale" or options.database == "cassandra":
         nodes.check_control(of_files=options.name == "scale")
     directory = Path(options.directory or tempfile.mkdtemp(prefix="availability-")).resolve()
@@ -74,7 +75,7 @@ def main(options: Namespace) -> None:
     if OWNER and not os.listdir(directory):
         shutil.chown(directory, OWNER)
     note(f"the logs are in {directory}, which is kept after a failure")
-    deployment = Deployment(binary, directory, nodes, programs)
+    deployment = Deployment(binary, directory, nodes, programs.resolve())
     try:
         with deployment:
             deployment.initialize()

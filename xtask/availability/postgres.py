@@ -1,4 +1,7 @@
-"""A temporary PostgreSQL server on loopback, and its faults."""
+"""A temporary PostgreSQL server on loopback, and its faults.
+
+The server of `cargo xtask databases up` is unsuitable, because it does not sync its commits.
+"""
 
 import os
 import shutil

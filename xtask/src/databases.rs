@@ -40,6 +40,8 @@ pub(crate) enum Command {
     Down,
     /// Show each server's process ID, state and URL
     Status,
+    /// Install PostgreSQL if necessary, and print the directory of its programs
+    PostgresBin,
 }
 
 /// Installs, starts and probes one kind of database server.
@@ -75,6 +77,10 @@ pub(crate) fn run(command: Command) -> anyhow::Result<()> {
         }
         Command::Down => down()?,
         Command::Status => status(),
+        Command::PostgresBin => {
+            let _lock = Lock::take(&paths::databases_dir())?;
+            out::result(format_args!("{}", postgres::programs()?.display()));
+        }
     }
     Ok(())
 }

@@ -74,7 +74,7 @@ pub(super) fn copy(data: &Path, to: &Path) -> anyhow::Result<()> {
     exec::capture(copy.arg("-a").arg(data).arg(to), CREATE_TIMEOUT).map(drop)
 }
 
-fn programs() -> anyhow::Result<PathBuf> {
+pub(super) fn programs() -> anyhow::Result<PathBuf> {
     Ok(conda::install(&paths::databases_dir(), &PROGRAMS)?.join("bin"))
 }
 
