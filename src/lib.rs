@@ -46,8 +46,8 @@
 //! - `cassandra` (default): the CQL store for Cassandra and ScyllaDB, using the `scylla` driver, which
 //!   is re-exported as `store::cql::scylla`.
 //! - `tls`: TLS for the CQL store, using rustls.
-//! - `sql`: an independent store in PostgreSQL, MySQL or MariaDB. It needs Rust 1.94, and works beside
-//!   sqlx 0.8 and 0.9.
+//! - `postgres` and `mysql`: an independent store in PostgreSQL, and in MySQL or MariaDB. They need
+//!   Rust 1.94, and work beside sqlx 0.8 and 0.9. `sql` enables both.
 //! - `sqlite`: an embedded store for a single machine, and compact watermarks for keys on each host.
 //!   It links SQLite, and so conflicts with sqlx 0.8.
 //! - `testing`: an in-memory store and the store conformance suite. Enable it in `[dev-dependencies]`.
@@ -141,11 +141,11 @@ pub mod __private {
         pub use crate::testing::simulation::internals::*;
     }
     /// What the independent store shares with the sources of a migration.
-    #[cfg(feature = "sql")]
+    #[cfg(any(feature = "mysql", feature = "postgres"))]
     pub mod sql {
         pub use crate::store::sql::login::{is_wrong_password, unsupported};
         pub use crate::store::sql::pgpass::problem as pgpass_problem;
-        pub use crate::store::sql::server_url::{mysql, postgres};
+        pub use crate::store::sql::server_url::*;
     }
     pub use crate::text;
     #[cfg(feature = "__spelling")]

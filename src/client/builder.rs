@@ -136,8 +136,8 @@ impl ClientBuilder {
         Self { ahead: time, ..self }
     }
 
-    /// Sets the URL of the independent store. `postgres://USER@HOST/DATABASE` and
-    /// `mysql://USER@HOST/DATABASE` require the `sql` feature.
+    /// Sets the URL of the independent store. `postgres://USER@HOST/DATABASE` requires the `postgres`
+    /// feature, and `mysql://USER@HOST/DATABASE` the `mysql` feature.
     pub fn watermark_store(self, url: impl Into<String>) -> Self {
         self.set("watermark_store", url.into())
     }

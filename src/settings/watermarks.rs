@@ -9,7 +9,7 @@ use super::{Config, Settings, credentials, password_in_url, user_directory};
 use crate::error::{Error, StoreError, StoreErrorKind, invalid_setting};
 use crate::evidence::WatermarkOptions;
 use crate::handle::StoreHandle;
-#[cfg(feature = "sql")]
+#[cfg(any(feature = "mysql", feature = "postgres"))]
 use crate::store::sql::SqlWatermarks;
 use crate::store::{WatermarkDirectory, WatermarkStore};
 use crate::text;
@@ -31,7 +31,7 @@ pub enum Independent {
     /// A cluster or a SQLite file.
     Store(Box<Settings>),
     /// PostgreSQL, MySQL or MariaDB.
-    #[cfg(feature = "sql")]
+    #[cfg(any(feature = "mysql", feature = "postgres"))]
     Sql(Arc<SqlWatermarks>),
 }
 
@@ -83,7 +83,7 @@ impl Watermarks {
         let options = self.options.clone();
         Ok(store.with_watermarks(match &self.independent {
             None => options,
-            #[cfg(feature = "sql")]
+            #[cfg(any(feature = "mysql", feature = "postgres"))]
             Some(Independent::Sql(database)) => options.independent(database.clone()),
             Some(Independent::Store(other)) => {
                 options.independent(connect_beside(store, other, timeout).await?)
@@ -113,7 +113,7 @@ impl Independent {
         Self::sql(&url, fallback, config).map(Some)
     }
 
-    #[cfg(feature = "sql")]
+    #[cfg(any(feature = "mysql", feature = "postgres"))]
     fn sql(url: &str, fallback: Option<&str>, config: &Config) -> Result<Self, Error> {
         let mut password = config.password("watermark_password")?;
         if let (None, Some(name)) = (&password.text, fallback) {
@@ -126,10 +126,10 @@ impl Independent {
         Ok(Self::Sql(password.file.into_iter().fold(database, SqlWatermarks::password_file).into()))
     }
 
-    #[cfg(not(feature = "sql"))]
+    #[cfg(not(any(feature = "mysql", feature = "postgres")))]
     fn sql(_: &str, _: Option<&str>, _: &Config) -> Result<Self, Error> {
         let message = "this build cannot keep watermarks in PostgreSQL, MySQL or MariaDB";
-        Err(invalid_setting(message, Some("enable the Cargo feature `sql`")))
+        Err(invalid_setting(message, Some("enable the Cargo feature `postgres` or `mysql`")))
     }
 }
 

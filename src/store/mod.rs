@@ -13,7 +13,7 @@ pub(crate) mod memory;
 mod nodes;
 mod notice;
 mod record;
-#[cfg(feature = "sql")]
+#[cfg(any(feature = "mysql", feature = "postgres"))]
 pub mod sql;
 #[cfg(feature = "sqlite")]
 pub mod sqlite;

@@ -1,14 +1,17 @@
 //! One connection to a SQL watermark store.
 
+#[cfg(feature = "mysql")]
 use sqlx::mysql::{MySqlConnectOptions, MySqlConnection};
+#[cfg(feature = "postgres")]
 use sqlx::postgres::{PgConnectOptions, PgConnection};
 use sqlx::{AssertSqlSafe, ColumnIndex, ConnectOptions as _, Decode, raw_sql};
-use tracing::Dispatch;
-use tracing::instrument::WithSubscriber as _;
+#[cfg(feature = "postgres")]
+use tracing::{Dispatch, instrument::WithSubscriber as _};
 
-use super::dialect::{Dialect, MYSQL_SESSION};
+use super::dialect::Dialect;
 use super::failure;
 use super::server_url;
+#[cfg(feature = "postgres")]
 use super::warning::Warning;
 use crate::store::StoreError;
 
@@ -17,12 +20,16 @@ pub(super) type Row = (Vec<u8>, String);
 
 /// The options for one connection. They are not reused, because they cache certificates.
 pub(super) enum Server {
+    #[cfg(feature = "postgres")]
     Postgres(PgConnectOptions),
+    #[cfg(feature = "mysql")]
     MySql(MySqlConnectOptions),
 }
 
 pub(super) enum Connection {
+    #[cfg(feature = "postgres")]
     Postgres(PgConnection, Dispatch),
+    #[cfg(feature = "mysql")]
     MySql(MySqlConnection),
 }
 
@@ -30,10 +37,21 @@ impl Server {
     /// Parses the part of a URL after its scheme.
     pub(super) fn parse(dialect: Dialect, url: &str) -> Result<Self, StoreError> {
         let server = match dialect {
+            #[cfg(feature = "postgres")]
             Dialect::Postgres => server_url::postgres(url).map(Self::Postgres),
+            #[cfg(feature = "mysql")]
             Dialect::MySql => server_url::mysql(url).map(Self::MySql),
+            #[cfg(not(feature = "postgres"))]
+            Dialect::Postgres => {
+                return Err(failure::invalid_url("it needs the Cargo feature `postgres`"));
+            }
+            #[cfg(not(feature = "mysql"))]
+            Dialect::MySql => {
+                return Err(failure::invalid_url("it needs the Cargo feature `mysql`"));
+            }
         };
         match server {
+            #[cfg(feature = "mysql")]
             Ok(Self::MySql(server)) if server.get_database().is_none() => {
                 Err(failure::invalid_url("the URL has no database name"))
             }
@@ -44,17 +62,20 @@ impl Server {
 
     pub(super) async fn connect(self, password: Option<&str>) -> Result<Connection, StoreError> {
         match self {
+            #[cfg(feature = "postgres")]
             Self::Postgres(server) => {
                 let server = password.into_iter().fold(server, PgConnectOptions::password);
                 let server = server.application_name("lseq").disable_statement_logging();
                 let connection = server.connect().await.map_err(failure::of_driver)?;
                 Ok(Connection::Postgres(connection, Dispatch::new(Warning::default())))
             }
+            #[cfg(feature = "mysql")]
             Self::MySql(server) => {
                 let server = password.into_iter().fold(server, MySqlConnectOptions::password);
                 let connection = server.disable_statement_logging().connect().await;
                 let mut connection = Connection::MySql(connection.map_err(failure::of_driver)?);
-                let has_one_primary = connection.run(MYSQL_SESSION).await?.is_empty();
+                let has_one_primary =
+                    connection.run(super::dialect::MYSQL_SESSION).await?.is_empty();
                 has_one_primary.then_some(connection).ok_or_else(failure::several_primaries)
             }
         }
@@ -65,6 +86,7 @@ impl Connection {
     pub(super) async fn run(&mut self, sql: &str) -> Result<Vec<Row>, StoreError> {
         let sql = raw_sql(AssertSqlSafe(sql));
         let rows = match self {
+            #[cfg(feature = "postgres")]
             Self::Postgres(connection, log) => {
                 let rows = sql.fetch_all(connection).with_subscriber(log.clone()).await;
                 if let Some(warning) = Warning::of(log) {
@@ -73,6 +95,7 @@ impl Connection {
                 }
                 rows.and_then(decode)
             }
+            #[cfg(feature = "mysql")]
             Self::MySql(connection) => sql.fetch_all(connection).await.and_then(decode),
         };
         rows.map_err(failure::of_driver)

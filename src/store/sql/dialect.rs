@@ -33,6 +33,7 @@ const MYSQL_STATE: &str = "SELECT NULL, CASE \
 
 /// Prepares a session, and returns a row if other servers accept writes too. `READ COMMITTED` would
 /// not work with a statement-based binary log.
+#[cfg(feature = "mysql")]
 pub(super) const MYSQL_SESSION: &str = "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ; \
     SHOW VARIABLES WHERE (Variable_name = 'wsrep_on' AND Value = 'ON') \
         OR (Variable_name = 'group_replication_single_primary_mode' AND Value = 'OFF')";

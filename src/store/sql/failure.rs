@@ -1,5 +1,6 @@
 //! Classifies and explains the failures of a SQL watermark store.
 
+#[cfg(feature = "mysql")]
 use sqlx::mysql::MySqlDatabaseError;
 
 use super::login;
@@ -65,6 +66,7 @@ pub(super) fn stalled() -> StoreError {
         .with_hint("check that server for a missing synchronous standby, a lock or a full disk")
 }
 
+#[cfg(feature = "mysql")]
 pub(super) fn several_primaries() -> StoreError {
     refused(
         "the watermark store uses Galera or multi-primary Group Replication, so its \
@@ -88,7 +90,10 @@ pub(super) fn of_driver(error: sqlx::Error) -> StoreError {
         sqlx::Error::Tls(_) | sqlx::Error::Protocol(_) => return unavailable(error),
         error => return refused(format!("cannot use the watermark store: {error}")),
     };
+    #[cfg(feature = "mysql")]
     let number = error.try_downcast_ref::<MySqlDatabaseError>().map(MySqlDatabaseError::number);
+    #[cfg(not(feature = "mysql"))]
+    let number = None::<u16>;
     let (code, message) = (error.code().unwrap_or_default(), error.message());
     // The SQLSTATE classes of connection failures, deadlocks, lack of resources and interruptions.
     let is_transient = ["08", "40", "53", "55P03", "57", "70"].iter().any(|c| code.starts_with(c));

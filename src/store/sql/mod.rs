@@ -10,11 +10,13 @@ pub(crate) mod login;
 pub(crate) mod pgpass;
 mod pool;
 pub(crate) mod server_url;
+#[cfg(feature = "postgres")]
 mod warning;
 
 use std::fmt;
 use std::path::PathBuf;
 
+#[cfg(feature = "mysql")]
 use sqlx::mysql::MySqlSslMode::{Disabled, Preferred};
 use tokio::time::Instant;
 
@@ -60,7 +62,7 @@ impl SqlWatermarks {
     ///
     /// # Errors
     ///
-    /// Fails if the URL is invalid.
+    /// Fails if the URL is invalid, or if its Cargo feature, `postgres` or `mysql`, is not enabled.
     pub fn new(url: &str) -> Result<Self, StoreError> {
         let (scheme, rest) = url.split_once(':').unwrap_or_default();
         let scheme = scheme.to_ascii_lowercase();
@@ -75,7 +77,9 @@ impl SqlWatermarks {
         let address = address.rsplit_once('@').map_or(address, |(_, address)| address);
         let pool = Pool::new(dialect, rest);
         let allows_plaintext_mysql = match Server::parse(dialect, rest)? {
+            #[cfg(feature = "mysql")]
             Server::MySql(server) => matches!(server.get_ssl_mode(), Disabled | Preferred),
+            #[cfg(feature = "postgres")]
             Server::Postgres(_) => false,
         };
         Ok(Self {

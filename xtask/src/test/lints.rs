@@ -8,7 +8,8 @@ use anyhow::ensure;
 use crate::{cargo, paths, step};
 
 /// Library features that must each compile without warnings on their own.
-const FEATURES: [&str; 7] = ["", "cassandra", "sql", "sqlite", "testing", "history", "metrics"];
+const FEATURES: [&str; 8] =
+    ["", "cassandra", "mysql", "postgres", "sqlite", "testing", "history", "metrics"];
 
 /// The verification crates, whose documentation may cite safety rules.
 const UNPUBLISHED: [&str; 2] = ["lamport_seq_model", "lamport_seq_simulate"];
@@ -17,7 +18,7 @@ const UNPUBLISHED: [&str; 2] = ["lamport_seq_model", "lamport_seq_simulate"];
 pub(super) fn run() -> anyhow::Result<usize> {
     step::run(&mut clippy(&["--workspace", "--all-targets", "--all-features"]))?;
     // The README's dependency line. In the workspace, other crates enable the `sqlite` feature.
-    step::run(&mut clippy(&["--package=lamport-seq", "--features=sql"]))?;
+    step::run(&mut clippy(&["--package=lamport-seq", "--features=postgres"]))?;
     let mut doc = cargo::command(&["doc", "--locked", "--workspace", "--no-deps"]);
     step::run(doc.env("RUSTDOCFLAGS", "-Dwarnings"))?;
     no_rule_numbers(&cargo::target_dir().join("doc"))?;

@@ -3,12 +3,12 @@
 //! The driver ignores the parameters that it does not know. That is harmless unless they ask for
 //! TLS, so those are rejected if the connection would be weaker than they ask.
 
-#[cfg(test)]
+#[cfg(all(test, feature = "sql"))]
 mod tests;
 
-use std::env;
-
+#[cfg(feature = "mysql")]
 use sqlx::mysql::{MySqlConnectOptions, MySqlSslMode};
+#[cfg(feature = "postgres")]
 use sqlx::postgres::{PgConnectOptions, PgSslMode};
 use sqlx::{ConnectOptions as _, Error};
 use url::Url;
@@ -30,11 +30,12 @@ enum Tls {
 }
 
 /// Parses the part of a PostgreSQL URL after its scheme.
+#[cfg(feature = "postgres")]
 pub fn postgres(rest: &str) -> Result<PgConnectOptions, Error> {
     let url = parse("postgres", rest)?;
     // PgBouncer rejects the `extra_float_digits` startup parameter, and no query reads floats.
     let mut options = PgConnectOptions::from_url(&url)?.extra_float_digits(None);
-    let has_root = env::var_os("PGSSLROOTCERT").is_some_and(|file| !file.is_empty());
+    let has_root = std::env::var_os("PGSSLROOTCERT").is_some_and(|file| !file.is_empty());
     let mut mode = match options.get_ssl_mode() {
         PgSslMode::Disable | PgSslMode::Allow | PgSslMode::Prefer => Tls::Optional,
         PgSslMode::Require if !has_root => Tls::Required,
@@ -54,6 +55,7 @@ pub fn postgres(rest: &str) -> Result<PgConnectOptions, Error> {
 }
 
 /// Parses the part of a MySQL or MariaDB URL after its scheme.
+#[cfg(feature = "mysql")]
 pub fn mysql(rest: &str) -> Result<MySqlConnectOptions, Error> {
     let url = parse("mysql", rest)?;
     let options = MySqlConnectOptions::from_url(&url)?;
