@@ -122,7 +122,7 @@ pub mod __private {
     pub use crate::evidence::Declaration;
     pub use crate::handle::{AutoRecovered, Space, Volume};
     pub use crate::runtime::clock::{monotonic, since_boot};
-    pub use crate::runtime::{BoxFuture, lock};
+    pub use crate::runtime::{BoxFuture, boxed, concurrent, lock};
     pub use crate::sequence::{Call, CallQueue, MAX_BLOCK_TIME};
     pub use crate::server;
     pub use crate::store::address;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lamport_seq::__private::BoxFuture;
+use lamport_seq::__private::concurrent::spawn;
 use lamport_seq::StoreHandle;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
@@ -140,7 +141,7 @@ impl Server {
         let is_up = async {
             if is_checked.await.is_ok() {
                 let ids = shared.ids.clone();
-                let _ = tokio::spawn(async move { ids.warm_up().await }).await;
+                let _ = spawn(async move { ids.warm_up().await }).await;
                 let _ = timeout(OPEN_TIMEOUT, is_opened).await;
                 stage.send_replace(Stage::Serving);
             }

@@ -7,11 +7,11 @@ use std::pin::Pin;
 use std::time::Duration;
 
 use tokio::runtime::Handle;
-use tokio::task::spawn_blocking;
 
 use super::Client;
 use crate::error::{Error, invalid_setting};
 use crate::handle::StoreHandle;
+use crate::runtime::concurrent::spawn_blocking;
 use crate::runtime::{self, TIMEOUT};
 use crate::sequence::{MIN_LOOKAHEAD, check_ahead};
 use crate::settings::{Config, Settings, URL_HINT, Watermarks};

@@ -3,9 +3,14 @@
 use std::sync::Arc;
 
 /// An error from a store. Its [kind](Self::kind) says whether a write may have been applied.
+// Shared, so that the many results and futures that can hold one stay small and simple to drop.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error(transparent)]
+pub struct StoreError(Arc<Details>);
+
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{message}")]
-pub struct StoreError {
+struct Details {
     kind: StoreErrorKind,
     message: String,
     hint: Option<String>,
@@ -43,13 +48,23 @@ pub enum StoreErrorKind {
 impl StoreError {
     /// Creates an error. `message` should not repeat the text of its [source](Self::with_source).
     pub fn new(kind: StoreErrorKind, message: impl Into<String>) -> Self {
-        Self { kind, message: message.into(), hint: None, source: None, place: None }
+        Self(Arc::new(Details {
+            kind,
+            message: message.into(),
+            hint: None,
+            source: None,
+            place: None,
+        }))
+    }
+
+    fn details_mut(&mut self) -> &mut Details {
+        Arc::make_mut(&mut self.0)
     }
 
     /// Adds advice on resolving the error.
     #[must_use]
     pub fn with_hint(mut self, hint: impl Into<String>) -> Self {
-        self.hint = Some(hint.into());
+        self.details_mut().hint = Some(hint.into());
         self
     }
 
@@ -59,34 +74,40 @@ impl StoreError {
         mut self,
         source: impl Into<Box<dyn std::error::Error + Send + Sync>>,
     ) -> Self {
-        self.source = Some(Arc::from(source.into()));
+        self.details_mut().source = Some(Arc::from(source.into()));
         self
     }
 
     /// Prefixes the message with `context` and replaces the kind.
-    pub(crate) fn context(self, kind: StoreErrorKind, context: &str) -> Self {
-        Self { kind, message: format!("{context}: {}", self.message), ..self }
+    pub(crate) fn context(mut self, kind: StoreErrorKind, context: &str) -> Self {
+        let details = self.details_mut();
+        details.kind = kind;
+        details.message = format!("{context}: {}", details.message);
+        self
     }
 
     /// Attributes the error to a watermark directory rather than to the store.
-    pub(crate) fn in_directory(self) -> Self {
-        Self { place: Some(Place::Directory), ..self }
+    pub(crate) fn in_directory(mut self) -> Self {
+        self.details_mut().place = Some(Place::Directory);
+        self
     }
 
     /// Attributes the error to the independent store.
-    pub(crate) fn in_independent_store(self) -> Self {
-        Self { place: self.place.or(Some(Place::IndependentStore)), ..self }
+    pub(crate) fn in_independent_store(mut self) -> Self {
+        self.details_mut().place.get_or_insert(Place::IndependentStore);
+        self
     }
 
     /// Attributes the error to the runtime on which the driver runs.
     #[cfg(feature = "cassandra")]
-    pub(crate) fn in_runtime(self) -> Self {
-        Self { place: Some(Place::Runtime), ..self }
+    pub(crate) fn in_runtime(mut self) -> Self {
+        self.details_mut().place = Some(Place::Runtime);
+        self
     }
 
     /// Names what has failed, if it was not the store.
     pub(crate) fn place(&self) -> Option<&'static str> {
-        self.place.map(|place| match place {
+        self.0.place.map(|place| match place {
             Place::Directory => "the watermark directory",
             Place::IndependentStore => "the watermark store",
             #[cfg(feature = "cassandra")]
@@ -96,28 +117,28 @@ impl StoreError {
 
     /// Like [`place`](Self::place), but only for a watermark location.
     pub(crate) fn watermark_place(&self) -> Option<&'static str> {
-        let is_location = matches!(self.place?, Place::Directory | Place::IndependentStore);
+        let is_location = matches!(self.0.place?, Place::Directory | Place::IndependentStore);
         self.place().filter(|_| is_location)
     }
 
     /// Returns whether a watermark directory failed, so that other hosts may be unaffected.
     #[doc(hidden)]
     pub fn is_in_directory(&self) -> bool {
-        self.place == Some(Place::Directory)
+        self.0.place == Some(Place::Directory)
     }
 
     /// Returns the error's category.
     pub fn kind(&self) -> StoreErrorKind {
-        self.kind
+        self.0.kind
     }
 
     /// Returns whether a retry may succeed.
     pub(crate) fn is_transient(&self) -> bool {
-        matches!(self.kind, StoreErrorKind::NotApplied | StoreErrorKind::Unknown)
+        matches!(self.0.kind, StoreErrorKind::NotApplied | StoreErrorKind::Unknown)
     }
 
     /// Returns the store's advice on resolving the error, if any.
     pub fn hint(&self) -> Option<&str> {
-        self.hint.as_deref()
+        self.0.hint.as_deref()
     }
 }

@@ -192,9 +192,13 @@ impl Recorder {
         output.last = time;
         let written =
             events(time).into_iter().try_for_each(|e| output.add(&e)).and_then(|()| output.flush());
-        if let Err(error) = written
-            && self.0.failure.set(error.to_string()).is_ok()
-        {
+        if let Err(error) = written {
+            self.fail(error);
+        }
+    }
+
+    fn fail(&self, error: io::Error) {
+        if self.0.failure.set(error.to_string()).is_ok() {
             // Log from another thread: this one may hold a lock that the logger needs.
             let log =
                 move || tracing::error!(%error, "cannot write the history; recording stopped");

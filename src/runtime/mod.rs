@@ -3,7 +3,9 @@
 pub(crate) mod atomic;
 mod backoff;
 pub(crate) mod clock;
+pub mod concurrent;
 mod deadline;
+mod erased;
 mod lock;
 pub(crate) mod process;
 pub(crate) mod rng;
@@ -13,12 +15,15 @@ use std::pin::Pin;
 use std::sync::{Arc, OnceLock, mpsc};
 use std::thread;
 
+// Makes an `async fn` return a `BoxFuture`. See "Generated code" in CONTRIBUTING.md.
+pub use async_recursion::async_recursion as boxed;
 use tokio::runtime::{Builder, Handle};
 use tokio::time::{Instant, timeout_at};
 
 pub(crate) use self::backoff::Backoff;
 pub(crate) use self::clock::{Clock, OsClock, sleep_interval};
 pub(crate) use self::deadline::{GRACE, TIMEOUT, deadline, end_of};
+pub(crate) use self::erased::Erased;
 pub use self::lock::lock;
 pub(crate) use self::rng::{ClientRng, Entropy, OsEntropy, Tag};
 use crate::error::{Error, StoreError, StoreErrorKind};
@@ -43,6 +48,10 @@ pub(crate) fn block_on<F>(future: F) -> F::Output
 where
     F: Future<Output: Send> + Send + 'static,
 {
+    block_on_erased(Erased::future(future)).restore()
+}
+
+fn block_on_erased(future: BoxFuture<'static, Erased>) -> Erased {
     let (sender, receiver) = mpsc::sync_channel(1);
     let future: BoxFuture<'static, ()> = Box::pin(async move {
         // Sending fails only if the waiting thread panicked.
@@ -59,8 +68,10 @@ where
 ///
 /// Panics if the background thread cannot be started.
 pub(crate) fn spawn(future: impl Future<Output = ()> + Send + 'static) {
-    // Erase the type, because monomorphizing Tokio's task code for each future slows compilation.
-    let future: BoxFuture<'static, ()> = Box::pin(future);
+    spawn_boxed(Box::pin(future));
+}
+
+fn spawn_boxed(future: BoxFuture<'static, ()>) {
     match Handle::try_current() {
         Ok(own) => own.spawn(future),
         Err(_) => background().spawn(future),
@@ -73,14 +84,23 @@ pub(crate) fn spawn(future: impl Future<Output = ()> + Send + 'static) {
 /// # Panics
 ///
 /// Propagates a panic from `call`.
-pub(crate) async fn detached<T: Send + 'static>(
+pub(crate) fn detached<T: Send + 'static>(
     location: &Arc<str>,
     deadline: Instant,
     call: impl Future<Output = Result<T, Error>> + Send + 'static,
-) -> Result<T, Error> {
-    let call: BoxFuture<'static, _> = Box::pin(call);
+) -> BoxFuture<'_, Result<T, Error>> {
+    let output = detached_erased(location, deadline, Erased::future(call));
+    Box::pin(async { output.await?.restore() })
+}
+
+#[boxed]
+async fn detached_erased(
+    location: &Arc<str>,
+    deadline: Instant,
+    call: BoxFuture<'static, Erased>,
+) -> Result<Erased, Error> {
     match timeout_at(deadline + GRACE, tokio::spawn(call)).await {
-        Ok(Ok(result)) => result,
+        Ok(Ok(output)) => Ok(output),
         Ok(Err(error)) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
         _ => Err(abandoned(location)),
     }

@@ -7,7 +7,6 @@
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
@@ -17,6 +16,7 @@ use super::{Sequence, SequenceBuilder};
 use crate::error::{Error, Stop, parent_of};
 use crate::handle::{SequenceState, StoreHandle};
 use crate::protocol::{Follower, Parent, Protocol, Verify};
+use crate::runtime::concurrent::join_all;
 use crate::runtime::lock;
 use crate::values::SequenceName;
 

@@ -5,11 +5,11 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use lamport_seq::__private::MemoryStore;
-use lamport_seq::__private::lock;
+use lamport_seq::__private::concurrent::spawn_blocking;
+use lamport_seq::__private::{MemoryStore, lock};
 use lamport_seq::StoreHandle;
 use lamport_seq::store::cql::CqlStore;
-use tokio::task::{JoinSet, spawn_blocking};
+use tokio::task::JoinSet;
 
 use super::report::{Report, Response};
 use crate::error::Error;

@@ -3,6 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use lamport_seq::__private::concurrent::spawn;
 use lamport_seq::__private::lock;
 use lamport_seq_doctor::{Options, Report, examine};
 use serde_json::{Value, json};
@@ -36,7 +37,7 @@ impl Diagnostics {
         let mut last = lock(&self.cached);
         if last.started.is_none_or(|started| started.elapsed() >= CACHE_TTL) {
             last.started = Some(Instant::now());
-            tokio::spawn(self.clone().examine());
+            spawn(self.clone().examine());
         }
         last.report.as_ref().map_or(Value::Null, |(at, report)| {
             json!({

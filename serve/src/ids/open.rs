@@ -6,11 +6,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use lamport_seq::__private::concurrent::join_all;
 use lamport_seq::__private::lock;
 use lamport_seq::{
     Error, Follower, KeyCatalog, PerKeySequence, Sequence, SequenceName, State, StopCause,
 };
-use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::{AllocError, Ids};
@@ -117,11 +117,7 @@ impl Ids {
     pub(crate) async fn retry_refused(self: Arc<Self>) {
         loop {
             sleep(Follower::INTERVAL).await;
-            let attempts = self.refused().into_keys().map(|name| {
-                let ids = self.clone();
-                async move { drop(ids.preload(&name).await) }
-            });
-            attempts.collect::<JoinSet<_>>().join_all().await;
+            join_all(self.refused().keys().map(|name| self.preload(name))).await;
         }
     }
 

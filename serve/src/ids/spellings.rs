@@ -6,9 +6,9 @@
 use std::collections::HashSet;
 use std::sync::Mutex;
 
+use lamport_seq::__private::concurrent::try_join_all;
 use lamport_seq::__private::lock;
 use lamport_seq::{Advance, Error, Key, KeyCatalog, Sequence};
-use tokio::task::JoinSet;
 
 use super::generator::initial_value;
 use super::{AllocError, Ids};
@@ -81,12 +81,7 @@ impl Ids {
 }
 
 async fn advance_past(keys: KeyCatalog, key: &str, others: &[String]) -> Result<(), Error> {
-    let mut reads = JoinSet::new();
-    for other in others {
-        let (keys, other) = (keys.clone(), other.clone());
-        reads.spawn(async move { keys.get(&other).await });
-    }
-    let found = reads.join_all().await.into_iter().collect::<Result<Vec<_>, _>>()?;
+    let found = try_join_all(others.iter().map(|other| keys.get(other))).await?;
     // One write, so that no client can allocate between two of the other spellings' values.
     let direction = i128::from(keys.definition().increment_by().signum());
     let furthest =

@@ -6,10 +6,10 @@ use std::io::{self, ErrorKind, Write as _};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use lamport_seq::__private::concurrent::spawn_blocking;
 use lamport_seq::__private::{Space, Volume, lock};
 use lamport_seq::StoreHandle;
 use tokio::sync::OnceCell;
-use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 
 const INTERVAL: Duration = Duration::from_secs(1);

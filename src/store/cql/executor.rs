@@ -23,6 +23,7 @@ use super::routing::{Route, Suspects};
 use super::rows::LwtResult;
 use super::statements::{Action, apply_safe_defaults};
 use super::tables::Tables;
+use crate::runtime::concurrent::spawn;
 use crate::server::{Distribution, Product};
 use crate::store::{StoreError, StoreErrorKind, StoreFuture, Swapped};
 use crate::values::SequenceName;
@@ -218,7 +219,7 @@ impl Executor {
         }
         let timeout = left.min(self.request_timeout) / 3;
         // Spawned, so that a caller's timeout does not cancel preparation for later callers.
-        let preparing = tokio::spawn(self.clone().prepare(action));
+        let preparing = spawn(self.clone().prepare(action));
         match tokio::time::timeout(timeout, preparing).await {
             Ok(Ok(Ok(statement))) => Ok(Some(statement)),
             // During a rolling upgrade, nodes can assign different IDs to one statement if the
@@ -261,7 +262,7 @@ impl Executor {
         apply_safe_defaults(&mut statement);
         statement.set_request_timeout(Some(timeout));
         statement.set_load_balancing_policy(Some(Route::new(self.suspects.clone(), None)));
-        let sent = self.session.query_unpaged(statement, ());
+        let sent = self.session.query_unpaged(statement, &() as Values<'_>);
         // The statement timeout does not cover the driver's wait for schema agreement.
         let response = tokio::time::timeout_at(deadline, sent).await;
         let response = response.unwrap_or(Err(ExecutionError::RequestTimeout(timeout)));

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use futures_util::future::try_join_all;
 use scylla::deserialize::row::DeserializeRow;
 use tokio::time::Instant;
 
 use super::executor::Executor;
 use super::rows::{Counter, Creation, Lease};
 use super::statements::Action;
+use crate::runtime::concurrent::try_join_all;
 use crate::store::{Listed, ListedLease, StoreError};
 use crate::values::SequenceName;
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 
-use crate::runtime::lock;
+use crate::runtime::{BoxFuture, lock};
 use crate::store::StoreError;
 
 /// A runtime that has not run a task for this long cannot serve the driver either.
@@ -34,7 +34,7 @@ impl Liveness {
             *pending = Some(Instant::now());
             drop(pending);
             let pending = self.pending.clone();
-            runtime.spawn(async move { *lock(&pending) = None });
+            runtime.spawn(Box::pin(async move { *lock(&pending) = None }) as BoxFuture<()>);
         }
     }
 

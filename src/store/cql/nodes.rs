@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use scylla::cluster::Node;
 use tokio::time::Instant;
 
 use super::schema::query::Query;
 use super::{CqlStore, identify};
+use crate::runtime::concurrent::join_all;
 use crate::server::Product;
 use crate::server::settings::{self, COMMIT_LOG, SYNC_LAG, SYNC_PERIOD, Settings};
 use crate::store::{NodeStatus, Nodes, StoreError, StoreErrorKind};

@@ -9,7 +9,6 @@
 
 use std::sync::atomic::Ordering;
 
-use futures_util::future::try_join_all;
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -17,6 +16,7 @@ use super::schema::query::Query;
 use super::statements::Action;
 use super::tables::Tables;
 use super::{CqlStore, schema};
+use crate::runtime::concurrent::try_join_all;
 use crate::runtime::lock;
 use crate::store::watermark::key_scope::{bucket, list_keys, parent_scope, stored_name};
 use crate::store::{

@@ -17,6 +17,7 @@ use tokio::time::{Instant, timeout_at};
 use super::connection::{Connection, Row, Server};
 use super::dialect::Dialect;
 use super::failure;
+use crate::runtime::concurrent::{spawn, spawn_blocking};
 use crate::runtime::{self, lock};
 use crate::store::{StoreError, StoreErrorKind};
 use crate::text;
@@ -88,7 +89,7 @@ impl Pool {
         deadline: Instant,
     ) -> Result<Vec<Row>, StoreError> {
         let (sql, idle) = (sql.to_owned(), Arc::clone(&self.idle));
-        let task = tokio::spawn(async move {
+        let task = spawn(async move {
             let _permit = permit;
             let end = deadline.max(Instant::now() + STALLED_AFTER);
             let rows = timeout_at(end, connection.run(&sql)).await;
@@ -116,7 +117,7 @@ impl Pool {
         let file = self.password_file.clone()?;
         let timeout = deadline.saturating_duration_since(Instant::now()) / 2;
         let read = move || text::read(&file, MAX_PASSWORD_FILE, timeout);
-        let contents = tokio::task::spawn_blocking(read).await.ok()?.ok()?;
+        let contents = spawn_blocking(read).await.ok()?.ok()?;
         text::password(&contents).ok().map(str::to_owned)
     }
 }

@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rusqlite::Connection;
-use tokio::sync::{Mutex, oneshot};
+use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout_at};
 use uuid::Uuid;
 
@@ -31,6 +31,8 @@ use super::{
     Change, LeaseChange, LeaseRow, Listed, ListedLease, Notices, Records, Row, Store, StoreError,
     StoreErrorKind, StoreFuture, Swapped, WatermarkStore,
 };
+use crate::runtime::concurrent::spawn_blocking;
+use crate::runtime::{Erased, boxed};
 use crate::values::SequenceName;
 
 #[cfg(not(unix))]
@@ -42,6 +44,11 @@ compile_error!(
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a call waits for the disk past its deadline before reporting an unknown outcome.
 const GRACE: Duration = Duration::from_millis(500);
+
+/// The statements of one transaction.
+type Work = Box<dyn Fn(&Connection) -> Result<Erased, Failure> + Send>;
+/// [`Database::read`] or [`Database::write`].
+type Transact = fn(&mut Database, BusyTimeout, Work) -> Result<Erased, StoreError>;
 
 /// A [`Store`] in a local SQLite file, shared by any number of processes on one machine.
 ///
@@ -136,26 +143,25 @@ impl SqliteStore {
     /// Runs `work` on a blocking thread.
     ///
     /// If the caller is canceled, the transaction still commits or rolls back (S11).
-    fn call<T: Send + 'static>(
+    #[boxed]
+    async fn call(
         &self,
         deadline: Instant,
-        work: impl FnOnce(&mut Database, BusyTimeout) -> Result<T, StoreError> + Send + 'static,
-    ) -> StoreFuture<'_, T> {
-        Box::pin(async move {
-            let late = |what: &str| {
-                let message = format!("{} {what}", self.path.display());
-                let hint = "increase the timeout or the block size";
-                StoreError::new(StoreErrorKind::NotApplied, message).with_hint(hint)
-            };
-            if Instant::now() >= deadline {
-                return Err(late("was not accessed: the deadline has passed"));
-            }
-            let guard = timeout_at(deadline, self.database.clone().lock_owned()).await;
-            let mut database =
-                guard.map_err(|_| late("is busy with other calls from this process"))?;
-            let busy_timeout = BusyTimeout::until(deadline);
-            blocking(deadline, &self.path, move || work(&mut database, busy_timeout)).await
-        })
+        transact: Transact,
+        work: Work,
+    ) -> Result<Erased, StoreError> {
+        let late = |what: &str| {
+            let message = format!("{} {what}", self.path.display());
+            let hint = "increase the timeout or the block size";
+            StoreError::new(StoreErrorKind::NotApplied, message).with_hint(hint)
+        };
+        if Instant::now() >= deadline {
+            return Err(late("was not accessed: the deadline has passed"));
+        }
+        let guard = timeout_at(deadline, self.database.clone().lock_owned()).await;
+        let mut database = guard.map_err(|_| late("is busy with other calls from this process"))?;
+        let busy_timeout = BusyTimeout::until(deadline);
+        blocking(deadline, &self.path, move || transact(&mut database, busy_timeout, work)).await
     }
 
     fn read_transaction<T: Send + 'static>(
@@ -163,7 +169,7 @@ impl SqliteStore {
         deadline: Instant,
         work: impl Fn(&Connection) -> Result<T, Failure> + Send + 'static,
     ) -> StoreFuture<'_, T> {
-        self.call(deadline, move |database, busy_timeout| database.read(busy_timeout, work))
+        restore(self.call(deadline, Database::read, Box::new(move |db| work(db).map(Erased::new))))
     }
 
     fn write_transaction<T: Send + 'static>(
@@ -171,8 +177,12 @@ impl SqliteStore {
         deadline: Instant,
         work: impl Fn(&Connection) -> Result<T, Failure> + Send + 'static,
     ) -> StoreFuture<'_, T> {
-        self.call(deadline, move |database, busy_timeout| database.write(busy_timeout, work))
+        restore(self.call(deadline, Database::write, Box::new(move |db| work(db).map(Erased::new))))
     }
+}
+
+fn restore<T: 'static>(output: StoreFuture<'_, Erased>) -> StoreFuture<'_, T> {
+    Box::pin(async { output.await.map(Erased::restore) })
 }
 
 impl SqliteStoreBuilder {
@@ -223,13 +233,8 @@ async fn blocking<T: Send + 'static>(
     let unknown =
         |what: &str| StoreError::new(StoreErrorKind::Unknown, format!("{} {what}", path.display()));
     let give_up_at = deadline.checked_add(GRACE).unwrap_or(deadline);
-    let (sender, result) = oneshot::channel();
-    // Boxed, because `spawn_blocking` is slow to compile for each closure type.
-    let work: Box<dyn FnOnce() + Send> = Box::new(move || drop(sender.send(work())));
-    match timeout_at(give_up_at, tokio::task::spawn_blocking(work)).await {
-        Ok(Ok(())) => {
-            result.await.unwrap_or_else(|error| Err(unknown("did not respond").with_source(error)))
-        }
+    match timeout_at(give_up_at, spawn_blocking(work)).await {
+        Ok(Ok(result)) => result,
         // S3: the transaction may still reach the disk.
         Ok(Err(error)) => {
             Err(unknown("did not respond: its worker thread exited").with_source(error))

@@ -8,6 +8,7 @@ mod values;
 use std::path::Path;
 use std::{fs, io};
 
+use lamport_seq::__private::concurrent::spawn;
 use lamport_seq::store::WatermarkKind;
 use lamport_seq::{Catalog, Definition, Error, SequenceName, StopCause};
 use lamport_seq_serve::{Options, Server, View};
@@ -138,7 +139,7 @@ fn check_names(created: &[SequenceName], views: &[View]) -> Result<(), lamport_s
 /// Serves until a graceful shutdown completes or a second termination signal arrives.
 async fn until_stopped(server: Server, mut signals: Signals, mut hangups: Signals) -> Exit {
     let credentials = server.reload_handle();
-    tokio::spawn(async move {
+    spawn(async move {
         loop {
             hangups.next().await;
             tracing::info!("received SIGHUP; checking the password and certificate files");

@@ -9,11 +9,11 @@ use scylla::authentication::{
     AuthError, AuthenticatorProvider, AuthenticatorSession, PlainTextAuthenticator,
 };
 use scylla::client::session_builder::SessionBuilder;
-use tokio::task::spawn_blocking;
 
 use super::options::CqlOptions;
 use super::reload::Reloading;
 use crate::error::{Error, invalid};
+use crate::runtime::concurrent::spawn_blocking;
 use crate::text;
 
 const MAX_FILE_BYTES: u64 = 64 * 1024;

@@ -4,12 +4,12 @@ use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use tokio::net::lookup_host;
 use tokio::time::timeout;
 
 use super::host::{DEFAULT_PORT, Host};
 use super::probe::{Prober, Stall};
+use crate::runtime::concurrent::join_all;
 
 /// The outcome of probing each address.
 pub(super) type Probes = HashMap<SocketAddr, Result<(), Stall>>;

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tokio::task::JoinSet;
 use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::layout::{ExpectedTable, Keyspace, LEASES, Layout, SEQUENCE_TABLES, Table, all};
 use super::query::{QUERY_LABEL, Query};
+use crate::runtime::concurrent::join_all;
 use crate::store::cql::connection::AGREEMENT_INTERVAL;
 use crate::store::cql::executor::Executor;
 use crate::store::cql::failure;
@@ -106,23 +106,22 @@ async fn views(
     deadline: Instant,
 ) -> Result<Vec<View>, StoreError> {
     let cluster = executor.session.get_cluster_state();
-    let mut requests = JoinSet::new();
+    let mut requests = Vec::new();
     let nodes = cluster.get_nodes_info();
     // A request to a disconnected node fails at once, with the reason why it is disconnected.
     let none_connected = !nodes.iter().any(|node| node.is_connected());
     for node in nodes.iter().filter(|node| none_connected || node.is_connected()) {
         let query = Query::new(executor, deadline).on_node(node);
         let tables = executor.tables.clone();
-        requests.spawn(async move { view(&query, scope, &tables).await });
+        requests.push(async move { view(&query, scope, &tables).await });
     }
     let mut views = Vec::new();
     let mut failure =
         StoreError::new(StoreErrorKind::NotApplied, format!("{QUERY_LABEL}: no node is connected"));
-    while let Some(response) = requests.join_next().await {
+    for response in join_all(requests).await {
         match response {
-            Ok(Ok(view)) => views.push(view),
-            Ok(Err(error)) => failure = error,
-            Err(_) => {}
+            Ok(view) => views.push(view),
+            Err(error) => failure = error,
         }
     }
     if views.is_empty() { Err(failure) } else { Ok(views) }

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use scylla::statement::Consistency;
-use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::query::Query;
 use super::retry::retry;
+use crate::runtime::concurrent::join_all;
 use crate::server::Server;
 use crate::store::StoreError;
 use crate::store::cql::executor::Executor;
@@ -28,11 +28,11 @@ const PAXOS_TABLES: [(&str, &str); 4] = [
 /// Returns whether every node supports lightweight transactions on tablets.
 pub(super) async fn supports_lwt(executor: &Arc<Executor>, deadline: Instant) -> bool {
     let cluster = executor.session.get_cluster_state();
-    let mut requests = JoinSet::new();
+    let mut requests = Vec::new();
     for node in cluster.get_nodes_info().iter().filter(|node| node.is_connected()) {
-        requests.spawn(identify::node(Query::new(executor, deadline).on_node(node)));
+        requests.push(identify::node(Query::new(executor, deadline).on_node(node)));
     }
-    let nodes = requests.join_all().await;
+    let nodes = join_all(requests).await;
     nodes.iter().all(|node| node.as_ref().is_ok_and(Server::has_lwt_on_tablets))
 }
 

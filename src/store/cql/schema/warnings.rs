@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::error::Error as _;
 use std::sync::Arc;
 
-use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::layout::Keyspace;
 use super::query::Query;
 use crate::error::Suggestion;
+use crate::runtime::concurrent::join_all;
 use crate::server::settings::{self, COMMIT_LOG, DETERMINISTIC_TABLE_IDS, PAXOS, Settings};
 use crate::server::{Product, Server, Support};
 use crate::store::cql::CqlStore;
@@ -29,12 +29,12 @@ pub(super) async fn settings(
     if server.product != Product::Cassandra || server.settings_table().is_none() {
         return Vec::new();
     }
-    let mut requests = JoinSet::new();
+    let mut requests = Vec::new();
     for node in executor.session.get_cluster_state().get_nodes_info() {
         let (name, query) = (CqlStore::name_of(node), Query::new(executor, deadline).on_node(node));
-        requests.spawn(async move { (name, settings_of(&query).await) });
+        requests.push(async move { (name, settings_of(&query).await) });
     }
-    let mut nodes = requests.join_all().await;
+    let mut nodes = join_all(requests).await;
     nodes.sort_by(|(one, _), (other, _)| one.cmp(other));
     nodes
 }

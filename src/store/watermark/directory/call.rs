@@ -7,6 +7,7 @@ use std::time::{self, Duration};
 
 use tokio::time::{Instant, timeout_at};
 
+use crate::runtime::concurrent::spawn_blocking;
 use crate::store::{StoreError, StoreErrorKind, StoreFuture};
 
 const LOCK_RETRY_DELAY: Duration = Duration::from_millis(1);
@@ -19,7 +20,7 @@ pub(super) fn blocking<T: Send + 'static>(
 ) -> StoreFuture<'static, T> {
     Box::pin(async move {
         let (used, until) = (path.clone(), system_deadline(deadline));
-        response(&path, deadline, tokio::task::spawn_blocking(move || work(&used, until))).await
+        response(&path, deadline, spawn_blocking(move || work(&used, until))).await
     })
 }
 
@@ -34,6 +35,10 @@ pub(super) async fn response<T, E>(
         Ok(Ok(Err(error))) => error,
         Ok(Err(_)) | Err(_) => ErrorKind::TimedOut.into(),
     };
+    Err(classify(path, &error))
+}
+
+fn classify(path: &Path, error: &io::Error) -> StoreError {
     let (kind, hint) = match error.kind() {
         ErrorKind::TimedOut => (
             StoreErrorKind::Unknown,
@@ -63,7 +68,7 @@ pub(super) async fn response<T, E>(
         ),
     };
     let message = format!("{}: {error}", path.display());
-    Err(StoreError::new(kind, message).with_hint(hint).in_directory())
+    StoreError::new(kind, message).with_hint(hint).in_directory()
 }
 
 /// Converts `deadline` to the system clock, which keeps running when a test pauses Tokio's clock.

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
+use crate::runtime::concurrent::spawn_blocking;
 use crate::runtime::lock;
 
 const MAX_BATCH: usize = 1000;
@@ -43,7 +44,7 @@ impl<J: Send + 'static> Queue<J> {
         }
         drop(state);
         let mut worker = Worker(Some(self.clone()));
-        tokio::task::spawn_blocking(move || {
+        spawn_blocking(move || {
             while let Some((batch, until)) = worker.next_batch() {
                 run(batch, until);
             }
