@@ -61,6 +61,7 @@
 
 mod catalog;
 mod client;
+mod connect;
 mod error;
 mod evidence;
 mod handle;
@@ -90,8 +91,9 @@ pub use self::catalog::{
 #[doc(hidden)]
 pub use self::catalog::{IdStatus as Fate, RecordAuthor as Witness};
 pub use self::client::{Client, ClientBuilder};
+pub use self::connect::Connect;
 pub use self::error::{Error, LeaseLoss, Stop, StopCause};
-pub use self::handle::{Connect, StoreHandle};
+pub use self::handle::StoreHandle;
 pub use self::lease::{
     CorruptLease, Fence, FenceGuard, Fenced, Lease, LeaseBuilder, LeaseInfo, WorkerId,
     WorkerIdBuilder,
@@ -130,7 +132,23 @@ pub mod __private {
     pub use crate::store::cql::{Login, missing_keyspace_hint};
     #[cfg(feature = "__memory-store")]
     pub use crate::store::memory::MemoryStore;
+    pub use crate::store::pages::Pages;
     pub use crate::store::watermark::{Claim, Claimed, Claims};
+    /// The operations on a [`Catalog`](crate::Catalog) that only the commands and the server use.
+    pub mod admin {
+        pub use crate::catalog::declare::declare;
+        pub use crate::catalog::inventory::{
+            known_names, list_lost, list_omitted, restore_creations, sequences,
+        };
+        pub use crate::catalog::moves::store_tag;
+        pub use crate::catalog::per_key::unusable_keys;
+        pub use crate::catalog::read::{inspect, inspect_key, last_known};
+        pub use crate::catalog::skipping::{await_skip, await_skip_of};
+        pub use crate::recovery::automatic::recover_if_declared;
+        pub use crate::recovery::handover::hand_over;
+        pub use crate::recovery::keys::compare_keys;
+        pub use crate::recovery::reconcile::{reconcile, unrecorded};
+    }
     /// What the command shares with [`Client`](crate::Client).
     pub mod settings {
         pub use crate::settings::*;

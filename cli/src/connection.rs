@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lamport_seq::__private::settings::{self, Settings};
-use lamport_seq::__private::{Declaration, without_background_work};
+use lamport_seq::__private::{Declaration, admin, without_background_work};
 use lamport_seq::store::cql::{CqlOptions, CqlStore};
 use lamport_seq::{Catalog, Client, Error, StoreHandle};
 
@@ -36,7 +36,7 @@ impl Connection {
 
     /// Waits until the store's sequences have skipped ahead, if a crash has made that necessary.
     pub(crate) fn after_skip(self) -> Result<Self, Error> {
-        self.wait(self.catalog().await_skip()).map(|_| self)
+        self.wait(admin::await_skip(&self.catalog())).map(|_| self)
     }
 
     /// Returns what is needed to explain an error after this connection has been dropped.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use lamport_seq::__private::widening_hint;
+use lamport_seq::__private::{admin, widening_hint};
 use lamport_seq::{Catalog, Error, StoreHandle};
 
 use crate::context::Context;
@@ -29,7 +29,7 @@ pub(crate) fn explain(error: anyhow::Error, context: &Context, has_key: bool) ->
     else {
         return error;
     };
-    let known = runner.wait(Catalog::new(store).timeout(READ_TIMEOUT).known_names());
+    let known = runner.wait(admin::known_names(&Catalog::new(store).timeout(READ_TIMEOUT)));
     Failure::refused(error.to_string()).hint(known.hint(sequence, has_key)).into()
 }
 
@@ -40,6 +40,6 @@ pub(crate) fn widening(error: &anyhow::Error, context: &Context) -> Option<Strin
     let catalog = Catalog::new(store).timeout(READ_TIMEOUT);
     let target =
         runner.wait(Target { name: sequence.clone(), key: None }.resolve(&catalog)).ok()?;
-    let info = runner.wait(catalog.inspect(&target.name)).ok()?;
+    let info = runner.wait(admin::inspect(&catalog, &target.name)).ok()?;
     Some(widening_hint(&info.name, &info.definition, info.per_key))
 }

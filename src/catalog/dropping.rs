@@ -4,9 +4,9 @@
 use uuid::Uuid;
 
 use super::operation::Operation;
-use super::{Catalog, SequenceInfo};
+use super::{Catalog, SequenceInfo, moves, skipping};
 use crate::error::{Error, StopCause};
-use crate::evidence::{Decisions, Entry, Kind, Verdict};
+use crate::evidence::{Kind, Verdict};
 use crate::protocol::{Position, Retry};
 use crate::store::{Change, Row, StoreError, StoreErrorKind};
 use crate::values::SequenceName;
@@ -18,132 +18,86 @@ pub(crate) const MOVED: &str = "the sequence was moved, so give its clients the 
 pub(crate) const MOVING: &str =
     "the move of the sequence is unfinished; run the same `move` command again";
 
-impl Catalog {
-    /// Drops a sequence, for a move to the store `target` unless that is nil.
-    pub(crate) async fn retire(
-        &self,
-        operation: &Operation,
-        target: Uuid,
-    ) -> Result<SequenceInfo, Error> {
+pub(super) async fn drop_sequence(
+    catalog: &Catalog,
+    name: &SequenceName,
+) -> Result<SequenceInfo, Error> {
+    let owned = catalog.clone();
+    // S25: the final value must cover the IDs that a crash has lost.
+    let entered = skipping::enter(catalog).await?;
+    let retire = |operation| async move { retire(&owned, &operation, Uuid::nil()).await };
+    let dropped = catalog.run(name, retire).await;
+    // An earlier drop may have been interrupted while it waited.
+    if dropped.as_ref().err().is_none_or(Error::is_dropped) {
+        entered.leave(Vec::new()).await?;
+    }
+    dropped
+}
+
+/// Drops a sequence, for a move to the store `target` unless that is nil.
+pub(crate) async fn retire(
+    catalog: &Catalog,
+    operation: &Operation,
+    target: Uuid,
+) -> Result<SequenceInfo, Error> {
+    let (protocol, deadline) = (&operation.protocol, operation.deadline);
+    let result = operation.retire(target).await;
+    // An earlier drop may have been interrupted before its notice.
+    if result.is_ok() || result.as_ref().is_err_and(Error::is_dropped) {
+        catalog.notify(protocol, deadline).await;
+    }
+    let (info, is_first) = result?;
+    // Of a drop and a move at the same time, at least one sees the other's entry.
+    let decisions = protocol.read_decisions(deadline).await.map_err(Error::after_change)?;
+    if target.is_nil()
+        && decisions.target().is_some()
+        && (is_first
+            || moves::read_move(catalog, &info.name, &decisions)
+                .await?
+                .is_some_and(|it| it.is_open))
+    {
+        let message = format!("`{}` is being moved to another store", info.name);
+        let hint = "it is dropped in this store only; finish the move, then drop it in the new one";
+        return Err(catalog
+            .store
+            .refused(StoreError::new(StoreErrorKind::Refused, message).with_hint(hint)));
+    }
+    Ok(info)
+}
+
+/// Flags a row that has lost its drop, so that clients without the evidence refuse it too.
+/// Returns whether the sequence is dropped. Evidence that may come from a clone counts only if
+/// an operator `has_confirmed` it.
+pub(crate) async fn repeat_drop(
+    catalog: &Catalog,
+    name: &SequenceName,
+    has_confirmed: bool,
+) -> Result<bool, Error> {
+    let catalog = Catalog { automatic: None, ..catalog.for_recovery() };
+    let runner = catalog.clone();
+    let repeat = runner.run(name, |operation| async move {
         let (protocol, deadline) = (&operation.protocol, operation.deadline);
-        let result = operation.retire(target).await;
-        // An earlier drop may have been interrupted before its notice.
-        if result.is_ok() || result.as_ref().is_err_and(Error::is_dropped) {
-            self.notify(protocol, deadline).await;
+        let Position { row, mut evidence, .. } = protocol.position(deadline).await?;
+        if !has_confirmed {
+            evidence.decisions = evidence.decisions.without_clones();
         }
-        let (info, is_first) = result?;
-        // Of a drop and a move at the same time, at least one sees the other's entry.
-        let decisions = protocol.read_decisions(deadline).await.map_err(Error::after_change)?;
-        if target.is_nil()
-            && decisions.target().is_some()
-            && (is_first
-                || self.read_move(&info.name, &decisions).await?.is_some_and(|it| it.is_open))
-        {
-            let message = format!("`{}` is being moved to another store", info.name);
-            let hint =
-                "it is dropped in this store only; finish the move, then drop it in the new one";
-            return Err(self
-                .store
-                .refused(StoreError::new(StoreErrorKind::Refused, message).with_hint(hint)));
+        match evidence.verdict(row.as_ref()) {
+            Verdict::DropLost => {}
+            verdict => return Ok(matches!(verdict, Verdict::Dropped(_))),
         }
-        Ok(info)
-    }
-
-    /// Flags a row that has lost its drop, so that clients without the evidence refuse it too.
-    /// Returns whether the sequence is dropped. Evidence that may come from a clone counts only if
-    /// an operator `has_confirmed` it.
-    pub(crate) async fn repeat_drop(
-        &self,
-        name: &SequenceName,
-        has_confirmed: bool,
-    ) -> Result<bool, Error> {
-        let catalog = Self { automatic: None, ..self.for_recovery() };
-        let runner = catalog.clone();
-        let repeat = runner.run(name, |operation| async move {
-            let (protocol, deadline) = (&operation.protocol, operation.deadline);
-            let Position { row, mut evidence, .. } = protocol.position(deadline).await?;
-            if !has_confirmed {
-                evidence.decisions = evidence.decisions.without_clones();
-            }
-            match evidence.verdict(row.as_ref()) {
-                Verdict::DropLost => {}
-                verdict => return Ok(matches!(verdict, Verdict::Dropped(_))),
-            }
-            protocol.publish_decisions(evidence.decisions, deadline).await?;
-            if let Some(target) = evidence.decisions.target() {
-                catalog.set_replaced(Some(target)).await?;
-            }
-            let Some(row) = row else { return Ok(true) };
-            let (sequence, is_flagged) = (protocol.name(), operation.flag(row).await?.is_some());
-            catalog.notify(protocol, deadline).await;
-            if is_flagged && !has_confirmed {
-                tracing::warn!(%sequence, "dropped the sequence again, because its row lacked that");
-            }
-            Ok(is_flagged)
-        });
-        repeat.await
-    }
-
-    /// Returns the entry of a move that keeps a dropped sequence out of service, because another
-    /// store issues its IDs or has yet to hand them over. It is open if the move is unfinished.
-    pub(crate) async fn read_move(
-        &self,
-        name: &SequenceName,
-        decisions: &Decisions,
-    ) -> Result<Option<Entry>, Error> {
-        let entry = match self.read_entry(Kind::Move, name).await {
-            // A move needs the table of watermarks, which older installations lack.
-            Err(Error::Refused { .. }) if self.lacks_watermarks().await? => None,
-            result => result?,
-        };
-        // A restore can bring back the entry of an earlier move, so the departure names the target.
-        let entry = entry.filter(|entry| decisions.target().is_none_or(|tag| tag == entry.tag));
-        let finished = decisions.target().map(|tag| Entry { tag, ..Entry::default() });
-        Ok(entry.filter(|entry| !entry.tag.is_nil()).or(finished))
-    }
-
-    /// Returns the UUID by which the journal names this store.
-    #[doc(hidden)]
-    pub async fn tag(&self) -> Result<Uuid, Error> {
-        self.retry(|until| Box::pin(self.store.locations().tag(until))).await
-    }
-
-    async fn lacks_watermarks(&self) -> Result<bool, Error> {
-        let Some(table) = self.store.store().watermarks() else { return Ok(true) };
-        Ok(!self.retry(|until| table.exists(until)).await?)
-    }
-
-    /// Lets a dropped sequence be revived although a move has involved it.
-    pub(crate) async fn forget_move(&self, name: &SequenceName) -> Result<(), Error> {
-        let forget = self.run(name, |Operation { protocol, deadline, .. }| async move {
-            let has_left = protocol.position(deadline).await?.evidence.decisions.target().is_some();
-            if has_left {
-                protocol.decide(Kind::Departure, false, Uuid::nil(), deadline).await?;
-            }
-            Ok(has_left)
-        });
-        if forget.await? {
-            self.close_entries(Kind::Claim).await?;
+        protocol.publish_decisions(evidence.decisions, deadline).await?;
+        if let Some(target) = evidence.decisions.target() {
+            moves::set_replaced(&catalog, Some(target)).await?;
         }
-        self.set_entry(Kind::Move, name, false, Uuid::nil()).await?;
-        self.set_replaced(None).await
-    }
-
-    /// Returns the tag of the store that has replaced this one, if any.
-    pub(crate) async fn replacement(&self) -> Result<Option<Uuid>, Error> {
-        let entry = self.read_entry(Kind::Replacement, &Kind::Replacement.name()).await?;
-        Ok(entry.filter(|entry| entry.is_open).map(|entry| entry.tag))
-    }
-
-    /// Declares which store has replaced this one, if any. Clients then create no sequences here.
-    pub(crate) async fn set_replaced(&self, target: Option<Uuid>) -> Result<(), Error> {
-        let name = &Kind::Replacement.name();
-        if self.replacement().await?.is_some() || target.is_some() {
-            self.set_entry(Kind::Replacement, name, target.is_some(), target.unwrap_or_default())
-                .await?;
+        let Some(row) = row else { return Ok(true) };
+        let (sequence, is_flagged) = (protocol.name(), operation.flag(row).await?.is_some());
+        catalog.notify(protocol, deadline).await;
+        if is_flagged && !has_confirmed {
+            tracing::warn!(%sequence, "dropped the sequence again, because its row lacked that");
         }
-        Ok(())
-    }
+        Ok(is_flagged)
+    });
+    repeat.await
 }
 
 impl Operation {

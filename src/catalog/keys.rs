@@ -4,15 +4,15 @@ use std::sync::Arc;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
-use super::missing::PAGE_SIZE;
+use super::inventory::PAGE_SIZE;
 use super::operation::Operation;
 use super::per_key::check_name;
 use super::{Advance, Advanced, CONCURRENT_READS, Catalog, CorruptSequence, SequenceInfo};
 use crate::error::Error;
-use crate::protocol::{Parent, Position, Protocol, escalated};
+use crate::protocol::{Parent, Position, Protocol};
 use crate::runtime::{self, deadline};
 use crate::store::{Listed, Row};
-use crate::values::{Definition, InvalidName, Key, SequenceName};
+use crate::values::{Definition, Key, SequenceName};
 
 /// Administers the keys of one per-key sequence. Created by [`Catalog::keys`].
 ///
@@ -49,63 +49,24 @@ pub struct KeyScan {
     after: Option<SequenceName>,
 }
 
-impl Catalog {
-    /// Opens a per-key sequence for administration.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::NotFound`], [`Error::NotPerKey`], or [`Error::Stopped`] if it was dropped, lost or
-    /// rolled back.
-    pub async fn keys<N>(&self, name: N) -> Result<KeyCatalog, Error>
-    where
-        N: TryInto<SequenceName, Error: Into<InvalidName>>,
-    {
-        let open = |operation: Operation| Parent::open(operation.protocol, operation.deadline);
-        Ok(KeyCatalog { catalog: self.clone(), parent: Arc::new(self.run(name, open).await?) })
-    }
+pub(super) async fn open(catalog: &Catalog, name: &SequenceName) -> Result<KeyCatalog, Error> {
+    let open = |operation: Operation| Parent::open(operation.protocol, operation.deadline);
+    Ok(KeyCatalog { catalog: catalog.clone(), parent: Arc::new(catalog.run(name, open).await?) })
+}
 
-    /// Like [`keys`](Self::keys), but compares nothing with the watermarks, and so also works if
-    /// the sequence was dropped, lost or rolled back. To recover it, advance every key and then
-    /// call [`KeyCatalog::restore`].
-    ///
-    /// # Errors
-    ///
-    /// [`Error::NotPerKey`] or [`Error::DefinitionMismatch`] if a different sequence has the name.
-    pub async fn keys_unchecked<N>(
-        &self,
-        name: N,
-        definition: Definition,
-    ) -> Result<KeyCatalog, Error>
-    where
-        N: TryInto<SequenceName, Error: Into<InvalidName>>,
-    {
-        // S5: the sequence may have stopped on the caller's handle.
-        let catalog = self.for_recovery();
-        let open = |operation: Operation| async move {
-            check_name(operation.protocol.name())?;
-            operation.check_restorable(operation.read_unchecked().await?.0, definition)?;
-            Ok(Parent::unchecked(operation.protocol, definition))
-        };
-        Ok(KeyCatalog { parent: Arc::new(catalog.run(name, open).await?), catalog })
-    }
-
-    /// Like [`inspect`](Self::inspect), for one key. An unused key is in its initial state.
-    #[doc(hidden)]
-    pub async fn inspect_key(&self, name: &SequenceName, key: Key) -> Result<SequenceInfo, Error> {
-        self.run(name, |operation| async move {
-            let (parent, _) = operation.info().await?;
-            if !parent.per_key {
-                return Err(Error::NotPerKey { sequence: parent.name });
-            }
-            let unchecked = Arc::new(Parent::unchecked(operation.protocol, parent.definition));
-            let position =
-                Protocol::for_key(&unchecked, &key)?.position(operation.deadline).await?;
-            let rollback = position.stop.as_deref().and_then(escalated).or(parent.rollback);
-            let timestamp = position.row.map_or(parent.timestamp, |row| row.timestamp);
-            Ok(SequenceInfo { timestamp, rollback, per_key: false, ..parent })
-        })
-        .await
-    }
+pub(super) async fn open_unchecked(
+    catalog: &Catalog,
+    name: &SequenceName,
+    definition: Definition,
+) -> Result<KeyCatalog, Error> {
+    // S5: the sequence may have stopped on the caller's handle.
+    let catalog = catalog.for_recovery();
+    let open = |operation: Operation| async move {
+        check_name(operation.protocol.name())?;
+        operation.check_restorable(operation.read_unchecked().await?.0, definition)?;
+        Ok(Parent::unchecked(operation.protocol, definition))
+    };
+    Ok(KeyCatalog { parent: Arc::new(catalog.run(name, open).await?), catalog })
 }
 
 impl KeyCatalog {
@@ -264,7 +225,7 @@ impl KeyScan {
     pub(crate) async fn next_rows(&mut self) -> Result<Option<Vec<KeyRow>>, Error> {
         let catalog = &self.keys.catalog;
         let read = |until| catalog.store.store().list(self.after.as_ref(), PAGE_SIZE, until);
-        let page = catalog.retry(read).await?;
+        let page = catalog.retry(&read).await?;
         let Some(last) = page.last() else { return Ok(None) };
         self.after = Some(last.name.clone());
         Ok(Some(page.into_iter().filter_map(|listed| self.keys.listed_key(listed)).collect()))

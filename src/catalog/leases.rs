@@ -2,7 +2,7 @@
 
 use tokio::time::Instant;
 
-use super::Catalog;
+use super::{Catalog, to_name};
 use crate::error::Error;
 use crate::lease::{self, CorruptLease, LeaseInfo};
 use crate::runtime::{self, ClientRng};
@@ -22,9 +22,7 @@ impl Catalog {
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
-        let name = name.try_into().map_err(Into::into)?;
-        let (found, ..) = self.read_lease(&name).await?;
-        Ok(found.map(|row| LeaseInfo::new(name, row)))
+        get(self, to_name(name)?).await
     }
 
     /// Lists up to `limit` leases that follow `after` in the store's order, including free ones.
@@ -38,7 +36,7 @@ impl Catalog {
         limit: u32,
     ) -> Result<Vec<Result<LeaseInfo, CorruptLease>>, Error> {
         let listed =
-            self.retry(|until| self.store.store().list_leases(after, limit, until)).await?;
+            self.retry(&|until| self.store.store().list_leases(after, limit, until)).await?;
         Ok(listed.into_iter().map(lease::listed).collect())
     }
 
@@ -57,28 +55,36 @@ impl Catalog {
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
-        let name = name.try_into().map_err(Into::into)?;
-        let (found, rng, deadline) = self.read_lease(&name).await?;
-        let Some(held) = found.filter(|row| !row.is_free()) else { return Ok(None) };
-        let (store, location) = (self.store.clone(), self.store.location_arc());
-        let breaking = async move {
-            // The holder may keep working until its lease would have expired.
-            let worked_until = held.renewed() + held.ttl();
-            let freeing = lease::free(&store, &rng, &name, &held, worked_until, deadline);
-            let broken = freeing.await?;
-            Ok(broken.then(|| LeaseInfo::new(name, held)))
-        };
-        runtime::detached(location, deadline, breaking).await
+        break_lease(self, to_name(name)?).await
     }
+}
 
-    /// Reads a lease row, and returns the RNG and deadline for a follow-up write.
-    async fn read_lease(
-        &self,
-        name: &SequenceName,
-    ) -> Result<(Option<LeaseRow>, ClientRng, Instant), Error> {
-        let (rng, deadline) = self.begin().await?;
-        let read = || self.store.store().read_lease(name, deadline);
-        let found = self.store.retry_read(&rng, deadline, read).await?;
-        Ok((found, rng, deadline))
-    }
+async fn get(catalog: &Catalog, name: SequenceName) -> Result<Option<LeaseInfo>, Error> {
+    let (found, ..) = read_lease(catalog, &name).await?;
+    Ok(found.map(|row| LeaseInfo::new(name, row)))
+}
+
+async fn break_lease(catalog: &Catalog, name: SequenceName) -> Result<Option<LeaseInfo>, Error> {
+    let (found, rng, deadline) = read_lease(catalog, &name).await?;
+    let Some(held) = found.filter(|row| !row.is_free()) else { return Ok(None) };
+    let (store, location) = (catalog.store.clone(), catalog.store.location_arc());
+    let breaking = async move {
+        // The holder may keep working until its lease would have expired.
+        let worked_until = held.renewed() + held.ttl();
+        let freeing = lease::free(&store, &rng, &name, &held, worked_until, deadline);
+        let broken = freeing.await?;
+        Ok(broken.then(|| LeaseInfo::new(name, held)))
+    };
+    runtime::detached(location, deadline, breaking).await
+}
+
+/// Reads a lease row, and returns the RNG and deadline for a follow-up write.
+async fn read_lease(
+    catalog: &Catalog,
+    name: &SequenceName,
+) -> Result<(Option<LeaseRow>, ClientRng, Instant), Error> {
+    let (rng, deadline) = catalog.begin().await?;
+    let read = || catalog.store.store().read_lease(name, deadline);
+    let found = catalog.store.retry_read(&rng, deadline, read).await?;
+    Ok((found, rng, deadline))
 }

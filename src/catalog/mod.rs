@@ -1,41 +1,40 @@
 //! Sequence administration: create, inspect, list, advance, widen and drop.
+//!
+//! A public method of [`Catalog`] converts its name, and calls a function of a submodule. These
+//! functions, like those of `recovery`, reach the store through `requests.rs`.
 
-mod declare;
-mod dropping;
+mod change;
+pub(crate) mod declare;
+pub(crate) mod dropping;
 mod explain;
 mod info;
-mod journal;
+pub(crate) mod inventory;
 mod keys;
-mod known_names;
-mod last_known;
 mod leases;
-mod missing;
+pub(crate) mod moves;
 mod operation;
-mod per_key;
-mod skipping;
-mod unrecorded;
+pub(crate) mod per_key;
+pub(crate) mod read;
+mod requests;
+pub(crate) mod skipping;
 
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use tokio::time::Instant;
-use uuid::Uuid;
 
 pub(crate) use self::dropping::{MOVED, MOVING};
 pub use self::explain::{Explained, IdStatus, RecordAuthor};
 pub use self::info::{Advance, Advanced, CorruptSequence, SequenceInfo};
+pub(crate) use self::inventory::PAGE_SIZE;
 pub use self::keys::{KeyCatalog, KeyScan};
-pub(crate) use self::missing::PAGE_SIZE;
 pub(crate) use self::operation::{Operation, changed};
 use crate::error::Error;
-use crate::evidence::Verdict;
 use crate::handle::StoreHandle;
-use crate::protocol::{Protocol, Verify};
 use crate::recording::MaybeRecorder;
-use crate::runtime::{self, ClientRng, Entropy, OsEntropy, TIMEOUT, Tag, deadline};
-use crate::store::{Listed, Notice, NoticeKind, Row, StoreFuture};
+use crate::runtime::{Entropy, OsEntropy, TIMEOUT, Tag};
+use crate::store::{Listed, Row};
 use crate::values::{Definition, InvalidName, SequenceName};
 
 /// How many listed rows are compared with their watermarks at a time.
@@ -127,16 +126,7 @@ impl Catalog {
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
-        let create = self.run(name, |operation| async move {
-            match operation.create(operation.protocol.new_row(definition)?).await? {
-                (row, true) => Ok(SequenceInfo::new(operation.protocol.name().clone(), &row)),
-                (_, false) => Err(operation.exists()),
-            }
-        });
-        let info = create.await?;
-        self.cover(self.enter().await.map_err(Error::after_change)?, &info.name)
-            .await
-            .map(|()| info)
+        change::create(self, &to_name(name)?, definition).await
     }
 
     /// Creates a sequence unless an identical one exists. Returns whether this call created it.
@@ -149,19 +139,7 @@ impl Catalog {
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
-        let name = name.try_into().map_err(Into::into)?;
-        let create = self.run(&name, |operation| async move {
-            let (row, is_new) = operation.create(operation.protocol.new_row(definition)?).await?;
-            operation.check_ordinary(row.created)?;
-            if is_new || row.satisfies(&definition) {
-                return Ok(is_new);
-            }
-            let (sequence, found) = (operation.protocol.name().clone(), row.definition());
-            Err(Error::DefinitionMismatch { sequence, expected: definition, found })
-        });
-        let is_new = create.await?;
-        let entered = self.enter_for(Some(&name)).await.map_err(Error::after_change)?;
-        self.cover(entered, &name).await.map(|()| is_new)
+        change::create_if_missing(self, &to_name(name)?, definition).await
     }
 
     /// Returns the state of a sequence, even a dropped one, after comparing its row with its
@@ -176,25 +154,7 @@ impl Catalog {
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
-        self.run(name, |operation| async move {
-            let mut read = operation.info().await;
-            let is_lost = matches!(
-                read,
-                Ok((_, Some(_))) | Err(Error::Stopped(_) | Error::NotAdopted { .. })
-            );
-            if is_lost && operation.protocol.repair(operation.deadline).await?.is_some() {
-                read = operation.info().await;
-            }
-            let (info, stop) = read?;
-            stop.map_or(Ok(info), |stop| Err(stop.into()))
-        })
-        .await
-    }
-
-    /// Like [`get`](Self::get), but reports a rollback in [`SequenceInfo::rollback`].
-    #[doc(hidden)]
-    pub async fn inspect(&self, name: &SequenceName) -> Result<SequenceInfo, Error> {
-        self.run(name, |operation| async move { Ok(operation.info().await?.0) }).await
+        read::get(self, &to_name(name)?).await
     }
 
     /// Lists up to `limit` sequences that follow `after` in the store's order.
@@ -213,21 +173,11 @@ impl Catalog {
         limit: u32,
     ) -> Result<Vec<Result<SequenceInfo, CorruptSequence>>, Error> {
         let compare = |Listed { name, row }| async move {
-            let (rng, deadline) = self.begin().await?;
-            let protocol = Protocol::new(&self.store, &name, rng, Verify::Always);
+            let Operation { protocol, deadline, .. } = self.operation(&name).await?;
             SequenceInfo::listed(&protocol, row.and_then(Row::checked), deadline).await
         };
         let rows = stream::iter(self.list_rows(after, limit).await?);
         rows.map(compare).buffered(CONCURRENT_READS).try_collect().await
-    }
-
-    /// Lists rows without comparing them, for callers that need only names and identities.
-    pub(crate) async fn list_rows(
-        &self,
-        after: Option<&SequenceName>,
-        limit: u32,
-    ) -> Result<Vec<Listed>, Error> {
-        self.retry(|until| Box::pin(self.store.store().list_sequences(after, limit, until))).await
     }
 
     /// Advances a sequence so that later reservations lie beyond a given ID. Never moves it back.
@@ -246,55 +196,7 @@ impl Catalog {
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
-        let (catalog, name) = (self.clone(), name.try_into().map_err(Into::into)?);
-        let entered =
-            if advance.is_recovery || advance.dry_run { None } else { self.enter().await? };
-        let run = self.run(&name, |mut operation| async move {
-            if !advance.is_recovery {
-                catalog.prepare_advance(&operation, advance).await?;
-            }
-            let advanced = if let Some(definition) = advance.recreate
-                && let Some(recreated) = operation.recreate(advance, definition).await?
-            {
-                recreated
-            } else {
-                let row = operation.existing().await?;
-                operation.check_ordinary(row.created)?;
-                operation.start_history(&row);
-                operation.advance(advance).await?
-            };
-            if !advance.dry_run {
-                catalog.notify(&operation.protocol, operation.deadline).await;
-            }
-            Ok(advanced)
-        });
-        let advanced = run.await?;
-        self.cover(entered, &name).await.map(|()| advanced)
-    }
-
-    /// Fails unless clients would accept the sequence after `advance`. Repeats a drop that the row
-    /// has lost, so that a recreation gives the sequence a new identity.
-    async fn prepare_advance(&self, operation: &Operation, advance: Advance) -> Result<(), Error> {
-        let (protocol, name) = (&operation.protocol, operation.protocol.name());
-        let position = if advance.dry_run {
-            protocol.position(operation.deadline).await?
-        } else {
-            protocol.repaired_position(operation.deadline).await?
-        };
-        operation.check_passes_evidence(&position, advance)?;
-        let verdict = position.evidence.verdict(position.row.as_ref());
-        if advance.recreate.is_none() || !matches!(verdict, Verdict::Dropped(_) | Verdict::DropLost)
-        {
-            return Ok(());
-        }
-        if let Some(entry) = self.read_move(name, &position.evidence.decisions).await? {
-            let reason = if entry.is_open { MOVING } else { MOVED }.to_owned();
-            return Err(Error::RecoveryBlocked { sequence: name.clone(), reason });
-        }
-        if verdict == Verdict::DropLost && !advance.dry_run {
-            self.repeat_drop(name, true).await?;
-        }
-        Ok(())
+        change::advance(self, &to_name(name)?, advance).await
     }
 
     /// Widens a sequence's bounds and returns the new definition. `None` keeps the current bound.
@@ -315,12 +217,7 @@ impl Catalog {
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
-        let name = name.try_into().map_err(Into::into)?;
-        let entered = self.enter_if_declared().await?;
-        let alter =
-            |operation: Operation| async move { operation.alter(min_value, max_value).await };
-        let definition = self.run(name, alter).await?;
-        self.leave(entered, Vec::new()).await.map(|()| definition)
+        change::alter(self, &to_name(name)?, min_value, max_value).await
     }
 
     /// Drops a sequence, so that further reservations fail. Its row is kept to prevent its IDs from
@@ -339,16 +236,7 @@ impl Catalog {
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
-        let (catalog, name) = (self.clone(), name.try_into().map_err(Into::into)?);
-        // S25: the final value must cover the IDs that a crash has lost.
-        let entered = self.enter().await?;
-        let retire = |operation| async move { catalog.retire(&operation, Uuid::nil()).await };
-        let dropped = self.run(name, retire).await;
-        // An earlier drop may have been interrupted while it waited.
-        if dropped.as_ref().err().is_none_or(Error::is_dropped) {
-            self.leave(entered, Vec::new()).await?;
-        }
-        dropped
+        dropping::drop_sequence(self, &to_name(name)?).await
     }
 
     /// Returns the first failure of this catalog or its clones to notify
@@ -359,61 +247,120 @@ impl Catalog {
         self.notice_error.get()
     }
 
-    /// Tells followers that an operation has changed its sequence (S20).
-    async fn notify(&self, protocol: &Protocol, deadline: Instant) {
-        if self.automatic.is_some() {
-            return;
-        }
-        let (store, name) = (&*protocol.store, protocol.name());
-        let post = || Box::pin(Notice::post(store, NoticeKind::Change, name, deadline)) as _;
-        if let Err(error) = self.store.retry_read(&protocol.rng, deadline, post).await {
-            self.notice_error.get_or_init(|| error);
-        }
-    }
-
-    /// Runs an operation on one sequence to completion, even if the caller is canceled.
-    pub(crate) async fn run<N, T, F>(
+    /// Creates a [`PerKeySequence`](crate::PerKeySequence). Every key follows `definition` and is
+    /// strict, whether or not the definition says so.
+    ///
+    /// # Errors
+    ///
+    /// In addition to the errors of [`create`](Self::create):
+    ///
+    /// - [`Error::InvalidOption`] if the name contains a colon or exceeds 64 bytes.
+    /// - [`Error::NotAKey`] if the name of an ordinary sequence starts with `NAME:`. If that
+    ///   sequence was dropped, the creation succeeds and logs a warning: its name can never be used
+    ///   as a key.
+    pub async fn create_per_key<N>(
         &self,
         name: N,
-        work: impl FnOnce(Operation) -> F,
-    ) -> Result<T, Error>
+        definition: Definition,
+    ) -> Result<SequenceInfo, Error>
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
-        T: Send + 'static,
-        F: Future<Output = Result<T, Error>> + Send + 'static,
     {
-        let name = name.try_into().map_err(Into::into)?;
-        let (rng, deadline) = self.begin().await?;
-        let protocol = Protocol::new(&self.store, &name, rng, Verify::Always);
-        let operation = Operation { protocol, deadline, recorder: self.recorder.clone() };
-        runtime::detached(self.store.location_arc(), deadline, work(operation)).await
+        per_key::create(self, to_name(name)?, definition).await
     }
 
-    /// Sends a request that is safe to repeat, until it succeeds or the timeout has passed.
-    pub(crate) async fn retry<'a, T>(
-        &'a self,
-        request: impl Fn(Instant) -> StoreFuture<'a, T>,
-    ) -> Result<T, Error> {
-        let (rng, deadline) = self.begin().await?;
-        self.store.retry_read(&rng, deadline, || request(deadline)).await
+    /// Creates a per-key sequence unless an identical one exists. Returns whether this call created
+    /// it.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::NotPerKey`] or [`Error::DefinitionMismatch`] if a different sequence has the name.
+    /// Otherwise see [`create_per_key`](Self::create_per_key).
+    pub async fn create_per_key_if_missing<N>(
+        &self,
+        name: N,
+        definition: Definition,
+    ) -> Result<bool, Error>
+    where
+        N: TryInto<SequenceName, Error: Into<InvalidName>>,
+    {
+        per_key::create_if_missing(self, to_name(name)?, definition).await
     }
 
-    /// Posts a notice, which makes followers check a sequence (S20).
-    pub(crate) async fn post(&self, kind: NoticeKind, name: &SequenceName) -> Result<(), Error> {
-        self.retry(|until| Box::pin(Notice::post(&**self.store.store(), kind, name, until))).await
+    /// Returns whether `name` is a per-key sequence, even one that was dropped or has lost its row.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Unavailable`] or [`Error::Refused`] if the store cannot be read.
+    pub async fn is_per_key<N>(&self, name: N) -> Result<bool, Error>
+    where
+        N: TryInto<SequenceName, Error: Into<InvalidName>>,
+    {
+        read::is_per_key(self, &to_name(name)?).await
     }
 
-    /// Returns this catalog on a handle where the sequence has not stopped (S5), and where a
-    /// directory that the operator cannot write only causes a warning.
-    pub(crate) fn for_recovery(&self) -> Self {
-        Self { store: self.store.for_recovery(), ..self.clone() }
+    /// Opens a per-key sequence for administration.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::NotFound`], [`Error::NotPerKey`], or [`Error::Stopped`] if it was dropped, lost or
+    /// rolled back.
+    pub async fn keys<N>(&self, name: N) -> Result<KeyCatalog, Error>
+    where
+        N: TryInto<SequenceName, Error: Into<InvalidName>>,
+    {
+        keys::open(self, &to_name(name)?).await
     }
 
-    pub(crate) async fn begin(&self) -> Result<(ClientRng, Instant), Error> {
-        let deadline = deadline(self.timeout)?;
-        let rng = ClientRng::draw(self.entropy.clone())?.retag(self.automatic);
-        self.store.check(&rng, deadline).await?;
-        Ok((rng, deadline))
+    /// Like [`keys`](Self::keys), but compares nothing with the watermarks, and so also works if
+    /// the sequence was dropped, lost or rolled back. To recover it, advance every key and then
+    /// call [`KeyCatalog::restore`].
+    ///
+    /// # Errors
+    ///
+    /// [`Error::NotPerKey`] or [`Error::DefinitionMismatch`] if a different sequence has the name.
+    pub async fn keys_unchecked<N>(
+        &self,
+        name: N,
+        definition: Definition,
+    ) -> Result<KeyCatalog, Error>
+    where
+        N: TryInto<SequenceName, Error: Into<InvalidName>>,
+    {
+        keys::open_unchecked(self, &to_name(name)?, definition).await
+    }
+
+    /// Explains what happened to the IDs between two inclusive bounds, in sequence order.
+    ///
+    /// The result is empty if the sequence has no IDs in that range. Records are written on a
+    /// best-effort basis and timed by client clocks, so some IDs may be
+    /// [unrecorded](IdStatus::Unrecorded). This method only reads.
+    ///
+    /// # Errors
+    ///
+    /// - [`Error::Refused`] if the records table is missing or unreadable, or more than 100,000
+    ///   records cover the range.
+    /// - [`Error::InvalidOption`] if the store does not support records, or for a per-key sequence.
+    /// - [`Error::Stopped`] for IDs beyond the row of a rolled-back sequence. Recover it first.
+    /// - [`Error::NotFound`] or [`Error::Unavailable`].
+    pub async fn explain<N>(&self, name: N, ids: [i64; 2]) -> Result<Vec<Explained>, Error>
+    where
+        N: TryInto<SequenceName, Error: Into<InvalidName>>,
+    {
+        explain::explain(self, to_name(name)?, ids).await
+    }
+
+    /// Returns the sequences that have a creation record but no row, sorted by name.
+    ///
+    /// [`list`](Self::list) omits these sequences. Either the row was lost, or the creation was
+    /// interrupted or is still in progress. Use [`Advance::recreate`] to
+    /// restore one.
+    ///
+    /// This scans all sequences and holds their names in memory. The catalog's timeout applies to
+    /// each request. The result is empty if the store does not implement
+    /// [`list_creations`](crate::store::Store::list_creations).
+    pub async fn list_missing(&self) -> Result<Vec<SequenceName>, Error> {
+        inventory::list_missing(self).await
     }
 }
 
@@ -421,4 +368,11 @@ impl fmt::Debug for Catalog {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Catalog").field(&self.store).finish()
     }
+}
+
+pub(crate) fn to_name<N>(name: N) -> Result<SequenceName, InvalidName>
+where
+    N: TryInto<SequenceName, Error: Into<InvalidName>>,
+{
+    name.try_into().map_err(Into::into)
 }

@@ -1,106 +1,81 @@
 //! Creation and restoration of a per-key sequence's parent row.
 
 use super::operation::Operation;
-use super::{Catalog, SequenceInfo};
+use super::{Catalog, SequenceInfo, inventory};
 use crate::error::{Error, invalid};
 use crate::protocol::Retry;
 use crate::store::Row;
-use crate::values::{Definition, InvalidName, Key, SequenceName};
+use crate::values::{Definition, Key, SequenceName};
 
-impl Catalog {
-    /// Creates a [`PerKeySequence`](crate::PerKeySequence). Every key follows `definition` and is
-    /// strict, whether or not the definition says so.
-    ///
-    /// # Errors
-    ///
-    /// In addition to the errors of [`create`](Self::create):
-    ///
-    /// - [`Error::InvalidOption`] if the name contains a colon or exceeds 64 bytes.
-    /// - [`Error::NotAKey`] if the name of an ordinary sequence starts with `NAME:`. If that
-    ///   sequence was dropped, the creation succeeds and logs a warning: its name can never be used
-    ///   as a key.
-    pub async fn create_per_key<N>(
-        &self,
-        name: N,
-        definition: Definition,
-    ) -> Result<SequenceInfo, Error>
-    where
-        N: TryInto<SequenceName, Error: Into<InvalidName>>,
-    {
-        let sequence = name.try_into().map_err(Into::into)?;
-        match self.create_parent(&sequence, definition).await? {
-            (row, true) => Ok(SequenceInfo::new(sequence, &row)),
-            (_, false) => {
-                Err(Error::AlreadyExists { sequence, location: self.store.location_arc().clone() })
-            }
+pub(super) async fn create(
+    catalog: &Catalog,
+    sequence: SequenceName,
+    definition: Definition,
+) -> Result<SequenceInfo, Error> {
+    match create_parent(catalog, &sequence, definition).await? {
+        (row, true) => Ok(SequenceInfo::new(sequence, &row)),
+        (_, false) => {
+            Err(Error::AlreadyExists { sequence, location: catalog.store.location_arc().clone() })
         }
     }
+}
 
-    /// Creates a per-key sequence unless an identical one exists. Returns whether this call created
-    /// it.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::NotPerKey`] or [`Error::DefinitionMismatch`] if a different sequence has the name.
-    /// Otherwise see [`create_per_key`](Self::create_per_key).
-    pub async fn create_per_key_if_missing<N>(
-        &self,
-        name: N,
-        definition: Definition,
-    ) -> Result<bool, Error>
-    where
-        N: TryInto<SequenceName, Error: Into<InvalidName>>,
-    {
-        let sequence = name.try_into().map_err(Into::into)?;
-        let (row, is_new) = self.create_parent(&sequence, definition).await?;
-        let (expected, found) = (definition.to_strict(), row.definition().to_strict());
-        if !row.is_per_key() {
-            return Err(Error::NotPerKey { sequence });
-        }
-        if found != expected {
-            return Err(Error::DefinitionMismatch { sequence, expected, found });
-        }
-        Ok(is_new)
+pub(super) async fn create_if_missing(
+    catalog: &Catalog,
+    sequence: SequenceName,
+    definition: Definition,
+) -> Result<bool, Error> {
+    let (row, is_new) = create_parent(catalog, &sequence, definition).await?;
+    let (expected, found) = (definition.to_strict(), row.definition().to_strict());
+    if !row.is_per_key() {
+        return Err(Error::NotPerKey { sequence });
     }
+    if found != expected {
+        return Err(Error::DefinitionMismatch { sequence, expected, found });
+    }
+    Ok(is_new)
+}
 
-    /// Returns the row named `name`, and whether this call created it.
-    async fn create_parent(
-        &self,
-        name: &SequenceName,
-        definition: Definition,
-    ) -> Result<(Row, bool), Error> {
-        check_name(name)?;
-        match self.get(name).await {
-            Err(Error::NotFound { .. }) => self.check_prefix_is_free(name).await?,
-            // The name is taken, possibly by a creation that is still in progress.
-            Ok(_) | Err(Error::Stopped(_) | Error::NotAdopted { .. }) => {}
-            Err(error) => return Err(error),
-        }
-        self.run(name, |operation| async move {
+/// Returns the row named `name`, and whether this call created it.
+async fn create_parent(
+    catalog: &Catalog,
+    name: &SequenceName,
+    definition: Definition,
+) -> Result<(Row, bool), Error> {
+    check_name(name)?;
+    match catalog.get(name).await {
+        Err(Error::NotFound { .. }) => check_prefix_is_free(catalog, name).await?,
+        // The name is taken, possibly by a creation that is still in progress.
+        Ok(_) | Err(Error::Stopped(_) | Error::NotAdopted { .. }) => {}
+        Err(error) => return Err(error),
+    }
+    catalog
+        .run(name, |operation| async move {
             operation.create(Row::parent(definition, operation.protocol.rng.creation()?)).await
         })
         .await
-    }
+}
 
-    /// Fails if an ordinary sequence has the name of one of `parent`'s keys. Uniqueness does not
-    /// depend on this check (S21), but that key would be unusable.
-    async fn check_prefix_is_free(&self, parent: &SequenceName) -> Result<(), Error> {
-        for name in self.unusable_keys(parent).await? {
-            if !self.get(&name).await?.retired {
-                return Err(Error::NotAKey { name });
-            }
-            tracing::warn!("`{name}` is a dropped sequence, so it cannot be a key of `{parent}`");
+/// Fails if an ordinary sequence has the name of one of `parent`'s keys. Uniqueness does not
+/// depend on this check (S21), but that key would be unusable.
+async fn check_prefix_is_free(catalog: &Catalog, parent: &SequenceName) -> Result<(), Error> {
+    for name in unusable_keys(catalog, parent).await? {
+        if !catalog.get(&name).await?.retired {
+            return Err(Error::NotAKey { name });
         }
-        Ok(())
+        tracing::warn!("`{name}` is a dropped sequence, so it cannot be a key of `{parent}`");
     }
+    Ok(())
+}
 
-    /// Returns the combined names that belong to ordinary sequences instead of keys of `parent`.
-    #[doc(hidden)]
-    pub async fn unusable_keys(&self, parent: &SequenceName) -> Result<Vec<SequenceName>, Error> {
-        // Creation records also cover a sequence that has lost its row (S6).
-        let names = self.created_names().await?.into_iter();
-        Ok(names.filter(|name| name.key_of(parent).is_some()).collect())
-    }
+/// Returns the combined names that belong to ordinary sequences instead of keys of `parent`.
+pub async fn unusable_keys(
+    catalog: &Catalog,
+    parent: &SequenceName,
+) -> Result<Vec<SequenceName>, Error> {
+    // Creation records also cover a sequence that has lost its row (S6).
+    let names = inventory::created_names(catalog).await?.into_iter();
+    Ok(names.filter(|name| name.key_of(parent).is_some()).collect())
 }
 
 pub(super) fn check_name(name: &SequenceName) -> Result<(), Error> {

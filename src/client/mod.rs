@@ -16,6 +16,7 @@ use crate::error::{Error, StoreError};
 use crate::evidence::Declaration;
 use crate::handle::StoreHandle;
 use crate::protocol::Follower;
+use crate::recovery::automatic::recover_if_declared;
 use crate::runtime::{self, ClientRng, OsEntropy};
 use crate::sequence::{
     MIN_LOOKAHEAD, PerKeySequenceBuilder, Sequence, SequenceBuilder, Supervisor,
@@ -161,7 +162,7 @@ impl Client {
         store.retry_read::<()>(&rng, deadline, check).await?;
         let follower = Follower::new(&store).await;
         let follower =
-            if auto_recover { follower.auto_recover() } else { follower.recover_if_declared() };
+            if auto_recover { follower.auto_recover() } else { recover_if_declared(follower) };
         let (supervisor, ended) = Supervisor::new(runtime);
         let work =
             join(follower.run(), Supervisor::run(Arc::downgrade(&supervisor), store.clone()));

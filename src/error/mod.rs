@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use self::lease::LeaseLoss;
-use self::stop::repair;
+use self::stop::full_repair_hint;
 pub use self::stop::{Stop, StopCause};
 pub use self::store::{StoreError, StoreErrorKind};
 pub use self::suggestion::Suggestion;
@@ -393,7 +393,7 @@ impl Error {
                      change first",
                     Suggestion::Adopt
                 );
-                match repair(location) {
+                match full_repair_hint(location) {
                     Some(repair) => {
                         format!("if replicas were added, run {repair}. Otherwise {adopt}")
                     }

@@ -153,7 +153,7 @@ fn recreated(seen: Option<Uuid>, found: Option<Uuid>) -> String {
 }
 
 /// Returns the instruction to repair all replicas, if `location` is a cluster.
-pub(crate) fn repair(location: &str) -> Option<String> {
+pub(crate) fn full_repair_hint(location: &str) -> Option<String> {
     let (scheme, rest) = location.split_once("://")?;
     let (_, keyspace) =
         rest.split_once('/').filter(|_| matches!(scheme, "cassandra" | "scylla"))?;
@@ -181,7 +181,7 @@ impl Stop {
             self.cause,
             StopCause::Retired | StopCause::PlainWrite(_) | StopCause::Gone(_)
         );
-        match repair(&self.location).filter(|_| may_be_unrepaired) {
+        match full_repair_hint(&self.location).filter(|_| may_be_unrepaired) {
             Some(repair) => {
                 format!(
                     "if replicas were added, replaced or restored, first run {repair}. Then {remedy}"

@@ -6,7 +6,7 @@ use futures_util::future::try_join;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::journal::{Entry, Journal, Kind, name_of};
+use super::journal::{Choice, DeclarationEntry, Entry, Journal, Kind, name_of};
 use super::locations::Locations;
 use super::registration::{read_registration, wrong_store};
 use crate::runtime::lock;
@@ -31,25 +31,32 @@ pub enum Declaration {
     },
 }
 
+/// What a client checks its settings for. A check for reserving also covers reading.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Access {
+    Read,
+    Reserve,
+}
+
 /// What a client knows about the declaration.
 #[derive(Debug, Default)]
 pub(super) struct Declared {
     /// The latest entry, which binds the client even if the store loses it.
-    entry: Option<Entry>,
+    entry: Option<DeclarationEntry>,
     /// When the client last began to check its settings.
     began: Option<Instant>,
-    /// When the latest successful check began, and whether that was for a reservation.
-    passed: Option<(Instant, bool)>,
-    /// The tag that was declared at that check, or nil if there was none.
-    accepted: Option<Uuid>,
+    /// When the latest successful check began, and what it was for.
+    passed: Option<(Instant, Access)>,
+    /// What was declared at that check.
+    accepted: Option<Choice>,
 }
 
 impl Declared {
     /// Returns whether the caller must check. One caller does so early, so that others need not wait.
-    fn begin_check(&mut self, reserves: bool) -> bool {
-        let is_valid = self.passed.is_some_and(|(at, has_joined)| {
-            at.elapsed() < DECLARATION_LIFETIME && has_joined >= reserves
-        });
+    fn begin_check(&mut self, access: Access) -> bool {
+        let is_valid = self
+            .passed
+            .is_some_and(|(at, checked)| at.elapsed() < DECLARATION_LIFETIME && checked >= access);
         let is_due =
             !is_valid || self.began.is_none_or(|at| at.elapsed() >= DECLARATION_LIFETIME / 2);
         if is_due {
@@ -60,9 +67,12 @@ impl Declared {
 
     /// Ends a check with `error`. If only a later declaration has made the settings wrong, callers
     /// may retry, because a restarted client can serve them.
-    fn fail(&mut self, error: StoreError, required: Option<Entry>) -> StoreError {
+    fn fail(&mut self, error: StoreError, required: Option<DeclarationEntry>) -> StoreError {
         self.expire();
-        let is_outdated = self.accepted.zip(required).is_some_and(|(tag, it)| tag != it.tag);
+        let is_outdated = self
+            .accepted
+            .zip(required)
+            .is_some_and(|(old, it)| it.is_suspended || it.choice != old);
         if !is_outdated || error.is_transient() {
             return error;
         }
@@ -80,16 +90,16 @@ impl Declared {
 impl Locations {
     /// Returns the declaration as of the last [check](Self::check_settings).
     pub(crate) fn declaration(&self) -> Declaration {
-        self.assumed.or(lock(&self.declared).entry.map(Entry::to_declaration)).unwrap_or_default()
+        self.assumed.unwrap_or(lock(&self.declared).entry.unwrap_or_default().choice.declaration())
     }
 
     /// Returns whether the declared independent store was at `url`.
     pub(crate) fn is_declared_at(&self, url: &str) -> bool {
-        lock(&self.declared).entry.is_some_and(|entry| entry.tag.as_u64_pair().0 == crc(url))
+        lock(&self.declared).entry.is_some_and(|entry| entry.choice.is_at(url))
     }
 
     pub(crate) fn is_suspended(&self) -> bool {
-        lock(&self.declared).entry.is_some_and(Entry::is_suspended)
+        lock(&self.declared).entry.is_some_and(|it| it.is_suspended)
     }
 
     /// Returns whether ranges must be claimed in the independent store (S29).
@@ -98,69 +108,72 @@ impl Locations {
     }
 
     /// Reads the declaration unless that was done recently, and fails if this client lacks the
-    /// independent store or the scope that the store requires. A client that `reserves` also
+    /// independent store or the scope that the store requires. A client that reserves also
     /// copies these entries to the locations that lack them.
     pub(crate) async fn check_settings(
         &self,
         journal: Journal<'_>,
-        reserves: bool,
+        access: Access,
     ) -> Result<(), StoreError> {
         if self.assumed.is_some() {
             return Ok(());
         }
         let (began, name) = (Instant::now(), &Kind::Protection.name());
-        if !lock(&self.declared).begin_check(reserves) {
+        if !lock(&self.declared).begin_check(access) {
             return Ok(());
         }
         // Without a declaration, only clients that start later need the registered store.
-        let has_joined = lock(&self.declared).passed.map(|(_, has_joined)| has_joined);
-        let reserves = reserves || has_joined == Some(true);
-        let is_first = has_joined < Some(reserves);
+        let checked = lock(&self.declared).passed.map(|(_, checked)| checked);
+        let access = checked.map_or(access, |checked| checked.max(access));
+        let is_first = checked != Some(access);
         let registration =
             async { if is_first { read_registration(journal).await } else { Ok(None) } };
         let (found, registration) =
             try_join(journal.find(Kind::Protection, name), registration).await?;
-        let entry = self.remember(found.map(|found| found.entry));
-        let claimed = entry.filter(|entry| entry.to_declaration() == Declaration::Independent);
-        if let Some(required) = claimed.or(registration.map(|found| found.entry)) {
-            let checked = self.check_registered(required, journal, reserves).await;
+        let entry = self.remember(found.map(|it| DeclarationEntry::decode(it.entry)));
+        let claimed = entry.filter(|entry| entry.choice.is_independent());
+        if let Some(required) =
+            claimed.or(registration.map(|it| DeclarationEntry::decode(it.entry)))
+        {
+            let checked = self.check_registered(required.choice, journal, access).await;
             checked.map_err(|error| lock(&self.declared).fail(error, claimed))?;
         }
-        if reserves {
+        if access == Access::Reserve {
             // This client is protected even if it cannot write every location.
             drop(journal.publish(Kind::Registration, name, registration).await);
-            if let Some(entry) =
-                entry.filter(|entry| found.is_none_or(|it| it.entry != *entry || !it.is_everywhere))
+            if let Some(entry) = entry
+                && found.is_none_or(|it| it.entry != entry.encode() || !it.is_everywhere)
             {
                 drop(self.write_declaration(entry, journal).await);
             }
         }
         let (mut declared, entry) = (lock(&self.declared), entry.unwrap_or_default());
-        if entry.is_suspended() {
+        if entry.is_suspended {
             return Err(declared.fail(suspended(StoreErrorKind::NotApplied), None));
         }
-        (declared.passed, declared.accepted) = (Some((began, reserves)), Some(entry.tag));
+        (declared.passed, declared.accepted) = (Some((began, access)), Some(entry.choice));
         Ok(())
     }
 
     /// Keeps `found` unless a later entry is known, and returns the entry that counts.
-    fn remember(&self, found: Option<Entry>) -> Option<Entry> {
+    fn remember(&self, found: Option<DeclarationEntry>) -> Option<DeclarationEntry> {
         let known = &mut lock(&self.declared).entry;
-        *known = known.iter().copied().chain(found).max_by_key(|entry| (entry.time, entry.is_open));
+        let entries = known.iter().copied().chain(found);
+        *known = entries.max_by_key(|entry| (entry.time, entry.choice != Choice::None));
         *known
     }
 
     pub(crate) async fn write_declaration(
         &self,
-        entry: Entry,
+        entry: DeclarationEntry,
         journal: Journal<'_>,
     ) -> Result<(), StoreError> {
         let name = &Kind::Protection.name();
-        if entry.to_declaration() == Declaration::Independent && !entry.is_suspended() {
+        if entry.choice.is_independent() && !entry.is_suspended {
             // Release 0.1.4 reads only this entry.
-            journal.write(Kind::Registration, name, entry).await?;
+            journal.write(Kind::Registration, name, entry.encode()).await?;
         }
-        journal.write(Kind::Protection, name, entry).await
+        journal.write(Kind::Protection, name, entry.encode()).await
     }
 
     /// Declares the store's protection, and returns whether that has changed it.
@@ -174,63 +187,66 @@ impl Locations {
         let (declared, registered) =
             try_join(journal.read(Kind::Protection, name), journal.read(Kind::Registration, name))
                 .await?;
-        if declared.is_some_and(Entry::is_suspended) {
+        let latest = declared.max(registered);
+        let [declared, registered] =
+            [declared, registered].map(|it| it.map(DeclarationEntry::decode));
+        if declared.is_some_and(|it| it.is_suspended) {
             return Err(suspended(StoreErrorKind::Refused));
         }
-        let claimed = declared.filter(|entry| entry.to_declaration() == Declaration::Independent);
-        let required = claimed.or(registered.filter(|entry| entry.is_open));
-        let tag = match wanted {
-            Declaration::Independent => self.choose_tag(required, random, journal).await?,
+        let mut choices = declared.iter().chain(&registered).map(|entry| entry.choice);
+        let required = choices.find(|choice| choice.is_independent());
+        let choice = match wanted {
+            Declaration::Independent => self.choose_independent(required, random, journal).await?,
             Declaration::Skip { .. } if required.is_some() => {
                 return Err(refused(
                     "the store requires an independent store, so its protection was not changed",
                     "to give that up, add `--watermark-store off`",
                 ));
             }
-            Declaration::Skip { allows_keys } => Entry::skip_tag(allows_keys),
-            Declaration::None => Uuid::nil(),
+            Declaration::Skip { allows_keys } => Choice::Skip { allows_keys },
+            Declaration::None => Choice::None,
         };
-        let kept = declared.filter(|entry| entry.tag == tag);
-        let entry =
-            kept.unwrap_or_else(|| Entry::after(declared.max(registered), !tag.is_nil(), tag));
+        let kept = declared.filter(|entry| entry.choice == choice);
+        let time = Entry::time_after(latest);
+        let entry = kept.unwrap_or(DeclarationEntry { time, choice, is_suspended: false });
         self.write_declaration(entry, journal).await?;
         lock(&self.declared).expire();
-        self.check_settings(journal, false).await?;
+        self.check_settings(journal, Access::Read).await?;
         if self.declaration() != wanted {
             return Err(conflict());
         }
-        Ok(declared.unwrap_or_default().tag != tag)
+        Ok(declared.unwrap_or_default().choice != choice)
     }
 
-    /// Returns the tag under which this client's independent store is to be declared. Its first half
-    /// is the checksum of the URL, which tells a store that was lost from a wrong one.
-    pub(crate) async fn choose_tag(
+    /// Returns the choice that declares this client's independent store.
+    pub(crate) async fn choose_independent(
         &self,
-        required: Option<Entry>,
+        required: Option<Choice>,
         random: Uuid,
         journal: Journal<'_>,
-    ) -> Result<Uuid, StoreError> {
+    ) -> Result<Choice, StoreError> {
         let Some(independent) = self.independent().filter(|it| it.store.claims().is_some()) else {
             return Err(refused(
                 "this protection needs an independent store in PostgreSQL, MySQL, MariaDB or SQLite",
                 "set LSEQ_WATERMARK_STORE to the URL of one",
             ));
         };
-        let url = crc(&independent.origin.location);
+        let url = &independent.origin.location;
         if let Some(required) = required {
-            let has_same_url = required.tag.as_u64_pair().0 == url;
-            if journal.read(Kind::Registered, &name_of(required.tag)).await?.is_some() {
-                self.check_registered(required, journal, false).await?;
+            let has_same_url = required.is_at(url);
+            if journal.read(Kind::Registered, &name_of(required.tag())).await?.is_some() {
+                self.check_registered(required, journal, Access::Read).await?;
                 if has_same_url {
-                    return Ok(required.tag);
+                    return Ok(required);
                 }
             } else if !has_same_url {
                 return Err(wrong_store());
             }
         }
         // In this order, an interruption cannot lock out the clients.
-        let tag = Uuid::from_u64_pair(url, random.as_u64_pair().1);
-        journal.set(Kind::Registered, &name_of(tag), true, tag).await.map(|_| tag)
+        let choice = Choice::Independent { url_checksum: crc(url), id: random.as_u64_pair().1 };
+        let tag = choice.tag();
+        journal.set(Kind::Registered, &name_of(tag), true, tag).await.map(|_| choice)
     }
 }
 

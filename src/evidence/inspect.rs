@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use futures_util::future::join_all;
 use tokio::time::Instant;
 
+use super::declaration::Access;
 use super::locations::Locations;
 use super::registration::wrong_store;
 use super::report::{WatermarkFailure, WatermarkKind, WatermarkOrigin, WatermarkReport};
@@ -91,7 +92,7 @@ impl Locations {
         if failures.iter().any(|failure| failure.origin.kind != WatermarkKind::Host) {
             return Ok(());
         }
-        self.check_settings(self.journal(deadline).except(failures), false).await
+        self.check_settings(self.journal(deadline).except(failures), Access::Read).await
     }
 
     /// Fails if a configured location does not exist.

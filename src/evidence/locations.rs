@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep_until};
 use uuid::Uuid;
 
 use super::Instances;
-use super::declaration::{Declaration, Declared};
+use super::declaration::{Access, Declaration, Declared};
 use super::location::Location;
 use super::options::WatermarkOptions;
 use super::report::{WatermarkKind, WatermarkOrigin, WatermarkReport};
@@ -181,7 +181,8 @@ impl Locations {
         });
         let (instance, ancestors) = (identity.instance, instances.ancestors.clone());
         let mut report = WatermarkReport { instance, ancestors, ..Default::default() };
-        let settings = self.check_settings(self.journal(deadline), urgency == Urgency::Reservation);
+        let access = if urgency == Urgency::Reservation { Access::Reserve } else { Access::Read };
+        let settings = self.check_settings(self.journal(deadline), access);
         let (checked, reads) = join(Box::pin(settings), join_all(reads)).await;
         checked?;
         report.is_claimed = self.claims();

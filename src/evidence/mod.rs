@@ -26,13 +26,11 @@ pub(crate) use self::checkpoint::MARGIN_IDS;
 pub(crate) use self::claims::CLAIM_WAIT;
 pub(crate) use self::decisions::Decisions;
 pub use self::declaration::Declaration;
-pub(crate) use self::declaration::{DECLARATION_LIFETIME, refused};
-pub(crate) use self::guard::{Guard, MIN_RESTART, Ticket};
-pub(crate) use self::guard::{Losses, Method, TICK};
+pub(crate) use self::declaration::{Access, DECLARATION_LIFETIME, refused};
+pub(crate) use self::guard::{Guard, Losses, MIN_RESTART, Method, TICK, Ticket};
 pub(crate) use self::inspect::KeySource;
 pub(crate) use self::instances::Instances;
-pub(crate) use self::journal::name_of;
-pub(crate) use self::journal::{Entry, Journal, Kind};
+pub(crate) use self::journal::{Choice, Entry, Journal, Kind, name_of};
 pub(crate) use self::locations::{Locations, Urgency};
 pub use self::options::WatermarkOptions;
 pub use self::report::{

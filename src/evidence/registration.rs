@@ -8,8 +8,8 @@
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::declaration::{refused, suspended};
-use super::journal::{Entry, Found, Journal, Kind, name_of};
+use super::declaration::{Access, refused, suspended};
+use super::journal::{Choice, Entry, Found, Journal, Kind, name_of};
 use super::locations::Locations;
 use crate::error::Suggestion;
 use crate::runtime::lock;
@@ -18,15 +18,14 @@ use crate::store::{StoreError, StoreErrorKind};
 
 impl Locations {
     /// Fails unless this client has the independent store and the scope of `registration`. The
-    /// first client that `reserves` registers its scope.
+    /// first client that reserves registers its scope.
     pub(crate) async fn check_registered(
         &self,
-        registration: Entry,
+        registration: Choice,
         journal: Journal<'_>,
-        reserves: bool,
+        access: Access,
     ) -> Result<(), StoreError> {
-        let registration = registration.with_suspension(false);
-        let name = &name_of(registration.tag);
+        let name = &name_of(registration.tag());
         // Only the registered store has the entry of the scope.
         if self.check_scope(registration, journal).await? {
             return Ok(());
@@ -36,7 +35,7 @@ impl Locations {
                 self.independent().is_some_and(|it| self.is_declared_at(&it.origin.location));
             return Err(if is_lost { lost_store() } else { wrong_store() });
         }
-        if reserves {
+        if access == Access::Reserve {
             // All clients write the same time, so the first entry stays.
             let scope = Entry { tag: self.scope_tag(journal.deadline).await?, ..Entry::default() };
             journal.write(Kind::Scope, name, scope).await?;
@@ -45,15 +44,14 @@ impl Locations {
         Ok(())
     }
 
-    /// Returns whether `entry` declares this client's independent store, at its present URL.
+    /// Returns whether `choice` is this client's independent store, at its present URL.
     pub(crate) async fn holds(
         &self,
-        entry: Entry,
+        choice: Choice,
         journal: Journal<'_>,
     ) -> Result<bool, StoreError> {
-        let url = self.independent().map(|it| crc(&it.origin.location));
-        Ok(url == Some(entry.tag.as_u64_pair().0)
-            && journal.read(Kind::Registered, &name_of(entry.tag)).await?.is_some())
+        Ok(self.independent().is_some_and(|it| choice.is_at(&it.origin.location))
+            && journal.read(Kind::Registered, &name_of(choice.tag())).await?.is_some())
     }
 
     /// Registers the independent store under `tag` with this client's scope, unless it is
@@ -64,7 +62,7 @@ impl Locations {
         deadline: Instant,
     ) -> Result<(), StoreError> {
         self.register(tag, deadline).await?;
-        self.check_settings(self.journal(deadline), true).await
+        self.check_settings(self.journal(deadline), Access::Reserve).await
     }
 
     /// Registers the independent store under `tag`, unless it is registered. Fails if another is.
@@ -78,18 +76,18 @@ impl Locations {
             journal.set(Kind::Registration, &Kind::Registration.name(), true, tag).await?;
         }
         lock(&self.declared).expire();
-        self.check_settings(journal, false).await
+        self.check_settings(journal, Access::Read).await
     }
 
     /// Lets clients use any independent store, or none. The entries are written even if this client
     /// finds no registration, because other hosts may have one that the store has lost.
     pub(crate) async fn unregister(&self, deadline: Instant) -> Result<(), StoreError> {
         let (journal, name) = (self.journal(deadline), &Kind::Registration.name());
-        let declared = journal.read(Kind::Protection, name).await?.unwrap_or_default();
-        if declared.is_suspended() {
+        let declared = journal.read_declaration().await?.unwrap_or_default();
+        if declared.is_suspended {
             return Err(suspended(StoreErrorKind::Refused));
         }
-        if !matches!(declared.to_declaration(), super::Declaration::Skip { .. }) {
+        if !matches!(declared.choice, Choice::Skip { .. }) {
             journal.set(Kind::Protection, name, false, Uuid::nil()).await?;
         }
         journal.set(Kind::Registration, name, false, Uuid::nil()).await.map(drop)
@@ -98,11 +96,11 @@ impl Locations {
     /// Returns whether `registration` has a scope, and fails if it is not this client's.
     async fn check_scope(
         &self,
-        registration: Entry,
+        registration: Choice,
         journal: Journal<'_>,
     ) -> Result<bool, StoreError> {
         let deadline = journal.deadline;
-        let Some(scope) = journal.read(Kind::Scope, &name_of(registration.tag)).await? else {
+        let Some(scope) = journal.read(Kind::Scope, &name_of(registration.tag())).await? else {
             return Ok(false);
         };
         if scope.tag == self.scope_tag(deadline).await? {

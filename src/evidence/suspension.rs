@@ -1,59 +1,63 @@
 //! Suspends a store's declaration, and chooses its successor (S34).
 
-use uuid::Uuid;
-
+use super::Locations;
 use super::declaration::{conflict, refused};
-use super::journal::{Entry, Journal, Kind};
-use super::{Declaration, Locations};
+use super::journal::Choice::Independent;
+use super::journal::{Choice, DeclarationEntry, Entry, Journal, Kind};
 use crate::store::StoreError;
 
 impl Locations {
     /// Makes all clients stop reserving, and returns the entry that says so.
     pub(crate) async fn suspend(
         &self,
-        entry: Entry,
+        entry: DeclarationEntry,
         journal: Journal<'_>,
-    ) -> Result<Entry, StoreError> {
-        let latest = journal.read(Kind::Protection, &Kind::Protection.name()).await?;
+    ) -> Result<DeclarationEntry, StoreError> {
+        let latest = journal.read_declaration().await?;
         let entry = match latest.filter(|it| it.time > entry.time) {
-            Some(latest) if latest.tag != entry.with_suspension(true).tag => return Err(conflict()),
+            Some(it) if !it.is_suspended || it.choice != entry.choice => return Err(conflict()),
             latest => latest.unwrap_or(entry),
         };
-        let mut suspended = entry.with_suspension(true);
-        if !entry.is_suspended() {
+        let mut suspended = DeclarationEntry { is_suspended: true, ..entry };
+        if !entry.is_suspended {
             // A database that cannot be written must fail before the clients are affected.
             self.write_declaration(entry, journal).await?;
             // Without the independent store, hosts may have later entries than the store has.
-            let now = Entry::after(Some(entry), true, entry.tag).time;
+            let now = Entry::time_after(Some(entry.encode()));
             suspended.time = if self.decides(entry) { entry.time + 1 } else { now };
         }
         self.write_declaration(suspended, journal).await.map(|()| suspended)
     }
 
     /// Returns whether this client's independent store decides what follows `entry`.
-    pub(crate) fn decides(&self, entry: Entry) -> bool {
-        entry.to_declaration() == Declaration::Independent && self.independent().is_some()
+    pub(crate) fn decides(&self, entry: DeclarationEntry) -> bool {
+        entry.choice.is_independent() && self.independent().is_some()
     }
 
     /// Ends a suspension in one location, and returns the entry for the others. All operators write
     /// the same time, so the first entry stays.
     pub(crate) async fn choose_successor(
         &self,
-        suspended: Entry,
-        tag: Uuid,
+        suspended: DeclarationEntry,
+        choice: Choice,
         Journal { deadline, .. }: Journal<'_>,
-    ) -> Result<Entry, StoreError> {
+    ) -> Result<DeclarationEntry, StoreError> {
         let (kind, identity) = (Kind::Protection, self.identity(deadline).await?);
         let location = if self.decides(suspended) { self.independent() } else { self.own() };
         let scope = location.and_then(|it| kind.scope(it.origin.kind, &identity));
         let Some((location, scope)) = location.zip(scope) else {
             return Err(refused("this store keeps no watermarks", "choose another store"));
         };
-        let own = Entry { time: suspended.time + 1, is_open: !tag.is_nil(), tag };
-        location.raise(&scope, &kind.name(), own.encode(kind), deadline).await?;
+        let own = DeclarationEntry { time: suspended.time + 1, choice, is_suspended: false };
+        location.raise(&scope, &kind.name(), own.encode().encode(kind), deadline).await?;
         let found = location.read(&scope, &kind.name(), deadline).await?;
-        let choice = |it: Entry| (it.to_declaration(), it.tag.as_u64_pair().0, it.is_suspended());
+        let agrees = |found| match (found, choice) {
+            // Operators who choose the same database draw different IDs for it.
+            (Independent { url_checksum: a, .. }, Independent { url_checksum: b, .. }) => a == b,
+            _ => found == choice,
+        };
         let found = found.iter().map(|it| Entry::decode(kind, it)).max();
-        found.filter(|found| choice(*found) == choice(own)).ok_or_else(conflict)
+        let found = found.map(DeclarationEntry::decode);
+        found.filter(|it| !it.is_suspended && agrees(it.choice)).ok_or_else(conflict)
     }
 }

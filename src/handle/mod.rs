@@ -1,6 +1,5 @@
 //! The application's handle to a store, with the state of each sequence.
 
-mod connect;
 mod health;
 mod lease_watch;
 mod name_map;
@@ -21,7 +20,6 @@ use std::time::Duration;
 use tokio::sync::{Mutex, Semaphore};
 use tokio::time::{Instant, timeout};
 
-pub use self::connect::Connect;
 use self::health::Health;
 pub(crate) use self::health::{OUTAGE_TIMEOUT, Outage};
 pub(crate) use self::lease_watch::LeaseObservation;
@@ -32,12 +30,13 @@ pub(crate) use self::record_writer::{RecordFields, RecordWriter};
 pub use self::recoveries::AutoRecovered;
 pub(crate) use self::recoveries::Recoveries;
 pub(crate) use self::sequence_state::SequenceState;
+pub(crate) use self::task::Recover;
 use self::task::Task;
 pub use self::volume::{Space, Volume};
 use crate::error::Error;
 use crate::evidence::{
-    Declaration, Guard, Locations, Urgency, WatermarkFailure, WatermarkKind, WatermarkOptions,
-    WatermarkOrigin, WatermarkReport,
+    Access, Declaration, Guard, Locations, Urgency, WatermarkFailure, WatermarkKind,
+    WatermarkOptions, WatermarkOrigin, WatermarkReport,
 };
 use crate::runtime::{Backoff, ClientRng, Clock, OsClock, OsEntropy, deadline, lock};
 use crate::store::{Nodes, Row, Store, StoreError, StoreFuture};
@@ -70,46 +69,25 @@ struct Inner {
     locations: Arc<Locations>,
     guard: Guard,
     recoveries: Arc<Recoveries>,
+    recover: Recover,
     health: Health,
     background_slots: [Semaphore; 2],
     clock: Arc<dyn Clock>,
 }
 
 impl StoreHandle {
-    /// Wraps a store. Sends no request.
-    ///
-    /// To take IDs, pass the handle to [`Client::from_handle`](crate::Client::from_handle).
-    pub fn new(store: impl Store) -> Self {
-        Self::from_arc(Arc::new(store))
-    }
-
-    /// Wraps a shared store. Sends no request.
-    pub fn from_arc(store: Arc<dyn Store>) -> Self {
-        Self::on_clock(store, Arc::new(OsClock))
-    }
-
-    /// Wraps a store and times its leases with `clock` instead of the system clock.
-    #[cfg(feature = "testing")]
-    pub fn with_clock(store: impl Store, clock: Arc<dyn Clock>) -> Self {
-        Self::on_clock(Arc::new(store), clock)
-    }
-
-    /// Wraps `store`, using the same clock as `other`.
+    /// Wraps a `store` of leases, using the same clock as `other`. It has no sequences to recover.
     pub(crate) fn with_clock_of(other: Option<&Self>, store: impl Store) -> Self {
         let clock =
             other.map_or_else(|| Arc::new(OsClock) as Arc<dyn Clock>, |h| h.clock().clone());
-        Self::on_clock(Arc::new(store), clock)
-    }
-
-    fn on_clock(store: Arc<dyn Store>, clock: Arc<dyn Clock>) -> Self {
-        Self::build(store, clock, WatermarkOptions::default())
+        Self::build(Arc::new(store), clock, WatermarkOptions::default(), |_, _| Box::pin(async {}))
     }
 
     /// Returns a new handle to the same store that also keeps durable watermarks in the given
     /// locations. Generators already opened through `self` are unaffected.
     #[must_use]
     pub fn with_watermarks(&self, options: WatermarkOptions) -> Self {
-        Self::build(self.store().clone(), self.clock().clone(), options)
+        Self::build(self.store().clone(), self.clock().clone(), options, self.0.recover)
     }
 
     /// Returns a new handle with the same store and watermark locations, but without the rows and
@@ -125,7 +103,12 @@ impl StoreHandle {
         self.with_watermarks(self.0.locations.options().with_optional_hosts())
     }
 
-    fn build(store: Arc<dyn Store>, clock: Arc<dyn Clock>, options: WatermarkOptions) -> Self {
+    pub(crate) fn build(
+        store: Arc<dyn Store>,
+        clock: Arc<dyn Clock>,
+        options: WatermarkOptions,
+        recover: Recover,
+    ) -> Self {
         let locations = Arc::new(Locations::new(store.clone(), options));
         let location = store.location().into();
         let records = Arc::new(RecordQueue::new(store.clone(), clock.clone()));
@@ -141,6 +124,7 @@ impl StoreHandle {
                 guard: Guard::new(clock.clone(), locations.clone()),
                 locations,
                 recoveries: Arc::new(Recoveries::new(clock.clone())),
+                recover,
                 health: Health::default(),
                 background_slots: [BACKGROUND_SLOTS; 2].map(Semaphore::new),
                 clock,
@@ -194,7 +178,7 @@ impl StoreHandle {
     /// Fails if the store requires an independent store or a scope that this handle does not use.
     #[doc(hidden)]
     pub async fn check_independent_store(&self, deadline: Instant) -> Result<(), StoreError> {
-        self.0.locations.check_settings(self.0.locations.journal(deadline), false).await
+        self.0.locations.check_settings(self.0.locations.journal(deadline), Access::Read).await
     }
 
     /// Fails if the store has nodes whose restarts cannot be seen.
@@ -209,6 +193,12 @@ impl StoreHandle {
     #[doc(hidden)]
     pub fn declaration(&self) -> Declaration {
         self.0.locations.declaration()
+    }
+
+    /// Returns whether the [declaration](Self::declaration) is being changed.
+    #[doc(hidden)]
+    pub fn is_suspended(&self) -> bool {
+        self.locations().is_suspended()
     }
 
     /// Makes clients that start from now on use this handle's independent store, and fails if the
@@ -429,11 +419,5 @@ impl StoreHandle {
 impl fmt::Debug for StoreHandle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("StoreHandle").field(&self.location()).finish()
-    }
-}
-
-impl<S: Store> From<S> for StoreHandle {
-    fn from(store: S) -> Self {
-        Self::new(store)
     }
 }

@@ -9,6 +9,9 @@ use super::StoreHandle;
 use crate::evidence::Guard;
 use crate::runtime::{self, BoxFuture, Entropy, lock};
 
+/// The body of the task, which a higher layer supplies when it creates the handle.
+pub(crate) type Recover = fn(StoreHandle, Arc<dyn Entropy>) -> BoxFuture<'static, ()>;
+
 /// Dropping the sender ends the task. It is absent from the task's own clones of the handle.
 #[derive(Clone)]
 pub(super) struct Task(Option<Arc<Mutex<oneshot::Sender<()>>>>);
@@ -29,10 +32,10 @@ impl StoreHandle {
     }
 
     /// Starts the task, unless it is running. One that has lost its runtime is started again.
-    pub(crate) fn start_task(&self, task: impl FnOnce(Self) -> BoxFuture<'static, ()>) {
+    pub(crate) fn start_recovery(&self, entropy: &Arc<dyn Entropy>) {
         let sender = self.1.0.as_deref().map(lock);
         let Some(mut sender) = sender.filter(|sender| sender.is_closed()) else { return };
-        let task = task(Self(self.0.clone(), Task(None)));
+        let task = (self.0.recover)(Self(self.0.clone(), Task(None)), entropy.clone());
         let (new, dropped) = oneshot::channel();
         *sender = new;
         runtime::spawn(async move { drop(select(dropped, task).await) });

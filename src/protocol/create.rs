@@ -100,15 +100,8 @@ impl Protocol {
                 None => Err(self.state.describe(StopCause::Missing).into()),
             };
         }
-        match self.create_at_once(&row, deadline).await? {
-            Some(true) => {}
-            Some(false) => return Ok(None),
-            None => {
-                if !self.write_creation(row.created.unwrap_or_default(), None, deadline).await? {
-                    return Ok(None);
-                }
-                self.insert(&row, deadline).await?;
-            }
+        if !self.write_new(&row, deadline).await? {
+            return Ok(None);
         }
         self.raise_watermarks(&row, deadline).await?;
         Ok(Some(row))
@@ -130,24 +123,25 @@ impl Protocol {
         self.retry_read(&mut retry, |p, until| p.store.confirm_absent(p.name(), until)).await
     }
 
-    /// Writes the creation record and row atomically. Returns whether this call created them, or
-    /// `None` if the store does not support it.
-    async fn create_at_once(&self, row: &Row, deadline: Instant) -> Result<Option<bool>, Error> {
+    /// Writes the creation record and row, atomically if the store supports that. Returns whether
+    /// this call created them.
+    async fn write_new(&self, row: &Row, deadline: Instant) -> Result<bool, Error> {
         let mut retry = Retry::until(deadline);
-        loop {
-            let Some(creating) = self.store.create_at_once(self.name(), row, deadline) else {
-                return Ok(None);
-            };
+        while let Some(creating) = self.store.create_at_once(self.name(), row, deadline) {
             match creating.await {
-                Ok(Swapped::Applied) => return Ok(Some(true)),
+                Ok(Swapped::Applied) => return Ok(true),
                 // S3: an earlier attempt may have been applied, so compare identities.
                 Ok(Swapped::NotApplied { .. }) => {
-                    return Ok(Some(self.read_creation(deadline).await? == row.created));
+                    return Ok(self.read_creation(deadline).await? == row.created);
                 }
                 Err(error) => retry.write_failed(error, &self.state)?,
             }
             retry.wait(&self.rng, &self.state).await?;
         }
+        if !self.write_creation(row.created.unwrap_or_default(), None, deadline).await? {
+            return Ok(false);
+        }
+        self.insert(row, deadline).await.map(|()| true)
     }
 
     /// Writes the creation record. Returns `false` if a conflicting record exists.

@@ -49,7 +49,7 @@
 //! | S25 | After a possible loss, an ordinary sequence skips ahead before its next reservation | `recovery/automatic/` |
 //! | S26 | With an independent store, a sequence continues from its watermarks | `recovery/automatic/`, `evidence/registration.rs` |
 //! | S27 | A drop, a move or an unfinished recovery in the journal stops a sequence, whatever its row shows | `evidence/journal/`, `protection/decisions.rs`, `catalog/dropping.rs` |
-//! | S28 | Of several simultaneous moves, one proceeds | `recovery/claim.rs` |
+//! | S28 | Of several simultaneous moves, one proceeds | `recovery/move_lock.rs` |
 //! | S29 | With a declared independent store, IDs are used only after a conditional write there | `protection/claim.rs`, `evidence/claims.rs` |
 //! | S30 | A client then repairs a row that has lost writes, unless both databases have | `protection/repair.rs` |
 //! | S31 | Servers refill an independent store that has lost writes | `recovery/reconcile.rs`, `recovery/heartbeat.rs` |

@@ -2,10 +2,11 @@
 
 use uuid::Uuid;
 
+use super::Plan;
 use super::options::RecoveryOptions;
 use super::records::RecordSearch;
 use super::source::{Observation, Source, Unreadable};
-use crate::catalog::Catalog;
+use crate::catalog::{Catalog, moves};
 use crate::error::{Error, StopCause};
 use crate::evidence::{
     Decisions, Declaration, Entry, FoundWatermark, Instances, Verdict, WatermarkKind,
@@ -13,7 +14,7 @@ use crate::evidence::{
 };
 use crate::runtime::deadline;
 use crate::store::{Change, DurableWatermark, Record, Row};
-use crate::values::{Definition, InvalidName, SequenceName};
+use crate::values::{Definition, SequenceName};
 
 /// A sequence's row, and everything else that shows how far the sequence has advanced.
 #[derive(Clone, Debug)]
@@ -140,7 +141,7 @@ impl Evidence {
     }
 
     /// Returns the row as it is once a lost drop has been repeated.
-    pub(super) fn repaired_row(&self) -> Option<Row> {
+    pub(super) fn effective_row(&self) -> Option<Row> {
         let is_lost = self.verdict() == Verdict::DropLost;
         self.row.map(|row| if is_lost { row.changed(Change::Retire) } else { row })
     }
@@ -152,136 +153,117 @@ impl Evidence {
 
     /// Returns whether the row exists, and the sequence is dropped.
     pub(super) fn is_dropped(&self) -> bool {
-        self.repaired_row().is_some_and(|row| row.retired)
+        self.effective_row().is_some_and(|row| row.retired)
     }
 }
 
-impl Catalog {
-    /// Reads a sequence's watermarks, reservation records and row. Changes nothing, and works even
-    /// if the sequence is stopped, dropped or missing.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the row is corrupt or cannot be read. Failures of other sources are listed in
-    /// [`Evidence::unreadable`].
-    #[doc(hidden)]
-    pub async fn evidence<N>(&self, name: N) -> Result<Evidence, Error>
-    where
-        N: TryInto<SequenceName, Error: Into<InvalidName>>,
-    {
-        let name = name.try_into().map_err(Into::into)?;
-        self.gather(name, &RecoveryOptions::default()).await
+pub(super) async fn plan_recovery(
+    catalog: &Catalog,
+    name: SequenceName,
+    options: &RecoveryOptions,
+) -> Result<Plan, Error> {
+    let evidence = gather(catalog, name, options).await?;
+    if evidence.row.is_some() && evidence.creation.is_none() {
+        let location = catalog.store.location_arc().clone();
+        return Err(Error::NotAdopted { sequence: evidence.name, location });
     }
+    Ok(Plan::new(evidence, None, options))
+}
 
-    pub(super) async fn gather(
-        &self,
-        name: SequenceName,
-        options: &RecoveryOptions,
-    ) -> Result<Evidence, Error> {
-        let mut watermarks = self.store.read_watermarks(&name, self.timeout).await?;
-        let mut unreadable = options.unreadable.clone();
-        unreadable.extend(watermarks.failures.iter().cloned().map(Unreadable::from));
+pub(super) async fn gather(
+    catalog: &Catalog,
+    name: SequenceName,
+    options: &RecoveryOptions,
+) -> Result<Evidence, Error> {
+    let mut watermarks = catalog.store.read_watermarks(&name, catalog.timeout).await?;
+    let mut unreadable = options.unreadable.clone();
+    unreadable.extend(watermarks.failures.iter().cloned().map(Unreadable::from));
 
-        // This read only determines the direction in which to search the records.
-        let (row, _) = self.read_row(&name).await?;
-        let (_, definition) = identify(row.as_ref(), &watermarks, options);
-        let mut record = None;
-        if let (Some(records), Some(definition)) = (self.store.store().records(), definition) {
-            let (has_row, deadline) = (row.is_some(), deadline(self.timeout)?);
-            let search = RecordSearch { records, name: &name, definition, has_row, deadline };
-            match search.furthest().await {
-                Ok(furthest) => record = furthest,
-                Err(error) => unreadable.push(Unreadable { source: Source::Records, error }),
-            }
-        }
-
-        // S17: read the row last, or a concurrent reservation would look like a loss.
-        let (row, creation) = self.read_row(&name).await?;
-        let (applicable, definition) = identify(row.as_ref(), &watermarks, options);
-        // S27: read the journal after the row, or a concurrent revival would look like a lost drop.
-        let (instances, failures) =
-            (&watermarks.instances(applicable.iter()), &watermarks.failures);
-        let decisions = self
-            .with_journal(|it| Decisions::read(it.of(instances).except(failures), &name))
-            .await?;
-        watermarks.decisions = decisions;
-        // If the watermarks are unreadable, the plan has that as a blocker.
-        let is_readable =
-            watermarks.failures.iter().all(|it| it.origin.kind != WatermarkKind::Store);
-        let is_dropped = row.is_some_and(|row| row.retired) || decisions.is_dropped();
-        let moved =
-            if is_dropped && is_readable { self.read_move(&name, &decisions).await? } else { None };
-        let saved_move = match moved {
-            None => self.find_saved_move(row.as_ref(), creation, options).await?,
-            Some(_) => None,
-        };
-        let finished = saved_move.map(|tag| Entry { tag, ..Entry::default() });
-        let moved = moved.or(finished.filter(|_| is_dropped || row.is_none()));
-        let observations = applicable
-            .iter()
-            .map(|found| {
-                (Source::Watermark(found.origin.clone()), found.watermark.row.timestamp.value)
-            })
-            .chain(record.iter().map(|record| (Source::Records, record.last)))
-            .map(|(source, value)| Observation { source, value })
-            .chain(options.observations.iter().cloned())
-            .collect();
-        let mut evidence = Evidence {
-            name,
-            row,
-            definition,
-            is_per_key: false,
-            watermarks,
-            record,
-            observations,
-            unreadable,
-            creation,
-            key_watermarks: Vec::new(),
-            was_moved: moved.is_some(),
-            is_moving: moved.is_some_and(|entry| entry.is_open),
-            moved,
-            saved_move,
-            has_key_values: false,
-            has_saved_keys: false,
-            are_keys_independent: false,
-            skips: matches!(self.store.declaration(), Declaration::Skip { .. }),
-            applicable,
-        };
-        evidence.is_per_key = evidence.shows_per_key(options);
-        if evidence.is_per_key && row.is_none() {
-            evidence.definition = evidence.lost_parent_definition(options);
-        }
-        Ok(evidence)
-    }
-
-    /// Returns the store that a backup shows the sequence to have been moved to, unless this store
-    /// is that one, takes its place, or has brought the sequence back since.
-    async fn find_saved_move(
-        &self,
-        row: Option<&Row>,
-        creation: Option<Uuid>,
-        options: &RecoveryOptions,
-    ) -> Result<Option<Uuid>, Error> {
-        let saved = options.saved.iter();
-        let is_replaced = |tag| row.is_none() && saved.clone().any(|it| it.store_tag == Some(tag));
-        let current = saved.clone().filter(|it| creation.is_none() || it.created == creation);
-        match current.filter_map(|it| it.moved_to).find(|tag| !is_replaced(*tag)) {
-            Some(target) if target != self.tag().await? => Ok(Some(target)),
-            _ => Ok(None),
+    // This read only determines the direction in which to search the records.
+    let (row, _) = catalog.read_row(&name).await?;
+    let (_, definition) = identify(row.as_ref(), &watermarks, options);
+    let mut record = None;
+    if let (Some(records), Some(definition)) = (catalog.store.store().records(), definition) {
+        let (has_row, deadline) = (row.is_some(), deadline(catalog.timeout)?);
+        let search = RecordSearch { records, name: &name, definition, has_row, deadline };
+        match search.furthest().await {
+            Ok(furthest) => record = furthest,
+            Err(error) => unreadable.push(Unreadable { source: Source::Records, error }),
         }
     }
 
-    /// Reads the row and the identity in the creation record. Either may be missing.
-    pub(super) async fn read_row(
-        &self,
-        name: &SequenceName,
-    ) -> Result<(Option<Row>, Option<Uuid>), Error> {
-        self.run(name.clone(), |operation| async move {
-            let (row, creation) = operation.read_unchecked().await?;
-            let corrupt = |problem| operation.stopped(StopCause::Corrupt(problem));
-            Ok((row.map(Row::checked).transpose().map_err(corrupt)?, creation))
-        })
-        .await
+    // S17: read the row last, or a concurrent reservation would look like a loss.
+    let (row, creation) = catalog.read_row(&name).await?;
+    let (applicable, definition) = identify(row.as_ref(), &watermarks, options);
+    // S27: read the journal after the row, or a concurrent revival would look like a lost drop.
+    let (instances, failures) = (&watermarks.instances(applicable.iter()), &watermarks.failures);
+    let decisions = catalog
+        .with_journal(|it| Decisions::read(it.of(instances).except(failures), &name))
+        .await?;
+    watermarks.decisions = decisions;
+    // If the watermarks are unreadable, the plan has that as a blocker.
+    let is_readable = watermarks.failures.iter().all(|it| it.origin.kind != WatermarkKind::Store);
+    let is_dropped = row.is_some_and(|row| row.retired) || decisions.is_dropped();
+    let moved = if is_dropped && is_readable {
+        moves::read_move(catalog, &name, &decisions).await?
+    } else {
+        None
+    };
+    let saved_move = match moved {
+        None => find_saved_move(catalog, row.as_ref(), creation, options).await?,
+        Some(_) => None,
+    };
+    let finished = saved_move.map(|tag| Entry { tag, ..Entry::default() });
+    let moved = moved.or(finished.filter(|_| is_dropped || row.is_none()));
+    let observations = applicable
+        .iter()
+        .map(|found| (Source::Watermark(found.origin.clone()), found.watermark.row.timestamp.value))
+        .chain(record.iter().map(|record| (Source::Records, record.last)))
+        .map(|(source, value)| Observation { source, value })
+        .chain(options.observations.iter().cloned())
+        .collect();
+    let mut evidence = Evidence {
+        name,
+        row,
+        definition,
+        is_per_key: false,
+        watermarks,
+        record,
+        observations,
+        unreadable,
+        creation,
+        key_watermarks: Vec::new(),
+        was_moved: moved.is_some(),
+        is_moving: moved.is_some_and(|entry| entry.is_open),
+        moved,
+        saved_move,
+        has_key_values: false,
+        has_saved_keys: false,
+        are_keys_independent: false,
+        skips: matches!(catalog.store.declaration(), Declaration::Skip { .. }),
+        applicable,
+    };
+    evidence.is_per_key = evidence.shows_per_key(options);
+    if evidence.is_per_key && row.is_none() {
+        evidence.definition = evidence.lost_parent_definition(options);
+    }
+    Ok(evidence)
+}
+
+/// Returns the store that a backup shows the sequence to have been moved to, unless this store
+/// is that one, takes its place, or has brought the sequence back since.
+async fn find_saved_move(
+    catalog: &Catalog,
+    row: Option<&Row>,
+    creation: Option<Uuid>,
+    options: &RecoveryOptions,
+) -> Result<Option<Uuid>, Error> {
+    let saved = options.saved.iter();
+    let is_replaced = |tag| row.is_none() && saved.clone().any(|it| it.store_tag == Some(tag));
+    let current = saved.clone().filter(|it| creation.is_none() || it.created == creation);
+    match current.filter_map(|it| it.moved_to).find(|tag| !is_replaced(*tag)) {
+        Some(target) if target != moves::store_tag(catalog).await? => Ok(Some(target)),
+        _ => Ok(None),
     }
 }
 

@@ -5,8 +5,7 @@ use std::collections::BTreeSet;
 use uuid::Uuid;
 
 use super::source::Unreadable;
-use crate::catalog::Catalog;
-use crate::catalog::PAGE_SIZE;
+use crate::catalog::{Catalog, inventory};
 use crate::error::Error;
 use crate::store::Listed;
 use crate::values::{Key, SequenceName};
@@ -24,52 +23,40 @@ pub struct Inventory {
     pub unreadable: Vec<Unreadable>,
 }
 
-impl Catalog {
-    /// Lists all sequences, including lost ones. The catalog's timeout applies to each request.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Unavailable`] or [`Error::Refused`] if the store cannot be read.
-    #[doc(hidden)]
-    pub async fn inventory(&self) -> Result<Inventory, Error> {
-        let (names, failures) = self.store.list_watermarks(self.timeout).await?;
-        let unreadable = failures.into_iter().map(Unreadable::from).collect();
-        let mut inventory = Inventory { names, unreadable, ..Inventory::default() };
-        inventory.names.extend(self.created_names().await?);
-        let mut after = None;
-        loop {
-            let page = self.list_rows(after.as_ref(), PAGE_SIZE).await?;
-            if page.is_empty() {
-                self.remove_keys(&mut inventory.names).await?;
-                return Ok(inventory);
+pub(super) async fn read(catalog: &Catalog) -> Result<Inventory, Error> {
+    let (names, failures) = catalog.store.list_watermarks(catalog.timeout).await?;
+    let unreadable = failures.into_iter().map(Unreadable::from).collect();
+    let mut inventory = Inventory { names, unreadable, ..Inventory::default() };
+    inventory.names.extend(inventory::created_names(catalog).await?);
+    let mut pages = inventory::rows(catalog);
+    while let Some(page) = pages.next().await? {
+        for Listed { name, row } in page {
+            let row = row.ok();
+            // An unreachable location would cost one timeout per sequence.
+            let is_reachable = !inventory.unreadable.iter().any(|u| u.error.is_transient());
+            if row.is_some_and(|row| row.created.is_some()) && is_reachable {
+                let report = catalog.store.read_watermarks(&name, catalog.timeout).await?;
+                let own = report.applicable(row.as_ref());
+                inventory.instances.extend(own.map(|found| found.watermark.instance));
             }
-            for Listed { name, row } in page {
-                let row = row.ok();
-                // An unreachable location would cost one timeout per sequence.
-                let is_reachable = !inventory.unreadable.iter().any(|u| u.error.is_transient());
-                if row.is_some_and(|row| row.created.is_some()) && is_reachable {
-                    let report = self.store.read_watermarks(&name, self.timeout).await?;
-                    let own = report.applicable(row.as_ref());
-                    inventory.instances.extend(own.map(|found| found.watermark.instance));
-                }
-                inventory.names.insert(name.clone());
-                after = Some(name);
-            }
+            inventory.names.insert(name);
         }
     }
+    remove_keys(catalog, &mut inventory.names).await?;
+    Ok(inventory)
+}
 
-    /// Removes the names that are keys. A creator that lost a race with a key's first use
-    /// leaves a creation record under the key's name.
-    async fn remove_keys(&self, names: &mut BTreeSet<SequenceName>) -> Result<(), Error> {
-        for name in names.clone().iter().filter(|name| Key::split(name.as_str()).is_some()) {
-            match self.read_row(name).await {
-                Err(Error::IsKey { .. }) => {
-                    names.remove(name);
-                }
-                Err(error) if error.is_retryable() => return Err(error),
-                _ => {}
+/// Removes the names that are keys. A creator that lost a race with a key's first use
+/// leaves a creation record under the key's name.
+async fn remove_keys(catalog: &Catalog, names: &mut BTreeSet<SequenceName>) -> Result<(), Error> {
+    for name in names.clone().iter().filter(|name| Key::split(name.as_str()).is_some()) {
+        match catalog.read_row(name).await {
+            Err(Error::IsKey { .. }) => {
+                names.remove(name);
             }
+            Err(error) if error.is_retryable() => return Err(error),
+            _ => {}
         }
-        Ok(())
     }
+    Ok(())
 }

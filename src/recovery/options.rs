@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
+use self::Completeness::{Complete, Incomplete, Unstated};
 use super::source::{Observation, Source, Unreadable};
 use crate::store::StoreError;
 use crate::values::Definition;
@@ -51,7 +52,7 @@ pub struct RecoveryOptions {
     pub(super) instances: BTreeSet<Uuid>,
     pub(super) margin: Option<u64>,
     pub(super) key_margin: Option<u64>,
-    pub(super) is_complete: Option<bool>,
+    pub(super) completeness: Completeness,
     pub(super) wait: Option<Duration>,
     pub(super) max_jump: u64,
     pub(super) revive: bool,
@@ -118,7 +119,7 @@ impl RecoveryOptions {
     /// If it does, there is no margin. If it does not, every sequence and key moves by the margin,
     /// even if nothing shows it to be behind.
     pub fn complete(mut self, is_complete: bool) -> Self {
-        self.is_complete = Some(is_complete);
+        self.completeness = if is_complete { Complete } else { Incomplete };
         self
     }
 
@@ -189,8 +190,20 @@ impl RecoveryOptions {
 
     /// Returns whether the operator has declared the evidence complete or incomplete, directly or
     /// with an option that makes sense in only one of these cases.
-    pub(super) fn answer(&self) -> Option<bool> {
-        let implied = (self.margin == Some(0)).then_some(true);
-        self.is_complete.or(implied).or(self.all_keys.then_some(false))
+    pub(super) fn answer(&self) -> Completeness {
+        match self.completeness {
+            Unstated if self.margin == Some(0) => Complete,
+            Unstated if self.all_keys => Incomplete,
+            stated => stated,
+        }
     }
+}
+
+/// What the operator says about the evidence.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Completeness {
+    #[default]
+    Unstated,
+    Complete,
+    Incomplete,
 }

@@ -1,103 +1,84 @@
 //! Recognizes a per-key sequence and recovers its parent row.
 
-use super::{Action, Concern, Evidence, KeyReport, Plan, RecoveryOptions, Source, Target};
-use crate::catalog::{Catalog, changed};
+use super::options::Completeness::{Complete, Unstated};
+use super::{
+    Action, Concern, Evidence, KeyReport, Plan, RecoveryOptions, Source, Target, apply, dropped,
+};
+use crate::catalog::{Catalog, changed, moves};
 use crate::error::Error;
 use crate::evidence::WatermarkKind;
 use crate::store::Row;
-use crate::values::{Definition, InvalidName, SequenceName};
+use crate::values::Definition;
 
 /// Keys buffer nothing, so the margin only covers IDs that did not reach the evidence.
 pub(super) const KEY_MARGIN_IDS: u64 = 100;
 
-impl Catalog {
-    /// Returns whether `name` is a per-key sequence, even one that was dropped or has lost its row.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Unavailable`] or [`Error::Refused`] if the store cannot be read.
-    pub async fn is_per_key<N>(&self, name: N) -> Result<bool, Error>
-    where
-        N: TryInto<SequenceName, Error: Into<InvalidName>>,
+/// Stops a per-key sequence for all clients until a recovery completes (S19).
+pub(super) async fn stop_keys(catalog: &Catalog, plan: &Plan) -> Result<(), Error> {
+    let Some(row) = plan.evidence.effective_row().filter(|row| row.is_per_key() && !row.retired)
+    else {
+        return Ok(());
+    };
+    let fresh = catalog.for_recovery();
+    let mark = fresh.run(&plan.evidence.name, |operation| async move {
+        // Releases that predate the mark notice it by comparing the row with this watermark.
+        operation.protocol.raise_watermarks(&row, operation.deadline).await?;
+        operation.try_change(&row, row.mark()).await
+    });
+    mark.await?;
+    apply::notify_of_loss(catalog, &plan.evidence.name).await
+}
+
+/// Links this store instance to the key watermarks of earlier ones, by giving it the watermarks
+/// of their parent rows.
+pub(super) async fn link_instances(catalog: &Catalog, plan: &Plan) -> Result<(), Error> {
+    let Evidence { name, applicable, watermarks, .. } = &plan.evidence;
+    let earlier = applicable.iter().filter(|it| it.watermark.instance != watermarks.instance);
+    apply::raise_to(catalog, name, earlier.map(|found| found.watermark.row)).await
+}
+
+/// Puts a per-key sequence back into service. Its keys must have been advanced first (S22).
+pub(super) async fn recover(
+    catalog: &Catalog,
+    plan: &Plan,
+    definition: Definition,
+) -> Result<(), Error> {
+    let name = &plan.evidence.name;
+    dropped::restore_decisions(catalog, plan).await?;
+    let (row, _) = catalog.read_row(name).await?;
+    let is_renewed = match plan.action {
+        Action::Restore | Action::Revive => true,
+        _ if plan.evidence.is_dropped() => false,
+        _ => plan.is_behind() || plan.evidence.is_awaiting_recovery(),
+    };
+    let state = |row: Option<Row>| row.map(|row| (row.created, row.retired));
+    // Restoring the row now could undo a new drop or hide a new truncation.
+    if state(row) != state(plan.evidence.effective_row())
+        || (!is_renewed && row.is_some_and(|row| row.is_awaiting_recovery()))
     {
-        let name = name.try_into().map_err(Into::into)?;
-        let read = self.run(name.clone(), |operation| async move {
-            operation.protocol.read_creation(operation.deadline).await
-        });
-        if let Some(identity) = read.await? {
-            return Ok(Row::is_per_key_identity(identity));
-        }
-        let watermarks = self.store.read_watermarks(&name, self.timeout).await?;
-        Ok(watermarks.applicable(None).any(|found| found.watermark.row.is_per_key()))
+        return Err(changed(name));
     }
-
-    /// Stops a per-key sequence for all clients until a recovery completes (S19).
-    pub(super) async fn stop_keys(&self, plan: &Plan) -> Result<(), Error> {
-        let Some(row) = plan.evidence.repaired_row().filter(|row| row.is_per_key() && !row.retired)
-        else {
-            return Ok(());
-        };
-        let catalog = self.for_recovery();
-        let mark = catalog.run(&plan.evidence.name, |operation| async move {
-            // Releases that predate the mark notice it by comparing the row with this watermark.
-            operation.protocol.raise_watermarks(&row, operation.deadline).await?;
-            operation.try_change(&row, row.mark()).await
-        });
-        mark.await?;
-        self.notify_of_loss(&plan.evidence.name).await
+    if row.is_none() && plan.stays_dropped {
+        link_instances(catalog, plan).await?;
+        return dropped::restore(catalog, plan, definition.initial_value(), definition).await;
     }
-
-    /// Links this store instance to the key watermarks of earlier ones, by giving it the watermarks
-    /// of their parent rows.
-    pub(super) async fn link_instances(&self, plan: &Plan) -> Result<(), Error> {
-        let Evidence { name, applicable, watermarks, .. } = &plan.evidence;
-        let earlier = applicable.iter().filter(|it| it.watermark.instance != watermarks.instance);
-        self.raise_to(name, earlier.map(|found| found.watermark.row)).await
+    let keys = catalog.keys_unchecked(name, definition).await?;
+    link_instances(catalog, plan).await?;
+    if is_renewed {
+        if plan.evidence.was_moved {
+            moves::forget_move(catalog, name).await?;
+        }
+        keys.restore().await?;
     }
-
-    /// Puts a per-key sequence back into service. Its keys must have been advanced first (S22).
-    pub(super) async fn recover_parent(
-        &self,
-        plan: &Plan,
-        definition: Definition,
-    ) -> Result<(), Error> {
-        let name = &plan.evidence.name;
-        self.repair(plan).await?;
-        let (row, _) = self.read_row(name).await?;
-        let is_renewed = match plan.action {
-            Action::Restore | Action::Revive => true,
-            _ if plan.evidence.is_dropped() => false,
-            _ => plan.is_behind() || plan.evidence.is_awaiting_recovery(),
-        };
-        let state = |row: Option<Row>| row.map(|row| (row.created, row.retired));
-        // Restoring the row now could undo a new drop or hide a new truncation.
-        if state(row) != state(plan.evidence.repaired_row())
-            || (!is_renewed && row.is_some_and(|row| row.is_awaiting_recovery()))
-        {
-            return Err(changed(name));
+    if let Some(row) = row.filter(|row| !definition.widens_to(&row.definition())) {
+        if row.retired && !is_renewed {
+            dropped::advance(catalog, name, row, row.timestamp.value, definition).await?;
+        } else {
+            apply::restore_bounds(catalog, name, definition).await?;
         }
-        if row.is_none() && plan.stays_dropped {
-            self.link_instances(plan).await?;
-            return self.restore_dropped(plan, definition.initial_value(), definition).await;
-        }
-        let keys = self.keys_unchecked(name, definition).await?;
-        self.link_instances(plan).await?;
-        if is_renewed {
-            if plan.evidence.was_moved {
-                self.forget_move(name).await?;
-            }
-            keys.restore().await?;
-        }
-        if let Some(row) = row.filter(|row| !definition.widens_to(&row.definition())) {
-            if row.retired && !is_renewed {
-                self.advance_dropped(name, row, row.timestamp.value, definition).await?;
-            } else {
-                self.restore_bounds(name, definition).await?;
-            }
-        }
-        keys.notify().await;
-        Ok(())
     }
+    keys.notify().await;
+    Ok(())
 }
 
 impl Evidence {
@@ -126,8 +107,11 @@ impl Evidence {
 
     /// Returns the number of IDs that a key skips beyond its evidence.
     pub(super) fn key_margin(&self, definition: Definition, options: &RecoveryOptions) -> u64 {
-        let is_complete =
-            !options.is_in_doubt && options.answer().unwrap_or(!self.may_be_incomplete());
+        let is_complete = match options.answer() {
+            _ if options.is_in_doubt => false,
+            Unstated => !self.may_be_incomplete(),
+            answer => answer == Complete,
+        };
         let usual = KEY_MARGIN_IDS.min(definition.capacity() / 100);
         options.key_margin.or(options.margin).unwrap_or(if is_complete { 0 } else { usual })
     }
@@ -195,7 +179,7 @@ impl Plan {
         let may_lack_keys = match action {
             _ if self.stays_dropped || options.without_keys => false,
             _ if self.is_in_doubt => true,
-            _ if options.answer() == Some(true) && evidence.has_key_source() => false,
+            _ if options.answer() == Complete && evidence.has_key_source() => false,
             // Any key may be gone, including those that have never had a watermark.
             Action::Restore | Action::Revive => evidence.may_be_incomplete(),
             _ => {

@@ -3,6 +3,7 @@
 use super::concern::Concern;
 use super::evidence::{Evidence, same_direction};
 use super::key_report::KeyReport;
+use super::options::Completeness::Complete;
 use super::options::{RecoveryOptions, SavedSequence};
 use super::source::{Observation, Source};
 use crate::error::Error;
@@ -360,7 +361,7 @@ impl Plan {
         let minimum = u64::from(evidence.row.is_some() || !evidence.applicable.is_empty());
         let (usual, limit) =
             (margin_for(evidence.record.as_slice(), definition), max_margin(remaining));
-        let is_complete = options.answer() == Some(true);
+        let is_complete = options.answer() == Complete;
         let may_lack_ids = !is_complete && (self.is_in_doubt || evidence.may_be_incomplete());
         // A row that stays dropped issues no IDs, so even a small margin is no reason to block it.
         let issues_ids = remaining > 0 && !self.stays_dropped;

@@ -3,6 +3,9 @@
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tokio::time::Instant;
 
+use super::Evidence;
+use crate::catalog::Catalog;
+use crate::error::Error;
 use crate::runtime::{Clock as _, OsClock};
 use crate::store::{RECORD_RETENTION, Record, RecordKind, RecordPage, Records, StoreError, day};
 use crate::values::{Definition, SequenceName};
@@ -57,22 +60,20 @@ impl RecordSearch<'_> {
     }
 }
 
-impl super::Catalog {
-    /// Returns up to `limit` records from each of the last two days on which a sequence was used.
-    pub(super) async fn recent_records(
-        &self,
-        evidence: &super::Evidence,
-        limit: u32,
-    ) -> Result<Vec<Record>, crate::error::Error> {
-        let (mut recent, definition) = (Vec::new(), evidence.definition.unwrap_or_default());
-        if let (Some(records), Some(last)) = (self.store.store().records(), &evidence.record) {
-            for day in [day(last.at), day(last.at).saturating_sub(1)] {
-                let page = RecordPage::furthest(day, definition, limit);
-                recent.extend(
-                    self.retry(|until| records.read_records(&evidence.name, page, until)).await?,
-                );
-            }
+/// Returns up to `limit` records from each of the last two days on which a sequence was used.
+pub(super) async fn recent(
+    catalog: &Catalog,
+    evidence: &Evidence,
+    limit: u32,
+) -> Result<Vec<Record>, Error> {
+    let (mut recent, definition) = (Vec::new(), evidence.definition.unwrap_or_default());
+    if let (Some(records), Some(last)) = (catalog.store.store().records(), &evidence.record) {
+        for day in [day(last.at), day(last.at).saturating_sub(1)] {
+            let page = RecordPage::furthest(day, definition, limit);
+            recent.extend(
+                catalog.retry(&|until| records.read_records(&evidence.name, page, until)).await?,
+            );
         }
-        Ok(recent)
     }
+    Ok(recent)
 }

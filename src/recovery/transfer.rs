@@ -5,17 +5,20 @@
 //! 1. Give the target the source's protection and independent store.
 //! 2. Create each sequence in the target as dropped, so that no client creates it from its start,
 //!    and record there that it must not be revived yet.
-//! 3. Claim the source for this target, so that no move to another one proceeds.
+//! 3. Lock the source for this target, so that no move to another one proceeds.
 //! 4. Record the departure of each sequence and drop it, which makes its value final, and forbid new
 //!    ones in the source.
 //! 5. Copy each final value and all keys, and revive the sequences that were in service.
 
 use uuid::Uuid;
 
-use super::{Input, KeyAdvance, KeyValues, Plan, Recovery, RecoveryOptions};
-use crate::catalog::{Advance, Catalog, Operation, changed};
+use super::keys::read_key_watermarks;
+use super::{Input, KeyAdvance, KeyValues, Plan, Recovery, RecoveryOptions, dropped, move_lock};
+use crate::catalog::{
+    Advance, Catalog, Operation, changed, declare, dropping, inventory, moves, skipping,
+};
 use crate::error::Error;
-use crate::evidence::{Declaration, Entry, Kind, WatermarkKind};
+use crate::evidence::{Access, Declaration, Entry, Kind, WatermarkKind};
 use crate::store::{Change, Row, StoreError, StoreErrorKind};
 use crate::values::SequenceName;
 
@@ -76,31 +79,31 @@ impl<I: Input> Transfer<I> {
     ///
     /// See [`plan`](Self::plan). After any other error, calling again continues the move.
     pub async fn execute(&mut self, target: &Catalog) -> Result<(), Error> {
-        let in_source = self.source.enter().await?;
+        let in_source = skipping::enter(&self.source).await?;
         self.recovery.plan_with(true).await?;
         self.check(Some(target)).await?;
-        let tag = target.tag().await?;
+        let tag = moves::store_tag(target).await?;
         let mut sequences = self.sequences.clone();
         let pending = sequences.iter().filter(|it| !it.is_done);
         let declaration = self.source.store.declaration();
         if declaration != Declaration::None && !target.store.locations().claims() {
-            target.declare(declaration).await?;
+            declare::declare(target, declaration).await?;
         }
         if self.needs_independent_store().await? {
             let id = target.begin().await?.0.attempt()?;
             let locations = target.store.locations();
-            target.retry(|until| Box::pin(locations.register_with_scope(id, until))).await?;
+            target.retry(&|until| Box::pin(locations.register_with_scope(id, until))).await?;
         }
-        let in_target = target.enter().await?;
+        let in_target = skipping::enter(target).await?;
         for sequence in pending.clone() {
             target.set_entry(Kind::Move, &sequence.name, true, tag).await?;
             reserve_name(target, sequence).await?;
         }
         // S33: a crash of the target must not let a client create these sequences from their start.
-        target.leave(in_target, Vec::new()).await?;
+        in_target.leave(Vec::new()).await?;
         let has_work = pending.clone().next().is_some();
         if let Some(first) = pending.clone().next()
-            && !self.source.claim(tag).await?
+            && !move_lock::acquire(&self.source, tag).await?
         {
             // The copies stay dropped, like those of any sequence that another store has taken.
             for sequence in pending {
@@ -118,28 +121,28 @@ impl<I: Input> Transfer<I> {
             }
         }
         if has_work {
-            self.source.set_replaced(Some(tag)).await?;
+            moves::set_replaced(&self.source, Some(tag)).await?;
         }
-        self.source.leave(in_source, Vec::new()).await?;
+        in_source.leave(Vec::new()).await?;
         // Ordinary sequences come first, so that they do not wait for the keys.
         sequences.sort_by_key(|sequence| sequence.row.is_per_key());
         for sequence in &mut sequences {
             let name = &sequence.name.clone();
             if !sequence.is_done {
                 self.copy(target, sequence).await?;
-            } else if target.is_moving(name, tag).await? {
+            } else if moves::is_moving(target, name, tag).await? {
                 // A second run of the same move has reopened the entry.
                 target.set_entry(Kind::Move, name, false, Uuid::nil()).await?;
             }
-            if self.source.is_moving(name, tag).await? {
+            if moves::is_moving(&self.source, name, tag).await? {
                 self.source.set_entry(Kind::Move, name, false, tag).await?;
             }
         }
-        target.leave(in_target, sequences.iter().map(|it| it.name.clone()).collect()).await?;
+        in_target.leave(sequences.iter().map(|it| it.name.clone()).collect()).await?;
         sequences.sort_by(|a, b| a.name.cmp(&b.name));
         self.sequences = sequences;
         let is_new = |name: &&SequenceName| self.sequences.iter().all(|it| it.name != **name);
-        match self.source.created_names().await?.iter().find(is_new) {
+        match inventory::created_names(&self.source).await?.iter().find(is_new) {
             Some(name) if !matches!(self.source.read_row(name).await, Err(Error::IsKey { .. })) => {
                 Err(blocked(name, "it was created during the move; run the move again"))
             }
@@ -149,10 +152,10 @@ impl<I: Input> Transfer<I> {
 
     async fn check(&mut self, target: Option<&Catalog>) -> Result<(), Error> {
         self.source
-            .with_journal(|it| self.source.store.locations().check_settings(it, false))
+            .with_journal(|it| self.source.store.locations().check_settings(it, Access::Read))
             .await?;
         let tag = match target {
-            Some(target) => Some(target.tag().await?),
+            Some(target) => Some(moves::store_tag(target).await?),
             None => None,
         };
         if let Some(target) = target.filter(|target| !target.store.has_independent_store())
@@ -164,7 +167,8 @@ impl<I: Input> Transfer<I> {
             return Err(target.store.refused(error));
         }
         let is_other = |entry: &Entry| Some(entry.tag) != tag;
-        let is_taken = self.source.replacement().await?.is_some_and(|other| Some(other) != tag);
+        let is_taken =
+            moves::replacement(&self.source).await?.is_some_and(|other| Some(other) != tag);
         self.sequences.clear();
         for Plan { evidence, .. } in self.recovery.plans().flat_map(|(_, plan)| plan) {
             let (Some(row), Some(creation)) = (evidence.row, evidence.creation) else { continue };
@@ -219,7 +223,7 @@ impl<I: Input> Transfer<I> {
                 if !is_flagged {
                     protocol.decide(Kind::Departure, true, tag, deadline).await?;
                 }
-                match source.retire(&operation, tag).await {
+                match dropping::retire(&source, &operation, tag).await {
                     Err(error) if !error.is_dropped() => return Err(error),
                     _ => {}
                 }
@@ -234,7 +238,7 @@ impl<I: Input> Transfer<I> {
     /// Hands over a dropped sequence too, so that only the target can revive it.
     async fn depart_dropped(&self, name: &SequenceName, tag: Uuid) -> Result<(), Error> {
         // Without this entry, a repeated move would take the drop to be its own.
-        self.source.add_drop_entry(name).await?;
+        dropped::add_entry(&self.source, name).await?;
         let depart = self.source.run(name, |Operation { protocol, deadline, .. }| async move {
             protocol.decide(Kind::Departure, true, tag, deadline).await
         });
@@ -254,7 +258,7 @@ impl<I: Input> Transfer<I> {
         let (mut evidence, mut keys) = (self.source.evidence(&sequence.name).await?, None);
         if row.is_per_key() {
             let keys = keys.insert(KeyValues::new(definition)?);
-            self.source.read_key_watermarks(&mut evidence, keys, |_, _| ()).await?;
+            read_key_watermarks(&self.source, &mut evidence, keys, &mut |_, _| ()).await?;
         }
         if let Some(unreadable) = evidence.unreadable.first() {
             return Err(blocked(&sequence.name, &format!("{unreadable}; run the move again")));
@@ -272,7 +276,7 @@ impl<I: Input> Transfer<I> {
         let definition = sequence.row.definition();
         let keys = self.source.keys_unchecked(&sequence.name, definition).await?;
         let mut values = known.map_or_else(|| KeyValues::new(definition), Ok)?;
-        match values.add_stored(&keys, self.recovery.input().progress()).await? {
+        match values.add_stored(&keys, &mut self.recovery.input().progress()).await? {
             Some(problem) => Err(blocked(&sequence.name, &problem)),
             None => Ok(values),
         }
@@ -290,7 +294,7 @@ impl<I: Input> Transfer<I> {
         let definition = super::evidence::widen(copy.definition(), row.definition());
         let (claimed, values) = self.read_claims(sequence).await?;
         let value = definition.furthest(copy.timestamp.value, claimed);
-        target.advance_dropped(name, copy, value, definition).await?;
+        dropped::advance(target, name, copy, value, definition).await?;
         if row.is_per_key() {
             let mut values = self.read_keys(sequence, values).await?;
             let keys = target.keys_unchecked(name, definition).await?;
@@ -303,7 +307,7 @@ impl<I: Input> Transfer<I> {
         }
         match sequence.kept_by {
             Some(store) => target.set_entry(Kind::Move, name, false, store).await?,
-            None => target.forget_move(name).await?,
+            None => moves::forget_move(target, name).await?,
         }
         if sequence.is_live && row.is_per_key() {
             target.keys_unchecked(name, definition).await?.restore().await?;
@@ -312,7 +316,7 @@ impl<I: Input> Transfer<I> {
                 Advance { is_recovery: true, ..Advance::above(value).recreate(definition) };
             target.advance(name, revive).await?;
         } else {
-            target.add_drop_entry(name).await?;
+            dropped::add_entry(target, name).await?;
         }
         Ok(())
     }
@@ -330,7 +334,7 @@ async fn is_done(
     let is_begun = moved.is_some_and(|entry| entry.is_open);
     // The source may have lost its entry, so the target's counts too.
     let is_finished = match moved.filter(|_| !is_begun) {
-        Some(entry) => !target.is_moving(name, entry.tag).await?,
+        Some(entry) => !moves::is_moving(target, name, entry.tag).await?,
         None => false,
     };
     let Some(found) = evidence.row else {

@@ -15,7 +15,7 @@ use super::block_size::{
 use super::generator::{Generator, Policy};
 use super::reserve::Reserve;
 use super::supervisor::{Successor, Supervisor, prioritize, recovering};
-use crate::catalog::Catalog;
+use crate::catalog::{Catalog, skipping};
 use crate::error::{Error, invalid};
 use crate::handle::StoreHandle;
 use crate::protocol::{Protocol, Verify};
@@ -266,15 +266,11 @@ impl SequenceBuilder {
         // S25: until a skip is done, the row may be behind its watermarks.
         let catalog = Catalog { entropy: self.entropy.clone(), ..Catalog::new(&self.store) };
         let catalog = catalog.timeout(self.timeout);
-        let entered = catalog.enter_for(self.name.as_ref().ok()).await?;
+        let entered = skipping::enter_for(&catalog, self.name.as_ref().ok()).await?;
         self.store.guard().warn_if_unprotected();
-        let deadline = entered.map_or(deadline, |(_, delay)| deadline + delay);
+        let deadline = deadline + entered.delay;
         let generator = runtime::detached(location, deadline, self.clone().start(deadline)).await?;
-        if let Some((ticket, _)) = entered {
-            catalog
-                .await_creation(ticket, generator.protocol.name(), generator.known_row())
-                .await?;
-        }
+        entered.await_creation(generator.protocol.name(), generator.known_row()).await?;
         self.supervisor.iter().try_for_each(|supervisor| supervisor.add(&generator))?;
         generator.keep_reserve();
         Ok(Sequence { generator })

@@ -12,6 +12,7 @@ mod lease;
 pub(crate) mod memory;
 mod nodes;
 mod notice;
+pub(crate) mod pages;
 mod record;
 #[cfg(any(feature = "mysql", feature = "postgres"))]
 pub mod sql;
@@ -44,11 +45,12 @@ pub use self::watermark::{
 };
 pub use crate::error::{StoreError, StoreErrorKind};
 // The public paths of these two groups are in this module, but no store uses them.
+pub use crate::connect::Connect;
 pub use crate::evidence::{
     FoundWatermark, WatermarkFailure, WatermarkKind, WatermarkOptions, WatermarkOrigin,
     WatermarkReport,
 };
-pub use crate::handle::{Connect, StoreHandle};
+pub use crate::handle::StoreHandle;
 use crate::runtime::BoxFuture;
 use crate::values::{Definition, LamportTimestamp, SequenceName};
 

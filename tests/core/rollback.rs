@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use lamport_seq::__private::admin;
 use lamport_seq::store::{
     DurableWatermark, Row, Store, StoreError, StoreErrorKind, StoreFuture, StoreIdentity, Upkeep,
     WatermarkOptions, WatermarkStore,
@@ -463,15 +464,16 @@ async fn s17_listings_skip_an_optional_location_only_if_it_does_not_exist() {
     for location in [&host, &cluster.table] {
         for kind in [StoreErrorKind::Corrupt, StoreErrorKind::Unknown, StoreErrorKind::Refused] {
             *location.read_error.lock().unwrap() = Some(kind);
-            for error in
-                [catalog.compare_keys(&tickets).await.err(), catalog.list_lost().await.err()]
-            {
+            for error in [
+                admin::compare_keys(&catalog, &tickets).await.err(),
+                admin::list_lost(&catalog).await.err(),
+            ] {
                 assert_contains!(format!("{error:?}"), "cannot read the", "watermark in /disk");
             }
         }
         location.is_missing.store(true, Ordering::Relaxed);
-        catalog.compare_keys(&tickets).await.unwrap();
-        assert_eq!(catalog.list_lost().await.unwrap(), []);
+        admin::compare_keys(&catalog, &tickets).await.unwrap();
+        assert_eq!(admin::list_lost(&catalog).await.unwrap(), []);
     }
 }
 

@@ -115,7 +115,7 @@ const MUTATIONS: [(&str, CaughtBy); 99] = [
     ("migration-unknown-statement-accepted", CaughtBy::AnalysisTests),
     ("migration-unresolved-accepted", CaughtBy::Migrations),
     ("missing-recreated", CaughtBy::Simulation),
-    ("move-claim-unchecked", CaughtBy::RuleTests),
+    ("move-lock-unchecked", CaughtBy::RuleTests),
     ("no-cross-check", CaughtBy::Simulation),
     ("node-change-accepted", CaughtBy::RuleTests),
     ("observe-keeps-buffer", CaughtBy::Simulation),

@@ -4,6 +4,7 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use lamport_seq::__private::admin;
 use lamport_seq::{Definition, Error, IdRange, Key, PerKeySequence, Sequence};
 use serde_json::json;
 
@@ -92,7 +93,7 @@ impl Args {
                  earlier reservations; check its path and its volume unless this is its first use",
             );
         }
-        connection.wait(connection.catalog().await_skip_of(&target.name))?;
+        connection.wait(admin::await_skip_of(&connection.catalog(), &target.name))?;
         let job = Job {
             args: &self,
             target: connection.wait(target.resolve(&connection.catalog()))?,

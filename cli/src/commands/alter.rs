@@ -1,5 +1,6 @@
 //! `lseq alter`
 
+use lamport_seq::__private::admin;
 use lamport_seq::Definition;
 use serde_json::json;
 
@@ -35,7 +36,7 @@ impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let name = super::name(&self.name)?;
         let connection = context.connect()?;
-        let before = connection.wait(connection.catalog().inspect(&name))?.definition;
+        let before = connection.wait(admin::inspect(&connection.catalog(), &name))?.definition;
         let (min, max) = self.bounds(&before);
         let after = connection.wait(connection.catalog().alter(&name, min, max))?;
         let changed = before != after;

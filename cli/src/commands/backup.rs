@@ -4,6 +4,7 @@ use std::io::{self, BufWriter, Write};
 use std::path::PathBuf;
 
 use anyhow::Context as _;
+use lamport_seq::__private::admin;
 use lamport_seq::__private::text::atomic_write;
 use lamport_seq::recovery::{Action, Concern, Input as _, Recovery, RecoveryOptions};
 use lamport_seq::{Error, SequenceInfo};
@@ -41,7 +42,7 @@ impl Args {
         let sequences = loop {
             let sequences = healthy_sequences(&connection, Console(context.printer))?;
             // S25: a row that was read between a crash and its skip may be behind.
-            if connection.wait(connection.client().catalog().await_skip())?.is_zero() {
+            if connection.wait(admin::await_skip(&connection.client().catalog()))?.is_zero() {
                 break sequences;
             }
         };
@@ -103,7 +104,7 @@ fn write(
 ) -> anyhow::Result<u64> {
     let mut writer = Writer::new(BufWriter::new(output), connection.store.location())?;
     let (mut keys, mut progress) = (0, Console(context.printer).progress());
-    let store_tag = connection.wait(connection.catalog().tag())?.to_string();
+    let store_tag = connection.wait(admin::store_tag(&connection.catalog()))?.to_string();
     for (sequence, moved_to) in sequences {
         let created = sequence.created.map(|id| id.to_string());
         let origin = json!({ "created": created, "store_tag": store_tag, "moved_to": moved_to });

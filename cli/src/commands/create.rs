@@ -1,5 +1,6 @@
 //! `lseq create`
 
+use lamport_seq::__private::admin;
 use lamport_seq::Error;
 use serde_json::json;
 
@@ -41,8 +42,11 @@ impl Args {
         let connection = context.connect_or_create()?.after_skip()?;
         let catalog = connection.catalog();
         // Read first, so that a failure leaves the store unchanged.
-        let unusable =
-            if self.per_key { connection.wait(catalog.unusable_keys(&name))? } else { Vec::new() };
+        let unusable = if self.per_key {
+            connection.wait(admin::unusable_keys(&catalog, &name))?
+        } else {
+            Vec::new()
+        };
         let created = match (self.per_key, self.if_not_exists) {
             (false, false) => connection.wait(catalog.create(&name, definition)).map(|_| true),
             (false, true) => connection.wait(catalog.create_if_missing(&name, definition)),
@@ -53,7 +57,7 @@ impl Args {
         };
         if self.per_key
             && matches!(created, Err(Error::AlreadyExists { .. } | Error::Stopped(_)))
-            && connection.wait(catalog.inspect(&name)).is_ok_and(|info| !info.per_key)
+            && connection.wait(admin::inspect(&catalog, &name)).is_ok_and(|info| !info.per_key)
         {
             let message = format!("`{name}` already exists as an ordinary sequence");
             let hint = "nothing was changed; choose another name, because an ordinary sequence \

@@ -1,6 +1,6 @@
 //! `lseq drop`
 
-use lamport_seq::__private::Suggestion;
+use lamport_seq::__private::{Suggestion, admin};
 use serde_json::Value;
 
 use super::status;
@@ -55,7 +55,7 @@ impl Args {
             super::report_notice(context, &catalog, note);
             return Ok(Exit::Done);
         }
-        let info = connection.wait(catalog.inspect(&name))?;
+        let info = connection.wait(admin::inspect(&catalog, &name))?;
         let value = info.timestamp.value;
         if info.retired {
             let is_exact = !info.per_key && info.rollback.is_none();

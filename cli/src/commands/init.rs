@@ -8,7 +8,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use lamport_seq::__private::settings::{Settings, Watermarks};
-use lamport_seq::__private::{Declaration, Suggestion};
+use lamport_seq::__private::{Declaration, Suggestion, admin};
 use lamport_seq::Error;
 use lamport_seq::store::cql::{CqlStore, Replication, Schema, SchemaPlan};
 use lamport_seq_doctor::before_use;
@@ -133,8 +133,8 @@ impl Args {
         if existed || !self.dry_run {
             let connection = context.connect_with(settings, true)?;
             if self.adopt {
-                let count =
-                    connection.wait(connection.catalog().restore_creations(self.dry_run))?;
+                let count = connection
+                    .wait(admin::restore_creations(&connection.catalog(), self.dry_run))?;
                 let verb = if self.dry_run { "to write" } else { "written" };
                 context.printer.note(&format!("creation records {verb}: {count}"));
             }

@@ -1,5 +1,6 @@
 //! `lseq keys`
 
+use lamport_seq::__private::admin;
 use lamport_seq::recovery::KeyChange;
 use lamport_seq::{CorruptSequence, Key};
 use serde_json::json;
@@ -43,7 +44,7 @@ impl Args {
     fn list(&self, context: &Context) -> anyhow::Result<()> {
         let name = super::name(&self.name)?;
         let connection = context.connect()?;
-        let parent = connection.wait(connection.catalog().inspect(&name))?;
+        let parent = connection.wait(admin::inspect(&connection.catalog(), &name))?;
         let mut scan = target::read_keys(&connection, &parent)?.scan();
         let (is_json, prefix) = (context.printer.is_json(), self.prefix.as_deref().unwrap_or(""));
         if !is_json {
@@ -70,7 +71,8 @@ impl Args {
             return Err(Failure::refused(format!("corrupt keys: {corrupt}")).hint(hint).into());
         }
         // This also finds the keys that have lost their row, which the listing cannot show.
-        let compared = connection.wait(connection.client().catalog().compare_keys(&name))?;
+        let compared =
+            connection.wait(admin::compare_keys(&connection.client().catalog(), &name))?;
         if let Some(KeyChange { key, evidence, .. }) = compared.examples.first() {
             let message = format!(
                 "sequence `{name}` was rolled back: {} of its keys are missing or behind, such as \

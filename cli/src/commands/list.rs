@@ -1,6 +1,6 @@
 //! `lseq list`
 
-use lamport_seq::__private::Suggestion;
+use lamport_seq::__private::{Suggestion, admin};
 use lamport_seq::{Catalog, Error, SequenceInfo, SequenceName};
 use serde_json::Value;
 
@@ -63,7 +63,7 @@ impl Args {
 /// Counts the sequences of which only a watermark is left.
 fn count_lost(connection: &Connection) -> Result<u64, Error> {
     let catalog = connection.client().catalog();
-    Ok(connection.wait(catalog.list_lost())?.len() as u64)
+    Ok(connection.wait(admin::list_lost(&catalog))?.len() as u64)
 }
 
 impl Listed for SequenceInfo {
@@ -89,7 +89,9 @@ impl Listed for SequenceInfo {
             names.into_iter().map(move |name| (name, Err(format!("its {part} is missing"))))
         };
         let without_row = lacking(catalog.list_missing().await?, "row");
-        Ok(without_row.chain(lacking(catalog.list_omitted().await?, "creation record")).collect())
+        Ok(without_row
+            .chain(lacking(admin::list_omitted(catalog).await?, "creation record"))
+            .collect())
     }
 
     fn is_behind(&self) -> bool {

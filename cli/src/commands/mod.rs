@@ -28,7 +28,7 @@ mod serve;
 mod status;
 
 use clap::Subcommand;
-use lamport_seq::__private::Suggestion;
+use lamport_seq::__private::{Suggestion, admin};
 use lamport_seq::{Catalog, Error, SequenceInfo, SequenceName};
 
 use crate::connection::Connection;
@@ -160,7 +160,7 @@ fn warn_if_not_notified(context: &Context, catalog: &Catalog) {
 
 /// Fails if a per-key sequence has lost its row since `parent` was read, as after a truncation.
 fn check_parent(connection: &Connection, parent: &SequenceInfo) -> anyhow::Result<()> {
-    let current = connection.wait(connection.client().catalog().inspect(&parent.name))?;
+    let current = connection.wait(admin::inspect(&connection.client().catalog(), &parent.name))?;
     if current.created != parent.created {
         let message = format!("sequence `{}` was recreated while this command ran", parent.name);
         return Err(Failure::refused(message).hint("run the command again").into());

@@ -1,7 +1,7 @@
 //! `lseq status`
 
 use lamport_seq::__private::text::visible_name;
-use lamport_seq::__private::widening_hint;
+use lamport_seq::__private::{admin, widening_hint};
 use lamport_seq::{Error, SequenceInfo};
 use serde_json::{Value, json};
 
@@ -52,8 +52,8 @@ impl Args {
         let name = target.name.clone();
         let catalog = connection.client().catalog();
         let info = match target.key.clone() {
-            Some(key) => connection.wait(catalog.inspect_key(&name, key))?,
-            None => connection.wait(catalog.inspect(&name))?,
+            Some(key) => connection.wait(admin::inspect_key(&catalog, &name, key))?,
+            None => connection.wait(admin::inspect(&catalog, &name))?,
         };
         if info.per_key && self.fail_above.or(self.fail_full_above).is_some() {
             // The threshold would never be reached, however full the keys are.

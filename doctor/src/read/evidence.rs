@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use lamport_seq::__private::{Declaration, Suggestion};
+use lamport_seq::__private::{Declaration, Suggestion, admin};
 use lamport_seq::recovery::{Evidence, KeyReport, Source};
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::{Listed, StoreError, StoreErrorKind, WatermarkFailure, WatermarkKind};
@@ -102,7 +102,7 @@ async fn compare_keys(
     let compared = if is_unavailable {
         Ok(KeyReport::default())
     } else {
-        Box::pin(Catalog::new(store).timeout(options.timeout).compare_keys(name)).await
+        Box::pin(admin::compare_keys(&Catalog::new(store).timeout(options.timeout), name)).await
     };
     let context = format!("cannot compare the keys of {name} with their watermarks");
     let failure = match &compared {

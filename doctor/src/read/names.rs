@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use lamport_seq::__private::Pages;
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::{Row, StoreError};
 use tokio::task::JoinSet;
@@ -72,15 +73,14 @@ async fn scan_until(
     table: &str,
     is_end: fn(&Entry) -> bool,
 ) -> Result<Vec<Entry>, StoreError> {
-    let mut entries: Vec<Entry> = Vec::new();
-    loop {
-        let page = page(peer, table, entries.last().map(|(name, _)| name.as_str())).await?;
-        let is_last = page.len() < PAGE_SIZE as usize || page.iter().any(is_end);
+    let read = |after: Option<String>| async move { page(peer, table, after.as_deref()).await };
+    let mut pages = Pages::new(read, |(name, _)| name).until_shorter_than(PAGE_SIZE);
+    let (mut entries, mut has_ended) = (Vec::new(), false);
+    while !has_ended && let Some(page) = pages.next().await? {
+        has_ended = page.iter().any(is_end);
         entries.extend(page);
-        if is_last {
-            return Ok(entries);
-        }
     }
+    Ok(entries)
 }
 
 async fn page(peer: &Peer, table: &str, after: Option<&str>) -> Result<Vec<Entry>, StoreError> {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use lamport_seq::__private::Pages;
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::cql::scylla::statement::Consistency;
 use lamport_seq::store::cql::scylla::value::CqlTimestamp;
@@ -23,21 +24,11 @@ pub(super) async fn rows(store: &dyn Store, options: Options) -> ReadResult<Vec<
 }
 
 async fn list(store: &dyn Store, options: Options) -> Result<Vec<Listed>, StoreError> {
-    let mut rows: Vec<Listed> = Vec::new();
-    loop {
-        let after = rows.last().map(|row| row.name.clone());
-        let page =
-            any_node(options, |deadline| store.list_sequences(after.as_ref(), PAGE_SIZE, deadline))
-                .await?;
-        let is_last = page.len() < PAGE_SIZE as usize;
-        rows.extend(page.into_iter().map(|Listed { name, row }| {
-            let row = row.and_then(Row::checked);
-            Listed { name, row }
-        }));
-        if is_last {
-            return Ok(rows);
-        }
-    }
+    let read = |after: Option<_>| async move {
+        any_node(options, |until| store.list_sequences(after.as_ref(), PAGE_SIZE, until)).await
+    };
+    let rows = Pages::new(read, |it| &it.name).until_shorter_than(PAGE_SIZE).all().await?;
+    Ok(rows.into_iter().map(|it| Listed { row: it.row.and_then(Row::checked), ..it }).collect())
 }
 
 /// Reads the rows, and the creation records both before and after them.
@@ -86,9 +77,7 @@ async fn all_creations(
     options: Options,
 ) -> Result<BTreeMap<String, Creation>, StoreError> {
     type Record = (String, Option<Uuid>, Option<CqlTimestamp>);
-    let mut all = BTreeMap::new();
-    let mut last: Option<String> = None;
-    loop {
+    let read = |last: Option<String>| async move {
         let after = if last.is_some() { "WHERE token(name) > token(?) " } else { "" };
         let cql = format!("SELECT name, created, created_at FROM {table} {after}LIMIT {PAGE_SIZE}");
         let (level, cql, beyond) = (Consistency::Quorum, &cql, &last);
@@ -98,15 +87,12 @@ async fn all_creations(
                 None => store.ask(None, level, cql, (), deadline).await,
             }
         };
-        let page: Vec<Record> = any_node(options, ask).await?;
-        let is_last = page.len() < PAGE_SIZE as usize;
-        last = page.last().map(|(name, ..)| name.clone());
-        all.extend(page.into_iter().map(|(name, created, at)| {
-            let at_us = at.map_or(0, |CqlTimestamp(millis)| millis.saturating_mul(1000));
-            (name, Creation { created: created.unwrap_or_default(), at_us })
-        }));
-        if is_last {
-            return Ok(all);
-        }
-    }
+        any_node(options, ask).await
+    };
+    let pages = Pages::new(read, |(name, ..): &Record| name).until_shorter_than(PAGE_SIZE);
+    let creations = pages.all().await?.into_iter().map(|(name, created, at)| {
+        let at_us = at.map_or(0, |CqlTimestamp(millis)| millis.saturating_mul(1000));
+        (name, Creation { created: created.unwrap_or_default(), at_us })
+    });
+    Ok(creations.collect())
 }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use lamport_seq::__private::Pages;
 use lamport_seq::__private::spelling::Standard;
 use lamport_seq::store::{Listed, Store, StoreError};
 use lamport_seq::{Key, SequenceName};
@@ -96,10 +97,13 @@ impl<'a> Scan<'a> {
         &self,
         mut on_key: impl FnMut(&'a SequenceName, bool, &str, i64) + Send,
     ) -> Result<(), StoreError> {
-        let mut after: Option<SequenceName> = None;
-        while !self.sequences.is_empty() {
-            let read = |deadline| self.store.list(after.as_ref(), PAGE_SIZE, deadline);
-            let page = any_node(self.options, read).await?;
+        let read = |after: Option<_>| async move {
+            any_node(self.options, |until| self.store.list(after.as_ref(), PAGE_SIZE, until)).await
+        };
+        let mut pages = Pages::new(read, |listed| &listed.name);
+        while !self.sequences.is_empty()
+            && let Some(page) = pages.next().await?
+        {
             for Listed { name, row } in &page {
                 if let Ok(row) = row
                     && row.is_key()
@@ -109,8 +113,6 @@ impl<'a> Scan<'a> {
                     on_key(sequence, is_ascending, key, row.timestamp.value);
                 }
             }
-            let Some(last) = page.last() else { break };
-            after = Some(last.name.clone());
         }
         Ok(())
     }

@@ -1,5 +1,6 @@
 //! Finds the reservations that a declared independent store lacks.
 
+use lamport_seq::__private::admin;
 use lamport_seq::store::Row;
 use lamport_seq::{Catalog, StoreHandle};
 
@@ -27,7 +28,8 @@ pub(super) async fn read(
         listed.map_err(|error| Unreadable::because(CONTEXT, &error))?.len() > MAX_ROWS as usize
     };
     let max_rows = if is_partial { MAX_ROWS.into() } else { u64::MAX };
-    let found = Box::pin(Catalog::new(store).timeout(options.timeout).unrecorded(max_rows)).await;
+    let found =
+        Box::pin(admin::unrecorded(&Catalog::new(store).timeout(options.timeout), max_rows)).await;
     let sequences = found
         .map_err(|error| Unreadable::because(CONTEXT, &error).hint(error.hint().as_deref()))?;
     Ok(Unrecorded { sequences, is_partial })

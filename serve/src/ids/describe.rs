@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use lamport_seq::__private::admin;
 use lamport_seq::{Key, SequenceInfo};
 
 use super::{AllocError, ErrorKind, Ids};
@@ -40,6 +41,6 @@ impl Ids {
 
     async fn last_known(&self, name: &str, key: Option<&str>) -> Option<SequenceInfo> {
         let (name, key) = (name.parse().ok()?, key.map(Key::new).transpose().ok()?);
-        self.catalog().last_known(&name, key.as_ref()).await
+        admin::last_known(&self.catalog(), &name, key.as_ref()).await
     }
 }

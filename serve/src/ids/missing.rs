@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use lamport_seq::__private::KnownNames;
+use lamport_seq::__private::{KnownNames, admin};
 use lamport_seq::{Catalog, Error, Key, SequenceName};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -50,7 +50,7 @@ impl Ids {
             // Set first, so that canceled requests cannot cause more listings.
             cache.0 = Some(Instant::now());
             let catalog = Catalog::new(&self.store).timeout(READ_TIMEOUT);
-            cache.1 = Arc::new(catalog.known_names().await);
+            cache.1 = Arc::new(admin::known_names(&catalog).await);
         }
         cache.1.clone()
     }

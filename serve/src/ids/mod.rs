@@ -17,6 +17,7 @@ use std::ops::RangeInclusive;
 use std::sync::{Mutex, RwLock};
 use std::time::Duration;
 
+use lamport_seq::__private::admin;
 use lamport_seq::history::Recorder;
 use lamport_seq::{
     Catalog, Client, Error, IdRange, Key, KeyCatalog, PerKeySequence, Sequence, SequenceInfo,
@@ -146,7 +147,7 @@ impl Ids {
         if let Some((prefix, _)) = Key::split(view.name.as_str())
             && let Ok(prefix) = SequenceName::new(prefix)
         {
-            match self.catalog().inspect(&prefix).await {
+            match admin::inspect(&self.catalog(), &prefix).await {
                 Ok(info) if info.per_key && !info.retired => {
                     return Err(AllocError::ViewIsKey {
                         name: view.name.clone(),
@@ -157,7 +158,7 @@ impl Ids {
                 _ => {}
             }
         }
-        match self.catalog().inspect(&view.name).await {
+        match admin::inspect(&self.catalog(), &view.name).await {
             Ok(info) if !info.retired => {
                 Err(AllocError::NameTaken { name: info.name, sequence: view.sequence.clone() })
             }
@@ -290,7 +291,7 @@ impl Ids {
             let mut reads = JoinSet::new();
             for &name in batch {
                 let (catalog, name) = (self.catalog(), name.clone());
-                reads.spawn(async move { catalog.inspect(&name).await });
+                reads.spawn(async move { admin::inspect(&catalog, &name).await });
             }
             for result in reads.join_all().await {
                 match result {
@@ -312,19 +313,14 @@ impl Ids {
         }
         let _permit =
             timeout(self.wait, self.scans.acquire()).await.map_err(|_| AllocError::Busy)?;
-        let (mut served, mut last) = (Vec::new(), None);
-        loop {
-            let page = self.catalog().list(last.as_ref(), PAGE_SIZE).await?;
-            let is_last = page.len() < PAGE_SIZE as usize;
-            last = page.last().map(|entry| match entry {
-                Ok(info) => info.name.clone(),
-                Err(corrupt) => corrupt.name.clone(),
-            });
+        let (catalog, mut served) = (self.catalog(), Vec::new());
+        let mut pages = admin::sequences(&catalog, PAGE_SIZE).until_shorter_than(PAGE_SIZE);
+        while served.len() < limit
+            && let Some(page) = pages.next().await?
+        {
             served.extend(page.into_iter().flatten().filter(|info| !info.retired));
-            if is_last || served.len() >= limit {
-                return Ok(served);
-            }
         }
+        Ok(served)
     }
 
     fn catalog(&self) -> Catalog {

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lamport_seq::__private::{MAX_BLOCK_TIME, lock};
+use lamport_seq::__private::{MAX_BLOCK_TIME, Pages, lock};
 use lamport_seq::SequenceName;
 use lamport_seq::store::{Row, StoreError};
 use tokio::task::JoinSet;
@@ -37,15 +37,15 @@ impl Ids {
     }
 
     async fn served_names(&self) -> Result<HashSet<SequenceName>, StoreError> {
-        let mut names = self.only.clone();
-        while self.only.is_empty() {
+        let read = |after: Option<_>| async move {
             let deadline = Instant::now() + self.wait;
-            let page = self.store.store().list_creations(names.last(), PAGE_SIZE, deadline).await?;
-            if page.is_empty() {
-                break;
-            }
-            names.extend(page);
-        }
+            self.store.store().list_creations(after.as_ref(), PAGE_SIZE, deadline).await
+        };
+        let names = if self.only.is_empty() {
+            Pages::new(read, |name| name).all().await?
+        } else {
+            self.only.clone()
+        };
         // The order of a set is random, so servers that start together do not contend for each row.
         Ok(names.into_iter().collect())
     }

@@ -7,9 +7,10 @@ mod read;
 use std::time::Duration;
 
 use super::Catalog;
+use super::read::inspect;
 use crate::error::{Error, invalid};
 use crate::store::RecordKind;
-use crate::values::{IdRange, InvalidName, SequenceName};
+use crate::values::{IdRange, SequenceName};
 
 /// A range of IDs that share a status. Returned by [`Catalog::explain`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -79,49 +80,32 @@ impl IdStatus {
     }
 }
 
-impl Catalog {
-    /// Explains what happened to the IDs between two inclusive bounds, in sequence order.
-    ///
-    /// The result is empty if the sequence has no IDs in that range. Records are written on a
-    /// best-effort basis and timed by client clocks, so some IDs may be
-    /// [unrecorded](IdStatus::Unrecorded). This method only reads.
-    ///
-    /// # Errors
-    ///
-    /// - [`Error::Refused`] if the records table is missing or unreadable, or more than 100,000
-    ///   records cover the range.
-    /// - [`Error::InvalidOption`] if the store does not support records, or for a per-key sequence.
-    /// - [`Error::Stopped`] for IDs beyond the row of a rolled-back sequence. Recover it first.
-    /// - [`Error::NotFound`] or [`Error::Unavailable`].
-    pub async fn explain<N>(&self, name: N, ids: [i64; 2]) -> Result<Vec<Explained>, Error>
-    where
-        N: TryInto<SequenceName, Error: Into<InvalidName>>,
-    {
-        let name = name.try_into().map_err(Into::into)?;
-        if self.store.store().records().is_none() {
-            return Err(invalid("this store keeps no records of reservations"));
-        }
-        let info = self.inspect(&name).await?;
-        if info.per_key {
-            return Err(invalid(format!(
-                "`{name}` is per-key, and keys have no reservation records"
-            )));
-        }
-        let Some((grid, span)) = grid::Grid::of(&info, ids) else { return Ok(Vec::new()) };
-        let is_past_row = |id: &i64| info.definition.is_beyond(*id, info.timestamp.value);
-        if let Some(cause) = info.rollback.clone().filter(|_| ids.iter().any(is_past_row)) {
-            // The row would show IDs that may have been issued as not reserved yet.
-            return Err(self.store.track(&name).0.describe(cause).into());
-        }
-        let (rng, deadline) = self.begin().await?;
-        let reader = read::Reader { store: self.store.store().clone(), name, grid, span, deadline };
-        let found = self.store.retry_read(&rng, deadline, || Box::pin(reader.around())).await?;
-        let explained = classify::classify(&found, &grid, info.timestamp, span);
-        if !explained.iter().any(|part| matches!(part.fate, IdStatus::Unrecorded(_))) {
-            return Ok(explained);
-        }
-        let found =
-            self.store.retry_read(&rng, deadline, || Box::pin(reader.before(&found))).await?;
-        Ok(classify::classify(&found, &grid, info.timestamp, span))
+pub(super) async fn explain(
+    catalog: &Catalog,
+    name: SequenceName,
+    ids: [i64; 2],
+) -> Result<Vec<Explained>, Error> {
+    if catalog.store.store().records().is_none() {
+        return Err(invalid("this store keeps no records of reservations"));
     }
+    let info = inspect(catalog, &name).await?;
+    if info.per_key {
+        return Err(invalid(format!("`{name}` is per-key, and keys have no reservation records")));
+    }
+    let Some((grid, span)) = grid::Grid::of(&info, ids) else { return Ok(Vec::new()) };
+    let is_past_row = |id: &i64| info.definition.is_beyond(*id, info.timestamp.value);
+    if let Some(cause) = info.rollback.clone().filter(|_| ids.iter().any(is_past_row)) {
+        // The row would show IDs that may have been issued as not reserved yet.
+        return Err(catalog.store.track(&name).0.describe(cause).into());
+    }
+    let (rng, deadline) = catalog.begin().await?;
+    let reader = read::Reader { store: catalog.store.store().clone(), name, grid, span, deadline };
+    let found = catalog.store.retry_read(&rng, deadline, || Box::pin(reader.around())).await?;
+    let explained = classify::classify(&found, &grid, info.timestamp, span);
+    if !explained.iter().any(|part| matches!(part.fate, IdStatus::Unrecorded(_))) {
+        return Ok(explained);
+    }
+    let found =
+        catalog.store.retry_read(&rng, deadline, || Box::pin(reader.before(&found))).await?;
+    Ok(classify::classify(&found, &grid, info.timestamp, span))
 }

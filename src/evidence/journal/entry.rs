@@ -4,13 +4,10 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
-use crate::evidence::{Declaration, WatermarkKind};
+use crate::evidence::WatermarkKind;
 use crate::runtime::{Clock as _, OsClock};
 use crate::store::{DurableWatermark, NodeStatus, Row, StoreIdentity};
 use crate::values::{LamportTimestamp, SequenceName};
-
-/// Marks the tag of a suspended declaration. The variant of a UUID leaves this bit clear.
-const SUSPENDED: u128 = 1 << 62;
 
 /// What an entry is about. Unless stated otherwise, it is named after a sequence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,8 +26,8 @@ pub(crate) enum Kind {
     Skip,
     /// A [`Checkpoint`] of the row.
     Checkpoint,
-    /// Named after one run of a move. Open if it has claimed this store for the target in the tag.
-    Claim,
+    /// Named after one run of a move. Open if it has locked this store for the target in the tag.
+    MoveLock,
     /// Named after a host. Open if it has published since the last recovery.
     Host,
     /// Named after a node. See [`Entry::of_node`].
@@ -44,7 +41,7 @@ pub(crate) enum Kind {
     /// Named likewise. The tag identifies the scope that all clients must use.
     Scope,
     /// [Single](Self::name). Open once an operator has chosen a protection. See
-    /// [`Entry::to_declaration`].
+    /// [`DeclarationEntry`](super::DeclarationEntry).
     Protection,
     /// Named after a small number. Servers keep raising its time, so that they notice a restore.
     Heartbeat,
@@ -74,7 +71,7 @@ impl Kind {
             Self::Move => ("journal/moves", Place::Store),
             Self::Skip => ("journal/skips", Place::EverywhereByInstance),
             Self::Checkpoint => ("journal/checkpoints", Place::Store),
-            Self::Claim => ("journal/claims", Place::Store),
+            Self::MoveLock => ("journal/claims", Place::Store),
             Self::Host => ("journal/hosts", Place::Store),
             Self::Node => ("journal/nodes", Place::EverywhereByInstance),
             Self::Replacement => ("journal/store", Place::Everywhere),
@@ -134,14 +131,15 @@ pub(crate) struct Entry {
     /// The time of the change, in Unix seconds.
     pub(crate) time: i64,
     pub(crate) is_open: bool,
+    /// What the entry refers to, as its [`Kind`] describes. Checkpoints and declarations store
+    /// other data here, and are used only in their decoded forms.
     pub(crate) tag: Uuid,
 }
 
 impl Entry {
-    /// Returns an entry that replaces `previous`, whose writer's clock may have been ahead.
-    pub(in crate::evidence) fn after(previous: Option<Self>, is_open: bool, tag: Uuid) -> Self {
-        let next = previous.map_or(0, |previous| previous.time.saturating_add(1));
-        Self { time: now().max(next), is_open, tag }
+    /// Returns the time of an entry that replaces `previous`, whose writer's clock may be ahead.
+    pub(in crate::evidence) fn time_after(previous: Option<Self>) -> i64 {
+        now().max(previous.map_or(0, |previous| previous.time.saturating_add(1)))
     }
 
     /// Returns the entry for a node's latest start that needs no further skip. It is open if the
@@ -155,31 +153,6 @@ impl Entry {
         let sync_period =
             if self.is_open { Duration::ZERO } else { NodeStatus::DEFAULT_SYNC_PERIOD };
         NodeStatus { started: self.time, seen: self.time, sync_period }
-    }
-
-    /// Returns the tag that declares [`Declaration::Skip`].
-    pub(crate) fn skip_tag(allows_keys: bool) -> Uuid {
-        Uuid::from_u128(1 + u128::from(allows_keys))
-    }
-
-    /// Returns the protection that this entry declares. Any tag but those of
-    /// [`skip_tag`](Self::skip_tag) names a registration, so an unknown one refuses the client.
-    pub(crate) fn to_declaration(self) -> Declaration {
-        match self.tag.as_u128() & !SUSPENDED {
-            _ if !self.is_open => Declaration::None,
-            tag @ (1 | 2) => Declaration::Skip { allows_keys: tag == 2 },
-            _ => Declaration::Independent,
-        }
-    }
-
-    /// Returns whether an operator is replacing this declaration (S34).
-    pub(crate) fn is_suspended(self) -> bool {
-        self.tag.as_u128() & SUSPENDED != 0
-    }
-
-    pub(in crate::evidence) fn with_suspension(self, is_suspended: bool) -> Self {
-        let bit = if is_suspended { SUSPENDED } else { 0 };
-        Self { tag: Uuid::from_u128(self.tag.as_u128() & !SUSPENDED | bit), ..self }
     }
 
     /// Returns the time since the entry last changed.
@@ -267,7 +240,7 @@ mod tests {
     #[test]
     fn a_change_replaces_an_entry_from_a_clock_that_is_ahead() {
         let ahead = Entry { time: now() + 3600, is_open: true, tag: Uuid::max() };
-        let closed = Entry::after(Some(ahead), false, Uuid::nil());
+        let closed = Entry { time: Entry::time_after(Some(ahead)), ..Entry::default() };
         assert!(closed.encode(Kind::Drop).position() > ahead.encode(Kind::Drop).position());
     }
 }

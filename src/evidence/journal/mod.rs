@@ -3,6 +3,7 @@
 //! An entry is stored as a watermark, in the same locations, and only moves forward. It therefore
 //! survives whatever a watermark survives, and applies to the same store instances.
 
+mod declaration;
 mod entry;
 
 use std::collections::BTreeMap;
@@ -12,6 +13,7 @@ use futures_util::future::{join_all, try_join_all};
 use tokio::time::Instant;
 use uuid::Uuid;
 
+pub(crate) use self::declaration::{Choice, DeclarationEntry};
 pub(super) use self::entry::Checkpoint;
 pub(crate) use self::entry::{Entry, Kind, name_of};
 use super::location::Location;
@@ -116,6 +118,13 @@ impl<'a> Journal<'a> {
         }))
     }
 
+    pub(crate) async fn read_declaration(self) -> Result<Option<DeclarationEntry>, StoreError> {
+        Ok(self
+            .read(Kind::Protection, &Kind::Protection.name())
+            .await?
+            .map(DeclarationEntry::decode))
+    }
+
     /// Returns the nodes among `ids` that have an entry, as of their latest start that needs no skip.
     pub(crate) async fn read_nodes(
         self,
@@ -163,7 +172,7 @@ impl<'a> Journal<'a> {
         tag: Uuid,
     ) -> Result<Entry, StoreError> {
         let previous = self.fetch(kind, name).await?.1.iter().filter_map(|it| it.entry).max();
-        let entry = Entry::after(previous, is_open, tag);
+        let entry = Entry { time: Entry::time_after(previous), is_open, tag };
         self.write(kind, name, entry).await.map(|()| entry)
     }
 

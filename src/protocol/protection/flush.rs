@@ -28,23 +28,23 @@ impl StoreHandle {
     pub async fn flush_watermarks(&self, max_wait: Duration) -> bool {
         let deadline = Instant::now() + max_wait.min(TIMEOUT);
         let (states, keys) = (self.states(), self.locations().scheduled_keys());
-        let flushes = states.iter().map(|state| self.flush_state(state, deadline));
+        let flushes = states.iter().map(|state| flush_state(self, state, deadline));
         let writes = keys.iter().map(|key| self.locations().write_deferred(key, deadline));
         let results = timeout(max_wait, join(join_all(flushes), join_all(writes))).await;
         results.is_ok_and(|(sequences, keys)| sequences.iter().chain(&keys).all(Result::is_ok))
     }
+}
 
-    async fn flush_state(
-        &self,
-        state: &SequenceState,
-        deadline: Instant,
-    ) -> Result<(), StoreError> {
-        match state.check() {
-            // S19: callers see a stop before the task that detected it has finished publishing.
-            Err(stop) if stop.cause.is_loss() => {
-                publish(&**self.store(), self.locations(), state, deadline).await
-            }
-            _ => self.locations().write_deferred(&state.watermarks, deadline).await,
+async fn flush_state(
+    store: &StoreHandle,
+    state: &SequenceState,
+    deadline: Instant,
+) -> Result<(), StoreError> {
+    match state.check() {
+        // S19: callers see a stop before the task that detected it has finished publishing.
+        Err(stop) if stop.cause.is_loss() => {
+            publish(&**store.store(), store.locations(), state, deadline).await
         }
+        _ => store.locations().write_deferred(&state.watermarks, deadline).await,
     }
 }

@@ -23,7 +23,7 @@ pub(crate) use self::lost_keys::escalated;
 pub(crate) use self::position::Position;
 use super::{Protocol, Retry, Start, hinted};
 use crate::error::Error;
-use crate::evidence::{Declaration, Ticket, Urgency, Verdict, WatermarkReport};
+use crate::evidence::{Access, Declaration, Ticket, Urgency, Verdict, WatermarkReport};
 use crate::store::{Row, StoreError, StoreErrorKind, StoreFuture};
 
 /// Why a row is moved, which decides how it is protected against a loss.
@@ -31,7 +31,7 @@ use crate::store::{Row, StoreError, StoreErrorKind, StoreFuture};
 pub(super) enum Purpose {
     /// The IDs will be issued, so the row must not be behind a durable watermark (S17).
     Reserve,
-    /// No ID is issued, so a rolled-back row may be moved. That is how it is repaired.
+    /// No ID is issued, so a rolled-back row may be moved. That is how it is recovered.
     Operator,
 }
 
@@ -148,7 +148,9 @@ impl<'a> Protection<'a> {
     /// S32: returns whether an operator has chosen another protection during a slow attempt.
     async fn has_new_declaration(&self, deadline: Instant) -> Result<bool, Error> {
         let locations = &self.protocol.locations;
-        let check = || Box::pin(locations.check_settings(locations.journal(deadline), true)) as _;
+        let check = || {
+            Box::pin(locations.check_settings(locations.journal(deadline), Access::Reserve)) as _
+        };
         let checked = self.protocol.retry_locations::<()>(&mut Retry::until(deadline), check).await;
         checked.map(|()| locations.declaration() != self.declared).map_err(Error::after_change)
     }

@@ -1,11 +1,11 @@
 //! Moves a sequence and its keys up to the independent store's watermarks (S26).
 
-use super::Outcome;
+use super::{Outcome, keep_dropped, objection};
 use crate::catalog::Catalog;
 use crate::error::Error;
 use crate::evidence::Verdict;
 use crate::recovery::run::Proposal;
-use crate::recovery::{Action, RecoveryOptions};
+use crate::recovery::{Action, RecoveryOptions, apply};
 use crate::values::SequenceName;
 
 /// Does what `lseq recover --execute` does, unless that would ask whether the evidence is complete.
@@ -17,11 +17,11 @@ pub(super) async fn recover(
     let (catalog, options) = (catalog.on_fresh_handle(), RecoveryOptions::default().complete(true));
     let mut proposal = Proposal::gather(&catalog, name, &options, &mut ()).await??;
     let plan = proposal.plan();
-    if catalog.keep_dropped(plan).await? || plan.action == Action::Skip {
+    if keep_dropped(&catalog, plan).await? || plan.action == Action::Skip {
         return Ok(Outcome::Ignored);
     }
     let verdict = plan.evidence.verdict();
-    let refusal = match catalog.objection(plan)? {
+    let refusal = match objection(&catalog, plan)? {
         Some(_) if verdict == Verdict::Continue && !plan.is_behind() => {
             return Ok(Outcome::Ignored);
         }
@@ -39,7 +39,7 @@ pub(super) async fn recover(
     if let Some(reason) = refusal {
         // Clients see neither the reservation records nor the watermarks of every key.
         if verdict == Verdict::Continue {
-            catalog.stop(name).await?;
+            apply::stop(&catalog, name).await?;
         }
         return Ok(Outcome::Refused(reason));
     }

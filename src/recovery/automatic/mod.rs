@@ -19,10 +19,12 @@ use tokio::sync::SemaphorePermit;
 use tokio::time::sleep;
 use uuid::Uuid;
 
-use super::Plan;
-use crate::catalog::Catalog;
+pub use self::task::recover_if_declared;
+pub(crate) use self::task::run;
+use super::{Plan, apply};
+use crate::catalog::{Catalog, dropping, skipping};
 use crate::error::{Error, Suggestion};
-use crate::evidence::{Entry, Guard, Kind, Losses, Method, TICK, Verdict};
+use crate::evidence::{Entry, Guard, Losses, Method, TICK, Verdict};
 use crate::handle::{Recoveries, StoreHandle};
 use crate::protocol::resume_recovered;
 use crate::runtime::{Entropy, Tag};
@@ -107,7 +109,7 @@ impl Automatic {
         }
         let (catalog, locations) = (self.catalog(0), self.store.locations());
         let tag = catalog.begin().await?.0.attempt()?;
-        match catalog.retry(|until| Box::pin(locations.register_with_scope(tag, until))).await {
+        match catalog.retry(&|until| Box::pin(locations.register_with_scope(tag, until))).await {
             Err(error) if error.is_retryable() => return Err(error),
             // Reservations make the same check, and fail if another store or scope is registered.
             Err(error) => {
@@ -236,7 +238,7 @@ impl Automatic {
 
     /// Waits until the skips of `names` are on disk, or a further loss has made that pointless.
     async fn wait_for_sync(&self, losses: &Losses, names: &[SequenceName]) {
-        while self.catalog(0).await_disk(losses.ticket, names.to_vec()).await.is_err()
+        while skipping::await_disk(&self.catalog(0), losses.ticket, names.to_vec()).await.is_err()
             && !self.guard().is_outdated(losses.ticket)
         {
             sleep(TICK).await;
@@ -278,9 +280,9 @@ impl Automatic {
         if self.method == Method::Skip && matches!(outcome, Outcome::Refused(_)) {
             // What a further crash has lost is for the next skip to pass.
             if !self.guard().confirm(losses.ticket).unwrap_or(false) {
-                return Err(self.catalog(0).not_on_disk());
+                return Err(skipping::not_on_disk(&self.catalog(0)));
             }
-            self.catalog(0).stop(name).await?;
+            apply::stop(&self.catalog(0), name).await?;
         }
         self.report(name, &outcome);
         Ok(outcome)
@@ -329,41 +331,25 @@ fn reason_of(error: Error) -> String {
     }
 }
 
-impl Catalog {
-    /// S5: the sequence may have stopped on this catalog's handle.
-    fn on_fresh_handle(&self) -> Self {
-        Self { store: self.store.fresh(), ..self.clone() }
+/// Returns why a plan must not be applied without an operator, if there is such a reason.
+fn objection(catalog: &Catalog, plan: &Plan) -> Result<Option<String>, Error> {
+    let mut unreadable = plan.evidence.unreadable.iter();
+    if let Some(source) = unreadable.find(|source| source.error.is_transient()) {
+        let (location, source) = (catalog.store.location_arc().clone(), Some(source.error.clone()));
+        return Err(Error::Unavailable { location, waited: catalog.timeout, source });
     }
+    Ok(match plan.evidence.verdict() {
+        // Only an operator knows which evidence is missing, or whether a clone was dropped.
+        Verdict::InDoubt => Some("it awaits an operator's recovery".to_owned()),
+        Verdict::DropLost => Some("a store with the same names has dropped it".to_owned()),
+        _ => plan.blockers.first().map(ToString::to_string),
+    })
+}
 
-    /// Returns why a plan must not be applied without an operator, if there is such a reason.
-    fn objection(&self, plan: &Plan) -> Result<Option<String>, Error> {
-        let mut unreadable = plan.evidence.unreadable.iter();
-        if let Some(source) = unreadable.find(|source| source.error.is_transient()) {
-            let (location, source) =
-                (self.store.location_arc().clone(), Some(source.error.clone()));
-            return Err(Error::Unavailable { location, waited: self.timeout, source });
-        }
-        Ok(match plan.evidence.verdict() {
-            // Only an operator knows which evidence is missing, or whether a clone was dropped.
-            Verdict::InDoubt => Some("it awaits an operator's recovery".to_owned()),
-            Verdict::DropLost => Some("a store with the same names has dropped it".to_owned()),
-            _ => plan.blockers.first().map(ToString::to_string),
-        })
-    }
-
-    /// Returns whether a sequence is dropped, and repeats a drop that its row has lost (S27).
-    async fn keep_dropped(&self, plan: &Plan) -> Result<bool, Error> {
-        match plan.evidence.verdict() {
-            Verdict::DropLost => self.repeat_drop(&plan.evidence.name, false).await,
-            verdict => Ok(matches!(verdict, Verdict::Dropped(_))),
-        }
-    }
-
-    /// Makes every client refuse a sequence until an operator has recovered it (S25).
-    pub(super) async fn stop(&self, name: &SequenceName) -> Result<(), Error> {
-        if !self.read_entry(Kind::Margin, name).await?.is_some_and(|entry| entry.is_open) {
-            self.set_entry(Kind::Margin, name, true, Uuid::nil()).await?;
-        }
-        self.notify_of_loss(name).await
+/// Returns whether a sequence is dropped, and repeats a drop that its row has lost (S27).
+async fn keep_dropped(catalog: &Catalog, plan: &Plan) -> Result<bool, Error> {
+    match plan.evidence.verdict() {
+        Verdict::DropLost => dropping::repeat_drop(catalog, &plan.evidence.name, false).await,
+        verdict => Ok(matches!(verdict, Verdict::Dropped(_))),
     }
 }

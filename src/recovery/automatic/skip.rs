@@ -1,11 +1,11 @@
 //! Moves an ordinary sequence past the writes that a crash may have lost (S25).
 
-use super::{Automatic, Outcome};
+use super::{Automatic, Outcome, keep_dropped, objection};
 use crate::catalog::Catalog;
 use crate::error::Error;
 use crate::evidence::{FoundWatermark, Losses, MARGIN_IDS};
 use crate::recovery::plan::{margin_for, max_margin};
-use crate::recovery::{Action, Plan, RecoveryOptions};
+use crate::recovery::{Action, Plan, RecoveryOptions, apply, records};
 use crate::runtime::Tag;
 use crate::store::{DurableWatermark, Row};
 use crate::values::{LamportTimestamp, SequenceName};
@@ -35,7 +35,7 @@ impl Automatic {
             // The row may have been read before that client's skip.
             plan = catalog.plan_recovery(name, &options.clone().complete(true)).await?;
         }
-        if catalog.keep_dropped(&plan).await? {
+        if keep_dropped(&catalog, &plan).await? {
             return Ok(Outcome::Ignored);
         }
         // Keys and missing rows stop if a watermark shows a loss.
@@ -59,11 +59,13 @@ impl Automatic {
         } else if plan.action == Action::Restore {
             Some("its row does not match its creation record".to_owned())
         } else {
-            catalog.objection(&plan)?
+            objection(&catalog, &plan)?
         };
         match refusal {
             // S19: the other clients must not rely on their skip either.
-            Some(reason) => catalog.publish(&plan).await.map(|()| Outcome::Refused(reason)),
+            Some(reason) => {
+                apply::publish(&catalog, &plan).await.map(|()| Outcome::Refused(reason))
+            }
             None if plan.action == Action::Keep => Ok(Outcome::Kept { is_synced }),
             None => apply(&catalog, &plan).await,
         }
@@ -84,13 +86,13 @@ impl Automatic {
             plan.evidence.applicable.push(rival);
             plan = Plan::new(plan.evidence, None, &options);
         }
-        if catalog.keep_dropped(&plan).await? {
+        if keep_dropped(&catalog, &plan).await? {
             return Ok(Outcome::Ignored);
         }
         let lost = plan.evidence.row.map(|row| lost_writes(&plan, &row)).unwrap_or_default();
         // A row that is a whole margin behind a skip was restored, and may have lost much more.
         let is_harmless = lost.iter().all(|write| write.is_skip && write.ids < MARGIN_IDS);
-        if lost.is_empty() || !is_harmless || catalog.objection(&plan)?.is_some() {
+        if lost.is_empty() || !is_harmless || objection(&catalog, &plan)?.is_some() {
             return Ok(Outcome::Ignored);
         }
         apply(&catalog, &plan).await
@@ -134,6 +136,6 @@ fn lost_writes(plan: &Plan, row: &Row) -> Vec<LostWrite> {
 
 /// Returns the default margin for the busiest client, whose block need not be the latest.
 async fn margin(catalog: &Catalog, plan: &Plan) -> Result<u64, Error> {
-    let recent = catalog.recent_records(&plan.evidence, RECORDS_PER_DAY).await?;
+    let recent = records::recent(catalog, &plan.evidence, RECORDS_PER_DAY).await?;
     Ok(margin_for(&recent, plan.evidence.definition.unwrap_or_default()))
 }

@@ -10,11 +10,15 @@ mod watermarks;
 pub use self::advance::KeyAdvance;
 use self::advance::Mode;
 pub use self::values::KeyValues;
-use super::{Action, Concern, KeyReport, Plan, RecoveryOptions, Source};
+pub(super) use self::watermarks::read_key_watermarks;
+use super::{Action, Concern, KeyReport, Plan, RecoveryOptions, Source, apply, parent};
 use crate::catalog::Catalog;
 use crate::error::{Error, invalid};
 use crate::evidence::WatermarkFailure;
-use crate::values::{InvalidName, SequenceName};
+use crate::values::SequenceName;
+
+/// Receives the number of keys done and their total.
+type Progress<'a> = &'a mut (dyn FnMut(u64, u64) + Send);
 
 /// A proposed recovery of a per-key sequence and its keys.
 #[derive(Debug)]
@@ -27,61 +31,30 @@ pub struct KeyRecovery {
     ignore_unreadable: bool,
 }
 
-impl Catalog {
-    /// Compares the keys of a per-key sequence with their watermarks and with `values`, which may
-    /// be empty, and proposes a recovery. Changes nothing.
-    ///
-    /// `on_progress` receives the number of keys done and their total.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::InvalidOption`] unless `values` has the [definition](super::Evidence::definition)
-    /// that [`plan_recovery`](Self::plan_recovery) finds. Otherwise see [`KeyValues::check`].
-    #[doc(hidden)]
-    pub async fn plan_key_recovery<N>(
-        &self,
-        name: N,
-        options: &RecoveryOptions,
-        values: KeyValues,
-        on_progress: impl FnMut(u64, u64) + Send,
-    ) -> Result<KeyRecovery, Error>
-    where
-        N: TryInto<SequenceName, Error: Into<InvalidName>>,
-    {
-        let options = options.clone().per_key(true);
-        // S5: the sequence may have stopped on the caller's handle.
-        let catalog = Self { store: self.store.fresh(), ..self.clone() };
-        let plan = catalog.plan_recovery(name, &options).await?;
-        KeyRecovery::new(catalog, plan, &options, values, on_progress).await
+/// Compares every key of a per-key sequence with its watermarks. Changes nothing.
+///
+/// # Errors
+///
+/// [`Error::NotPerKey`]. If no key is found to be behind, also [`Error::Refused`] or
+/// [`Error::Unavailable`] if a location cannot be read, unless it is optional and does not exist.
+pub async fn compare_keys(catalog: &Catalog, name: &SequenceName) -> Result<KeyReport, Error> {
+    let mut evidence = catalog.evidence(name).await?;
+    let Some(definition) = evidence.definition.filter(|_| evidence.is_per_key) else {
+        return Err(Error::NotPerKey { sequence: name.clone() });
+    };
+    let mut values = KeyValues::new(definition)?;
+    read_key_watermarks(catalog, &mut evidence, &mut values, &mut |_, _| ()).await?;
+    let keys = catalog.keys_unchecked(name, values.definition).await?;
+    let report = values.check(&keys, KeyAdvance::default().max_jump(u64::MAX), |_, _| ()).await?;
+    if report.outdated() == 0 {
+        // Keys have no reservation records, so only the watermarks matter.
+        let failures = evidence.unreadable.into_iter().filter_map(|unreadable| {
+            let Source::Watermark(origin) = unreadable.source else { return None };
+            Some(WatermarkFailure { origin, error: unreadable.error })
+        });
+        catalog.store.check_watermark_failures(failures.collect(), catalog.timeout).await?;
     }
-
-    /// Compares every key of a per-key sequence with its watermarks. Changes nothing.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::NotPerKey`]. If no key is found to be behind, also [`Error::Refused`] or
-    /// [`Error::Unavailable`] if a location cannot be read, unless it is optional and does not exist.
-    #[doc(hidden)]
-    pub async fn compare_keys(&self, name: &SequenceName) -> Result<KeyReport, Error> {
-        let mut evidence = self.evidence(name).await?;
-        let Some(definition) = evidence.definition.filter(|_| evidence.is_per_key) else {
-            return Err(Error::NotPerKey { sequence: name.clone() });
-        };
-        let mut values = KeyValues::new(definition)?;
-        self.read_key_watermarks(&mut evidence, &mut values, |_, _| ()).await?;
-        let keys = self.keys_unchecked(name, values.definition).await?;
-        let report =
-            values.check(&keys, KeyAdvance::default().max_jump(u64::MAX), |_, _| ()).await?;
-        if report.outdated() == 0 {
-            // Keys have no reservation records, so only the watermarks matter.
-            let failures = evidence.unreadable.into_iter().filter_map(|unreadable| {
-                let Source::Watermark(origin) = unreadable.source else { return None };
-                Some(WatermarkFailure { origin, error: unreadable.error })
-            });
-            self.store.check_watermark_failures(failures.collect(), self.timeout).await?;
-        }
-        Ok(report)
-    }
+    Ok(report)
 }
 
 impl KeyRecovery {
@@ -91,7 +64,7 @@ impl KeyRecovery {
         plan: Plan,
         options: &RecoveryOptions,
         values: KeyValues,
-        mut on_progress: impl FnMut(u64, u64) + Send,
+        on_progress: Progress<'_>,
     ) -> Result<Self, Error> {
         let ignore_unreadable = options.ignore_unreadable;
         let mut this = Self { catalog, plan, values, advance: None, ignore_unreadable };
@@ -103,9 +76,9 @@ impl KeyRecovery {
         if evidence.definition != Some(values.definition) {
             return Err(invalid("the key values were collected for another definition"));
         }
-        catalog.read_key_watermarks(evidence, values, &mut on_progress).await?;
+        read_key_watermarks(catalog, evidence, values, on_progress).await?;
         let keys = catalog.keys_unchecked(&evidence.name, values.definition).await?;
-        values.compare(&keys, &mut on_progress).await?;
+        values.compare(&keys, on_progress).await?;
         evidence.definition = Some(values.definition);
         evidence.has_key_values = values.has_supplied;
         evidence.has_saved_keys = values.has_saved;
@@ -118,7 +91,7 @@ impl KeyRecovery {
     pub(super) async fn revise(
         &mut self,
         options: &RecoveryOptions,
-        on_progress: impl FnMut(u64, u64) + Send,
+        on_progress: Progress<'_>,
     ) -> Result<(), Error> {
         if self.advance.is_some() { self.check(options, on_progress).await } else { Ok(()) }
     }
@@ -127,7 +100,7 @@ impl KeyRecovery {
     async fn check(
         &mut self,
         options: &RecoveryOptions,
-        mut on_progress: impl FnMut(u64, u64) + Send,
+        on_progress: Progress<'_>,
     ) -> Result<(), Error> {
         let Self { catalog, plan, values, advance: checked, .. } = self;
         let margin = plan.evidence.key_margin(values.definition, options);
@@ -137,7 +110,7 @@ impl KeyRecovery {
         if checked.is_none_or(|old| (old.margin, old.all_keys) != (margin, advance.all_keys)) {
             let keys = catalog.keys_unchecked(&plan.evidence.name, values.definition).await?;
             if advance.all_keys {
-                values.add_stored(&keys, &mut on_progress).await?;
+                values.add_stored(&keys, on_progress).await?;
             }
             report = Some(values.advance(&keys, advance.dry_run(true), on_progress).await?);
         }
@@ -162,53 +135,47 @@ impl KeyRecovery {
     /// See [`Catalog::recover`]. After an interruption, the sequence stays stopped.
     pub async fn execute(
         mut self,
-        on_progress: impl FnMut(u64, u64) + Send,
+        mut on_progress: impl FnMut(u64, u64) + Send,
     ) -> Result<Plan, Error> {
-        self.apply(on_progress).await.map(|()| self.plan)
+        self.apply(&mut on_progress).await.map(|()| self.plan)
     }
 
-    pub(super) async fn apply(
-        &mut self,
-        on_progress: impl FnMut(u64, u64) + Send,
-    ) -> Result<(), Error> {
+    pub(super) async fn apply(&mut self, on_progress: Progress<'_>) -> Result<(), Error> {
         let Self { catalog, plan, values, advance, ignore_unreadable } = self;
         let Some(target) = plan.approved_target()? else { return Ok(()) };
         let keys = catalog.keys_unchecked(&plan.evidence.name, target.definition).await?;
         if plan.action == Action::Advance && plan.is_behind() {
-            catalog.stop_keys(plan).await?;
+            parent::stop_keys(catalog, plan).await?;
         }
         let report = values.advance(&keys, advance.unwrap_or_default(), on_progress).await?;
         if report.failed > 0 && !*ignore_unreadable {
             return Err(plan.blocked(Concern::KeysFailed(report.failed)));
         }
-        catalog.recover_parent(plan, target.definition).await?;
+        parent::recover(catalog, plan, target.definition).await?;
         plan.keys = Some(report);
         Ok(())
     }
 
-    /// Like [`Catalog::publish`], but also copies the watermarks of the keys that are behind, and
+    /// Publishes the evidence of the parent row and the watermarks of the keys that are behind, and
     /// then stops the sequence (S19).
     #[doc(hidden)]
     pub async fn publish(
         mut self,
-        on_progress: impl FnMut(u64, u64) + Send,
+        mut on_progress: impl FnMut(u64, u64) + Send,
     ) -> Result<Plan, Error> {
-        self.publish_keys(on_progress).await.map(|()| self.plan)
+        self.publish_keys(&mut on_progress).await.map(|()| self.plan)
     }
 
-    pub(super) async fn publish_keys(
-        &mut self,
-        on_progress: impl FnMut(u64, u64) + Send,
-    ) -> Result<(), Error> {
+    pub(super) async fn publish_keys(&mut self, on_progress: Progress<'_>) -> Result<(), Error> {
         let Self { catalog, plan, values, .. } = self;
-        catalog.publish(plan).await?;
+        apply::publish(catalog, plan).await?;
         if plan.keys.as_ref().is_some_and(|keys| keys.outdated() + keys.failed > 0) {
             let keys = catalog.keys_unchecked(&plan.evidence.name, values.definition).await?;
-            catalog.link_instances(plan).await?;
+            parent::link_instances(catalog, plan).await?;
             let publish = KeyAdvance { mode: Mode::Publish, ..KeyAdvance::default() };
             let report = values.advance(&keys, publish.max_jump(u64::MAX), on_progress).await?;
             if report.outdated() > 0 {
-                catalog.stop_keys(plan).await?;
+                parent::stop_keys(catalog, plan).await?;
             }
             // No confirmation is needed here, so only the keys that failed just now are left out.
             plan.blockers.retain(|blocker| !matches!(blocker, Concern::KeysFailed(_)));

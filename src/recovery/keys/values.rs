@@ -2,6 +2,7 @@
 
 use futures_util::{StreamExt as _, stream};
 
+use super::Progress;
 use super::advance::KeyAdvance;
 use super::table::{Entry, KeyTable};
 use crate::catalog::KeyCatalog;
@@ -142,7 +143,7 @@ impl KeyValues {
     pub(super) async fn compare(
         &mut self,
         keys: &KeyCatalog,
-        mut on_progress: impl FnMut(u64, u64) + Send,
+        on_progress: Progress<'_>,
     ) -> Result<(), Error> {
         let mut scan = keys.scan();
         let (mut unlisted, mut not_independent) = (0, 0);
@@ -177,7 +178,7 @@ impl KeyValues {
     pub(in crate::recovery) async fn add_stored(
         &mut self,
         keys: &KeyCatalog,
-        mut on_progress: impl FnMut(u64, u64) + Send,
+        on_progress: Progress<'_>,
     ) -> Result<Option<String>, Error> {
         // The keys that `compare` has discarded are counted again.
         self.total -= std::mem::take(&mut self.current);

@@ -1,7 +1,8 @@
 //! Streams the watermarks of a sequence's keys from every location.
 
+use super::Progress;
 use super::values::KeyValues;
-use crate::catalog::Catalog;
+use crate::catalog::{Catalog, inventory};
 use crate::error::Error;
 use crate::evidence::{KeySource, WatermarkKind};
 use crate::recovery::evidence::same_direction;
@@ -9,75 +10,72 @@ use crate::recovery::{Evidence, Source, Unreadable};
 use crate::store::{StoreError, StoreErrorKind};
 use crate::values::{Key, SequenceName};
 
-impl Catalog {
-    /// Adds the keys' watermarks to `values`, and notes in `evidence` what each location held.
-    pub(in crate::recovery) async fn read_key_watermarks(
-        &self,
-        evidence: &mut Evidence,
-        values: &mut KeyValues,
-        mut on_progress: impl FnMut(u64, u64) + Send,
-    ) -> Result<(), Error> {
-        let related = evidence.applicable.iter().map(|found| found.watermark.instance);
-        let instances = related.chain([evidence.watermarks.instance]).collect();
-        let (locations, name) = (self.store.locations(), &evidence.name);
-        let sources = |until| Box::pin(locations.key_sources(name, &instances, until)) as _;
-        let mut sources: Vec<KeySource> = self.retry(sources).await?;
-        // Otherwise a concurrent reservation could seem to have bypassed the independent store.
-        sources.sort_by_key(|source| source.origin.kind == WatermarkKind::Independent);
-        for source in sources {
-            let origin = Source::Watermark(source.origin.clone());
-            if evidence.unreadable.iter().any(|unreadable| unreadable.source == origin) {
-                continue;
-            }
-            match self.read_source(&source, &evidence.name, values, &mut on_progress).await? {
-                Ok(count) => match evidence.key_watermarks.last_mut() {
-                    Some((last, total)) if *last == source.origin => *total += count,
-                    _ => evidence.key_watermarks.push((source.origin, count)),
-                },
-                Err(error) => evidence.unreadable.push(Unreadable { source: origin, error }),
-            }
+/// Adds the keys' watermarks to `values`, and notes in `evidence` what each location held.
+pub(in crate::recovery) async fn read_key_watermarks(
+    catalog: &Catalog,
+    evidence: &mut Evidence,
+    values: &mut KeyValues,
+    on_progress: Progress<'_>,
+) -> Result<(), Error> {
+    let related = evidence.applicable.iter().map(|found| found.watermark.instance);
+    let instances = related.chain([evidence.watermarks.instance]).collect();
+    let (locations, name) = (catalog.store.locations(), &evidence.name);
+    let sources = |until| Box::pin(locations.key_sources(name, &instances, until)) as _;
+    let mut sources: Vec<KeySource> = catalog.retry(&sources).await?;
+    // Otherwise a concurrent reservation could seem to have bypassed the independent store.
+    sources.sort_by_key(|source| source.origin.kind == WatermarkKind::Independent);
+    for source in sources {
+        let origin = Source::Watermark(source.origin.clone());
+        if evidence.unreadable.iter().any(|unreadable| unreadable.source == origin) {
+            continue;
         }
-        Ok(())
+        match read_source(catalog, &source, &evidence.name, values, on_progress).await? {
+            Ok(count) => match evidence.key_watermarks.last_mut() {
+                Some((last, total)) if *last == source.origin => *total += count,
+                _ => evidence.key_watermarks.push((source.origin, count)),
+            },
+            Err(error) => evidence.unreadable.push(Unreadable { source: origin, error }),
+        }
     }
+    Ok(())
+}
 
-    /// Returns the number of watermarks in `source`, or the reason why it could not be read.
-    async fn read_source(
-        &self,
-        KeySource { store, scope, origin }: &KeySource,
-        parent: &SequenceName,
-        values: &mut KeyValues,
-        mut on_progress: impl FnMut(u64, u64) + Send,
-    ) -> Result<Result<u64, StoreError>, Error> {
-        let (mut after, mut count) = (None, 0);
-        loop {
-            let read = |until| store.scan_watermarks(scope, after.as_ref(), until);
-            let page = match self.retry(read).await {
-                Ok(page) if page.is_empty() => return Ok(Ok(count)),
-                Ok(page) => page,
-                Err(
-                    Error::Refused { source, .. } | Error::Unavailable { source: Some(source), .. },
-                ) => {
-                    return Ok(Err(source));
-                }
-                Err(error) => {
-                    return Ok(Err(StoreError::new(StoreErrorKind::NotApplied, error.to_string())));
-                }
-            };
-            for (name, watermark) in page {
-                let key = name.key_of(parent).and_then(|key| Key::new(key).ok());
-                let is_comparable = same_direction(&watermark.row.definition(), &values.definition);
-                let Some(key) = key.filter(|_| is_comparable) else {
-                    let message = format!("the watermark of `{name}` describes another sequence");
-                    return Ok(Err(StoreError::new(StoreErrorKind::Corrupt, message)));
-                };
-                values.add_watermark(
-                    &key,
-                    &watermark.row,
-                    origin.kind == WatermarkKind::Independent,
-                )?;
-                (after, count) = (Some(name), count + 1);
+/// Returns the number of watermarks in `source`, or the reason why it could not be read.
+async fn read_source(
+    catalog: &Catalog,
+    KeySource { store, scope, origin }: &KeySource,
+    parent: &SequenceName,
+    values: &mut KeyValues,
+    on_progress: Progress<'_>,
+) -> Result<Result<u64, StoreError>, Error> {
+    let (mut pages, mut count) = (inventory::watermarks(catalog, &**store, scope), 0);
+    loop {
+        let page = match pages.next().await {
+            Ok(Some(page)) => page,
+            Ok(None) => return Ok(Ok(count)),
+            Err(
+                Error::Refused { source, .. } | Error::Unavailable { source: Some(source), .. },
+            ) => {
+                return Ok(Err(source));
             }
-            on_progress(0, values.total());
+            Err(error) => {
+                return Ok(Err(StoreError::new(StoreErrorKind::NotApplied, error.to_string())));
+            }
+        };
+        for (name, watermark) in page {
+            let key = name.key_of(parent).and_then(|key| Key::new(key).ok());
+            let is_comparable = same_direction(&watermark.row.definition(), &values.definition);
+            let Some(key) = key.filter(|_| is_comparable) else {
+                let message = format!("the watermark of `{name}` describes another sequence");
+                return Ok(Err(StoreError::new(StoreErrorKind::Corrupt, message)));
+            };
+            values.add_watermark(
+                &key,
+                &watermark.row,
+                origin.kind == WatermarkKind::Independent,
+            )?;
+            count += 1;
         }
+        on_progress(0, values.total());
     }
 }

@@ -2,9 +2,9 @@
 
 use super::candidate::Candidate;
 use super::{Input, Proposal, Recovery, Timeouts};
-use crate::catalog::Catalog;
+use crate::catalog::{Catalog, skipping};
 use crate::error::Error;
-use crate::recovery::{Action, Concern, Plan, Target, transfer};
+use crate::recovery::{Action, Concern, Plan, Target, apply, dropped, parent, transfer};
 use crate::store::{NoticeKind, StoreErrorKind};
 
 impl<I: Input> Recovery<I> {
@@ -47,18 +47,18 @@ impl<I: Input> Recovery<I> {
     /// one that is due runs only now, and the rows must then show that no crash has undone the work.
     async fn await_disk(&mut self) -> Result<(), Error> {
         let catalog = self.catalog.for_recovery();
-        let entered = match catalog.enter_if_declared().await {
+        let entered = match skipping::enter_if_declared(&catalog).await {
             Err(_) if self.options.ignore_unreadable && !catalog.store.guard().is_declared() => {
-                None
+                return Ok(());
             }
             entered => entered.map_err(Error::after_change)?,
         };
-        if entered.is_none() {
+        if entered.ticket.is_none() {
             return Ok(());
         }
         let plans = self.plans().flat_map(|(_, plan)| plan);
         let plans: Vec<_> = plans.filter(|plan| plan.action != Action::Skip).collect();
-        catalog.leave(entered, plans.iter().map(|it| it.evidence.name.clone()).collect()).await?;
+        entered.leave(plans.iter().map(|it| it.evidence.name.clone()).collect()).await?;
         for plan in plans {
             let Some(Target { value, definition, .. }) = plan.target else { continue };
             let is_kept = match catalog.get(&plan.evidence.name).await {
@@ -70,7 +70,7 @@ impl<I: Input> Recovery<I> {
                 Err(error) => return Err(error.after_change()),
             };
             if !is_kept {
-                return Err(catalog.not_on_disk());
+                return Err(skipping::not_on_disk(&catalog));
             }
         }
         Ok(())
@@ -131,7 +131,7 @@ impl<I: Input> Recovery<I> {
             && plan.action == Action::Skip
             && plan.evidence.is_dropped()
         {
-            self.catalog.spread_drop(plan).await?;
+            dropped::spread(&self.catalog, plan).await?;
         }
         // A closed entry also lets the same command recognize its repetition.
         let has_used_margin = candidate.options.margin > Some(0)
@@ -153,8 +153,8 @@ impl<I: Input> Recovery<I> {
         let mut timeouts = Timeouts::default();
         for candidate in &mut self.candidates {
             let published = match &mut candidate.proposal {
-                Ok(Proposal::Row(plan)) => self.catalog.publish(plan).await,
-                Ok(Proposal::Keys(keys)) => keys.publish_keys(self.input.progress()).await,
+                Ok(Proposal::Row(plan)) => apply::publish(&self.catalog, plan).await,
+                Ok(Proposal::Keys(keys)) => keys.publish_keys(&mut self.input.progress()).await,
                 Err(_) => Ok(()),
             };
             let outage = timeouts.check(published.as_ref().err());
@@ -178,16 +178,16 @@ impl<I: Input> Recovery<I> {
 /// keys of one that is in doubt (S19).
 async fn stop(catalog: &Catalog, candidate: &Candidate) -> Result<(), Error> {
     let Ok(plan) = candidate.plan() else { return Ok(()) };
-    catalog.repair(plan).await?;
+    dropped::restore_decisions(catalog, plan).await?;
     let is_left = !candidate.is_included() || plan.action == Action::Blocked;
     // A run that was killed may have closed the sequence's entry only on this host.
     let is_finished =
         plan.action == Action::Keep && plan.evidence.decisions().has_unpublished_recovery();
     if is_left || is_finished {
-        catalog.publish(plan).await?;
+        apply::publish(catalog, plan).await?;
     }
     if plan.is_in_doubt || (is_left && has_unsafe_keys(plan)) {
-        catalog.stop_keys(plan).await?;
+        parent::stop_keys(catalog, plan).await?;
     }
     Ok(())
 }

@@ -39,7 +39,8 @@ impl Proposal {
         };
         let mut values = KeyValues::new(definition)?;
         evidence.add(input.keys(name, &mut values)?);
-        let keys = KeyRecovery::new(catalog.clone(), plan, options, values, input.progress()).await;
+        let keys =
+            KeyRecovery::new(catalog.clone(), plan, options, values, &mut input.progress()).await;
         Ok(keys.map(|keys| Self::Keys(Box::new(keys))))
     }
 
@@ -78,7 +79,7 @@ impl Proposal {
     ) -> Result<(), Error> {
         match self {
             Self::Row(plan) => catalog.recover(plan).await,
-            Self::Keys(keys) => keys.apply(input.progress()).await,
+            Self::Keys(keys) => keys.apply(&mut input.progress()).await,
         }
     }
 
@@ -134,7 +135,7 @@ impl Candidate {
                 **plan = Plan::new(plan.evidence.clone(), None, &self.options);
                 Ok(())
             }
-            Ok(Proposal::Keys(keys)) => keys.revise(&self.options, input.progress()).await,
+            Ok(Proposal::Keys(keys)) => keys.revise(&self.options, &mut input.progress()).await,
             Err(_) => Ok(()),
         };
         self.keep_error(revised);

@@ -5,6 +5,7 @@
 
 use super::candidate::Candidate;
 use super::{Input, Recovery};
+use crate::recovery::options::Completeness::{Complete, Incomplete, Unstated};
 use crate::recovery::{Action, Concern, Plan};
 use crate::values::SequenceName;
 
@@ -16,31 +17,31 @@ impl<I: Input> Recovery<I> {
         let is_bypassed =
             self.candidates.iter().any(|it| it.shows_loss() && it.may_be_incomplete());
         let is_in_doubt = |candidate: &Candidate| {
-            let is_exposed = answer.is_some() || is_bypassed || candidate.may_be_incomplete();
+            let is_exposed = answer != Unstated || is_bypassed || candidate.may_be_incomplete();
             let is_affected = self.has_new_loss || candidate.plan().is_ok_and(has_lost_parent);
-            candidate.options.is_in_doubt || (answer != Some(true) && is_affected && is_exposed)
+            candidate.options.is_in_doubt || (answer != Complete && is_affected && is_exposed)
         };
         let in_doubt: Vec<_> = self.candidates.iter().map(is_in_doubt).collect();
         let needs_consent = |(candidate, is_in_doubt): (&Candidate, &bool)| {
             *is_in_doubt && !candidate.options.is_in_doubt && candidate.would_gain_gaps()
         };
         self.is_unanswered =
-            answer.is_none() && self.candidates.iter().zip(&in_doubt).any(needs_consent);
+            answer == Unstated && self.candidates.iter().zip(&in_doubt).any(needs_consent);
 
         let mut candidates = std::mem::take(&mut self.candidates);
         for (candidate, is_in_doubt) in candidates.iter_mut().zip(in_doubt) {
             if self.is_unanswered && !candidate.options.is_in_doubt {
-                candidate.options.is_complete = Some(true);
+                candidate.options.completeness = Complete;
                 candidate.is_selected |= is_in_doubt;
             } else {
                 candidate.options.is_in_doubt = is_in_doubt;
             }
             if candidate.options.is_in_doubt {
                 // An unfinished recovery keeps its answer.
-                candidate.options.is_complete = Some(false);
+                candidate.options.completeness = Incomplete;
                 candidate.options.margin.take_if(|margin| *margin == 0);
             } else if candidate.plan().is_ok_and(is_strict) && !candidate.may_be_incomplete() {
-                candidate.options.is_complete = Some(true);
+                candidate.options.completeness = Complete;
             }
             candidate.revise(&self.input).await;
         }
@@ -51,7 +52,7 @@ impl<I: Input> Recovery<I> {
     /// Adds the concerns that depend on the whole run.
     fn qualify_plans(&mut self) {
         let has_loss = self.has_loss();
-        let is_settled = self.options.is_complete.is_some() || self.margins.has_recent_entry();
+        let is_settled = self.options.completeness != Unstated || self.margins.has_recent_entry();
         for proposal in self.candidates.iter_mut().flat_map(|it| it.proposal.as_mut()) {
             let plan = proposal.plan_mut();
             let is_unused_margin =
@@ -72,12 +73,12 @@ impl<I: Input> Recovery<I> {
     pub(super) fn is_declared_in_doubt(&self, name: &SequenceName, is_selected: bool) -> bool {
         if self.margins.is_open(name) {
             // Complete evidence makes up for a skip that automatic recovery has refused.
-            return self.margins.is_unfinished(name) || self.options.answer() != Some(true);
+            return self.margins.is_unfinished(name) || self.options.answer() != Complete;
         }
         // A run that continues another must not move the finished sequences again.
         let tag = self.margins.tag(name);
         let is_finished = tag.is_some() && tag == self.margins.unfinished_recovery();
-        is_selected && self.options.is_complete == Some(false) && !is_finished
+        is_selected && self.options.completeness == Incomplete && !is_finished
     }
 
     /// Returns whether a sequence shows lost writes that no earlier run has dealt with.

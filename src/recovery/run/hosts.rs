@@ -8,6 +8,7 @@ use uuid::Uuid;
 use super::{Input, Recovery};
 use crate::error::Error;
 use crate::evidence::{FoundWatermark, Kind, WatermarkKind};
+use crate::recovery::records;
 use crate::runtime::process;
 use crate::store::{StoreError, StoreErrorKind};
 use crate::values::SequenceName;
@@ -89,7 +90,7 @@ impl<I: Input> Recovery<I> {
     async fn recorded_hosts(&self) -> Result<BTreeSet<String>, Error> {
         let mut hosts = BTreeSet::new();
         for plan in self.candidates.iter().flat_map(|candidate| candidate.plan()) {
-            let records = self.catalog.recent_records(&plan.evidence, RECORDS_PER_DAY).await?;
+            let records = records::recent(&self.catalog, &plan.evidence, RECORDS_PER_DAY).await?;
             hosts.extend(records.iter().map(|record| host_of(&record.client).to_owned()));
         }
         Ok(hosts)

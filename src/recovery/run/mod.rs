@@ -17,6 +17,7 @@ pub(super) use self::candidate::Proposal;
 pub use self::hosts::Host;
 pub use self::input::Input;
 use self::margins::Margins;
+use super::options::Completeness::{Complete, Incomplete};
 use super::{Plan, RecoveryOptions, Unreadable};
 use crate::catalog::Catalog;
 use crate::error::{Error, Suggestion, invalid};
@@ -135,7 +136,7 @@ impl<I: Input> Recovery<I> {
     pub async fn publish(&mut self) -> Result<(), Error> {
         // No margin is applied, so nothing depends on the evidence of other hosts.
         let (options, names) = (self.options.clone(), std::mem::take(&mut self.names));
-        self.options.is_complete = Some(true);
+        self.options.completeness = Complete;
         self.reset()?;
         let gathered = self.gather(false).await;
         (self.options, self.names) = (options, names);
@@ -214,8 +215,8 @@ impl<I: Input> Recovery<I> {
     }
 
     fn reset(&mut self) -> Result<(), Error> {
-        let RecoveryOptions { is_complete, margin, .. } = self.options;
-        if (is_complete, margin) == (Some(false), Some(0)) {
+        let RecoveryOptions { completeness, margin, .. } = self.options;
+        if (completeness, margin) == (Incomplete, Some(0)) {
             return Err(invalid("incomplete evidence needs a margin of at least 1"));
         }
         // S5: sequences may have stopped on the caller's handle.

@@ -5,6 +5,7 @@
 
 use super::candidate::Candidate;
 use super::{Input, Recovery};
+use crate::catalog::moves;
 use crate::error::Error;
 use crate::recovery::{Action, Inventory, RecoveryOptions};
 
@@ -21,7 +22,7 @@ impl<I: Input> Recovery<I> {
             let remedy = if is_undo && is_final && !is_named {
                 "name it together with the other sequences"
             } else if !is_final
-                && (is_undo || (is_named && self.catalog.replacement().await?.is_some()))
+                && (is_undo || (is_named && moves::replacement(&self.catalog).await?.is_some()))
             {
                 "keep using that store or, to undo the move, drop the sequence there, write a new \
                  backup, and recover it together with the other sequences"

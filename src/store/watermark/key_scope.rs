@@ -7,6 +7,7 @@
 use tokio::time::Instant;
 use uuid::Uuid;
 
+use crate::store::pages::Pages;
 use crate::store::{StoreFuture, WatermarkStore};
 use crate::values::SequenceName;
 
@@ -60,13 +61,13 @@ pub(crate) fn list_keys<'a>(
     deadline: Instant,
 ) -> StoreFuture<'a, Vec<SequenceName>> {
     Box::pin(async move {
-        let mut names = Vec::new();
-        loop {
-            let page = location.scan_watermarks(scope, names.last(), deadline).await?;
-            if page.is_empty() {
-                return Ok(names);
-            }
+        let read = |after: Option<_>| async move {
+            location.scan_watermarks(scope, after.as_ref(), deadline).await
+        };
+        let (mut pages, mut names) = (Pages::new(read, |(name, _)| name), Vec::new());
+        while let Some(page) = pages.next().await? {
             names.extend(page.into_iter().map(|(name, _)| name));
         }
+        Ok(names)
     })
 }

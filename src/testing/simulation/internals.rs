@@ -17,11 +17,6 @@ pub async fn seeded_follower(store: &StoreHandle, rng: &Chance) -> Follower {
     Follower::with_entropy(store, Arc::new(rng.clone())).await
 }
 
-/// Makes `follower` recover automatically while the store declares a protection.
-pub fn recover_if_declared(follower: Follower) -> Follower {
-    follower.recover_if_declared()
-}
-
 /// Returns whether an automatic recovery wrote `row`.
 pub fn is_from_recovery(row: &Row) -> bool {
     Tag::of(row.timestamp.node).recovery_time().is_some()

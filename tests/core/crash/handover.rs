@@ -1,5 +1,6 @@
 //! Changes between skipping and an independent store (S34), and claims on a slow cluster (S6, S31).
 
+use lamport_seq::__private::admin;
 use lamport_seq::Error;
 use lamport_seq::store::{Change, Swapped};
 use tempfile::TempDir;
@@ -15,14 +16,14 @@ async fn independent() -> (TempDir, WatermarkOptions) {
 
 async fn add(site: &Arc<Site>, options: &WatermarkOptions) -> Result<StoreHandle, Error> {
     let store = connect(site).with_watermarks(options.clone());
-    Catalog::new(&store).hand_over(None, Declaration::Independent).await?;
-    Catalog::new(&store).declare(Declaration::Independent).await?;
+    admin::hand_over(&Catalog::new(&store), None, Declaration::Independent).await?;
+    admin::declare(&Catalog::new(&store), Declaration::Independent).await?;
     Ok(store)
 }
 
 async fn remove(site: &Arc<Site>, old: &StoreHandle) -> Result<(), Error> {
     let store = connect(site);
-    Catalog::new(&store).hand_over(Some(&Catalog::new(&old.fresh())), SKIP).await?;
+    admin::hand_over(&Catalog::new(&store), Some(&Catalog::new(&old.fresh())), SKIP).await?;
     store.register_independent_store(MINUTE).await
 }
 
@@ -144,7 +145,7 @@ async fn s34_a_claim_in_a_replaced_store_is_not_issued() {
     let slow = StoreHandle::new(Intercepted(Degraded(site.clone()))).with_watermarks(old.1);
     let sequence = Sequence::open(&slow, orders()).timeout(MINUTE).await.unwrap();
     let catalog = Catalog::new(&connect(&site).with_watermarks(new.1));
-    let replace = catalog.hand_over(Some(&former), Declaration::Independent);
+    let replace = admin::hand_over(&catalog, Some(&former), Declaration::Independent);
     let (reserved, replaced) = tokio::join!(sequence.reserve(1), replace);
     replaced.unwrap();
     assert!(reserved.unwrap_err().is_unknown());
@@ -171,7 +172,7 @@ async fn s31_a_refill_does_not_overtake_a_claim() {
     let refill = async {
         sleep(Duration::from_millis(9500)).await;
         assert_eq!(site.row().await.timestamp.value, 1);
-        catalog.reconcile(drop).await.unwrap()
+        admin::reconcile(&catalog, drop).await.unwrap()
     };
     let (reserved, refilled) = tokio::join!(sequence.reserve(1), refill);
     assert_eq!((reserved.unwrap().first(), refilled), (1, vec![]));

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 
 use futures::future::try_join_all;
-use lamport_seq::__private::{Claim, Claimed, Claims, Declaration};
+use lamport_seq::__private::{Claim, Claimed, Claims, Declaration, admin};
 use lamport_seq::store::{
     Change, DurableWatermark, Row, Store, StoreError, StoreErrorKind, StoreFuture, Swapped,
     WatermarkOptions, WatermarkStore,
@@ -46,7 +46,7 @@ impl Databases {
             Database { url, memory: MemoryStore::new(), link: Arc::new(Mutex::new(Link::Up)) }
         });
         let databases = Self { store, independent };
-        databases.catalog().declare(Declaration::Independent).await.unwrap();
+        admin::declare(&databases.catalog(), Declaration::Independent).await.unwrap();
         databases
     }
 

@@ -7,7 +7,7 @@ mod used;
 
 use std::path::PathBuf;
 
-use lamport_seq::__private::Suggestion;
+use lamport_seq::__private::{Suggestion, admin};
 use lamport_seq::{Explained, IdStatus, SequenceName};
 use serde_json::json;
 
@@ -61,7 +61,7 @@ impl Args {
         let connection = context.connect_existing()?;
         let Target { name, key } =
             connection.wait(Target { name, key: None }.resolve(&connection.catalog()))?;
-        if key.is_some() || connection.wait(connection.catalog().inspect(&name))?.per_key {
+        if key.is_some() || connection.wait(admin::inspect(&connection.catalog(), &name))?.per_key {
             let message = format!("`{name}` is a per-key sequence, which keeps no records");
             let hint = format!("{} shows each key's last ID", Suggestion::Keys(name.as_str()));
             return Err(Failure::refused(message).hint(hint).into());

@@ -2,9 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use lamport_seq::__private::Declaration;
 use lamport_seq::__private::settings::{Config, Independent, Settings, read_password};
 use lamport_seq::__private::text;
+use lamport_seq::__private::{Declaration, admin};
 use lamport_seq::Error;
 use lamport_seq::store::StoreErrorKind;
 use lamport_seq::store::cql::CqlOptions;
@@ -158,11 +158,12 @@ pub(super) fn apply(
     let former =
         is_replacement.then(|| connect_to_replaced(context, settings, former)).transpose()?;
     let old = former.as_ref().map(|it| it.catalog().timeout(timeout));
-    connection.wait(catalog.hand_over(old.as_ref(), wanted)).map_err(unfinished)?;
-    connection.wait(catalog.declare(wanted)).map_err(unfinished)?;
+    connection.wait(admin::hand_over(&catalog, old.as_ref(), wanted)).map_err(unfinished)?;
+    connection.wait(admin::declare(&catalog, wanted)).map_err(unfinished)?;
     if wanted == Declaration::Independent {
         let mut progress = Progress::new(context.printer, "{spinner} {human_pos} {msg}, {per_sec}");
-        let fill = catalog.reconcile(move |rows| progress.update(rows, rows, "rows compared"));
+        let fill =
+            admin::reconcile(&catalog, move |rows| progress.update(rows, rows, "rows compared"));
         let filled = connection.wait(fill).map_err(unfinished)?;
         if !filled.is_empty() {
             let sequences = counted(filled.len() as u64, "sequence");
@@ -213,7 +214,7 @@ fn remove_independent(
     let timeout = settings.timeout.unwrap_or(super::TIMEOUT);
     let [old, new] =
         [former.unwrap_or(&connection), &connection].map(|it| it.catalog().timeout(timeout));
-    connection.wait(new.hand_over(Some(&old), wanted)).map_err(unfinished)?;
+    connection.wait(admin::hand_over(&new, Some(&old), wanted)).map_err(unfinished)?;
     connection.wait(connection.store.register_independent_store(connection.timeout()))?;
     context.printer.note("clients no longer need an independent store");
     Ok(())
@@ -275,7 +276,7 @@ fn claims(connection: &Connection) -> anyhow::Result<bool> {
 
 /// Checks the store once. Concurrent reads of its journal would each do so, and contend for a row.
 pub(super) fn identify(connection: &Connection) -> anyhow::Result<()> {
-    connection.wait(connection.client().catalog().tag()).map(drop).map_err(unfinished)
+    connection.wait(admin::store_tag(&connection.client().catalog())).map(drop).map_err(unfinished)
 }
 
 fn unfinished(error: Error) -> anyhow::Error {

@@ -18,8 +18,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{join, join_all};
-use lamport_seq::__private::Declaration;
 use lamport_seq::__private::simulation::in_virtual_time;
+use lamport_seq::__private::{Declaration, admin};
 use lamport_seq::store::NodeStatus;
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::testing::simulation::Chance;
@@ -171,8 +171,8 @@ impl Scenario {
         self.store.back_up();
         let (mut client, counter) = (Client::start(self, Role::Unconfigured), self.pick(&COUNTERS));
         client.call(counter, true).await?;
-        self.catalog().declare(Declaration::Independent).await?;
-        self.catalog().reconcile(|_| ()).await?;
+        admin::declare(&self.catalog(), Declaration::Independent).await?;
+        admin::reconcile(&self.catalog(), |_| ()).await?;
         self.independent.back_up();
         // S34: the callers of a running client may retry, because a restarted one can serve them.
         let running = client.call(counter, true).await;
@@ -197,7 +197,7 @@ impl Scenario {
                 self.monitor.dropped(&info);
             }
         } else if self.losses == Losses::AtRest || self.rng.happens(100) {
-            drop(self.catalog().reconcile(|_| ()).await);
+            drop(admin::reconcile(&self.catalog(), |_| ()).await);
         }
     }
 
@@ -229,12 +229,12 @@ impl Scenario {
         drop(self.catalog().drop(DROPPED.0).await);
         // The independent store first forgets the drop, and that the tables were replaced before.
         self.store.change_instance();
-        self.catalog().reconcile(|_| ()).await?;
+        admin::reconcile(&self.catalog(), |_| ()).await?;
         self.independent.servers().restore(&before_drop);
-        self.catalog().reconcile(|_| ()).await?;
+        admin::reconcile(&self.catalog(), |_| ()).await?;
         self.store.servers().restore(&MemoryStore::new());
         self.store.change_instance();
-        self.catalog().reconcile(|_| ()).await?;
+        admin::reconcile(&self.catalog(), |_| ()).await?;
         self.independent.restore_first();
         if Client::start(self, Role::Command).call(DROPPED, true).await.is_ok() {
             self.monitor.report("a dropped sequence is in service again".to_owned());

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use futures::future::{join, join_all};
+use lamport_seq::__private::admin;
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::testing::simulation::Faults;
 use lamport_seq::{Error, SequenceName};
@@ -51,7 +52,7 @@ impl Scenario {
             self.independent.heal();
             if is_in_turn {
                 sleep(SETTLING_TIME).await;
-                self.catalog().reconcile(|_| ()).await?;
+                admin::reconcile(&self.catalog(), |_| ()).await?;
                 self.count("reconciled by a command");
             }
         }

@@ -4,8 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{join_all, select};
+use lamport_seq::__private::admin;
 use lamport_seq::__private::simulation::{
-    ConnectionOptions, finish, recover_if_declared, seeded_follower, watermark_location,
+    ConnectionOptions, finish, seeded_follower, watermark_location,
 };
 use lamport_seq::store::{Upkeep, WatermarkOptions};
 use lamport_seq::testing::simulation::SimulatedConnection;
@@ -89,7 +90,7 @@ async fn serve(scenario: Arc<Scenario>, handle: StoreHandle) {
     let follower = seeded_follower(&handle, rng).await;
     let follower = match scenario.deployment {
         Deployment::Declared if rng.happens(500) => follower,
-        Deployment::Declared => recover_if_declared(follower),
+        Deployment::Declared => admin::recover_if_declared(follower),
         _ => follower.auto_recover(),
     };
     // The servers have very different loads.

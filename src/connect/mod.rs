@@ -1,14 +1,20 @@
-//! Opens a store from its URL. Register the scheme of a new store here.
+//! Creates store handles, from a store or from its URL. Register the scheme of a new store here.
+//!
+//! This module lies above `recovery`, so that it can give each handle its automatic recovery.
 
 use std::fmt;
 use std::future::{Future, IntoFuture};
 use std::path::PathBuf;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::time::Duration;
 
-use super::StoreHandle;
 use crate::error::{Error, invalid};
-use crate::runtime::{self, TIMEOUT, deadline};
+use crate::evidence::WatermarkOptions;
+use crate::handle::{Recover, StoreHandle};
+use crate::recovery::automatic;
+use crate::runtime::{self, OsClock, TIMEOUT, deadline};
+use crate::store::Store;
 
 /// A connection builder, returned by [`StoreHandle::connect`]. Await it or call
 /// [`connect_blocking`](Self::connect_blocking).
@@ -22,7 +28,27 @@ pub struct Connect {
     create: bool,
 }
 
+const RECOVER: Recover = |store, entropy| Box::pin(automatic::run(store, entropy));
+
 impl StoreHandle {
+    /// Wraps a store. Sends no request.
+    ///
+    /// To take IDs, pass the handle to [`Client::from_handle`](crate::Client::from_handle).
+    pub fn new(store: impl Store) -> Self {
+        Self::from_arc(Arc::new(store))
+    }
+
+    /// Wraps a shared store. Sends no request.
+    pub fn from_arc(store: Arc<dyn Store>) -> Self {
+        Self::build(store, Arc::new(OsClock), WatermarkOptions::default(), RECOVER)
+    }
+
+    /// Wraps a store and times its leases with `clock` instead of the system clock.
+    #[cfg(feature = "testing")]
+    pub fn with_clock(store: impl Store, clock: Arc<dyn runtime::Clock>) -> Self {
+        Self::build(Arc::new(store), clock, WatermarkOptions::default(), RECOVER)
+    }
+
     /// Returns a builder that connects to the store at `url` when awaited.
     ///
     /// To take IDs, use [`Client::connect`](crate::Client::connect). This function reads no
@@ -61,6 +87,12 @@ impl StoreHandle {
             timeout: TIMEOUT,
             create: true,
         }
+    }
+}
+
+impl<S: Store> From<S> for StoreHandle {
+    fn from(store: S) -> Self {
+        Self::new(store)
     }
 }
 

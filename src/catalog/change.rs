@@ -1,0 +1,117 @@
+//! Creates, advances and widens a sequence, and waits for the disk if the store skips (S33).
+
+use super::{
+    Advance, Advanced, Catalog, MOVED, MOVING, Operation, SequenceInfo, dropping, moves, skipping,
+};
+use crate::error::Error;
+use crate::evidence::Verdict;
+use crate::values::{Definition, SequenceName};
+
+pub(super) async fn create(
+    catalog: &Catalog,
+    name: &SequenceName,
+    definition: Definition,
+) -> Result<SequenceInfo, Error> {
+    let create = catalog.run(name, |operation| async move {
+        match operation.create(operation.protocol.new_row(definition)?).await? {
+            (row, true) => Ok(SequenceInfo::new(operation.protocol.name().clone(), &row)),
+            (_, false) => Err(operation.exists()),
+        }
+    });
+    let info = create.await?;
+    let entered = skipping::enter(catalog).await.map_err(Error::after_change)?;
+    entered.cover(name).await.map(|()| info)
+}
+
+pub(super) async fn create_if_missing(
+    catalog: &Catalog,
+    name: &SequenceName,
+    definition: Definition,
+) -> Result<bool, Error> {
+    let create = catalog.run(name, |operation| async move {
+        let (row, is_new) = operation.create(operation.protocol.new_row(definition)?).await?;
+        operation.check_ordinary(row.created)?;
+        if is_new || row.satisfies(&definition) {
+            return Ok(is_new);
+        }
+        let (sequence, found) = (operation.protocol.name().clone(), row.definition());
+        Err(Error::DefinitionMismatch { sequence, expected: definition, found })
+    });
+    let is_new = create.await?;
+    let entered = skipping::enter_for(catalog, Some(name)).await.map_err(Error::after_change)?;
+    entered.cover(name).await.map(|()| is_new)
+}
+
+pub(super) async fn advance(
+    catalog: &Catalog,
+    name: &SequenceName,
+    advance: Advance,
+) -> Result<Advanced, Error> {
+    let owned = catalog.clone();
+    let must_wait = !advance.is_recovery && !advance.dry_run;
+    let entered = if must_wait { Some(skipping::enter(catalog).await?) } else { None };
+    let run = catalog.run(name, |mut operation| async move {
+        if !advance.is_recovery {
+            prepare_advance(&owned, &operation, advance).await?;
+        }
+        let advanced = if let Some(definition) = advance.recreate
+            && let Some(recreated) = operation.recreate(advance, definition).await?
+        {
+            recreated
+        } else {
+            let row = operation.existing().await?;
+            operation.check_ordinary(row.created)?;
+            operation.start_history(&row);
+            operation.advance(advance).await?
+        };
+        if !advance.dry_run {
+            owned.notify(&operation.protocol, operation.deadline).await;
+        }
+        Ok(advanced)
+    });
+    let advanced = run.await?;
+    if let Some(entered) = entered {
+        entered.cover(name).await?;
+    }
+    Ok(advanced)
+}
+
+/// Fails unless clients would accept the sequence after `advance`. Repeats a drop that the row
+/// has lost, so that a recreation gives the sequence a new identity.
+async fn prepare_advance(
+    catalog: &Catalog,
+    operation: &Operation,
+    advance: Advance,
+) -> Result<(), Error> {
+    let (protocol, name) = (&operation.protocol, operation.protocol.name());
+    let position = if advance.dry_run {
+        protocol.position(operation.deadline).await?
+    } else {
+        protocol.repaired_position(operation.deadline).await?
+    };
+    operation.check_passes_evidence(&position, advance)?;
+    let verdict = position.evidence.verdict(position.row.as_ref());
+    if advance.recreate.is_none() || !matches!(verdict, Verdict::Dropped(_) | Verdict::DropLost) {
+        return Ok(());
+    }
+    if let Some(entry) = moves::read_move(catalog, name, &position.evidence.decisions).await? {
+        let reason = if entry.is_open { MOVING } else { MOVED }.to_owned();
+        return Err(Error::RecoveryBlocked { sequence: name.clone(), reason });
+    }
+    if verdict == Verdict::DropLost && !advance.dry_run {
+        dropping::repeat_drop(catalog, name, true).await?;
+    }
+    Ok(())
+}
+
+pub(super) async fn alter(
+    catalog: &Catalog,
+    name: &SequenceName,
+    min_value: Option<i64>,
+    max_value: Option<i64>,
+) -> Result<Definition, Error> {
+    let entered = skipping::enter_if_declared(catalog).await?;
+    let alter = |operation: Operation| async move { operation.alter(min_value, max_value).await };
+    let definition = catalog.run(name, alter).await?;
+    entered.leave(Vec::new()).await.map(|()| definition)
+}

@@ -1,0 +1,144 @@
+//! The requests that operations are made of. Each is retried until the catalog's timeout.
+
+use std::collections::BTreeMap;
+
+use tokio::time::Instant;
+use uuid::Uuid;
+
+use super::{Catalog, Operation};
+use crate::error::{Error, StopCause};
+use crate::evidence::{Entry, Journal, Kind};
+use crate::protocol::{Protocol, Verify};
+use crate::runtime::{self, ClientRng, deadline};
+use crate::store::{Listed, Notice, NoticeKind, Row, StoreError, StoreFuture};
+use crate::values::SequenceName;
+
+impl Catalog {
+    pub(crate) async fn begin(&self) -> Result<(ClientRng, Instant), Error> {
+        let deadline = deadline(self.timeout)?;
+        let rng = ClientRng::draw(self.entropy.clone())?.retag(self.automatic);
+        self.store.check(&rng, deadline).await?;
+        Ok((rng, deadline))
+    }
+
+    pub(super) async fn operation(&self, name: &SequenceName) -> Result<Operation, Error> {
+        let (rng, deadline) = self.begin().await?;
+        let protocol = Protocol::new(&self.store, name, rng, Verify::Always);
+        Ok(Operation { protocol, deadline, recorder: self.recorder.clone() })
+    }
+
+    /// Runs an operation on one sequence to completion, even if the caller is canceled.
+    pub(crate) async fn run<
+        T: Send + 'static,
+        F: Future<Output = Result<T, Error>> + Send + 'static,
+    >(
+        &self,
+        name: &SequenceName,
+        work: impl FnOnce(Operation) -> F,
+    ) -> Result<T, Error> {
+        let operation = self.operation(name).await?;
+        runtime::detached(self.store.location_arc(), operation.deadline, work(operation)).await
+    }
+
+    /// Sends a request that is safe to repeat, until it succeeds or the timeout has passed.
+    pub(crate) async fn retry<'a, T>(
+        &'a self,
+        request: &(dyn Fn(Instant) -> StoreFuture<'a, T> + Sync),
+    ) -> Result<T, Error> {
+        let (rng, deadline) = self.begin().await?;
+        self.store.retry_read(&rng, deadline, || request(deadline)).await
+    }
+
+    /// Lists rows without comparing them, for callers that need only names and identities.
+    pub(crate) async fn list_rows(
+        &self,
+        after: Option<&SequenceName>,
+        limit: u32,
+    ) -> Result<Vec<Listed>, Error> {
+        self.retry(&|until| Box::pin(self.store.store().list_sequences(after, limit, until))).await
+    }
+
+    /// Reads the row and the identity in the creation record. Either may be missing.
+    pub(crate) async fn read_row(
+        &self,
+        name: &SequenceName,
+    ) -> Result<(Option<Row>, Option<Uuid>), Error> {
+        self.run(name, |operation| async move {
+            let (row, creation) = operation.read_unchecked().await?;
+            let corrupt = |problem| operation.stopped(StopCause::Corrupt(problem));
+            Ok((row.map(Row::checked).transpose().map_err(corrupt)?, creation))
+        })
+        .await
+    }
+
+    /// Tells followers that an operation has changed its sequence (S20).
+    pub(crate) async fn notify(&self, protocol: &Protocol, deadline: Instant) {
+        if self.automatic.is_some() {
+            return;
+        }
+        let (store, name) = (&*protocol.store, protocol.name());
+        let post = || Box::pin(Notice::post(store, NoticeKind::Change, name, deadline)) as _;
+        if let Err(error) = self.store.retry_read(&protocol.rng, deadline, post).await {
+            self.notice_error.get_or_init(|| error);
+        }
+    }
+
+    /// Posts a notice, which makes followers check a sequence (S20).
+    pub(crate) async fn post(&self, kind: NoticeKind, name: &SequenceName) -> Result<(), Error> {
+        self.retry(&|until| Box::pin(Notice::post(&**self.store.store(), kind, name, until))).await
+    }
+
+    /// Returns this catalog on a handle where the sequence has not stopped (S5), and where a
+    /// directory that the operator cannot write only causes a warning.
+    pub(crate) fn for_recovery(&self) -> Self {
+        Self { store: self.store.for_recovery(), ..self.clone() }
+    }
+
+    /// S5: the sequence may have stopped on this catalog's handle.
+    pub(crate) fn on_fresh_handle(&self) -> Self {
+        Self { store: self.store.fresh(), ..self.clone() }
+    }
+
+    pub(crate) async fn with_journal<'a, T, F>(
+        &'a self,
+        request: impl Fn(Journal<'a>) -> F + Sync,
+    ) -> Result<T, Error>
+    where
+        F: Future<Output = Result<T, StoreError>> + Send + 'a,
+    {
+        self.retry(&|until| Box::pin(request(self.store.locations().journal(until)))).await
+    }
+
+    pub(crate) async fn read_entry(
+        &self,
+        kind: Kind,
+        name: &SequenceName,
+    ) -> Result<Option<Entry>, Error> {
+        self.with_journal(|journal| journal.read(kind, name)).await
+    }
+
+    pub(crate) async fn list_entries(
+        &self,
+        kind: Kind,
+    ) -> Result<BTreeMap<SequenceName, Entry>, Error> {
+        self.with_journal(|journal| journal.list(kind)).await
+    }
+
+    pub(crate) async fn set_entry(
+        &self,
+        kind: Kind,
+        name: &SequenceName,
+        is_open: bool,
+        tag: Uuid,
+    ) -> Result<(), Error> {
+        self.with_journal(|journal| journal.set(kind, name, is_open, tag)).await.map(drop)
+    }
+
+    /// Closes every open entry of a kind that only the store keeps.
+    pub(crate) async fn close_entries(&self, kind: Kind) -> Result<(), Error> {
+        for (name, entry) in self.list_entries(kind).await?.iter().filter(|(_, it)| it.is_open) {
+            self.set_entry(kind, name, false, entry.tag).await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,132 @@
+//! The released methods that recovery adds to the types of lower layers.
+
+use super::{
+    Evidence, Inventory, KeyRecovery, KeyValues, Plan, RecoveryOptions, apply, automatic, evidence,
+    inventory,
+};
+use crate::catalog::{Catalog, to_name};
+use crate::error::Error;
+use crate::evidence::Method;
+use crate::protocol::Follower;
+use crate::store::NoticeKind;
+use crate::values::{InvalidName, SequenceName};
+
+impl Catalog {
+    /// Reads a sequence's watermarks, reservation records and row. Changes nothing, and works even
+    /// if the sequence is stopped, dropped or missing.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the row is corrupt or cannot be read. Failures of other sources are listed in
+    /// [`Evidence::unreadable`].
+    #[doc(hidden)]
+    pub async fn evidence<N>(&self, name: N) -> Result<Evidence, Error>
+    where
+        N: TryInto<SequenceName, Error: Into<InvalidName>>,
+    {
+        evidence::gather(self, to_name(name)?, &RecoveryOptions::default()).await
+    }
+
+    /// Asks each [`Follower`] of the store to check a sequence, and to publish
+    /// what it knows if the row is behind (S19). Allow them 5 seconds before planning a recovery.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Refused`] if the store cannot keep notices, or [`Error::Unavailable`].
+    #[doc(hidden)]
+    pub async fn request_evidence<N>(&self, name: N) -> Result<(), Error>
+    where
+        N: TryInto<SequenceName, Error: Into<InvalidName>>,
+    {
+        // Unlike a change notice, this kind never lets a stopped follower resume.
+        self.post(NoticeKind::Rollback, &to_name(name)?).await
+    }
+
+    /// Gathers the evidence for a sequence and proposes a recovery. Changes nothing, and does not
+    /// look at the keys of a per-key sequence or at other sequences, as a `Recovery` does.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::NotAdopted`] if the row has no creation record. Otherwise see
+    /// [`evidence`](Self::evidence).
+    #[doc(hidden)]
+    pub async fn plan_recovery<N>(&self, name: N, options: &RecoveryOptions) -> Result<Plan, Error>
+    where
+        N: TryInto<SequenceName, Error: Into<InvalidName>>,
+    {
+        evidence::plan_recovery(self, to_name(name)?, options).await
+    }
+
+    /// Carries out a plan, raises the watermarks and notifies clients that follow the store (S20).
+    ///
+    /// The row only moves forward. Followers discard their buffered IDs even if it does not move,
+    /// because an earlier recovery may have been interrupted before notifying them. Reopen all
+    /// other generators on a [fresh](crate::StoreHandle::fresh) handle, including those of this
+    /// handle.
+    /// A failure to notify is reported by [`notice_error`](Self::notice_error).
+    ///
+    /// # Errors
+    ///
+    /// [`Error::RecoveryBlocked`] if the plan has a blocker. After any other error, or if the
+    /// future is dropped, the recovery may be partial: plan and recover again.
+    #[doc(hidden)]
+    pub async fn recover(&self, plan: &Plan) -> Result<(), Error> {
+        apply::recover(self, plan).await
+    }
+
+    /// Lists all sequences, including lost ones. The catalog's timeout applies to each request.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Unavailable`] or [`Error::Refused`] if the store cannot be read.
+    #[doc(hidden)]
+    pub async fn inventory(&self) -> Result<Inventory, Error> {
+        inventory::read(self).await
+    }
+
+    /// Compares the keys of a per-key sequence with their watermarks and with `values`, which may
+    /// be empty, and proposes a recovery. Changes nothing.
+    ///
+    /// `on_progress` receives the number of keys done and their total.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::InvalidOption`] unless `values` has the [definition](Evidence::definition)
+    /// that [`plan_recovery`](Self::plan_recovery) finds. Otherwise see [`KeyValues::check`].
+    #[doc(hidden)]
+    pub async fn plan_key_recovery<N>(
+        &self,
+        name: N,
+        options: &RecoveryOptions,
+        values: KeyValues,
+        mut on_progress: impl FnMut(u64, u64) + Send,
+    ) -> Result<KeyRecovery, Error>
+    where
+        N: TryInto<SequenceName, Error: Into<InvalidName>>,
+    {
+        let options = options.clone().per_key(true);
+        let catalog = self.on_fresh_handle();
+        let plan = catalog.plan_recovery(name, &options).await?;
+        KeyRecovery::new(catalog, plan, &options, values, &mut on_progress).await
+    }
+}
+
+impl Follower {
+    /// Also recovers the handle's sequences after a crash, as `lseq serve --auto-recover` does.
+    ///
+    /// If `lseq init` has declared a protection for the store, that one applies. Otherwise, with an
+    /// [independent store](crate::store::WatermarkOptions::independent), sequences and keys
+    /// continue from its watermarks, and clients that start without it are refused. Without one,
+    /// every ordinary sequence of the store skips at least a million IDs whenever the cluster may
+    /// have lost writes. A generator that has stopped in the meantime
+    /// [can be reopened](crate::Sequence::can_reopen). See `docs/guides/production.md` for the
+    /// conditions.
+    ///
+    /// Call this before opening sequences. The recovery runs in a task of its own until the
+    /// follower is dropped, and reservations through this handle can fail after that.
+    pub fn auto_recover(self) -> Self {
+        let has_evidence = self.store.has_independent_store();
+        self.store.guard().opt_in(if has_evidence { Method::Evidence } else { Method::Skip });
+        automatic::recover_if_declared(self)
+    }
+}

@@ -1,0 +1,34 @@
+//! Lets only one of several simultaneous moves proceed (S28).
+//!
+//! A run writes its lock and then reads all locks, so of two runs, at least one sees the other.
+//! A run that sees a lock for another target withdraws its own. It gives up only if that lock is
+//! still there afterward, so the last run to withdraw always tries again.
+
+use uuid::Uuid;
+
+use crate::catalog::Catalog;
+use crate::error::Error;
+use crate::evidence::{Kind, name_of};
+use crate::runtime::Backoff;
+
+/// Locks this store for a move to `target`. Returns `false` if another move has it.
+pub(super) async fn acquire(catalog: &Catalog, target: Uuid) -> Result<bool, Error> {
+    let (rng, deadline) = catalog.begin().await?;
+    let (run, mut backoff) = (&name_of(rng.creation()?), Backoff::default());
+    while !has_rival(catalog, target).await? {
+        catalog.set_entry(Kind::MoveLock, run, true, target).await?;
+        if !has_rival(catalog, target).await? {
+            return Ok(true);
+        }
+        catalog.set_entry(Kind::MoveLock, run, false, target).await?;
+        if !backoff.wait(&rng, deadline).await {
+            break;
+        }
+    }
+    Ok(false)
+}
+
+async fn has_rival(catalog: &Catalog, target: Uuid) -> Result<bool, Error> {
+    let locks = catalog.list_entries(Kind::MoveLock).await?;
+    Ok(locks.values().any(|lock| lock.is_open && lock.tag != target))
+}
