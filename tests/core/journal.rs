@@ -1,4 +1,4 @@
-//! Drops, moves and registration hold after a restore (S27), and one move claims a store (S28).
+//! Drops, moves and registration hold after a restore (S27), and one move locks a store (S28).
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

@@ -12,7 +12,7 @@ pub(super) const ONE_SUCCEEDS: &str = "one move succeeds";
 pub(super) enum Mover {
     #[default]
     Starting,
-    Claiming,
+    Locking,
     Checking,
     Withdrawing,
     Recording,
@@ -37,8 +37,8 @@ pub(super) enum Client {
 pub(super) struct State {
     pub(super) value: u8,
     pub(super) is_dropped: bool,
-    /// Whether each move has an open claim.
-    pub(super) claims: [bool; 2],
+    /// Whether each move has an open lock.
+    pub(super) locks: [bool; 2],
     /// The store instance in which the move was recorded outside the store.
     pub(super) departure: Option<u8>,
     pub(super) instance: u8,
@@ -81,19 +81,19 @@ impl MoveModel {
     }
 
     fn step_mover(&self, state: &mut State, index: usize) -> Option<Mover> {
-        let has_rival = state.claims[1 - index];
+        let has_rival = state.locks[1 - index];
         Some(match state.movers[index] {
             Mover::Starting if has_rival || self.sees_departure(state) => Mover::Refused,
-            Mover::Starting => Mover::Claiming,
-            Mover::Claiming => {
-                state.claims[index] = true;
-                if self.has(Flaw::ClaimUnchecked) { Mover::Recording } else { Mover::Checking }
+            Mover::Starting => Mover::Locking,
+            Mover::Locking => {
+                state.locks[index] = true;
+                if self.has(Flaw::LockUnchecked) { Mover::Recording } else { Mover::Checking }
             }
             Mover::Checking if has_rival => Mover::Withdrawing,
             Mover::Checking => Mover::Recording,
             Mover::Withdrawing => {
-                state.claims[index] = false;
-                if self.has(Flaw::ClaimAbandoned) { Mover::Refused } else { Mover::Starting }
+                state.locks[index] = false;
+                if self.has(Flaw::LockAbandoned) { Mover::Refused } else { Mover::Starting }
             }
             Mover::Recording => {
                 state.departure = Some(state.instance);
@@ -141,7 +141,7 @@ fn restore(state: &mut State, has_new_tables: bool) -> Option<()> {
     let is_quiet = state.movers.iter().all(is_at_rest)
         && matches!(state.client, Client::Idle | Client::Stopped);
     (is_quiet && state.is_dropped && !state.was_restored).then(|| {
-        (state.is_dropped, state.claims, state.was_restored) = (false, [false; 2], true);
+        (state.is_dropped, state.locks, state.was_restored) = (false, [false; 2], true);
         state.instance = has_new_tables.into();
         // A client that has stopped is restarted.
         state.client = Client::Idle;

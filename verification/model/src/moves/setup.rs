@@ -13,10 +13,10 @@ pub enum Flaw {
     EntryKeptToInstance,
     /// S27: a client does not read the row after an applied write.
     DropUnread,
-    /// S28: a move does not read the claims again after it has written its own.
-    ClaimUnchecked,
-    /// S28: a move gives up as soon as it has withdrawn its claim.
-    ClaimAbandoned,
+    /// S28: a move does not read the locks again after it has written its own.
+    LockUnchecked,
+    /// S28: a move gives up as soon as it has withdrawn its lock.
+    LockAbandoned,
 }
 
 /// Bounds of an exploration with two moves, one client and one restore.

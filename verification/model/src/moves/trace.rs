@@ -26,9 +26,9 @@ impl Trace for MoveModel {
 
     fn describe_store(&self, state: &State) -> String {
         let dropped = if state.is_dropped { " (dropped)" } else { "" };
-        let claims: Vec<_> = (0..2).filter(|index| state.claims[*index]).map(client_name).collect();
+        let locks: Vec<_> = (0..2).filter(|index| state.locks[*index]).map(client_name).collect();
         let recorded = state.departure.is_some();
-        format!("row={}{dropped} claims=[{}] recorded={recorded}", state.value, claims.join(","))
+        format!("row={}{dropped} locks=[{}] recorded={recorded}", state.value, locks.join(","))
     }
 
     fn describe_violation(&self, state: &State) -> String {
@@ -39,12 +39,12 @@ impl Trace for MoveModel {
 
 fn mover_step(before: &State, after: &State, index: usize) -> String {
     let text = match (before.movers[index], after.movers[index]) {
-        (Mover::Withdrawing, Mover::Refused) => "withdraws its claim and GIVES UP",
-        (Mover::Withdrawing, _) => "withdraws its claim",
+        (Mover::Withdrawing, Mover::Refused) => "withdraws its lock and GIVES UP",
+        (Mover::Withdrawing, _) => "withdraws its lock",
         (_, Mover::Refused) => "finds another move and GIVES UP",
-        (_, Mover::Withdrawing) => "finds another claim",
-        (Mover::Starting | Mover::Checking, _) => "finds no other claim",
-        (Mover::Claiming, _) => "writes its claim",
+        (_, Mover::Withdrawing) => "finds another lock",
+        (Mover::Starting | Mover::Checking, _) => "finds no other lock",
+        (Mover::Locking, _) => "writes its lock",
         (Mover::Recording, _) => "records the move in the journal",
         (Mover::Dropping, _) => "DROPS the sequence",
         _ => return format!("copies the row, and its target ISSUES ID {}", before.value + 1),
