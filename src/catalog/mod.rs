@@ -353,8 +353,7 @@ impl Catalog {
     /// Returns the sequences that have a creation record but no row, sorted by name.
     ///
     /// [`list`](Self::list) omits these sequences. Either the row was lost, or the creation was
-    /// interrupted or is still in progress. Use [`Advance::recreate`] to
-    /// restore one.
+    /// interrupted or is still in progress. Use [`Advance::recreate`] to restore one.
     ///
     /// This scans all sequences and holds their names in memory. The catalog's timeout applies to
     /// each request. The result is empty if the store does not implement

@@ -7,7 +7,7 @@ use uuid::Uuid;
 
 use super::{Catalog, Operation};
 use crate::error::{Error, StopCause};
-use crate::evidence::{Entry, Journal, Kind};
+use crate::evidence::{Access, Entry, Journal, Kind};
 use crate::protocol::{Protocol, Verify};
 use crate::runtime::{self, ClientRng, deadline};
 use crate::store::{Listed, Notice, NoticeKind, Row, StoreError, StoreFuture};
@@ -107,6 +107,11 @@ impl Catalog {
         F: Future<Output = Result<T, StoreError>> + Send + 'a,
     {
         self.retry(&|until| Box::pin(request(self.store.locations().journal(until)))).await
+    }
+
+    /// Fails if the store requires an independent store or a scope that the handle does not use.
+    pub(crate) async fn check_settings(&self, access: Access) -> Result<(), Error> {
+        self.with_journal(|journal| self.store.locations().check_settings(journal, access)).await
     }
 
     pub(crate) async fn read_entry(

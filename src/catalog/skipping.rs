@@ -7,7 +7,7 @@ use tokio::time::{Instant, timeout};
 
 use super::{CONCURRENT_READS, Catalog};
 use crate::error::Error;
-use crate::evidence::Ticket;
+use crate::evidence::{Access, Ticket};
 use crate::runtime;
 use crate::store::{Row, StoreError, StoreErrorKind};
 use crate::values::SequenceName;
@@ -53,7 +53,7 @@ pub(crate) async fn enter_for(
 ) -> Result<Admission, Error> {
     let (store, guard, began) = (&catalog.store, catalog.store.guard(), Instant::now());
     if guard.has_nodes() {
-        catalog.retry(&|until| Box::pin(store.check_independent_store(until))).await?;
+        catalog.check_settings(Access::Read).await?;
     }
     let mut skip_began = None::<Instant>;
     while guard.is_declared() {
@@ -82,8 +82,7 @@ pub(crate) async fn enter_for(
     Ok(Admission::without_ticket(catalog))
 }
 
-/// Like [`enter`], for an operation that works without a registered independent
-/// store.
+/// Like [`enter`], for an operation that works without a registered independent store.
 pub(crate) async fn enter_if_declared(catalog: &Catalog) -> Result<Admission, Error> {
     match enter(catalog).await {
         Err(Error::Refused { .. }) if !catalog.store.guard().is_declared() => {

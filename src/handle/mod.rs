@@ -272,16 +272,9 @@ impl StoreHandle {
     ) -> Result<(), Error> {
         let (rng, deadline) = self.begin(timeout).await?;
         let (state, _) = self.track(name);
-        let raise = || {
-            Box::pin(self.0.locations.raise(
-                &state.watermarks,
-                row,
-                None,
-                Urgency::Immediate,
-                deadline,
-            )) as _
-        };
-        self.retry_read(&rng, deadline, raise).await
+        let (locations, state) = (self.locations(), &state.watermarks);
+        let raise = || locations.raise(state, row, None, Urgency::Immediate, deadline);
+        self.retry_read(&rng, deadline, || Box::pin(raise())).await
     }
 
     pub(crate) fn locations(&self) -> &Arc<Locations> {

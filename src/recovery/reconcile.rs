@@ -56,7 +56,7 @@ pub async fn reconcile(
     }
     if !sequences.is_empty() {
         // The watermarks protect only the clients that have this scope.
-        catalog.with_journal(|journal| locations.check_settings(journal, Access::Reserve)).await?;
+        catalog.check_settings(Access::Reserve).await?;
     }
     catalog.with_journal(|journal| journal.spread(Kind::Replacement, name)).await?;
     let refilled = run.compare_rows(&sequences, u64::MAX, &mut on_progress).await?;
@@ -78,26 +78,18 @@ pub async fn unrecorded(catalog: &Catalog, max_rows: u64) -> Result<Vec<Sequence
 impl Reconciliation {
     /// Reads every sequence that either database knows, if ranges are claimed.
     async fn examine_all(&self) -> Result<Sequences, Error> {
-        let (mut names, failures) =
-            self.catalog.store.list_watermarks(self.catalog.timeout).await?;
+        let catalog = &self.catalog;
+        let (mut names, failures) = catalog.store.list_watermarks(catalog.timeout).await?;
         let failures = failures.into_iter().filter(|it| it.origin.kind != WatermarkKind::Host);
-        self.catalog
-            .store
-            .check_watermark_failures(failures.collect(), self.catalog.timeout)
-            .await?;
-        self.catalog
-            .with_journal(|journal| {
-                self.catalog.store.locations().check_settings(journal, Access::Read)
-            })
-            .await?;
-        if !self.catalog.store.locations().claims() {
+        catalog.store.check_watermark_failures(failures.collect(), catalog.timeout).await?;
+        catalog.check_settings(Access::Read).await?;
+        if !catalog.store.locations().claims() {
             return Ok(Sequences::new());
         }
-        names.extend(inventory::created_names(&self.catalog).await?);
+        names.extend(inventory::created_names(catalog).await?);
         let reads = stream::iter(names).map(|name| async move {
-            Ok::<_, Error>(
-                unless_unusable(self.examine_one(&name).await)?.map(|found| (name, found)),
-            )
+            let found = unless_unusable(self.examine_one(&name).await)?;
+            Ok::<_, Error>(found.map(|found| (name, found)))
         });
         let found: Vec<_> = reads.buffer_unordered(CONCURRENCY).try_collect().await?;
         Ok(found.into_iter().flatten().collect())
@@ -114,27 +106,22 @@ impl Reconciliation {
                 protocol.repair(deadline).await?;
             }
             let Position { row, evidence, .. } = protocol.position(deadline).await?;
+            let (name, decisions) = (protocol.name(), evidence.decisions);
+            let verdict = evidence.verdict(row.as_ref());
             if writes {
-                protocol.publish_decisions(evidence.decisions.without_clones(), deadline).await?;
-                match evidence.verdict(row.as_ref()) {
+                protocol.publish_decisions(decisions.without_clones(), deadline).await?;
+                if verdict == Verdict::DropLost {
                     // S29: the entries of every instance apply, even if new tables do not show it.
-                    Verdict::DropLost => {
-                        dropping::repeat_drop(&catalog, protocol.name(), true).await?;
-                    }
+                    dropping::repeat_drop(&catalog, name, true).await?;
+                } else if matches!(verdict, Verdict::Dropped(_))
+                    && decisions.was_never_dropped()
+                    && moves::read_move(&catalog, name, &decisions).await?.is_none()
+                {
                     // Earlier releases dropped sequences without an entry.
-                    Verdict::Dropped(_)
-                        if evidence.decisions.was_never_dropped()
-                            && moves::read_move(&catalog, protocol.name(), &evidence.decisions)
-                                .await?
-                                .is_none() =>
-                    {
-                        dropped::add_entry(&catalog, protocol.name()).await?;
-                    }
-                    _ => {}
+                    dropped::add_entry(&catalog, name).await?;
                 }
             }
-            let is_dropped =
-                matches!(evidence.verdict(row.as_ref()), Verdict::Dropped(_) | Verdict::DropLost);
+            let is_dropped = matches!(verdict, Verdict::Dropped(_) | Verdict::DropLost);
             Ok((row.map(|row| (row, protocol.state.watermarks.clone())), is_dropped))
         };
         let (found, is_dropped) = self.catalog.run(name, examine).await?;
@@ -205,19 +192,15 @@ impl Reconciliation {
         counters: Vec<Counter>,
         raises: bool,
     ) -> Result<Vec<Counter>, Error> {
-        let locations = self.catalog.store.locations();
+        let (catalog, locations) = (&self.catalog, self.catalog.store.locations());
         let checks = stream::iter(counters).map(|counter| async move {
             let Counter { state, row, parent_row, .. } = &counter;
-            if self
-                .catalog
-                .retry(&|until| Box::pin(locations.is_recorded(state, row, until)))
-                .await?
-            {
+            if catalog.retry(&|until| Box::pin(locations.is_recorded(state, row, until))).await? {
                 return Ok(None);
             }
             if raises {
                 let raise = |until| locations.raise_independent(state, row, *parent_row, until);
-                self.catalog.retry(&|until| Box::pin(raise(until))).await?;
+                catalog.retry(&|until| Box::pin(raise(until))).await?;
             }
             Ok::<_, Error>(Some(counter))
         });
@@ -231,19 +214,18 @@ impl Reconciliation {
         parent: &SequenceName,
         state: &WatermarkState,
     ) -> Result<(), Error> {
-        let (keys, locations) = (&self.catalog.keys(parent).await?, self.catalog.store.locations());
+        let catalog = &self.catalog;
+        let (keys, locations) = (&catalog.keys(parent).await?, catalog.store.locations());
         let (_, instances) =
-            self.catalog.retry(&|until| Box::pin(locations.instances_of(state, until))).await?;
+            catalog.retry(&|until| Box::pin(locations.instances_of(state, until))).await?;
         let instances = &instances.related.into_iter().collect();
-        let mut sources = self
-            .catalog
+        let mut sources = catalog
             .retry(&|until| Box::pin(locations.key_sources(parent, instances, until)))
             .await?;
         sources.retain(|source| source.origin.kind == WatermarkKind::Independent);
         let repair = |(name, watermark): (SequenceName, DurableWatermark)| async move {
             // A serial read would contend with the key's writes.
-            let row =
-                self.catalog.store.store().read_quorum(&name, self.catalog.begin().await?.1).await;
+            let row = catalog.store.store().read_quorum(&name, catalog.begin().await?.1).await;
             match name.key_of(parent).map(Key::new) {
                 Some(Ok(key)) if !row.is_ok_and(|row| !watermark.contradicts(row.as_ref())) => {
                     unless_unusable(keys.read(&key, false).await.map(drop))
@@ -252,13 +234,10 @@ impl Reconciliation {
             }
         };
         for KeySource { store, scope, .. } in sources {
-            let mut pages = inventory::watermarks(&self.catalog, &*store, &scope);
+            let mut pages = inventory::watermarks(catalog, &*store, &scope);
             while let Some(page) = pages.next().await? {
-                stream::iter(page)
-                    .map(repair)
-                    .buffer_unordered(CONCURRENCY)
-                    .try_collect::<()>()
-                    .await?;
+                let repairs = stream::iter(page).map(repair);
+                repairs.buffer_unordered(CONCURRENCY).try_collect::<()>().await?;
             }
         }
         Ok(())

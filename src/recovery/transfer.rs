@@ -151,9 +151,7 @@ impl<I: Input> Transfer<I> {
     }
 
     async fn check(&mut self, target: Option<&Catalog>) -> Result<(), Error> {
-        self.source
-            .with_journal(|it| self.source.store.locations().check_settings(it, Access::Read))
-            .await?;
+        self.source.check_settings(Access::Read).await?;
         let tag = match target {
             Some(target) => Some(moves::store_tag(target).await?),
             None => None,

@@ -52,3 +52,38 @@ impl<'a, T, E, C: Clone> Pages<'a, T, E, C> {
         Ok(items)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::cell::RefCell;
+    use std::future::ready;
+
+    use super::*;
+
+    type Page = Result<Vec<u8>, ()>;
+
+    /// Expects requests with these cursors, and returns these pages.
+    fn listing(script: Vec<(Option<u8>, Page)>) -> Pages<'static, u8, (), u8> {
+        let script = RefCell::new(script.into_iter());
+        let read = move |after| {
+            let (expected, page) = script.borrow_mut().next().expect("the listing has ended");
+            assert_eq!(after, expected);
+            ready(page)
+        };
+        Pages::new(read, |item| item)
+    }
+
+    #[tokio::test]
+    async fn a_short_page_ends_the_listing_only_on_request() {
+        let script = vec![(None, Ok(vec![1, 2])), (Some(2), Ok(vec![3])), (Some(3), Err(()))];
+        assert_eq!(listing(script.clone()).all().await, Err(()));
+        assert_eq!(listing(script).until_shorter_than(2).all().await, Ok(vec![1, 2, 3]));
+    }
+
+    #[tokio::test]
+    async fn a_failed_page_is_read_again() {
+        let mut pages = listing(vec![(None, Err(())), (None, Ok(vec![1])), (Some(1), Ok(vec![]))]);
+        assert_eq!(pages.next().await, Err(()));
+        assert_eq!(pages.all().await, Ok(vec![1]));
+    }
+}

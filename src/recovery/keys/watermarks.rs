@@ -69,11 +69,8 @@ async fn read_source(
                 let message = format!("the watermark of `{name}` describes another sequence");
                 return Ok(Err(StoreError::new(StoreErrorKind::Corrupt, message)));
             };
-            values.add_watermark(
-                &key,
-                &watermark.row,
-                origin.kind == WatermarkKind::Independent,
-            )?;
+            let is_independent = origin.kind == WatermarkKind::Independent;
+            values.add_watermark(&key, &watermark.row, is_independent)?;
             count += 1;
         }
         on_progress(0, values.total());

@@ -57,12 +57,8 @@ impl Margins {
         let (name, catalog) = (&candidate.name, catalog.for_recovery());
         let instances = candidate.plan().ok().map(|plan| plan.evidence.instances());
         let set = catalog.with_journal(|journal| {
-            instances.as_ref().map_or(journal, |it| journal.of(it)).set(
-                Kind::Margin,
-                name,
-                is_open,
-                tag,
-            )
+            let journal = instances.as_ref().map_or(journal, |it| journal.of(it));
+            journal.set(Kind::Margin, name, is_open, tag)
         });
         match set.await {
             Ok(entry) => drop(self.0.insert(name.clone(), entry)),
