@@ -17,7 +17,7 @@ use crate::values::{Definition, LamportTimestamp};
 /// Defines a row type with one optional field per column. Unknown columns are skipped, missing ones
 /// are `None`, and a type mismatch is an error.
 macro_rules! row {
-    ($(#[$about:meta])* $row:ident { $($visibility:vis $column:ident: $type:ty,)* }) => {
+    ($(#[$about:meta])* struct $row:ident { $($visibility:vis $column:ident: $type:ty,)* }) => {
         $(#[$about])*
         #[derive(Debug, Default, PartialEq, Eq)]
         pub(super) struct $row {
@@ -74,7 +74,7 @@ fn timestamp(value: Option<i64>, node: Option<Uuid>) -> Option<LamportTimestamp>
 
 row! {
     /// One row of `counters`.
-    Counter {
+    struct Counter {
         pub(super) name: String,
         node: Uuid,
         value: i64,
@@ -146,7 +146,7 @@ impl Counter {
 
 row! {
     /// One row of `sequences`.
-    Creation {
+    struct Creation {
         pub(super) name: String,
         pub(super) created: Uuid,
     }
@@ -154,7 +154,7 @@ row! {
 
 row! {
     /// One row of `leases`.
-    Lease {
+    struct Lease {
         pub(super) name: String,
         fencing_token: i64,
         node: Uuid,
@@ -182,7 +182,7 @@ impl Lease {
 
 row! {
     /// One row of `reservations`.
-    Reservation {
+    struct Reservation {
         last: i64,
         attempt: Uuid,
         kind: String,
