@@ -1,12 +1,12 @@
 //! A SQLite connection and its transactions.
 
 use rusqlite::config::DbConfig;
-use rusqlite::{Connection, FileControl, OpenFlags, Transaction, TransactionBehavior};
+use rusqlite::{Connection, FileControl, OpenFlags, TransactionBehavior};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use super::busy_timeout::BusyTimeout;
-use super::failure::{Failure, refused_with_hint};
+use super::failure::{Failure, refused};
 use super::path::{DatabasePath, OpenFiles};
 use super::tables::{self, Content};
 use crate::error::Suggestion;
@@ -37,13 +37,10 @@ impl Database {
     ) -> Result<Self, StoreError> {
         if !location.exists && !create {
             let message = format!("{} does not exist", location.path.display());
-            return Err(refused_with_hint(
-                message,
-                format!(
-                    "check the path; {} or creating a sequence creates the file",
-                    Suggestion::Init
-                ),
-            ));
+            return Err(refused(message).with_hint(format!(
+                "check the path; {} or creating a sequence creates the file",
+                Suggestion::Init
+            )));
         }
         location.check_orphaned_wal()?;
         if !location.exists {
@@ -141,13 +138,9 @@ impl Database {
         let transaction = self.connection.transaction_with_behavior(behavior)?;
         self.files.check()?;
         let result = work(&transaction)?;
-        commit(transaction)?;
+        transaction.commit().map_err(Failure::Commit)?;
         Ok(result)
     }
-}
-
-fn commit(transaction: Transaction<'_>) -> Result<(), Failure> {
-    transaction.commit().map_err(Failure::Commit)
 }
 
 /// Opens and validates the database, and applies the settings required by S16.
@@ -162,11 +155,9 @@ fn connect(location: &DatabasePath, create: bool) -> Result<Connection, Failure>
     connection.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true)?;
     if connection.is_readonly("main")? {
         let message = format!("{} cannot be written", location.path.display());
-        return Err(refused_with_hint(
-            message,
-            "this user needs write permission on the file and its directory",
-        )
-        .into());
+        return Err(refused(message)
+            .with_hint("this user needs write permission on the file and its directory")
+            .into());
     }
     let content = {
         let transaction = connection.transaction()?;
@@ -174,14 +165,12 @@ fn connect(location: &DatabasePath, create: bool) -> Result<Connection, Failure>
     };
     if content == Content::Empty && !create {
         let message = format!("{} is empty", location.path.display());
-        return Err(refused_with_hint(
-            message,
-            format!(
+        return Err(refused(message)
+            .with_hint(format!(
                 "check the path; {} or creating a sequence creates the tables",
                 Suggestion::Init
-            ),
-        )
-        .into());
+            ))
+            .into());
     }
     configure_durability(&connection, location)?;
     // Inspect again, since another process may have created the tables meanwhile. The read also
@@ -194,7 +183,7 @@ fn connect(location: &DatabasePath, create: bool) -> Result<Connection, Failure>
     if tables::inspect(&transaction)? == Content::Empty {
         tables::create(&transaction)?;
     }
-    commit(transaction)?;
+    transaction.commit().map_err(Failure::Commit)?;
     connection.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, false)?;
     Ok(connection)
 }
@@ -212,9 +201,9 @@ fn configure_durability(connection: &Connection, location: &DatabasePath) -> Res
             "{} cannot use a write-ahead log: its journal mode is still `{mode}`",
             location.path.display()
         );
-        return Err(
-            refused_with_hint(message, "put the file on a local disk with shared memory").into()
-        );
+        return Err(refused(message)
+            .with_hint("put the file on a local disk with shared memory")
+            .into());
     }
     Ok(())
 }

@@ -7,30 +7,20 @@ use rusqlite::{Error, ErrorCode, ffi};
 use rustix::fs::{Access, access};
 use rustix::io::Errno;
 
+use super::path::with_suffix;
 use crate::error::Suggestion;
 use crate::store::{StoreError, StoreErrorKind};
 
 /// A failed transaction.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error(transparent)]
 pub(super) enum Failure {
     /// The transaction is rolled back, either now or when the file is next opened.
-    BeforeCommit(Error),
+    BeforeCommit(#[from] Error),
     /// COMMIT failed, so the transaction may have been applied.
     Commit(Error),
     /// An already classified error. Nothing was changed.
-    Store(StoreError),
-}
-
-impl From<Error> for Failure {
-    fn from(error: Error) -> Self {
-        Self::BeforeCommit(error)
-    }
-}
-
-impl From<StoreError> for Failure {
-    fn from(error: StoreError) -> Self {
-        Self::Store(error)
-    }
+    Store(#[from] StoreError),
 }
 
 impl Failure {
@@ -121,9 +111,7 @@ fn classify(error: &Error, path: &Path) -> (StoreErrorKind, &'static str, &'stat
 /// open them, since closing any descriptor would release SQLite's locks.
 fn has_permissions(path: &Path) -> bool {
     let may_write = |suffix: &str| {
-        let mut file = path.as_os_str().to_owned();
-        file.push(suffix);
-        let allowed = access(Path::new(&file), Access::READ_OK | Access::WRITE_OK);
+        let allowed = access(with_suffix(path, suffix), Access::READ_OK | Access::WRITE_OK);
         matches!(allowed, Ok(()) | Err(Errno::NOENT))
     };
     let directory = path.parent().unwrap_or(path);
@@ -149,10 +137,6 @@ static NOT_A_DATABASE_HINT: LazyLock<String> =
 /// Builds a permanent error for an operation that changed nothing.
 pub(super) fn refused(message: impl Into<String>) -> StoreError {
     StoreError::new(StoreErrorKind::Refused, message)
-}
-
-pub(super) fn refused_with_hint(message: impl Into<String>, hint: impl Into<String>) -> StoreError {
-    refused(message).with_hint(hint)
 }
 
 #[cfg(test)]

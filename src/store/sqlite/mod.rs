@@ -24,7 +24,7 @@ use uuid::Uuid;
 
 use self::busy_timeout::BusyTimeout;
 use self::database::Database;
-use self::failure::{Failure, refused_with_hint};
+use self::failure::{Failure, refused};
 use self::path::DatabasePath;
 use self::tables::Content;
 use super::{
@@ -203,10 +203,8 @@ impl SqliteStoreBuilder {
         let Self { path, timeout, create } = self;
         let now = Instant::now();
         let Some(deadline) = now.checked_add(timeout) else {
-            return Err(refused_with_hint(
-                "the timeout is too long",
-                "use a shorter timeout, such as one minute",
-            ));
+            return Err(refused("the timeout is too long")
+                .with_hint("use a shorter timeout, such as one minute"));
         };
         let busy_timeout = BusyTimeout::until(deadline);
         let requested = path.clone();

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::failure::{refused, refused_with_hint};
+use super::failure::refused;
 use crate::store::StoreError;
 
 /// Refuses a path on a file system that other machines may write to as well.
@@ -18,8 +18,11 @@ pub(super) fn refuse_network(path: &Path) -> Result<(), StoreError> {
     // The field's width depends on the architecture, but magic numbers have 32 bits.
     let [a, b, c, d, ..] = found.f_type.to_le_bytes();
     match shared_file_system(u32::from_le_bytes([a, b, c, d])) {
-        Some(kind) => Err(refused_with_hint(
-            format!("{} is on {kind}, which other machines may write to as well", path.display()),
+        Some(kind) => Err(refused(format!(
+            "{} is on {kind}, which other machines may write to as well",
+            path.display()
+        ))
+        .with_hint(
             "put the file on a local disk; for several machines, use a cluster: \
              `cassandra://HOST/KEYSPACE`",
         )),
@@ -43,13 +46,11 @@ pub(super) fn refuse_mounted_file(path: &Path, directory: &Path) -> Result<(), S
     if mount(path) == mount(directory) {
         return Ok(());
     }
-    Err(refused_with_hint(
-        format!(
-            "{} is mounted as a single file, so its write-ahead log would not be shared",
-            path.display()
-        ),
-        "mount the containing directory instead",
+    Err(refused(format!(
+        "{} is mounted as a single file, so its write-ahead log would not be shared",
+        path.display()
     ))
+    .with_hint("mount the containing directory instead"))
 }
 
 #[cfg(not(any(target_os = "linux", target_os = "android")))]

@@ -9,7 +9,7 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use super::failure::refused_with_hint;
+use super::failure::refused;
 use super::mounts;
 use crate::store::{StoreError, StoreErrorKind};
 use crate::text;
@@ -28,11 +28,9 @@ impl DatabasePath {
     /// Canonicalizes `path` and rejects unsafe locations, without modifying anything.
     pub(super) fn resolve(path: &Path) -> Result<Self, StoreError> {
         let requested = std::path::absolute(path).map_err(|error| {
-            refused_with_hint(
-                "the store path is empty or invalid",
-                "name a file, as in `sqlite:/var/lib/shop/ids.db`",
-            )
-            .with_source(error)
+            refused("the store path is empty or invalid")
+                .with_hint("name a file, as in `sqlite:/var/lib/shop/ids.db`")
+                .with_source(error)
         })?;
         let (path, exists) = match fs::canonicalize(&requested) {
             Ok(path) => (path, true),
@@ -68,7 +66,7 @@ impl DatabasePath {
             "put the file back; if it is lost or only an older copy exists, remove {log} too and \
              advance every sequence past the IDs already issued"
         );
-        Err(refused_with_hint(message, hint))
+        Err(refused(message).with_hint(hint))
     }
 
     /// Rejects a new file name that looks like another name, which may be the intended store.
@@ -82,7 +80,7 @@ impl DatabasePath {
              character",
             text::visible_name(&name)
         );
-        Err(refused_with_hint(message, "remove that character from the configured path"))
+        Err(refused(message).with_hint("remove that character from the configured path"))
     }
 
     fn check_kind(&self) -> Result<(), StoreError> {
@@ -91,23 +89,20 @@ impl DatabasePath {
         if found.is_dir() {
             let hint =
                 format!("name a file in it, as in `sqlite:{}`", self.path.join("ids.db").display());
-            return Err(refused_with_hint(format!("{path} is a directory"), hint));
+            return Err(refused(format!("{path} is a directory")).with_hint(hint));
         }
         if !found.is_file() {
-            return Err(refused_with_hint(
-                format!("{path} is not a file"),
-                "specify a regular file or a path that does not exist yet",
-            ));
+            return Err(refused(format!("{path} is not a file"))
+                .with_hint("specify a regular file or a path that does not exist yet"));
         }
         // SQLite treats a one-byte file as empty and would overwrite it.
         if found.len() == 1 {
-            return Err(refused_with_hint(
-                format!("{path} is not a SQLite database"),
-                "check the path",
-            ));
+            return Err(
+                refused(format!("{path} is not a SQLite database")).with_hint("check the path")
+            );
         }
         if found.nlink() != 1 {
-            return Err(refused_with_hint(hard_link_message(&self.path, &found), HARD_LINK_HINT));
+            return Err(refused(hard_link_message(&self.path, &found)).with_hint(HARD_LINK_HINT));
         }
         mounts::refuse_mounted_file(&self.path, self.directory())?;
         Ok(())
@@ -119,30 +114,29 @@ fn resolve_new_file(requested: &Path) -> Result<PathBuf, StoreError> {
     let path = requested.display();
     // Another process may have created the file since it was found missing.
     if requested.is_symlink() {
-        return Err(refused_with_hint(
-            format!("{path} is a dangling symbolic link"),
-            "fix or remove the link",
-        ));
+        return Err(refused(format!("{path} is a dangling symbolic link"))
+            .with_hint("fix or remove the link"));
     }
     let (Some(directory), Some(file)) = (requested.parent(), requested.file_name()) else {
-        return Err(refused_with_hint(format!("{path} is not a file path"), "name a file"));
+        return Err(refused(format!("{path} is not a file path")).with_hint("name a file"));
     };
     match fs::canonicalize(directory) {
         Ok(directory) => Ok(directory.join(file)),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Err(refused_with_hint(
-            format!("the directory {} does not exist", directory.display()),
-            format!(
-                "create it with `mkdir -p {}`",
-                text::shell_word(&directory.display().to_string())
-            ),
-        )),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {
+            Err(refused(format!("the directory {} does not exist", directory.display())).with_hint(
+                format!(
+                    "create it with `mkdir -p {}`",
+                    text::shell_word(&directory.display().to_string())
+                ),
+            ))
+        }
         Err(error) => Err(inaccessible(directory, error)),
     }
 }
 
 fn inaccessible(path: &Path, error: io::Error) -> StoreError {
     let hint = "check that every parent in the path is a directory that this user can access";
-    refused_with_hint(format!("{} cannot be accessed", path.display()), hint).with_source(error)
+    refused(format!("{} cannot be accessed", path.display())).with_hint(hint).with_source(error)
 }
 
 const HARD_LINK_HINT: &str = "each link would get its own write-ahead log; remove the other links, \
@@ -153,7 +147,7 @@ fn hard_link_message(path: &Path, found: &Metadata) -> String {
 }
 
 /// Returns the path of the `-wal` or `-shm` file.
-fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
+pub(super) fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     let mut path = path.as_os_str().to_owned();
     path.push(suffix);
     path.into()

@@ -98,16 +98,10 @@ fn read(
          ORDER BY last {order} LIMIT ?4"
     );
     let mut statement = connection.prepare_cached(&sql)?;
-    let found = statement
-        .query_map(params![name.as_str(), page.day, page.from, page.limit], |row| {
-            Ok(decode(row))
-        })?;
-    let mut records = Vec::new();
-    for record in found {
-        // Skip undecodable rows, such as manually written ones.
-        records.extend(record?.ok());
-    }
-    Ok(records)
+    let values = params![name.as_str(), page.day, page.from, page.limit];
+    // Skip undecodable rows, such as manually written ones.
+    let found = statement.query_map(values, |row| Ok(decode(row).ok()))?;
+    Ok(found.filter_map(Result::transpose).collect::<Result<_, _>>()?)
 }
 
 /// Decodes a record selected with [`COLUMNS`].

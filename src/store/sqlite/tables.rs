@@ -4,7 +4,7 @@ use rusqlite::types::FromSql;
 use rusqlite::{Connection, OptionalExtension, params};
 use uuid::Uuid;
 
-use super::failure::{Failure, refused_with_hint};
+use super::failure::{Failure, refused};
 use crate::runtime::{Clock as _, OsClock};
 use crate::store::key_row::KEY_IDENTITY;
 use crate::store::record::millis;
@@ -64,19 +64,15 @@ pub(super) fn inspect(connection: &Connection) -> Result<Content, Failure> {
     match (application, format, objects) {
         (APPLICATION_ID, FORMAT, _) => Ok(Content::Sequences),
         (0, 0, 0) => Ok(Content::Empty),
-        (APPLICATION_ID, ..) => Err(refused_with_hint(
-            format!(
-                "{path} has tables of format {format}, but this version of lamport-seq \
+        (APPLICATION_ID, ..) => Err(refused(format!(
+            "{path} has tables of format {format}, but this version of lamport-seq \
                 supports only format {FORMAT}"
-            ),
-            "use the version of lamport-seq that created the file, or a later one",
-        )
+        ))
+        .with_hint("use the version of lamport-seq that created the file, or a later one")
         .into()),
-        _ => Err(refused_with_hint(
-            format!("{path} is another application's SQLite database"),
-            "use a separate file for sequences; this file was not changed",
-        )
-        .into()),
+        _ => Err(refused(format!("{path} is another application's SQLite database"))
+            .with_hint("use a separate file for sequences; this file was not changed")
+            .into()),
     }
 }
 
