@@ -28,21 +28,12 @@ impl Process<'static> {
 }
 
 /// A source of monotonic time in nanoseconds.
-pub(super) enum Clock {
-    /// The host clock, shared by all processes with the same boot ID and time namespace.
-    Host,
-    /// A caller-supplied clock, for simulations.
-    Custom(Box<dyn Fn() -> u64 + Send + Sync>),
-}
+pub(super) type Clock = Box<dyn Fn() -> u64 + Send + Sync>;
 
-impl Clock {
-    pub(super) fn now(&self) -> u64 {
-        match self {
-            // `Instant` reads the same clock but does not expose the value.
-            Self::Host => u64::try_from(monotonic().as_nanos()).unwrap_or(u64::MAX),
-            Self::Custom(clock) => clock(),
-        }
-    }
+/// Reads the host clock, shared by all processes with the same boot ID and time namespace.
+pub(super) fn host_time() -> u64 {
+    // `Instant` reads the same clock but does not expose the value.
+    u64::try_from(monotonic().as_nanos()).unwrap_or(u64::MAX)
 }
 
 fn boot_id() -> Option<String> {
@@ -86,10 +77,9 @@ mod tests {
 
     #[test]
     fn host_clock_is_monotonic() {
-        let clock = Clock::Host;
-        let mut last = clock.now();
+        let mut last = host_time();
         for _ in 0..10_000 {
-            let now = clock.now();
+            let now = host_time();
             assert!(now >= last);
             last = now;
         }

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::thread;
 
-use super::clock::Clock;
+use super::clock::{Clock, host_time};
 use super::event::{Alter, End, Event, Nemesis, Process};
 use super::fault::Fault;
 use super::read::{HistoryError, Source};
@@ -75,7 +75,7 @@ impl Recorder {
         })?;
         // Terminate any torn line left by an earlier run.
         let before: &[u8] = if ends_torn(&mut file)? { b"\n" } else { b"" };
-        Self::start(Box::new(file), before, process, Clock::Host)
+        Self::start(Box::new(file), before, process, Box::new(host_time))
     }
 
     /// Records to any writer with a custom nanosecond clock. Intended for simulations.
@@ -90,7 +90,7 @@ impl Recorder {
         process: Process<'_>,
         clock: impl Fn() -> u64 + Send + Sync + 'static,
     ) -> io::Result<Self> {
-        Self::start(Box::new(out), b"", process, Clock::Custom(Box::new(clock)))
+        Self::start(Box::new(out), b"", process, Box::new(clock))
     }
 
     fn start(
@@ -115,7 +115,7 @@ impl Recorder {
 
     /// Returns the current time on the history's clock, in nanoseconds.
     pub fn now(&self) -> u64 {
-        self.0.clock.now()
+        (self.0.clock)()
     }
 
     /// Returns the write error that stopped the recording, if any.
@@ -188,7 +188,7 @@ impl Recorder {
         if self.failure().is_some() {
             return;
         }
-        let time = self.0.clock.now().max(output.last);
+        let time = self.now().max(output.last);
         output.last = time;
         let written =
             events(time).into_iter().try_for_each(|e| output.add(&e)).and_then(|()| output.flush());

@@ -4,7 +4,7 @@ use super::ledger::{
     FaultWindow, Generator, Ledger, Location, Pending, ProcessScope, Run, Sequence, index,
 };
 use super::reservations::{Ids, Outcome, Reservation, Reservations};
-use super::step::{Issued, Step};
+use super::step::{Issued, Step, Stopped};
 use crate::history::event::{
     Advance, Alter, End, Event, Give, Nemesis, Observe, Open, Process, Reserve,
 };
@@ -50,7 +50,7 @@ impl Ledger {
             }
             Event::Stop(stop) => {
                 let generator = self.generator(stop.generator)?;
-                Ok(Step::Stop { generator, cause: stop.cause, time: stop.time, at })
+                Ok(Step::Stop(Stopped { generator, cause: stop.cause, time: stop.time, at }))
             }
             Event::Close(close) => {
                 Ok(Step::Close { generator: self.generator(close.generator)?, at })

@@ -1,30 +1,27 @@
 //! Finds intervals that overlap, by sorting them.
 
-/// A range of positions within an epoch.
-pub(super) trait Interval {
-    /// Intervals of different epochs never overlap.
-    fn epoch(&self) -> u32;
-    /// Returns the first and last position, inclusive.
-    fn ends(&self) -> (i64, i64);
-}
+/// An epoch, and a first and last position. Intervals of different epochs never overlap.
+type Interval = (u32, i64, i64);
 
-/// Sorts `intervals` and calls `found` for each one that overlaps an earlier one. The arguments are
-/// the earlier interval that ends last, the overlapping one, and their first shared position.
-pub(super) fn overlaps<I: Interval>(intervals: &mut [I], mut found: impl FnMut(&I, &I, i64)) {
-    intervals.sort_unstable_by_key(|interval| (interval.epoch(), interval.ends()));
-    let mut rightmost: Option<&I> = None;
-    for interval in &*intervals {
-        let (first, last) = interval.ends();
-        let same_epoch = rightmost.filter(|rightmost| rightmost.epoch() == interval.epoch());
-        if let Some(rightmost) = same_epoch
-            && first <= rightmost.ends().1
-        {
-            found(rightmost, interval, first);
-            if last <= rightmost.ends().1 {
-                continue;
+/// Sorts `items` and calls `found` for each one that overlaps an earlier one. The arguments are the
+/// earlier item that ends last, the overlapping one, and their first shared position.
+pub(super) fn overlaps<T>(
+    items: &mut [T],
+    interval: impl Fn(&T) -> Interval,
+    mut found: impl FnMut(&T, &T, i64),
+) {
+    items.sort_unstable_by_key(&interval);
+    for epoch in items.chunk_by(|one, other| interval(one).0 == interval(other).0) {
+        let mut rightmost = &epoch[0];
+        for item in &epoch[1..] {
+            let ((_, first, last), (.., end)) = (interval(item), interval(rightmost));
+            if first <= end {
+                found(rightmost, item, first);
+            }
+            if last > end {
+                rightmost = item;
             }
         }
-        rightmost = Some(interval);
     }
 }
 
@@ -36,18 +33,9 @@ mod tests {
     #[derive(Clone, Debug)]
     struct Span(u32, i64, i64);
 
-    impl Interval for Span {
-        fn epoch(&self) -> u32 {
-            self.0
-        }
-        fn ends(&self) -> (i64, i64) {
-            (self.1, self.2)
-        }
-    }
-
     fn found(spans: &mut [Span]) -> Vec<i64> {
         let mut at = Vec::new();
-        overlaps(spans, |_, _, position| at.push(position));
+        overlaps(spans, |span| (span.0, span.1, span.2), |_, _, position| at.push(position));
         at
     }
 

@@ -36,12 +36,7 @@ pub(super) enum Step {
         ended: u64,
         at: Location,
     },
-    Stop {
-        generator: u32,
-        cause: Cause,
-        time: u64,
-        at: Location,
-    },
+    Stop(Stopped),
     Close {
         generator: u32,
         at: Location,
@@ -69,6 +64,15 @@ impl Issued {
     pub(super) fn ids(&self) -> Ids {
         Ids { first: self.first, last: self.last, line: self.line }
     }
+}
+
+/// A generator's stop.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Stopped {
+    pub(super) generator: u32,
+    pub(super) cause: Cause,
+    pub(super) time: u64,
+    pub(super) at: Location,
 }
 
 /// Checks one property.

@@ -18,7 +18,7 @@ impl Checker for Tally {
                 summary.ids = summary.ids.saturating_add(more).saturating_add(1);
             }
             Step::Observe { .. } | Step::Advance { .. } => summary.observed += 1,
-            Step::Stop { .. } => summary.stops += 1,
+            Step::Stop(_) => summary.stops += 1,
             _ => {}
         }
     }

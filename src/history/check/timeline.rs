@@ -37,24 +37,19 @@ pub(super) struct Edge {
 
 /// Calls `found(earlier, later)` for each call whose IDs are not beyond those of an earlier call.
 pub(super) fn inversions(
-    mut calls: BTreeMap<u32, Vec<Call>>,
+    calls: BTreeMap<u32, Vec<Call>>,
     edges: &[Edge],
     mut found: impl FnMut(&Call, &Call),
 ) {
-    let mut sides: BTreeMap<u32, ClockEdges> = BTreeMap::new();
+    let mut timelines: BTreeMap<u32, Timeline> = BTreeMap::new();
     for (number, Edge { from, to }) in edges.iter().enumerate() {
-        sides.entry(from.clock).or_default().leaving.push((from.time, number));
-        sides.entry(to.clock).or_default().arriving.push((to.time, number));
+        timelines.entry(from.clock).or_default().leaving.push((from.time, number));
+        timelines.entry(to.clock).or_default().arriving.push((to.time, number));
     }
-    for clock in calls.keys() {
-        sides.entry(*clock).or_default();
+    for (clock, calls) in calls {
+        timelines.entry(clock).or_default().calls = calls;
     }
-    let mut timelines: BTreeMap<u32, Timeline> = sides
-        .into_iter()
-        .map(|(clock, sides)| {
-            (clock, Timeline::new(calls.remove(&clock).unwrap_or_default(), sides))
-        })
-        .collect();
+    timelines.values_mut().for_each(Timeline::sort);
     let mut carried = vec![Carried::NotYet; edges.len()];
     let mut ready: Vec<u32> = timelines.keys().rev().copied().collect();
     // Blocked clocks, and the edge that each is waiting for.
@@ -84,6 +79,7 @@ enum Carried {
 }
 
 /// The calls and edges of one clock.
+#[derive(Default)]
 struct Timeline {
     /// Sorted by start time.
     calls: Vec<Call>,
@@ -94,13 +90,6 @@ struct Timeline {
     arriving: Vec<(u64, usize)>,
     cursor: Cursor,
     latest: Option<Call>,
-}
-
-/// The outgoing and incoming edges of a clock, as `(time, edge index)`.
-#[derive(Default)]
-struct ClockEdges {
-    leaving: Vec<(u64, usize)>,
-    arriving: Vec<(u64, usize)>,
 }
 
 /// The sweep's position in each list of a [`Timeline`].
@@ -122,13 +111,13 @@ enum Next {
 }
 
 impl Timeline {
-    fn new(mut calls: Vec<Call>, ClockEdges { mut leaving, mut arriving }: ClockEdges) -> Self {
-        calls.sort_unstable_by_key(|call| call.begin);
-        let mut ends: Vec<u32> = (0..index(calls.len())).collect();
-        ends.sort_unstable_by_key(|call| calls[*call as usize].end);
-        leaving.sort_unstable();
-        arriving.sort_unstable();
-        Self { calls, ends, leaving, arriving, cursor: Cursor::default(), latest: None }
+    /// Orders the events by time, once all have been added.
+    fn sort(&mut self) {
+        self.calls.sort_unstable_by_key(|call| call.begin);
+        self.ends = (0..index(self.calls.len())).collect();
+        self.ends.sort_unstable_by_key(|call| self.calls[*call as usize].end);
+        self.leaving.sort_unstable();
+        self.arriving.sort_unstable();
     }
 
     fn next(&self) -> Option<(u64, Next)> {

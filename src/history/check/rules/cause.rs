@@ -3,28 +3,20 @@
 use std::collections::HashMap;
 
 use crate::history::check::findings::Findings;
-use crate::history::check::ledger::{FaultWindow, Ledger, Location};
+use crate::history::check::ledger::{FaultWindow, Ledger};
 use crate::history::check::report::Property;
-use crate::history::check::step::{Checker, Step};
-use crate::history::fault::{Cause, Fault};
+use crate::history::check::step::{Checker, Step, Stopped};
+use crate::history::fault::Fault;
 
 #[derive(Debug, Default)]
 pub(super) struct Causes {
-    stops: Vec<RecordedStop>,
-}
-
-#[derive(Debug)]
-struct RecordedStop {
-    generator: u32,
-    cause: Cause,
-    time: u64,
-    at: Location,
+    stops: Vec<Stopped>,
 }
 
 impl Checker for Causes {
     fn step(&mut self, _: &Ledger, step: &Step, _: &mut Findings) {
-        if let Step::Stop { generator, cause, time, at } = *step {
-            self.stops.push(RecordedStop { generator, cause, time, at });
+        if let Step::Stop(stop) = *step {
+            self.stops.push(stop);
         }
     }
 
@@ -78,7 +70,7 @@ impl<'a> Faults<'a> {
         faults
     }
 
-    fn explain(&self, stop: &RecordedStop, sequence: u32, ledger: &Ledger) -> bool {
+    fn explain(&self, stop: &Stopped, sequence: u32, ledger: &Ledger) -> bool {
         let own = [None, Some(sequence)].into_iter().filter_map(|other| self.0.get(&other));
         let clock = ledger.clock_of(stop.at);
         own.flatten().any(|kind| kind.fault.explains(stop.cause) && kind.may_precede(stop, clock))
@@ -87,7 +79,7 @@ impl<'a> Faults<'a> {
 
 impl Kind<'_> {
     /// Returns `false` only if a shared clock proves that every such fault began after the stop.
-    fn may_precede(&self, stop: &RecordedStop, clock: u32) -> bool {
+    fn may_precede(&self, stop: &Stopped, clock: u32) -> bool {
         self.elsewhere || self.clock != clock || self.began <= stop.time
     }
 }

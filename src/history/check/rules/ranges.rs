@@ -5,7 +5,7 @@
 use crate::history::check::epochs::Boundaries;
 use crate::history::check::findings::Findings;
 use crate::history::check::ledger::{Ledger, index};
-use crate::history::check::overlaps::{Interval, overlaps};
+use crate::history::check::overlaps::overlaps;
 use crate::history::check::report::Property;
 use crate::history::check::step::Checker;
 
@@ -18,16 +18,6 @@ struct Claimed {
     old: i64,
     last: i64,
     number: u32,
-}
-
-impl Interval for Claimed {
-    fn epoch(&self) -> u32 {
-        self.epoch
-    }
-
-    fn ends(&self) -> (i64, i64) {
-        (self.old.saturating_add(1), self.last)
-    }
 }
 
 impl Checker for Ranges {
@@ -49,7 +39,8 @@ impl Checker for Ranges {
             }
         }
         for (sequence, claimed) in claimed.iter_mut().enumerate() {
-            overlaps(claimed, |one, other, position| {
+            let interval = |it: &Claimed| (it.epoch, it.old.saturating_add(1), it.last);
+            overlaps(claimed, interval, |one, other, position| {
                 findings.add(Property::Ranges, || {
                     let id = ledger.sequences[sequence].id(position);
                     let problem = format!("two reservations overlap, starting at {id}");

@@ -3,21 +3,21 @@
 use crate::history::check::findings::Findings;
 use crate::history::check::ledger::{Ledger, Location};
 use crate::history::check::report::Property;
-use crate::history::check::step::{Checker, Issued, Step, Table};
+use crate::history::check::step::{Checker, Issued, Step, Stopped, Table};
 
 #[derive(Debug, Default)]
 pub(super) struct Stops {
     /// The time, generator and location of each handle's first stop.
-    stopped: Table<Option<(u64, u32, Location)>>,
+    stopped: Table<Option<Stopped>>,
     closed: Table<Option<Location>>,
 }
 
 impl Checker for Stops {
     fn step(&mut self, ledger: &Ledger, step: &Step, findings: &mut Findings) {
         match *step {
-            Step::Stop { generator, time, at, .. } => {
-                let register = ledger.generators[generator as usize].register;
-                self.stopped.at(register).get_or_insert((time, generator, at));
+            Step::Stop(stop) => {
+                let register = ledger.generators[stop.generator as usize].register;
+                self.stopped.at(register).get_or_insert(stop);
             }
             Step::Close { generator, at } => {
                 self.closed.at(generator).get_or_insert(at);
@@ -32,11 +32,10 @@ impl Stops {
     fn give(&mut self, ledger: &Ledger, issued: &Issued, findings: &mut Findings) {
         let register = ledger.generators[issued.generator as usize].register;
         // A call that began before the stop may already have taken its ID.
-        let stopped = self.stopped.at(register).filter(|(time, ..)| *time < issued.begin);
+        let stopped = self.stopped.at(register).filter(|stop| stop.time < issued.begin);
+        let stopped = stopped.map(|stop| (stop.generator, stop.at, "stop"));
         let closed = self.closed.at(issued.generator).map(|at| (issued.generator, at, "close"));
-        let Some((by, at, what)) = stopped.map(|(_, by, at)| (by, at, "stop")).or(closed) else {
-            return;
-        };
+        let Some((by, at, what)) = stopped.or(closed) else { return };
         findings.add(Property::Stop, || {
             ledger.issued_after(issued, ledger.witness(by, at.line, what.to_owned()))
         });

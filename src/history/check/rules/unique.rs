@@ -6,7 +6,7 @@
 use crate::history::check::epochs::Boundaries;
 use crate::history::check::findings::Findings;
 use crate::history::check::ledger::{Ledger, Unresolved, Witness, index};
-use crate::history::check::overlaps::{Interval, overlaps};
+use crate::history::check::overlaps::overlaps;
 use crate::history::check::report::Property;
 use crate::history::check::reservations::Ids;
 use crate::history::check::step::{Checker, Issued, Step, Table};
@@ -30,16 +30,6 @@ struct Run {
 }
 
 const NONE: u32 = u32::MAX;
-
-impl Interval for Run {
-    fn epoch(&self) -> u32 {
-        self.scope
-    }
-
-    fn ends(&self) -> (i64, i64) {
-        (self.first, self.last)
-    }
-}
 
 impl Checker for Unique {
     fn step(&mut self, ledger: &Ledger, step: &Step, _: &mut Findings) {
@@ -75,7 +65,8 @@ impl Checker for Unique {
             let grid = |run: &Run| run.first.abs_diff(i64::MIN) % step;
             runs.sort_unstable_by_key(grid);
             for runs in runs.chunk_by_mut(|one, other| grid(one) == grid(other)) {
-                overlaps(runs, |one, other, position| {
+                let interval = |run: &Run| (run.scope, run.first, run.last);
+                overlaps(runs, interval, |one, other, position| {
                     findings.add(Property::Unique, || {
                         let id = ledger.sequences[sequence as usize].id(position);
                         let shown = |run: &Run| run.witness(ledger, id);
