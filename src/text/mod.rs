@@ -8,6 +8,7 @@ pub mod atomic_write;
 mod duration;
 mod encoding;
 mod file;
+mod quoted;
 pub mod table;
 mod value;
 mod visible;
@@ -15,6 +16,7 @@ mod visible;
 pub use self::duration::{InvalidDuration, duration};
 pub use self::encoding::{NotText, saved, saved_like};
 pub use self::file::{path, read};
+pub use self::quoted::split_quoted;
 pub use self::value::{NotAValue, password, value};
 pub use self::visible::{
     is_deceptive, is_hidden, line_at, one_line, shell_argument, shell_word, visible, visible_name,

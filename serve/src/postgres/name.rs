@@ -5,6 +5,7 @@ use std::borrow::Cow;
 
 use lamport_seq::__private::Suggestion;
 use lamport_seq::__private::spelling::Timestamp;
+use lamport_seq::__private::text::split_quoted;
 use lamport_seq::Key;
 
 use super::argument::Argument;
@@ -184,12 +185,13 @@ fn parts(text: &str) -> Option<Vec<String>> {
     let mut rest = text.trim_ascii();
     loop {
         let part;
-        (part, rest) = if rest.starts_with('"') { quoted(rest)? } else { unquoted(rest) };
+        (part, rest) =
+            if rest.starts_with('"') { split_quoted(rest, '"')? } else { unquoted(rest) };
         // A name has at most three parts, and none may be empty.
         if part.is_empty() || parts.len() == 3 {
             return None;
         }
-        parts.push(part);
+        parts.push(part.into_owned());
         rest = rest.trim_ascii_start();
         if rest.is_empty() {
             return Some(parts);
@@ -198,25 +200,10 @@ fn parts(text: &str) -> Option<Vec<String>> {
     }
 }
 
-fn unquoted(text: &str) -> (String, &str) {
+fn unquoted(text: &str) -> (Cow<'_, str>, &str) {
     let end = text.find(|c: char| c == '.' || c.is_ascii_whitespace()).unwrap_or(text.len());
     let (name, rest) = text.split_at(end);
-    (name.to_ascii_lowercase(), rest)
-}
-
-fn quoted(text: &str) -> Option<(String, &str)> {
-    let mut name = String::new();
-    let mut rest = text;
-    while let Some(quoted) = rest.strip_prefix('"') {
-        // A doubled quote is an escaped quote.
-        if !name.is_empty() || rest.len() < text.len() {
-            name.push('"');
-        }
-        let (part, after) = quoted.split_once('"')?;
-        name.push_str(part);
-        rest = after;
-    }
-    Some((name, rest))
+    (name.to_ascii_lowercase().into(), rest)
 }
 
 #[cfg(test)]

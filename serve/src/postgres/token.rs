@@ -2,6 +2,8 @@
 
 use std::borrow::Cow;
 
+use lamport_seq::__private::text::split_quoted;
+
 use super::error::PgError;
 
 /// The token limit per statement. The longest driver queries have a few hundred.
@@ -132,22 +134,10 @@ impl<'a> Lexer<'a> {
 
     /// Reads a quoted string or identifier, in which a doubled quote is an escaped quote.
     fn quoted(&mut self, quote: char) -> Result<Cow<'a, str>, PgError> {
-        let start = self.at + 1;
-        let mut end = start;
-        loop {
-            end += self.text[end..].find(quote).ok_or_else(|| unterminated("quoted text"))?;
-            if !self.text[end + 1..].starts_with(quote) {
-                break;
-            }
-            end += 2;
-        }
-        self.at = end + 1;
-        let text = &self.text[start..end];
-        if !text.contains(quote) {
-            return Ok(text.into());
-        }
-        let (twice, once) = if quote == '"' { ("\"\"", "\"") } else { ("''", "'") };
-        Ok(text.replace(twice, once).into())
+        let (text, rest) =
+            split_quoted(self.rest(), quote).ok_or_else(|| unterminated("quoted text"))?;
+        self.at = self.text.len() - rest.len();
+        Ok(text)
     }
 
     /// Reads an `E'...'` string with backslash escapes.

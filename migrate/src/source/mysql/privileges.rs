@@ -1,5 +1,7 @@
 //! Parses `SHOW GRANTS`. MySQL silently omits catalog rows that the user has no privilege for.
 
+use lamport_seq::__private::text::split_quoted;
+
 /// The privileges of the current user.
 pub(super) struct Privileges {
     /// Privilege, database pattern and table. A table of `None` means all tables.
@@ -73,19 +75,8 @@ fn name(text: &str) -> Option<(Option<String>, &str)> {
     }
     // The server uses double quotes in ANSI_QUOTES mode.
     let quote = text.chars().next().filter(|first| ['`', '"'].contains(first))?;
-    let mut name = String::new();
-    let mut rest = &text[1..];
-    loop {
-        let (part, after) = rest.split_once(quote)?;
-        name.push_str(part);
-        match after.strip_prefix(quote) {
-            Some(after) => {
-                name.push(quote);
-                rest = after;
-            }
-            None => return Some((Some(name), after)),
-        }
-    }
+    let (name, rest) = split_quoted(text, quote)?;
+    Some((Some(name.into_owned()), rest))
 }
 
 /// Matches `name` against a SQL `LIKE` pattern.
