@@ -42,7 +42,7 @@ pub(super) fn nonce(headers: &HeaderMap) -> Result<Option<HeaderValue>, HttpErro
     };
     match headers.get(NONCE) {
         Some(nonce) if !is_valid(nonce.as_bytes()) => {
-            Err(HttpError::new(StatusCode::BAD_REQUEST, "the `Lseq-Nonce` header is invalid")
+            Err(HttpError::bad_request("the `Lseq-Nonce` header is invalid")
                 .hint(format!("send at most {MAX_NONCE_BYTES} ASCII letters and digits")))
         }
         nonce => Ok(nonce.cloned()),
@@ -81,7 +81,7 @@ impl IdRequest {
         let empty = timeout(LOGIN_TIMEOUT, is_empty(request.into_body())).await;
         match empty {
             Ok(true) => Ok(Self { count, key, format }),
-            Ok(false) => Err(HttpError::new(StatusCode::BAD_REQUEST, "the request has a body")
+            Ok(false) => Err(HttpError::bad_request("the request has a body")
                 .hint("send an empty body, and put the count in the URL: `/ids?count=5`")),
             Err(_) => {
                 Err(HttpError::new(StatusCode::REQUEST_TIMEOUT, "timed out reading the body"))
@@ -103,37 +103,35 @@ async fn is_empty(mut body: impl Body<Data = Bytes> + Unpin) -> bool {
 
 /// Parses the `count` query parameter, which defaults to 1.
 pub(super) fn count(query: &str) -> Result<u64, HttpError> {
-    let bad_request = |detail| HttpError::new(StatusCode::BAD_REQUEST, detail);
     let usage = "use `?count=5` for 5 IDs, or no query for one; `?key=acme` selects a key";
     let mut requested = None;
     let parameters = form_urlencoded::parse(query.as_bytes());
     for (name, count) in parameters.filter(|(name, _)| name != "key" && name != "format") {
         if name != "count" {
             let detail = format!("unknown query parameter `{name}`");
-            return Err(bad_request(detail).hint(usage));
+            return Err(HttpError::bad_request(detail).hint(usage));
         }
         if requested.replace(count).is_some() {
             let detail = "the query has more than one `count`";
-            return Err(bad_request(detail.to_owned()).hint(usage));
+            return Err(HttpError::bad_request(detail).hint(usage));
         }
     }
     let Some(count) = requested else { return Ok(1) };
     let is_number = !count.is_empty() && count.bytes().all(|byte| byte.is_ascii_digit());
     let number = count.parse().ok().filter(|_| is_number);
-    number.ok_or_else(|| bad_request(format!("`{count}` is not a number of IDs")))
+    number.ok_or_else(|| HttpError::bad_request(format!("`{count}` is not a number of IDs")))
 }
 
 /// Parses the `key` query parameter.
 pub(super) fn key(query: &str) -> Result<Option<String>, HttpError> {
     let mut keys = form_urlencoded::parse(query.as_bytes()).filter(|(name, _)| name == "key");
     let Some((_, key)) = keys.next() else { return Ok(None) };
-    let bad_request = |detail| Err(HttpError::new(StatusCode::BAD_REQUEST, detail));
     if keys.next().is_some() {
-        return bad_request("the query has more than one `key`");
+        return Err(HttpError::bad_request("the query has more than one `key`"));
     }
     // The parser replaces invalid bytes, which would give different keys the same counter.
     if percent_decode_str(query).decode_utf8().is_err() {
-        return bad_request("the query is not valid percent-encoded UTF-8");
+        return Err(HttpError::bad_request("the query is not valid percent-encoded UTF-8"));
     }
     Ok(Some(key.into_owned()))
 }
@@ -148,7 +146,7 @@ pub(super) fn format(query: &str, accept: Option<&HeaderValue>) -> Result<Format
         (Some((_, format)), None) => format!("unknown format `{format}`"),
         (Some(_), Some(_)) => "the query has more than one `format`".to_owned(),
     };
-    Err(HttpError::new(StatusCode::BAD_REQUEST, detail)
+    Err(HttpError::bad_request(detail)
         .hint("use `format=ranges`, or omit the parameter to get a list of IDs"))
 }
 

@@ -68,6 +68,10 @@ impl HttpError {
         Self::of_kind("invalid", status, detail)
     }
 
+    pub(super) fn bad_request(detail: impl Into<String>) -> Self {
+        Self::new(StatusCode::BAD_REQUEST, detail)
+    }
+
     fn of_kind(kind: &'static str, status: StatusCode, detail: impl Into<String>) -> Self {
         Self { status, kind, detail: detail.into(), hint: None, header: None }
     }
@@ -125,7 +129,7 @@ impl From<AllocError> for HttpError {
         let detail = error.with_causes();
         let problem = match error.kind() {
             ErrorKind::NotFound => Self::of_kind("not_found", StatusCode::NOT_FOUND, detail),
-            ErrorKind::Count | ErrorKind::Key => Self::new(StatusCode::BAD_REQUEST, detail),
+            ErrorKind::Count | ErrorKind::Key => Self::bad_request(detail),
             ErrorKind::Exhausted => Self::of_kind("exhausted", StatusCode::GONE, detail),
             ErrorKind::Unavailable => Self::unavailable(detail),
             ErrorKind::Stopped => {

@@ -86,10 +86,7 @@ impl Route {
 
 fn decoded(name: &str) -> Result<String, HttpError> {
     let decoded = percent_decode_str(name).decode_utf8().map_err(|_| {
-        HttpError::new(
-            StatusCode::BAD_REQUEST,
-            "the sequence name is not valid percent-encoded UTF-8",
-        )
+        HttpError::bad_request("the sequence name is not valid percent-encoded UTF-8")
     })?;
     Ok(decoded.into_owned())
 }

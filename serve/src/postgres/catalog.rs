@@ -8,8 +8,8 @@ use super::error::PgError;
 use super::select::{alias, text};
 use super::setting;
 use super::statement::{
-    CatalogQuery, Column, Expression, Parameters, Query, Source, Table, after, list, split,
-    top_level, unsupported,
+    CatalogQuery, Column, Parameters, Query, Source, Table, after, list, split, top_level,
+    unsupported,
 };
 use super::token::Token::{self, Parameter, Symbol, Text, Word};
 use super::value::{Type, Value};
@@ -91,7 +91,8 @@ pub(crate) fn query(
     let from = from?;
     let has = |name| from.contains(&Word(name));
     if has("pg_get_keywords") {
-        return Some(Ok(keywords()));
+        // Hibernate fails to start unless this returns a row.
+        return Some(Ok(Query::constant("string_agg", "select")));
     }
     let table = match from {
         [Word("information_schema"), Symbol('.'), Word("sequences"), ..] => Table::Sequences,
@@ -102,15 +103,6 @@ pub(crate) fn query(
         _ => return None,
     };
     Some(table_query(table, items, from, parameters))
-}
-
-/// Emulates `pg_get_keywords`. Hibernate fails to start unless it returns a row.
-fn keywords() -> Query {
-    let word = Expression::Constant("select".into());
-    Query {
-        columns: vec![Column { name: "string_agg".into(), kind: Type::Text }],
-        source: Source::Expressions { items: vec![word], series: None },
-    }
 }
 
 fn table_query(

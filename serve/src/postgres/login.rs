@@ -148,7 +148,7 @@ pub(crate) async fn log_in(
         authenticate(wire, startup, &password.scram).await?;
     }
     let mut reply = Reply(&mut wire.output);
-    authentication(&mut reply, 0, |_| ());
+    authentication(&mut reply, 0, "");
     for (name, value) in REPORTED.into_iter().chain([("session_authorization", &*startup.user)]) {
         reply.message(b'S', |body| {
             text(body, name);
@@ -169,10 +169,7 @@ async fn authenticate(
     startup: &Startup,
     verifier: &Verifier,
 ) -> Result<(), RequestError> {
-    authentication(&mut Reply(&mut wire.output), 10, |body| {
-        text(body, MECHANISM);
-        body.push(0);
-    });
+    authentication(&mut Reply(&mut wire.output), 10, &format!("{MECHANISM}\0\0"));
     let mut message = Vec::new();
     read_password_message(wire, &mut message).await?;
     let mut fields = Fields(&message);
@@ -183,25 +180,22 @@ async fn authenticate(
     let exchange = verifier
         .begin(utf8(fields.0)?, &random::<18>())
         .ok_or_else(|| PgError::protocol("malformed SCRAM message"))?;
-    authentication(&mut Reply(&mut wire.output), 11, |body| {
-        body.extend_from_slice(exchange.challenge.as_bytes());
-    });
+    authentication(&mut Reply(&mut wire.output), 11, &exchange.challenge);
     read_password_message(wire, &mut message).await?;
     let Some(proof) = exchange.finish(utf8(&message)?) else {
         wire.context.count_auth_failure();
         let message = format!("password authentication failed for user \"{}\"", startup.user);
         return Err(PgError::new("28P01", message).into());
     };
-    authentication(&mut Reply(&mut wire.output), 12, |body| {
-        body.extend_from_slice(proof.as_bytes());
-    });
+    authentication(&mut Reply(&mut wire.output), 12, &proof);
     Ok(())
 }
 
-fn authentication(reply: &mut Reply<'_>, step: u32, write: impl FnOnce(&mut Vec<u8>)) {
+/// Writes one step of the authentication exchange.
+fn authentication(reply: &mut Reply<'_>, step: u32, data: &str) {
     reply.message(b'R', |body| {
         body.extend(step.to_be_bytes());
-        write(body);
+        body.extend_from_slice(data.as_bytes());
     });
 }
 

@@ -21,12 +21,7 @@ pub(crate) fn parse(text: &str) -> Result<Statements, PgError> {
         }
     }
     if statements.is_empty() {
-        let nothing = Statement::Empty;
-        statements.push(Arc::new(Parsed {
-            statement: nothing,
-            parameters: Parameters::default(),
-            memory: 0,
-        }));
+        statements.push(Arc::new(Parsed::default()));
     }
     Ok(statements.into())
 }
@@ -54,10 +49,7 @@ fn parse_statement(tokens: &[Token<'_>]) -> Result<Parsed, PgError> {
 }
 
 fn query(tokens: &[Token<'_>], parameters: &mut Parameters) -> Result<Query, PgError> {
-    match catalog::query(tokens, parameters) {
-        Some(query) => query,
-        None => select::query(tokens, parameters),
-    }
+    catalog::query(tokens, parameters).unwrap_or_else(|| select::query(tokens, parameters))
 }
 
 /// Returns the parse error of `text`, if any. Parsing also applies the casts of literal keys.

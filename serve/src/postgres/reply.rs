@@ -6,12 +6,13 @@ use super::value::{Format, Value};
 
 /// The transaction status reported to the client. Transactions do not affect ID allocation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[repr(u8)]
 pub(crate) enum Transaction {
     #[default]
-    None,
-    Open,
+    None = b'I',
+    Open = b'T',
     /// A statement failed, and the client must roll back before continuing.
-    Failed,
+    Failed = b'E',
 }
 
 /// The messages that have no body.
@@ -41,12 +42,7 @@ impl Reply<'_> {
     }
 
     pub(crate) fn ready(&mut self, transaction: Transaction) {
-        let status = match transaction {
-            Transaction::None => b'I',
-            Transaction::Open => b'T',
-            Transaction::Failed => b'E',
-        };
-        self.message(b'Z', |body| body.push(status));
+        self.message(b'Z', |body| body.push(transaction as u8));
     }
 
     /// Writes `CommandComplete`.
@@ -90,7 +86,7 @@ impl Reply<'_> {
                 text(body, &column.name);
                 // The table OID and attribute number are zero for computed columns.
                 body.extend([0; 6]);
-                body.extend(column.kind.oid().to_be_bytes());
+                body.extend((column.kind as u32).to_be_bytes());
                 body.extend(column.kind.length().to_be_bytes());
                 body.extend((-1_i32).to_be_bytes());
                 body.extend((formats.of(index) as u16).to_be_bytes());

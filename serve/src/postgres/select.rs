@@ -25,11 +25,7 @@ pub(crate) fn show(tokens: &[Token<'_>]) -> Result<Query, PgError> {
             format!("unrecognized configuration parameter \"{name}\""),
         ));
     };
-    let value = Expression::Constant(value.into());
-    Ok(Query {
-        columns: vec![Column { name: name.into(), kind: Type::Text }],
-        source: Source::Expressions { items: vec![value], series: None },
-    })
+    Ok(Query::constant(name, value))
 }
 
 /// Parses the tokens after `SELECT`.

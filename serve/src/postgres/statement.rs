@@ -12,9 +12,10 @@ use super::value::{Type, Value};
 
 const MAX_PARAMETERS: usize = 1000;
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) enum Statement {
     /// An empty query, or only a comment.
+    #[default]
     Empty,
     Command(Command),
     Query(Query),
@@ -25,6 +26,15 @@ pub(crate) enum Statement {
 pub(crate) struct Query {
     pub(crate) columns: Vec<Column>,
     pub(crate) source: Source,
+}
+
+impl Query {
+    /// Creates a query that returns one text value.
+    pub(crate) fn constant(column: &str, value: &str) -> Self {
+        let columns = vec![Column { name: column.into(), kind: Type::Text }];
+        let items = vec![Expression::Constant(value.into())];
+        Self { columns, source: Source::Expressions { items, series: None } }
+    }
 }
 
 #[derive(Debug)]
@@ -76,7 +86,7 @@ pub(crate) enum Expression {
 }
 
 /// A statement, and the types of its parameters.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Parsed {
     pub(crate) statement: Statement,
     pub(crate) parameters: Parameters,

@@ -3,35 +3,21 @@
 use std::io::Write as _;
 use std::sync::Arc;
 
-/// The result types that this server produces.
+/// The result types that this server produces, with their OIDs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Type {
-    Bool,
-    Char,
-    Name,
-    Int8,
-    Int4,
-    Text,
-    Oid,
-    Varchar,
-    Void,
+    Bool = 16,
+    Char = 18,
+    Name = 19,
+    Int8 = 20,
+    Int4 = 23,
+    Text = 25,
+    Oid = 26,
+    Varchar = 1043,
+    Void = 2278,
 }
 
 impl Type {
-    pub(crate) fn oid(self) -> u32 {
-        match self {
-            Self::Bool => 16,
-            Self::Char => 18,
-            Self::Name => 19,
-            Self::Int8 => 20,
-            Self::Int4 => 23,
-            Self::Text => 25,
-            Self::Oid => 26,
-            Self::Varchar => 1043,
-            Self::Void => 2278,
-        }
-    }
-
     /// Returns the size in bytes, or -1 for variable-length types.
     pub(crate) fn length(self) -> i16 {
         match self {
