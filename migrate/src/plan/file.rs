@@ -78,28 +78,17 @@ pub(super) fn parse(text: &str) -> Result<Plan, ParseError> {
         let at = error.span().map_or(0, |span| span.start);
         format!("{}: {}", line_at(text, at), one_line(error.message()))
     })?;
-    let File {
-        version,
-        source,
-        shards,
-        sharding,
-        rows,
-        scope,
-        sequence,
-        sequences,
-        seeded,
-        accepted,
-    } = file;
+    let File { version, source, shards, sharding, rows, seeded, accepted, .. } = file;
     if !(1..=VERSION).contains(&version) {
         return Err(ParseError(format!(
             "unsupported plan version {version}; expected 1 to {VERSION}"
         )));
     }
-    let listed = sequence.into_iter().map(|mut entry| match entry.name.take() {
+    let listed = file.sequence.into_iter().map(|mut entry| match entry.name.take() {
         Some(name) => planned(name, entry),
         None => Err("a [[sequence]] has no `name`".into()),
     });
-    let named = sequences.into_iter().map(|(name, entry)| match &entry.name {
+    let named = file.sequences.into_iter().map(|(name, entry)| match &entry.name {
         Some(other) => Err(ParseError(format!(
             "sequence `{name}` has a second name, `{other}`: remove `name`"
         ))),
@@ -114,7 +103,7 @@ pub(super) fn parse(text: &str) -> Result<Plan, ParseError> {
             "[accepted]: the `reason` for {label} is empty: state why it is safe"
         )));
     }
-    let ScopeTable { schemas, tables, ignored, independent } = scope;
+    let ScopeTable { schemas, tables, ignored, independent } = file.scope;
     let scope = Scope { schemas, tables, ignored };
     let plan = Plan { scope, sequences, shards, sharding, rows, details, ..Plan::new(source) };
     Ok(Plan { seeded, independent, accepted, ..plan })

@@ -20,7 +20,6 @@ mod url;
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::future::ready;
 use std::time::Duration;
 
 use lamport_seq::__private::BoxFuture;
@@ -87,8 +86,8 @@ trait Catalog {
     async fn identity(&mut self) -> Result<Identity, Error>;
 
     /// Returns whether the server is a replica, which may lag and cannot be modified.
-    fn is_replica(&mut self) -> impl Future<Output = Result<bool, Error>> {
-        ready(Ok(false))
+    async fn is_replica(&mut self) -> Result<bool, Error> {
+        Ok(false)
     }
 
     /// Finds all counters and ID columns from the catalog, without scanning tables.
@@ -104,12 +103,8 @@ trait Catalog {
     }
 
     /// Fails if something can give the supply's columns new IDs despite the fence.
-    fn check_fence(
-        &mut self,
-        _supply: &Supply,
-        _fence: Fence,
-    ) -> impl Future<Output = Result<(), Error>> {
-        ready(Ok(()))
+    async fn check_fence(&mut self, _supply: &Supply, _fence: Fence) -> Result<(), Error> {
+        Ok(())
     }
 
     /// Returns the statements needed to enforce `limit`, without running them.
@@ -126,41 +121,34 @@ trait Catalog {
     async fn run(&mut self, batch: &Batch, wait: Duration) -> Result<(), Error>;
 
     /// Returns the statements that seal a column, unless it is sealed.
-    fn seal(
+    async fn seal(
         &mut self,
         _column: &ColumnPath,
         _seal: Seal,
         _boundary: i64,
-    ) -> impl Future<Output = Result<Vec<String>, Error>> {
-        ready(Ok(Vec::new()))
+    ) -> Result<Vec<String>, Error> {
+        Ok(Vec::new())
     }
 
     /// Runs a query that returns one bigint in each row.
-    fn integers(&mut self, _sql: &str) -> impl Future<Output = Result<Vec<i64>, Error>> {
-        ready(Ok(Vec::new()))
+    async fn integers(&mut self, _sql: &str) -> Result<Vec<i64>, Error> {
+        Ok(Vec::new())
     }
 
     /// Returns the partition bounds and constraints that may limit a column, other than fences.
-    fn conditions(
-        &mut self,
-        _column: &ColumnPath,
-    ) -> impl Future<Output = Result<Vec<Condition>, Error>> {
-        ready(Ok(Vec::new()))
+    async fn conditions(&mut self, _column: &ColumnPath) -> Result<Vec<Condition>, Error> {
+        Ok(Vec::new())
     }
 
     /// Takes the [`Lock`] for as long as this connection lasts, unless another connection has it.
-    fn try_lock(&mut self) -> impl Future<Output = Result<bool, Error>> {
-        ready(Ok(true))
+    async fn try_lock(&mut self) -> Result<bool, Error> {
+        Ok(true)
     }
 
     /// Checks privileges without changing anything. Databases with transactional DDL run the
     /// statements and roll back.
-    fn rehearse(
-        &mut self,
-        _batch: &Batch,
-        _wait: Duration,
-    ) -> impl Future<Output = Result<(), Error>> {
-        ready(Ok(()))
+    async fn rehearse(&mut self, _batch: &Batch, _wait: Duration) -> Result<(), Error> {
+        Ok(())
     }
 
     /// Describes the errors that a fence gives the application.

@@ -11,7 +11,7 @@ use super::checks::{check_entries, check_sharding};
 use super::propose::default_headroom;
 use super::resumption::why_manual;
 use super::shard::Shard;
-use super::watch::{Watched, is_low};
+use super::watch::is_low;
 use super::{Change, Measured, Report};
 use crate::error::{EntryError, Error, with_hint};
 use crate::plan::{Plan, Planned};
@@ -120,7 +120,7 @@ impl Need {
         let (mut is_needed, mut per_day, mut skipped) = (is_named, 0.0_f64, 0_u64);
         let mut need = Self { ids: 0, fewest: 1, end: direction.after(0, u64::MAX), manual: None };
         for (shard, measured) in shards.iter_mut() {
-            let watched = Watched::new(&planned.name, &shard.position(entry, *measured).await);
+            let watched = shard.position(entry, *measured).await;
             match (watched.is_closed, is_named) {
                 (true, true) => return Err(shard.locate("the source is closed by `cutover`")),
                 (true, false) => return Ok(None),

@@ -11,6 +11,7 @@ use super::checks::{check_crossing, read_failure};
 use super::measure::Measured;
 use super::resumption::why_manual;
 use super::shard::Shard;
+use super::watch::Watched;
 use crate::error::EntryError;
 use crate::plan::Planned;
 use crate::rules::limits::{has_fence, is_closed, pending_statements};
@@ -18,25 +19,17 @@ use crate::rules::{check_ids_follow_counter, manual_generator, repeats_ids};
 use crate::source::{Limit, Reading};
 use crate::supply::{Fence, dotted};
 
-/// Where one database stands in the range of an entry.
-pub(super) struct Position {
-    /// The measurement without the target's IDs.
-    pub(super) measured: Measured,
-    /// The number of IDs that the database may still issue.
-    pub(super) left: u64,
-    pub(super) is_closed: bool,
-}
-
 impl Shard<'_> {
     /// Interprets a measurement, assuming that stored IDs beyond the boundary came from the target.
-    pub(super) async fn position(&mut self, entry: usize, measured: Measured) -> Position {
+    pub(super) async fn position(&mut self, entry: usize, measured: Measured) -> Watched {
         let planned = &self.plan.sequences[entry];
         let end = planned.direction().after(0, u64::MAX);
         let measured = measured.without_target_ids(self.source, planned, end);
         let left = planned.left(measured.furthest);
         // The fence rejects a value unless its whole increment fits.
         let left = if left < self.increment(entry) { 0 } else { left };
-        Position { measured, left, is_closed: is_closed(self.source, planned).await }
+        let is_closed = is_closed(self.source, planned).await;
+        Watched { sequence: planned.name.clone(), left, measured, is_closed }
     }
 
     /// Like [`check_position`](Self::check_position), but also fails if the IDs may not come from the
@@ -44,7 +37,7 @@ impl Shard<'_> {
     pub(super) async fn audit_position(
         &mut self,
         entry: usize,
-        position: &Position,
+        position: &Watched,
     ) -> Result<(), EntryError> {
         self.check_position(entry, position).await?;
         // Rows of the later ranges may have moved here.
@@ -56,11 +49,7 @@ impl Shard<'_> {
     }
 
     /// Fails unless the entry is closed, or its next ID is in its range and accepted by its tables.
-    async fn check_position(
-        &mut self,
-        entry: usize,
-        position: &Position,
-    ) -> Result<(), EntryError> {
+    async fn check_position(&mut self, entry: usize, position: &Watched) -> Result<(), EntryError> {
         let (planned, reading) = (&self.plan.sequences[entry].clone(), position.measured.reading);
         if position.is_closed || !has_fence(planned, self.source) {
             return Ok(());

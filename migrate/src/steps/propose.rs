@@ -149,15 +149,10 @@ pub(super) fn names(supplies: &[Supply], existing: &[Planned]) -> Vec<SequenceNa
 }
 
 fn candidates(supply: &Supply) -> [String; 3] {
-    let short: &[String] = match (&supply.counter, &supply.columns[..]) {
-        (None, [column, ..]) | (_, [column]) => &column[1..2],
-        (Some(counter), _) => &counter[1..],
-        (None, []) => &[],
-    };
-    let long: &[String] = match (&supply.counter, &supply.columns[..]) {
-        (None, [column, ..]) | (_, [column]) => &column[..2],
-        (Some(counter), _) => counter,
-        (None, []) => &[],
+    let (short, long): (&[String], &[String]) = match (&supply.counter, &supply.columns[..]) {
+        (None, [column, ..]) | (_, [column]) => (&column[1..2], &column[..2]),
+        (Some(counter), _) => (&counter[1..], counter),
+        (None, []) => (&[], &[]),
     };
     [dotted(short), dotted(long), supply.to_string()].map(|name| sanitize(&name))
 }

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use lamport_seq::SequenceName;
 
-use super::position::Position;
 use super::shard::{Shard, measure_entries};
 use super::{Measured, Problem, Report};
 use crate::error::Error;
@@ -43,14 +42,13 @@ pub async fn watch(
             for (shard, measured) in shards.iter_mut().zip(readings) {
                 let measured = measured.map_err(|error| shard.locate(error))?;
                 let position = shard.position(entry, measured).await;
-                let name = &plan.sequences[entry].name;
                 // The result itself shows an exhausted source.
                 if position.left > 0
                     && let Err(problem) = shard.audit_position(entry, &position).await
                 {
-                    report.problems.push(Problem::new(name, shard.locate(problem)));
+                    report.problems.push(Problem::new(&position.sequence, shard.locate(problem)));
                 }
-                all.push(Watched::new(name, &position));
+                all.push(position);
             }
             all.sort_by_key(|own| {
                 (own.is_closed, !is_low(plan, own), own.measured.urgency(own.left))
@@ -61,15 +59,6 @@ pub async fn watch(
         report.add(&plan.sequences[entry].name, watched);
     }
     Ok(report)
-}
-
-impl Watched {
-    pub(super) fn new(
-        name: &SequenceName,
-        &Position { measured, left, is_closed }: &Position,
-    ) -> Self {
-        Self { sequence: name.clone(), left, measured, is_closed }
-    }
 }
 
 /// Returns whether an open source has no more than a tenth of its headroom left. Unlike the rate,

@@ -121,11 +121,9 @@ impl Sqlite {
              = ?1 COLLATE NOCASE OR (name LIKE 'lseq\\_%' ESCAPE '\\' AND (length(name) >= \
              {MAX_NAME_LEN} OR lower(substr(name, -length(?2))) = lower(?2))))"
         );
-        let mut rows = self.connection.prepare(&sql)?;
-        let mut rows = rows.query((&table, &name))?;
-        while let Some(row) = rows.next()? {
-            let (trigger, on, text): (String, String, String) =
-                (row.get("name")?, row.get("tbl_name")?, row.get("sql")?);
+        let mut query = self.connection.prepare(&sql)?;
+        for row in query.query_map((&table, &name), |row| row.try_into())? {
+            let (trigger, on, text): (String, String, String) = row?;
             let mentions_column = text.contains(&format!("NEW.{}", quoted(&column)));
             let is_on_table = on.eq_ignore_ascii_case(&table);
             if is_on_table && (mentions_column || !trigger.starts_with("lseq_")) {
@@ -266,8 +264,7 @@ impl Catalog for Sqlite {
     }
 
     async fn integers(&mut self, sql: &str) -> Result<Vec<i64>, Error> {
-        let mut query = self.connection.prepare(sql).map_err(failure)?;
-        query.query_map((), |row| row.get(0)).and_then(Iterator::collect).map_err(failure)
+        self.query(sql, (), |row| row.get(0))
     }
 
     async fn conditions(&mut self, [_, table, _]: &ColumnPath) -> Result<Vec<Condition>, Error> {

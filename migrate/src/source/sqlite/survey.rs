@@ -160,7 +160,7 @@ impl Sqlite {
         Ok(schema)
     }
 
-    fn query<T>(
+    pub(super) fn query<T>(
         &self,
         sql: &str,
         parameters: impl Params,
