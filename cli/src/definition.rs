@@ -107,17 +107,6 @@ impl DefinitionArgs {
     }
 }
 
-/// Converts a definition to JSON.
-pub(crate) fn object(definition: &Definition) -> Value {
-    json!({
-        "start_value": definition.start_value(),
-        "increment_by": definition.increment_by(),
-        "min_value": definition.min_value(),
-        "max_value": definition.max_value(),
-        "strict": definition.is_strict(),
-    })
-}
-
 /// Returns the JSON member that marks a per-key sequence, or no member for an ordinary one.
 pub(crate) fn kind(is_per_key: bool) -> Value {
     if is_per_key { json!({ "per_key": true }) } else { json!({}) }

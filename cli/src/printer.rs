@@ -72,6 +72,11 @@ impl Printer {
         Ok(out.flush()?)
     }
 
+    /// Writes one line of JSON for each object to standard output.
+    pub(crate) fn objects(objects: impl Iterator<Item = Value>) -> Result<(), OutputError> {
+        Self::lines(&objects.map(|object| object.to_string() + "\n").collect::<String>())
+    }
+
     /// Formats a table header, in bold on a terminal.
     pub(crate) fn heading(text: &str) -> String {
         paint(BOLD, text, color_enabled() && io::stdout().is_terminal())

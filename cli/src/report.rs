@@ -39,7 +39,8 @@ pub(crate) fn report_as(
 }
 
 /// A rendered error. Benchmark workers serialize it to report failures to their parent.
-#[derive(Debug)]
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{message}")]
 #[cfg_attr(feature = "bench", derive(serde::Deserialize, serde::Serialize))]
 pub(crate) struct Diagnostic {
     pub(crate) exit: Exit,
@@ -50,22 +51,13 @@ pub(crate) struct Diagnostic {
 
 impl Diagnostic {
     pub(crate) fn of(error: &anyhow::Error) -> Self {
+        // A worker process sends its error in this form.
+        if let Some(diagnostic) = error.downcast_ref::<Self>() {
+            return diagnostic.clone();
+        }
         let mut messages = messages(error).into_iter();
         let message = messages.next().unwrap_or_default();
         Self { exit: exit_of(error), message, causes: messages.collect(), hint: hint_of(error) }
-    }
-}
-
-/// Rebuilds an error reported by a worker process.
-#[cfg(feature = "bench")]
-impl From<Diagnostic> for Failure {
-    fn from(Diagnostic { exit, message, causes, hint }: Diagnostic) -> Self {
-        let link = |message, source: Option<Self>| match source {
-            Some(source) => Self::new(exit, message).source(source),
-            None => Self::new(exit, message),
-        };
-        let source = causes.into_iter().rfold(None, |source, cause| Some(link(cause, source)));
-        hint.into_iter().fold(link(message, source), Self::hint)
     }
 }
 

@@ -137,7 +137,7 @@ mod tests {
         let row = json!({
             "sequence": name, "value": saved.value, "defined": true, "retired": saved.is_dropped,
         });
-        definition::merge([row, definition::object(&saved.definition)])
+        definition::merge([row, json!(saved.definition)])
     }
 
     fn line() -> String {

@@ -3,14 +3,9 @@
 use std::collections::BTreeSet;
 
 use clap::{ArgGroup, ValueEnum, value_parser};
-use lamport_seq::recovery::KeyValues;
-use lamport_seq::store::cql::CqlStore;
-use lamport_seq::store::cql::scan::{
-    Column, ScanOptions, ScanProgress, ScanSummary, scan, scan_keys,
-};
+use lamport_seq::SequenceName;
+use lamport_seq::store::cql::scan::{Column, ScanOptions, ScanProgress};
 use lamport_seq::store::cql::scylla::statement::Consistency;
-use lamport_seq::store::{StoreError, StoreErrorKind};
-use lamport_seq::{Definition, SequenceName};
 
 use crate::connection::Connection;
 use crate::context::Context;
@@ -82,39 +77,6 @@ impl ScanArgs {
             .consistency(consistency)
             .timeout(connection.timeout())
     }
-
-    /// Scans one column. Only the IDs that `definition` can issue count.
-    pub(crate) fn scan(
-        &self,
-        connection: &Connection,
-        printer: Printer,
-        column: &Column,
-        definition: Definition,
-    ) -> Result<ScanSummary, StoreError> {
-        let options = self.options(connection).definition(definition);
-        let session = cluster(connection)?.session();
-        connection.wait(scan(session, column, options, &mut progress_bar(printer)))
-    }
-
-    /// Scans one column of a per-key sequence into `values`.
-    pub(crate) fn scan_keys(
-        &self,
-        connection: &Connection,
-        printer: Printer,
-        column: &Column,
-        values: &mut KeyValues,
-    ) -> Result<ScanSummary, StoreError> {
-        let (session, options) = (cluster(connection)?.session(), self.options(connection));
-        let (definition, mut progress) = (values.definition(), progress_bar(printer));
-        let mut add = |key: &_, id| values.add(key, id);
-        connection.wait(scan_keys(session, column, options, definition, &mut add, &mut progress))
-    }
-}
-
-fn cluster(connection: &Connection) -> Result<&CqlStore, StoreError> {
-    connection.store.downcast().ok_or_else(|| {
-        StoreError::new(StoreErrorKind::Refused, "the store is not a Cassandra or ScyllaDB cluster")
-    })
 }
 
 /// Returns a callback that draws a progress bar until it is dropped.

@@ -1,21 +1,21 @@
 //! An asynchronous stream of Unix signals.
 
-use std::io;
 use std::thread;
 
 use tokio::sync::mpsc;
+
+use crate::failure::Failure;
 
 /// Receives signals in place of their default actions.
 pub(crate) struct Signals(mpsc::UnboundedReceiver<i32>);
 
 impl Signals {
-    pub(crate) fn new(signals: &[i32]) -> io::Result<Self> {
-        let mut signals = signal_hook::iterator::Signals::new(signals)?;
+    pub(crate) fn new(signals: &[i32]) -> Result<Self, Failure> {
+        let failure = |error| Failure::refused("cannot install signal handlers").source(error);
+        let mut signals = signal_hook::iterator::Signals::new(signals).map_err(failure)?;
         let (sender, receiver) = mpsc::unbounded_channel();
-        thread::Builder::new().name("signals".to_owned()).spawn(move || {
-            let mut all = signals.forever();
-            while all.next().is_some_and(|signal| sender.send(signal).is_ok()) {}
-        })?;
+        let forward = move || signals.forever().try_for_each(|signal| sender.send(signal));
+        thread::Builder::new().name("signals".to_owned()).spawn(forward).map_err(failure)?;
         Ok(Self(receiver))
     }
 

@@ -19,9 +19,7 @@ impl Latency {
     }
 
     pub(crate) fn merge(&mut self, other: &Self) {
-        for value in other.0.iter_recorded() {
-            self.0.saturating_record_n(value.value_iterated_to(), value.count_at_value());
-        }
+        self.0 += &other.0;
     }
 
     pub(crate) fn calls(&self) -> u64 {

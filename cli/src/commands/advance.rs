@@ -7,7 +7,6 @@ use serde_json::json;
 use crate::connection::Connection;
 use crate::context::Context;
 use crate::definition::{self, DefinitionArgs};
-use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::target::{Target, TargetArgs};
 
@@ -47,7 +46,7 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
+    pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let target = self.target.parse()?;
         let advance = self.advance()?;
         let is_creating = self.recreate && !self.dry_run;
@@ -73,7 +72,7 @@ impl Args {
             "recreated": advanced.recreated && !self.dry_run,
             "dry_run": self.dry_run,
         });
-        let object = definition::merge([target.object(), object, definition::object(&definition)]);
+        let object = definition::merge([target.object(), object, json!(definition)]);
         let text = format!("{target}: {before} -> {}, {next}{recreated}", advanced.after);
         super::check_output(context.printer.answer(text, &object), !self.dry_run)?;
         let ignored = self.definition.differences(&definition).join(", ");
@@ -97,7 +96,7 @@ impl Args {
             }
         };
         super::report_notice(context, &catalog, note);
-        Ok(Exit::Done)
+        Ok(())
     }
 
     fn apply(

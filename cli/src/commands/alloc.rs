@@ -72,7 +72,7 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
+    pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let target = self.target.parse()?;
         let total = self.count.checked_mul(self.workers.unwrap_or(1)).ok_or_else(|| {
             Failure::usage("--count times --workers is more IDs than any sequence has")
@@ -112,7 +112,7 @@ impl Args {
         }
         // Records are best effort, so wait only briefly.
         job.connection.wait(job.connection.store.flush_records(RECORD_FLUSH_TIMEOUT));
-        Ok(Exit::Done)
+        Ok(())
     }
 }
 

@@ -5,8 +5,7 @@ use lamport_seq::Definition;
 use serde_json::json;
 
 use crate::context::Context;
-use crate::definition::{self, Column};
-use crate::exit::Exit;
+use crate::definition::Column;
 
 /// Widen the bounds of a sequence
 ///
@@ -33,7 +32,7 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
+    pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let name = super::name(&self.name)?;
         let connection = context.connect()?;
         let before = connection.wait(admin::inspect(&connection.catalog(), &name))?.definition;
@@ -42,8 +41,8 @@ impl Args {
         let changed = before != after;
         let object = json!({
             "sequence": name.as_str(),
-            "before": definition::object(&before),
-            "after": definition::object(&after),
+            "before": before,
+            "after": after,
             "changed": changed,
         });
         let text = format!("{name}: {before} -> {after}");
@@ -51,7 +50,7 @@ impl Args {
         if !changed {
             context.printer.note("the sequence already has these bounds; nothing was changed");
         }
-        Ok(Exit::Done)
+        Ok(())
     }
 
     fn bounds(&self, definition: &Definition) -> (Option<i64>, Option<i64>) {

@@ -14,7 +14,6 @@ use super::status;
 use crate::backup::Writer;
 use crate::connection::Connection;
 use crate::context::Context;
-use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::key_report::{Console, counted};
 use crate::{definition, lost_writes, target};
@@ -32,7 +31,7 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
+    pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let (file, is_piped) = (self.file.display(), self.file.as_os_str() == "-");
         if !is_piped && self.file.symlink_metadata().is_ok() {
             let hint = "nothing was changed; choose another name, such as one with the date";
@@ -49,7 +48,7 @@ impl Args {
         let write = |output: &mut dyn Write| write(&connection, &sequences, context, output);
         if is_piped {
             write(&mut io::stdout().lock()).context("cannot write the backup")?;
-            return Ok(Exit::Done);
+            return Ok(());
         }
         let keys = atomic_write::create_with(&self.file, |file| write(file))
             .with_context(|| format!("cannot write {file}"))?;
@@ -60,8 +59,7 @@ impl Args {
             counted(sequences.len() as u64, "sequence"),
             counted(keys, "key")
         );
-        super::check_output(context.printer.answer(text, &object), true)?;
-        Ok(Exit::Done)
+        super::check_output(context.printer.answer(text, &object), true)
     }
 }
 

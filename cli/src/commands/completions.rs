@@ -2,7 +2,6 @@
 
 use clap_complete::Shell;
 
-use crate::exit::Exit;
 use crate::printer::Printer;
 
 /// Print a shell completion script
@@ -15,10 +14,10 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    pub(super) fn run(self, mut cli: clap::Command) -> anyhow::Result<Exit> {
+    pub(super) fn run(self, mut cli: clap::Command) -> anyhow::Result<()> {
         let mut script = Vec::new();
         clap_complete::generate(self.shell, &mut cli, "lseq", &mut script);
         Printer::lines(&String::from_utf8_lossy(&script))?;
-        Ok(Exit::Done)
+        Ok(())
     }
 }

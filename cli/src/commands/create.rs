@@ -6,7 +6,6 @@ use serde_json::json;
 
 use crate::context::Context;
 use crate::definition::{self, DefinitionArgs};
-use crate::exit::Exit;
 use crate::failure::Failure;
 
 /// Create a sequence
@@ -36,7 +35,7 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
+    pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let definition = self.definition.strict_if(self.per_key).build()?;
         let name = super::name(&self.name)?;
         let connection = context.connect_or_create()?.after_skip()?;
@@ -73,14 +72,9 @@ impl Args {
         }
         let verb = if created { "created" } else { "found" };
         let object = json!({ "sequence": name.as_str(), "created": created });
-        let object = definition::merge([
-            object,
-            definition::object(&definition),
-            definition::kind(self.per_key),
-        ]);
+        let object = definition::merge([object, json!(definition), definition::kind(self.per_key)]);
         let kind = if self.per_key { " per-key" } else { "" };
         let text = format!("{verb} {name}: {definition}{kind}");
-        super::check_output(context.printer.answer(text, &object), true)?;
-        Ok(Exit::Done)
+        super::check_output(context.printer.answer(text, &object), true)
     }
 }

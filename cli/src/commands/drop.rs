@@ -5,7 +5,6 @@ use serde_json::Value;
 
 use super::status;
 use crate::context::Context;
-use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::lost_writes;
 use crate::report::on_the_same_store;
@@ -29,7 +28,7 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
+    pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let name = super::name(&self.name)?;
         let connection = context.connect()?;
         let catalog = connection.catalog();
@@ -53,7 +52,7 @@ impl Args {
             let note = "running servers refuse the sequence within 5 s; stop other clients, \
                  which may still issue buffered IDs";
             super::report_notice(context, &catalog, note);
-            return Ok(Exit::Done);
+            return Ok(());
         }
         let info = connection.wait(admin::inspect(&catalog, &name))?;
         let value = info.timestamp.value;

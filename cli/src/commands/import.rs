@@ -51,7 +51,7 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
+    pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let name = super::name(&self.name)?;
         let file = KeyFile::open(&self.file, context.timeout()?)?;
         let connection = context.connect()?;
@@ -95,7 +95,7 @@ impl Args {
             let message = format!("{} of {} keys cannot be imported", report.failed, report.total);
             return Err(Failure::refused(message).hint(RESUME).into());
         }
-        printed.map(|()| Exit::Done)
+        printed
     }
 
     /// Reads the whole file, and checks each value against the sequence's definition. Also returns

@@ -93,7 +93,7 @@ impl ReplicationArgs {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
+    pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         // The store is initialized without its independent store, which may not be ready yet.
         let mut settings = context.store_settings(!self.dry_run)?;
         settings.watermarks = Watermarks::scope_only(context.config()?)?;
@@ -123,7 +123,7 @@ impl Args {
         if !self.dry_run {
             protection::apply(context, &settings, request)?;
         }
-        Ok(Exit::Done)
+        Ok(())
     }
 
     fn file(&self, context: &Context, settings: Settings, path: &Path) -> anyhow::Result<()> {

@@ -6,7 +6,6 @@ use lamport_seq::{CorruptSequence, Key};
 use serde_json::json;
 
 use crate::context::Context;
-use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::Printer;
 use crate::{key_list, lost_writes, target};
@@ -32,13 +31,13 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
+    pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let result = self.list(context);
         if result.is_err() && !context.printer.is_json() {
             // A partial list must not pass for a complete one in a pipe or a backup.
             drop(Printer::lines(&format!("{}\n", key_list::INCOMPLETE)));
         }
-        result.map(|()| Exit::Done)
+        result
     }
 
     fn list(&self, context: &Context) -> anyhow::Result<()> {

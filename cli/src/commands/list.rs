@@ -7,7 +7,6 @@ use serde_json::Value;
 use super::status;
 use crate::connection::Connection;
 use crate::context::Context;
-use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::listing::{self, Listed, Problems, Row};
 use crate::lost_writes;
@@ -31,7 +30,7 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
+    pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let (prefix, limit) = (self.prefix.unwrap_or_default(), self.limit.unwrap_or(u64::MAX));
         let connection = context.connect()?;
         let Problems { corrupt, behind } =
@@ -56,7 +55,7 @@ impl Args {
             return Err(Failure::refused(message).hint(lost_writes::hint()).into());
         }
         lost_writes::check_locations(&connection)?;
-        Ok(Exit::Done)
+        Ok(())
     }
 }
 

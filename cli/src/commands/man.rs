@@ -2,7 +2,6 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::Printer;
 
@@ -18,16 +17,15 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    pub(super) fn run(self, mut cli: clap::Command) -> anyhow::Result<Exit> {
+    pub(super) fn run(self, mut cli: clap::Command) -> anyhow::Result<()> {
         // Propagates the global options to the subcommands.
         cli.build();
         if let Some(dir) = self.dir {
-            write_all(&cli, &dir)?;
-            return Ok(Exit::Done);
+            return write_all(&cli, &dir);
         }
         let command = self.subcommand.iter().try_fold(&cli, |command, name| child(command, name));
         Printer::lines(&page(command?)?)?;
-        Ok(Exit::Done)
+        Ok(())
     }
 }
 

@@ -111,33 +111,34 @@ pub(crate) fn run(
     cli: fn() -> clap::Command,
 ) -> anyhow::Result<Exit> {
     match command {
-        Command::Init(args) => args.run(context),
-        Command::Create(args) => args.run(context),
-        Command::Alloc(args) => args.run(context),
-        Command::Status(args) => args.run(context),
-        Command::List(args) => args.run(context),
-        Command::Keys(args) => args.run(context),
-        Command::Import(args) => args.run(context),
-        Command::Advance(args) => args.run(context),
-        Command::Backup(args) => args.run(context),
-        Command::Recover(args) => args.run(context),
-        Command::Move(args) => args.run(context),
-        Command::Alter(args) => args.run(context),
-        Command::Drop(args) => args.run(context),
-        Command::Check(args) => args.run(context),
-        Command::Explain(args) => args.run(context),
-        Command::Doctor(args) => args.run(context),
+        Command::Init(args) => args.run(context)?,
+        Command::Create(args) => args.run(context)?,
+        Command::Alloc(args) => args.run(context)?,
+        Command::Status(args) => args.run(context)?,
+        Command::List(args) => args.run(context)?,
+        Command::Keys(args) => args.run(context)?,
+        Command::Import(args) => args.run(context)?,
+        Command::Advance(args) => args.run(context)?,
+        Command::Backup(args) => args.run(context)?,
+        Command::Recover(args) => args.run(context)?,
+        Command::Move(args) => args.run(context)?,
+        Command::Alter(args) => args.run(context)?,
+        Command::Drop(args) => args.run(context)?,
+        Command::Check(args) => return args.run(context),
+        Command::Explain(args) => return args.run(context),
+        Command::Doctor(args) => return args.run(context),
         #[cfg(unix)]
-        Command::Lease(command) => command.run(context),
+        Command::Lease(command) => return command.run(context),
         #[cfg(feature = "bench")]
-        Command::Bench(args) => args.run(context),
+        Command::Bench(args) => args.run(context)?,
         #[cfg(feature = "migrate")]
-        Command::Migrate(command) => command.run(context),
+        Command::Migrate(command) => command.run(context)?,
         #[cfg(feature = "serve")]
-        Command::Serve(args) => args.run(context),
-        Command::Completions(args) => args.run(cli()),
-        Command::Man(args) => args.run(cli()),
+        Command::Serve(args) => return args.run(context),
+        Command::Completions(args) => args.run(cli())?,
+        Command::Man(args) => args.run(cli())?,
     }
+    Ok(Exit::Done)
 }
 
 /// Prints `note` if `catalog` has notified running servers of its changes, and a warning if not.

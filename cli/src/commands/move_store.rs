@@ -51,7 +51,7 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
+    pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let settings = context.target_settings(&self.to)?;
         let source = context.connect_existing()?;
         let catalog = |connection: &Connection| connection.client().catalog();
@@ -80,7 +80,7 @@ impl Args {
         } else {
             "nothing was changed: this was a dry run; pass --execute to apply it"
         });
-        Ok(Exit::Done)
+        Ok(())
     }
 
     /// Connects to the target, and initializes it unless this is a dry run. Returns `None` if it is

@@ -6,7 +6,6 @@ use lamport_seq::{Error, SequenceInfo};
 use serde_json::{Value, json};
 
 use crate::context::Context;
-use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::target::{Target, TargetArgs};
 use crate::{definition, lost_writes};
@@ -45,7 +44,7 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
+    pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let target = self.target.parse()?;
         let connection = context.connect()?;
         let target = connection.wait(target.resolve(&connection.catalog()))?;
@@ -78,7 +77,7 @@ impl Args {
         }
         // Checked last, so that a closed pipe cannot mask an exceeded threshold.
         shown?;
-        Ok(Exit::Done)
+        Ok(())
     }
 }
 
@@ -154,7 +153,7 @@ fn state(info: &SequenceInfo) -> Value {
     });
     definition::merge([
         row,
-        definition::object(&info.definition),
+        json!(info.definition),
         rest,
         definition::kind(info.per_key),
         lost_writes::object(info),

@@ -1,5 +1,7 @@
 //! Keeps a spreadsheet from evaluating a key as a formula.
 
+use super::checks::is_digits;
+
 const FORMULA_SIGNS: [char; 4] = ['=', '+', '-', '@'];
 /// The apostrophe makes the cell text. No key contains a no-break space, so the reader can tell
 /// this mark from a key that starts with an apostrophe.
@@ -25,9 +27,7 @@ pub(super) fn unmark(cell: &str) -> &str {
 }
 
 fn is_formula(text: &str) -> bool {
-    let is_negative_number = text
-        .strip_prefix('-')
-        .is_some_and(|digits| !digits.is_empty() && digits.bytes().all(|b| b.is_ascii_digit()));
+    let is_negative_number = text.strip_prefix('-').is_some_and(is_digits);
     text.starts_with(FORMULA_SIGNS) && !is_negative_number
 }
 

@@ -17,7 +17,6 @@ use self::page::{Page, facts};
 use crate::connection::Connection;
 use crate::context::Context;
 use crate::duration;
-use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::{OutputError, Printer};
 use crate::progress::Progress;
@@ -109,7 +108,7 @@ With --per-key --json: {\"workload\":..,\"callers\":..,\"ids_per_second\":..,\"f
 An interrupted run leaves its sequence behind; find it with `lseq list --prefix bench-`.";
 
 impl Args {
-    pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
+    pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         if self.measure {
             return worker::measure(context);
         }
@@ -139,7 +138,7 @@ impl Args {
         check_issued(outcome.rows.iter().map(Row::object))?;
         // Handle output errors last: a closed pipe must not hide duplicates or skip the report.
         printed?;
-        Ok(Exit::Done)
+        Ok(())
     }
 
     fn plan(&self) -> Plan {
@@ -226,8 +225,7 @@ fn print(
     objects: impl Iterator<Item = Value>,
 ) -> Result<(), OutputError> {
     if printer.is_json() {
-        let objects = objects.map(|object| format!("{object}\n"));
-        return Printer::lines(&objects.collect::<String>());
+        return Printer::objects(objects);
     }
     let (heading, rows) = table.split_once('\n').unwrap_or((table, ""));
     Printer::lines(&format!("{}\n{rows}\n", Printer::heading(heading)))
@@ -260,7 +258,7 @@ fn explain(error: Error) -> anyhow::Error {
     let message = error.to_string();
     let failure = match error {
         Error::Failed(diagnostic) => match serde_json::from_str::<Diagnostic>(&diagnostic) {
-            Ok(diagnostic) => diagnostic.into(),
+            Ok(diagnostic) => return diagnostic.into(),
             Err(_) => Failure::refused(message),
         },
         Error::Sequence(lamport_seq::Error::AlreadyExists { .. }) => Failure::refused(message)

@@ -5,10 +5,9 @@ use lamport_seq_bench::{KeyPlan, Plan};
 use super::{PROGRESS, check_ids, check_issued, explain, print, threads};
 use crate::connection::Connection;
 use crate::context::Context;
-use crate::exit::Exit;
 use crate::progress::Progress;
 
-pub(super) fn run(context: &Context, plan: Plan, warm_keys: u64) -> anyhow::Result<Exit> {
+pub(super) fn run(context: &Context, plan: Plan, warm_keys: u64) -> anyhow::Result<()> {
     let (printer, settings) = (context.printer, context.settings()?);
     let (timeout, is_cluster) = (settings.timeout(), !settings.url.starts_with("sqlite:"));
     let plan = KeyPlan::new(Plan { timeout, ..plan }, warm_keys).map_err(explain)?;
@@ -32,5 +31,5 @@ pub(super) fn run(context: &Context, plan: Plan, warm_keys: u64) -> anyhow::Resu
     check_ids(outcome.duplicates, outcome.out_of_order)?;
     check_issued(outcome.objects())?;
     output?;
-    Ok(Exit::Done)
+    Ok(())
 }

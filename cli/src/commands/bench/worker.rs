@@ -4,18 +4,17 @@ use lamport_seq_bench::{Mode, Target, Worker};
 
 use crate::connection;
 use crate::context::Context;
-use crate::exit::Exit;
 use crate::printer::OutputError;
 use crate::report::Diagnostic;
 
 /// Runs the trial described on stdin. Errors are sent to the parent process to display.
-pub(super) fn measure(context: &Context) -> anyhow::Result<Exit> {
+pub(super) fn measure(context: &Context) -> anyhow::Result<()> {
     let worker = Worker::new()?;
     if let Err(error) = run(context, &worker) {
         let diagnostic = serde_json::to_string(&Diagnostic::of(&error))?;
         worker.fail(&diagnostic).map_err(OutputError::from)?;
     }
-    Ok(Exit::Done)
+    Ok(())
 }
 
 fn run(context: &Context, worker: &Worker) -> anyhow::Result<()> {

@@ -127,8 +127,7 @@ impl Args {
 fn print(report: &Report, location: &str, context: &Context) -> Result<(), OutputError> {
     if context.printer.is_json() {
         let lines = report.findings.iter().map(|finding| json!(finding));
-        let lines = lines.chain([json!(report.verdict())]).map(|object| format!("{object}\n"));
-        return Printer::lines(&lines.collect::<String>());
+        return Printer::objects(lines.chain([json!(report.verdict())]));
     }
     let text = text::render(report, location, context.printer.is_quiet(), context.verbose > 0);
     context.printer.answer(text, &json!(null))

@@ -113,8 +113,7 @@ fn print(
         let unexplained = findings.iter().filter(|finding| !finding.is_explained());
         let unexplained: u64 = unexplained.map(|finding| finding.part.ids.len()).sum();
         let end = json!({ "ids": count, "listed": listed, "unexplained": unexplained });
-        let lines = findings.iter().map(text::object).chain([end]);
-        return Printer::lines(&lines.map(|object| object.to_string() + "\n").collect::<String>());
+        return Printer::objects(findings.iter().map(text::object).chain([end]));
     }
     let text =
         if is_one { text::sentences(findings) } else { text::table(findings, count, has_list) };

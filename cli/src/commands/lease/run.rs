@@ -105,8 +105,7 @@ impl Args {
         }
         // Install the handlers after connecting, so that signals can interrupt a slow connection.
         let connection = context.connect()?;
-        let mut signals = job::signals()
-            .map_err(|error| Failure::refused("cannot install signal handlers").source(error))?;
+        let mut signals = job::signals()?;
         let lease = match connection.wait(self.acquire(&connection, &name, &mut signals, context)) {
             Ok(Acquired::Lease(lease)) => lease,
             Ok(Acquired::Signal(signal)) => {
@@ -120,12 +119,10 @@ impl Args {
         };
         let granted = since_boot();
         let json = context.printer.is_json();
-        let outcome = match Job::start(&self.command, lease.fencing_token(), kill_after, json) {
-            Ok(job) => {
+        let outcome =
+            Job::start(&self.command, lease.fencing_token(), kill_after, json).and_then(|job| {
                 connection.wait(job.wait(&mut signals, self.drain_timeout, || lease.remaining()))
-            }
-            Err(error) => Err(error),
-        };
+            });
         if outcome.as_ref().is_ok_and(|ended| ended.drain_expired) {
             context.printer.important_warning(&format!(
 "terminated background processes that were still running {:?} after the command exited; their \

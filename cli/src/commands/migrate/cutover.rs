@@ -11,7 +11,6 @@ use super::{
     script,
 };
 use crate::duration;
-use crate::exit::Exit;
 use crate::failure::Failure;
 
 /// Stop the source from issuing IDs
@@ -51,7 +50,7 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
+    pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let (printer, execute) = (context.printer, self.change.execute);
         let (plan, mut source, connection) = self.plan.open_both(context)?;
         let only = if self.except.is_empty() { self.only } else { all_but(&plan, &self.except)? };

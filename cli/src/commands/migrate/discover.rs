@@ -14,7 +14,6 @@ use serde_json::json;
 
 use super::{Context, Outcome, SourceArgs};
 use crate::duration;
-use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::Printer;
 
@@ -96,7 +95,7 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
+    pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let printer = context.printer;
         self.source.add_to_hints(context);
         if let Some(file) = &self.output {

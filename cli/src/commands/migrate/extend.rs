@@ -11,7 +11,6 @@ use super::{
     ChangeArgs, Context, DAYS, MEASURE, Outcome, PlanArgs, RETRY_HINT, note_locks, script,
 };
 use crate::duration;
-use crate::exit::Exit;
 
 /// Give the source more IDs, while both sides keep running
 ///
@@ -39,7 +38,7 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
+    pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let (printer, execute) = (context.printer, self.change.execute);
         let (mut plan, mut source, connection) = self.plan.open_both(context)?;
         let options =

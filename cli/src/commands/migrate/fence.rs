@@ -10,7 +10,6 @@ use super::{
     script,
 };
 use crate::duration;
-use crate::exit::Exit;
 
 /// Prevent the source from issuing IDs in the target's range
 ///
@@ -34,7 +33,7 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
+    pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let (mut outcome, execute) =
             (Outcome::new(context, self.change.execute), self.change.execute);
         let (plan, mut source, connection) = self.plan.open_both(context)?;

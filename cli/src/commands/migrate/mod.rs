@@ -23,7 +23,6 @@ use self::source::SourceArgs;
 use super::Context;
 use crate::connection::Connection;
 use crate::duration;
-use crate::exit::Exit;
 use crate::runner::Runner;
 
 /// Migrate auto-increment columns from PostgreSQL, MySQL, MariaDB or SQLite
@@ -44,7 +43,7 @@ pub(crate) enum Command {
 }
 
 impl Command {
-    pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
+    pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         match self {
             Self::Discover(args) => args.run(context),
             Self::Seed(args) => args.run(context),

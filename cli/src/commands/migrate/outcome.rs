@@ -63,13 +63,12 @@ impl<'a> Outcome<'a> {
     }
 
     /// Finishes the step. If there were problems, fails with `summary` and their count.
-    pub(super) fn exit(self, summary: &str, hint: &str) -> anyhow::Result<Exit> {
+    pub(super) fn exit(self, summary: &str, hint: &str) -> anyhow::Result<()> {
         if self.failed > 0 {
             let exit = if self.unknown { Exit::Unknown } else { Exit::Refused };
             let message = format!("{summary}: {}", counted(self.failed, "problem"));
             return Err(Failure::new(exit, message).hint(hint).into());
         }
-        check_output(self.output, self.execute)?;
-        Ok(Exit::Done)
+        check_output(self.output, self.execute)
     }
 }

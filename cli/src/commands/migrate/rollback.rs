@@ -6,7 +6,6 @@ use lamport_seq_migrate::{Returned, rollback};
 use serde_json::json;
 
 use super::{ChangeArgs, Context, Outcome, PlanArgs, RETRY_HINT, note_locks, script};
-use crate::exit::Exit;
 
 /// Return ID allocation to the source, after every ID that the target has reserved
 ///
@@ -30,7 +29,7 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
+    pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let execute = self.change.execute;
         let (plan, mut source, connection) = self.plan.open_both(context)?;
         for warning in connection.wait(rollback_warnings(&plan, &mut source, &self.only))? {

@@ -5,7 +5,6 @@ use serde_json::json;
 
 use super::{Context, Outcome, PlanArgs, RETRY_HINT};
 use crate::connection::Connection;
-use crate::exit::Exit;
 use crate::printer::Printer;
 
 /// Create a plan's sequences, or advance them to their planned start
@@ -37,7 +36,7 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
+    pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let (mut plan, mut source, runner) = self.plan.open(context)?;
         // A seeded plan must use its existing store.
         let may_create = self.execute && !plan.is_seeded();

@@ -9,7 +9,6 @@ use serde_json::json;
 
 use super::{Context, Outcome, PlanArgs};
 use crate::connection::Connection;
-use crate::exit::Exit;
 use crate::failure::Failure;
 
 /// Check that the plan is complete and that source and target cannot issue the same ID
@@ -32,7 +31,7 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
+    pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let (plan, mut source, connection) = self.plan.open_both(context)?;
         let session = match &self.targets[..] {
             [] => None,

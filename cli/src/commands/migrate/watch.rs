@@ -9,7 +9,6 @@ use serde_json::json;
 
 use super::{Context, DAYS, MEASURE, Outcome, PlanArgs};
 use crate::duration;
-use crate::exit::Exit;
 
 /// Show the source's remaining headroom
 ///
@@ -31,7 +30,7 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
+    pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let hint = format!(
             "cut over soon, or give the source more IDs with {}",
             Suggestion::Extend(&self.plan.file)

@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use lamport_seq::recovery::{Input, KeyValues, RecoveryOptions, SavedSequence, Source};
-use lamport_seq::store::StoreError;
-use lamport_seq::store::cql::scan::Column;
+use lamport_seq::store::cql::CqlStore;
+use lamport_seq::store::cql::scan::{Column, ScanSummary, scan, scan_keys};
+use lamport_seq::store::{StoreError, StoreErrorKind};
 use lamport_seq::{Definition, Error, SequenceName};
 #[cfg(feature = "migrate")]
 use lamport_seq_migrate::{__private::source_ends, Plan};
@@ -19,6 +20,7 @@ use crate::context::Context;
 use crate::key_list::KeyFile;
 use crate::key_report::Console;
 use crate::printer::Printer;
+use crate::scan::progress_bar;
 
 type Found = Vec<(Source, Result<i64, StoreError>)>;
 
@@ -68,24 +70,15 @@ impl Files {
 
 /// Everything that the operator has supplied.
 pub(super) struct Inputs<'a> {
-    args: &'a Args,
-    files: Files,
-    connection: &'a Connection,
-    printer: Printer,
+    pub(super) args: &'a Args,
+    pub(super) files: Files,
+    pub(super) connection: &'a Connection,
+    pub(super) printer: Printer,
     /// The problem with a key list that has ended the run.
     pub(super) error: Option<anyhow::Error>,
 }
 
 impl<'a> Inputs<'a> {
-    pub(super) fn new(
-        args: &'a Args,
-        files: Files,
-        connection: &'a Connection,
-        printer: Printer,
-    ) -> Self {
-        Self { args, files, connection, printer, error: None }
-    }
-
     /// Returns the files and columns that were read for a sequence.
     pub(super) fn sources(&self, name: &SequenceName) -> impl Iterator<Item = Source> {
         let lists = self.args.from.iter().chain(self.key_lists(name));
@@ -106,6 +99,32 @@ impl<'a> Inputs<'a> {
             file.read(format, self.printer, &mut |entry| values.add(&entry.key, entry.value))?;
         }
         Ok(())
+    }
+
+    /// Scans one column. Only the IDs that `definition` can issue count.
+    fn scan(&self, column: &Column, definition: Definition) -> Result<ScanSummary, StoreError> {
+        let options = self.args.scan.options(self.connection).definition(definition);
+        let session = self.cluster()?.session();
+        self.connection.wait(scan(session, column, options, &mut progress_bar(self.printer)))
+    }
+
+    /// Scans one column of a per-key sequence into `values`.
+    fn scan_keys(
+        &self,
+        column: &Column,
+        values: &mut KeyValues,
+    ) -> Result<ScanSummary, StoreError> {
+        let options = self.args.scan.options(self.connection);
+        let session = self.cluster()?.session();
+        let (definition, mut bar) = (values.definition(), progress_bar(self.printer));
+        let mut add = |key: &_, id| values.add(key, id);
+        self.connection.wait(scan_keys(session, column, options, definition, &mut add, &mut bar))
+    }
+
+    fn cluster(&self) -> Result<&CqlStore, StoreError> {
+        let message = "the store is not a Cassandra or ScyllaDB cluster";
+        let cluster = self.connection.store.downcast();
+        cluster.ok_or_else(|| StoreError::new(StoreErrorKind::Refused, message))
     }
 }
 
@@ -131,11 +150,8 @@ impl Input for Inputs<'_> {
 
     fn data(&mut self, name: &SequenceName, definition: Definition) -> Found {
         let scan = |column: &Column| {
-            let Self { args, connection, printer, .. } = *self;
-            let summary =
-                block_in_place(|| args.scan.scan(connection, printer, column, definition));
-            let furthest = summary.map(|summary| {
-                printer.note(&format!("scanned {column}: {summary}"));
+            let furthest = block_in_place(|| self.scan(column, definition)).map(|summary| {
+                self.printer.note(&format!("scanned {column}: {summary}"));
                 summary.furthest(definition.increment_by() > 0)
             });
             Some((Source::Data(column.to_string()), furthest.transpose()?))
@@ -152,10 +168,10 @@ impl Input for Inputs<'_> {
             self.error = Some(error);
             return Err(Error::InvalidOption(message));
         }
-        let (Self { args, connection, printer, .. }, mut failed) = (&*self, Vec::new());
+        let mut failed = Vec::new();
         for column in self.files.columns(name) {
-            match block_in_place(|| args.scan.scan_keys(connection, *printer, column, values)) {
-                Ok(summary) => printer.note(&format!("scanned {column}: {summary}")),
+            match block_in_place(|| self.scan_keys(column, values)) {
+                Ok(summary) => self.printer.note(&format!("scanned {column}: {summary}")),
                 Err(error) => failed.push((Source::Data(column.to_string()), Err(error))),
             }
         }

@@ -22,7 +22,7 @@ use crate::printer::OutputError;
 use crate::{lost_writes, report};
 
 impl Args {
-    pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
+    pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let names = self.names.iter().map(|name| super::name(name));
         let names: BTreeSet<_> = names.collect::<Result<_, _>>()?;
         let (options, files) = (self.options()?, inputs::Files::read(&self, context)?);
@@ -32,7 +32,8 @@ impl Args {
         }
         let connection = &context.connect_existing()?;
         let catalog = connection.client().catalog();
-        let inputs = Inputs::new(&self, files, connection, context.printer);
+        let inputs =
+            Inputs { args: &self, files, connection, printer: context.printer, error: None };
         let mut recovery = Recovery::with_input(&catalog, options, inputs).only(names.clone());
         let result = match (self.publish, self.execute) {
             (true, _) => connection.wait(recovery.publish()),
@@ -60,7 +61,7 @@ struct Run<'a> {
 }
 
 impl Run<'_> {
-    fn report(&self, result: Result<(), Error>) -> anyhow::Result<Exit> {
+    fn report(&self, result: Result<(), Error>) -> anyhow::Result<()> {
         let (mut failures, mut exit, mut printed) = (0, Exit::Refused, Ok(()));
         for (name, plan) in self.recovery.plans() {
             match plan {
@@ -91,8 +92,7 @@ impl Run<'_> {
             }
         }
         self.finish(failures, exit)?;
-        super::check_output(printed, self.args.execute)?;
-        Ok(Exit::Done)
+        super::check_output(printed, self.args.execute)
     }
 
     fn refusal(&self, error: StoreError) -> Failure {

@@ -159,7 +159,7 @@ pub(super) fn object(
         "margin": target.map(|target| target.margin),
         "changed": is_executed && action.is_change(),
         "dry_run": !is_executed,
-        "definition": evidence.definition.as_ref().map(definition::object),
+        "definition": evidence.definition,
         "may_be_incomplete": evidence.may_be_incomplete(),
         "sources": names(sources),
         "evidence": observations.collect::<Value>(),

@@ -11,7 +11,7 @@ use lamport_seq::__private::text;
 use lamport_seq::SequenceName;
 use lamport_seq_serve::{Config as ServerConfig, Options, TlsFiles, View};
 
-use super::values::{BlockSize, address, block_size, sequence, view};
+use super::values::{BlockSize, address, block_size, view};
 use crate::commands::count;
 use crate::config::{Setting, Tables};
 use crate::duration;
@@ -75,14 +75,14 @@ pub(crate) struct Args {
     #[arg(long)]
     auto_recover: bool,
     /// Serve only this sequence, including its keys; can be repeated [default: all]
-    #[arg(long, value_name = "NAME", value_parser = sequence)]
+    #[arg(long, value_name = "NAME")]
     only: Vec<SequenceName>,
     /// Make nextval('NAME') allocate a block of IDS IDs from SEQUENCE, for an ORM that pools IDs
     /// that assign IDs from a block locally
     #[arg(long, value_name = "NAME=SEQUENCE:IDS", value_parser = view, hide_short_help = true)]
     view: Vec<View>,
     /// Create this sequence with default settings if it does not exist (for development)
-    #[arg(long, value_name = "NAME", value_parser = sequence)]
+    #[arg(long, value_name = "NAME")]
     create: Vec<SequenceName>,
     /// Maximum number of IDs per request [default: 10000]
     #[arg(long, value_name = "N", value_parser = count, hide_short_help = true)]
@@ -174,9 +174,9 @@ impl Args {
             "tls_cert" => self.tls_cert = path()?,
             "tls_key" => self.tls_key = path()?,
             "auto_recover" => self.auto_recover = boolean()?,
-            "only" => self.only.push(sequence(value)?),
+            "only" => self.only.push(value.parse()?),
             "view" => self.view.push(view(value)?),
-            "create" => self.create.push(sequence(value)?),
+            "create" => self.create.push(value.parse()?),
             "ids_per_call" => self.ids_per_call = Some(count(value)?),
             "connections" => self.connections = Some(count(value)?),
             "threads" => self.threads = Some(count(value)?),

@@ -29,7 +29,7 @@ use crate::signals::Signals;
 impl Args {
     pub(super) fn run(&self, context: &Context) -> anyhow::Result<Exit> {
         // Install this first: startup can block, and SIGHUP must never terminate the server.
-        let hangups = listen_for(&[SIGHUP])?;
+        let hangups = Signals::new(&[SIGHUP])?;
         let timeout = context.timeout()?;
         let file = Self::from_config(context.config()?, context.tables()?)?;
         let password = self.password(&file, context.config()?, timeout)?;
@@ -57,7 +57,7 @@ impl Args {
         let bound = connection.wait(Server::bind_with(connection.store.clone(), config));
         let server = bound.map_err(to_failure)?;
         created.iter().try_for_each(|name| create(&connection, name))?;
-        let signals = listen_for(&[SIGINT, SIGTERM])?;
+        let signals = Signals::new(&[SIGINT, SIGTERM])?;
         announce(context.printer, &server, &options, created)?;
         Ok(connection.wait(until_stopped(server, signals, hangups)))
     }
@@ -111,11 +111,6 @@ fn create(connection: &Connection, name: &SequenceName) -> Result<(), Error> {
         }
         Err(error) => Err(error),
     }
-}
-
-fn listen_for(signals: &[i32]) -> Result<Signals, Failure> {
-    Signals::new(signals)
-        .map_err(|error| Failure::refused("cannot install signal handlers").source(error))
 }
 
 /// Returns whether the password would cross a network in plaintext. PostgreSQL clients use SCRAM,

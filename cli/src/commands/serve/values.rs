@@ -3,27 +3,22 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::ops::RangeInclusive;
 
+use anyhow::{Context as _, bail};
 use lamport_seq::__private::text;
 use lamport_seq::SequenceName;
 use lamport_seq_serve::{Answers, View};
 
-pub(super) fn address(value: &str) -> Result<SocketAddr, String> {
-    let address = text::value(value).map_err(|error| error.to_string())?;
+pub(super) fn address(value: &str) -> anyhow::Result<SocketAddr> {
+    let address = text::value(value)?;
     let address = match address.strip_prefix("localhost:") {
         Some(port) => format!("{}:{port}", Ipv4Addr::LOCALHOST),
         None => address.to_owned(),
     };
-    address.parse().map_err(|_| {
-        "expected an IP address and port, such as 127.0.0.1:7379 or [::]:7379".to_owned()
-    })
-}
-
-pub(super) fn sequence(name: &str) -> Result<SequenceName, String> {
-    SequenceName::new(name).map_err(|error| error.to_string())
+    address.parse().context("expected an IP address and port, such as 127.0.0.1:7379 or [::]:7379")
 }
 
 /// Parses `NAME=SEQUENCE:IDS`, optionally followed by `:first` or `:last`.
-pub(super) fn view(value: &str) -> Result<View, String> {
+pub(super) fn view(value: &str) -> anyhow::Result<View> {
     let (rest, answers) = match value.rsplit_once(':') {
         Some((rest, "first")) => (rest, Answers::First),
         Some((rest, "last")) => (rest, Answers::Last),
@@ -34,24 +29,24 @@ pub(super) fn view(value: &str) -> Result<View, String> {
         Some((name, from, block.parse().ok()?))
     });
     let (name, from, block) =
-        parts.ok_or("expected NAME=SEQUENCE:IDS, such as orders_seq=orders:50")?;
-    Ok(View { name: sequence(name)?, sequence: sequence(from)?, block, answers })
+        parts.context("expected NAME=SEQUENCE:IDS, such as orders_seq=orders:50")?;
+    Ok(View { name: name.parse()?, sequence: from.parse()?, block, answers })
 }
 
 /// Block size limits for one sequence, or for all if there is no name.
 pub(super) type BlockSize = (Option<SequenceName>, RangeInclusive<u64>);
 
 /// Parses `[NAME=]MIN..MAX`, or `[NAME=]N` for a fixed size.
-pub(super) fn block_size(value: &str) -> Result<BlockSize, String> {
+pub(super) fn block_size(value: &str) -> anyhow::Result<BlockSize> {
     let (name, sizes) = match value.rsplit_once('=') {
-        Some((name, sizes)) => (Some(sequence(name)?), sizes),
+        Some((name, sizes)) => (Some(name.parse()?), sizes),
         None => (None, value),
     };
     let (min, max) = sizes.split_once("..").unwrap_or((sizes, sizes));
     // Reject Rust's `10..=100`, which would otherwise name a sequence `10..`.
     match (min.parse(), max.parse()) {
         (Ok(min), Ok(max)) if !value.contains("..=") => Ok((name, min..=max)),
-        _ => Err("expected [NAME=]MIN..MAX or [NAME=]N, such as orders=10..1000".to_owned()),
+        _ => bail!("expected [NAME=]MIN..MAX or [NAME=]N, such as orders=10..1000"),
     }
 }
 
@@ -63,8 +58,8 @@ mod tests {
         #[test]
         fn block_size_round_trips(name in "[a-z][a-z=:]{0,9}", min: u64, max: u64) {
             let parsed = block_size(&format!("{name}={min}..{max}"));
-            assert_eq!(parsed, Ok((name.parse().ok(), min..=max)));
-            assert_eq!(block_size(&max.to_string()), Ok((None, max..=max)));
+            assert_eq!(parsed.ok(), Some((name.parse().ok(), min..=max)));
+            assert_eq!(block_size(&max.to_string()).ok(), Some((None, max..=max)));
             block_size(&format!("{min}..={max}")).unwrap_err();
             block_size(&name).unwrap_err();
         }

@@ -24,6 +24,7 @@ use signal_hook::consts::{SIGCHLD, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SI
 
 use self::group::Group;
 use self::guard::Guard;
+use crate::failure::Failure;
 use crate::signals::Signals;
 
 /// How often to check the deadline. Polling is needed because timers pause during suspend.
@@ -59,7 +60,7 @@ pub(super) struct Outcome {
 ///
 /// A signal that was inherited as ignored gets no handler, so the job inherits it as ignored too.
 /// SIGCHLD is always handled, because ignoring it would discard the job's exit status.
-pub(super) fn signals() -> io::Result<Signals> {
+pub(super) fn signals() -> Result<Signals, Failure> {
     let forwarded = FORWARDED.into_iter().filter(|signal| !ignored::is_ignored(*signal));
     Signals::new(&forwarded.chain([SIGCHLD]).collect::<Vec<_>>())
 }
