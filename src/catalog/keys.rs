@@ -2,14 +2,13 @@
 
 use std::sync::Arc;
 
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-
 use super::inventory::PAGE_SIZE;
 use super::operation::Operation;
 use super::per_key::check_name;
 use super::{Advance, Advanced, CONCURRENT_READS, Catalog, CorruptSequence, SequenceInfo};
 use crate::error::Error;
 use crate::protocol::{Parent, Position, Protocol};
+use crate::runtime::concurrent::try_join_limited;
 use crate::runtime::{self, deadline};
 use crate::store::{Listed, Row};
 use crate::values::{Definition, Key, SequenceName};
@@ -215,8 +214,8 @@ impl KeyScan {
     pub async fn next_page(&mut self) -> Result<Option<Vec<ListedKey>>, Error> {
         let mut next = Self { keys: self.keys.clone(), after: self.after.clone() };
         let Some(rows) = next.next_rows().await? else { return Ok(None) };
-        let compared = stream::iter(rows).map(|row| next.keys.compare_listed(row));
-        let page = compared.buffered(CONCURRENT_READS).try_collect().await?;
+        let compared = rows.into_iter().map(|row| next.keys.compare_listed(row));
+        let page = try_join_limited(CONCURRENT_READS, compared).await?;
         self.after = next.after;
         Ok(Some(page))
     }

@@ -22,8 +22,6 @@ use std::fmt;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-
 pub(crate) use self::dropping::{MOVED, MOVING};
 pub use self::explain::{Explained, IdStatus, RecordAuthor};
 pub use self::info::{Advance, Advanced, CorruptSequence, SequenceInfo};
@@ -33,6 +31,7 @@ pub(crate) use self::operation::{Operation, changed};
 use crate::error::Error;
 use crate::handle::StoreHandle;
 use crate::recording::MaybeRecorder;
+use crate::runtime::concurrent::try_join_limited;
 use crate::runtime::{Entropy, OsEntropy, TIMEOUT, Tag};
 use crate::store::{Listed, Row};
 use crate::values::{Definition, InvalidName, SequenceName};
@@ -176,8 +175,8 @@ impl Catalog {
             let Operation { protocol, deadline, .. } = self.operation(&name).await?;
             SequenceInfo::listed(&protocol, row.and_then(Row::checked), deadline).await
         };
-        let rows = stream::iter(self.list_rows(after, limit).await?);
-        rows.map(compare).buffered(CONCURRENT_READS).try_collect().await
+        let rows = self.list_rows(after, limit).await?.into_iter();
+        try_join_limited(CONCURRENT_READS, rows.map(compare)).await
     }
 
     /// Advances a sequence so that later reservations lie beyond a given ID. Never moves it back.

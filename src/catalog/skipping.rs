@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tokio::time::{Instant, timeout};
 
 use super::{CONCURRENT_READS, Catalog};
 use crate::error::Error;
 use crate::evidence::{Access, Ticket};
 use crate::runtime;
+use crate::runtime::concurrent::try_join_limited;
 use crate::store::{Row, StoreError, StoreErrorKind};
 use crate::values::SequenceName;
 
@@ -140,14 +140,14 @@ pub(crate) async fn await_disk(
     if guard.max_wait().is_zero() {
         names.clear();
     }
-    let reads = stream::iter(names).map(|name| async move {
+    let reads = names.into_iter().map(|name| async move {
         match catalog.retry(&|until| catalog.store.store().read(&name, until)).await {
             Err(error) if error.is_retryable() => Err(error),
             // A row that cannot be used needs no checkpoint.
             row => Ok(row.ok().flatten().map(|row| (name, row))),
         }
     });
-    let rows: Vec<_> = reads.buffered(CONCURRENT_READS).try_collect().await?;
+    let rows = try_join_limited(CONCURRENT_READS, reads).await?;
     let rows: Vec<_> = rows.into_iter().flatten().collect();
     if guard.await_disk(ticket, &rows).await { Ok(()) } else { Err(not_on_disk(catalog)) }
 }

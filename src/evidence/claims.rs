@@ -3,13 +3,13 @@
 
 use std::time::Duration;
 
-use futures_util::future::try_join_all;
 use tokio::time::Instant;
 
 use super::journal::{Entry, Kind};
 use super::location::Location;
 use super::registration::wrong_store;
 use super::{Decisions, Locations, WatermarkKind, WatermarkReport, WatermarkState};
+use crate::runtime::concurrent::try_join_all;
 use crate::store::watermark::Claim;
 use crate::store::{DurableWatermark, Row, StoreError, Upkeep};
 

@@ -4,7 +4,6 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use futures_util::future::join_all;
 use tokio::time::Instant;
 
 use super::declaration::Access;
@@ -12,6 +11,7 @@ use super::locations::Locations;
 use super::registration::wrong_store;
 use super::report::{WatermarkFailure, WatermarkKind, WatermarkOrigin, WatermarkReport};
 use super::state::WatermarkState;
+use crate::runtime::concurrent::join_all;
 use crate::store::{DurableWatermark, Row, StoreError};
 use crate::values::SequenceName;
 

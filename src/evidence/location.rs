@@ -144,17 +144,23 @@ impl Location {
         if *lock(resume_at) > Some(Instant::now()) {
             return Ok(T::default());
         }
-        let error = match request.await {
-            Ok(response) => return Ok(response),
-            // S16: the sequence's row is gone too.
-            Err(error) if self.is_own() && error.kind() == StoreErrorKind::Gone => {
-                return Err(error);
-            }
-            Err(error) if self.origin.kind == WatermarkKind::Independent => {
-                error.in_independent_store()
-            }
-            Err(error) => error,
-        };
+        request.await.or_else(|error| self.tolerate(error, verb, resume_at).map(|()| T::default()))
+    }
+
+    /// Fails unless `error` is a permanent failure of an optional location, which then pauses.
+    fn tolerate(
+        &self,
+        mut error: StoreError,
+        verb: &str,
+        resume_at: &Mutex<Option<Instant>>,
+    ) -> Result<(), StoreError> {
+        // S16: the sequence's row is gone too.
+        if self.is_own() && error.kind() == StoreErrorKind::Gone {
+            return Err(error);
+        }
+        if self.origin.kind == WatermarkKind::Independent {
+            error = error.in_independent_store();
+        }
         let context = format!("cannot {verb} {}", self.origin);
         if error.is_transient() {
             return Err(error.context(StoreErrorKind::NotApplied, &context));
@@ -172,7 +178,7 @@ impl Location {
                 "{context}, so lost writes may go undetected: {error}"
             );
         }
-        Ok(T::default())
+        Ok(())
     }
 }
 

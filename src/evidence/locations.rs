@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex};
 
-use futures_util::future::{join, join_all};
+use futures_util::future::join;
 use tokio::time::{Instant, sleep_until};
 use uuid::Uuid;
 
@@ -12,6 +12,7 @@ use super::location::Location;
 use super::options::WatermarkOptions;
 use super::report::{WatermarkKind, WatermarkOrigin, WatermarkReport};
 use super::state::{KeyWatermark, WatermarkState, WriteTime};
+use crate::runtime::concurrent::join_all;
 use crate::runtime::{self, TIMEOUT, lock};
 use crate::store::watermark::crc;
 use crate::store::{

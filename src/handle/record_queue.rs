@@ -10,7 +10,7 @@ use tokio::runtime::Handle;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use crate::runtime::{Clock, Tag, lock};
+use crate::runtime::{Clock, Tag, lock, spawn};
 use crate::store::{Record, RecordKind, Store, StoreError, StoreErrorKind};
 use crate::values::SequenceName;
 
@@ -133,10 +133,11 @@ impl RecordQueue {
     /// Starts the writer task on the current runtime. Without a runtime, records stay queued until
     /// the next call.
     fn start(self: &Arc<Self>) {
-        let Ok(runtime) = Handle::try_current() else { return };
-        if !std::mem::replace(&mut lock(&self.state).is_writing, true) {
+        if Handle::try_current().is_ok()
+            && !std::mem::replace(&mut lock(&self.state).is_writing, true)
+        {
             let task = WriterTask { queue: self.clone(), has_ended: false };
-            runtime.spawn(task.run());
+            spawn(task.run());
         }
     }
 

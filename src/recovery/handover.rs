@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use futures_util::{TryStreamExt as _, stream};
 use tokio::time::sleep;
 
 use super::{addition, reconcile};
@@ -13,6 +12,7 @@ use crate::evidence::{
     Access, Choice, DECLARATION_LIFETIME, Declaration, Entry, Journal, Kind, WatermarkKind,
     name_of, refused,
 };
+use crate::runtime::concurrent::try_join_limited;
 use crate::store::watermark::key_scope::key_scope;
 use crate::store::{Nodes, WatermarkStore};
 
@@ -163,8 +163,7 @@ async fn copy_evidence(
             let raise = |(name, found)| async move {
                 catalog.retry(&|until| to.raise_watermark(scope, &name, found, until)).await
             };
-            let page = stream::iter(page.into_iter().map(Ok));
-            page.try_for_each_concurrent(CONCURRENCY, raise).await?;
+            try_join_limited(CONCURRENCY, page.into_iter().map(raise)).await?;
         }
     }
     Ok(())

@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tokio::time::sleep;
 
 use super::run::Proposal;
@@ -15,6 +14,7 @@ use crate::evidence::{
     Access, CLAIM_WAIT, KeySource, Kind, Verdict, WatermarkKind, WatermarkState,
 };
 use crate::protocol::Position;
+use crate::runtime::concurrent::try_join_limited;
 use crate::store::{DurableWatermark, Listed, Row};
 use crate::values::{Key, SequenceName};
 
@@ -87,11 +87,11 @@ impl Reconciliation {
             return Ok(Sequences::new());
         }
         names.extend(inventory::created_names(catalog).await?);
-        let reads = stream::iter(names).map(|name| async move {
+        let reads = names.into_iter().map(|name| async move {
             let found = unless_unusable(self.examine_one(&name).await)?;
             Ok::<_, Error>(found.map(|found| (name, found)))
         });
-        let found: Vec<_> = reads.buffer_unordered(CONCURRENCY).try_collect().await?;
+        let found = try_join_limited(CONCURRENCY, reads).await?;
         Ok(found.into_iter().flatten().collect())
     }
 
@@ -193,7 +193,7 @@ impl Reconciliation {
         raises: bool,
     ) -> Result<Vec<Counter>, Error> {
         let (catalog, locations) = (&self.catalog, self.catalog.store.locations());
-        let checks = stream::iter(counters).map(|counter| async move {
+        let checks = counters.into_iter().map(|counter| async move {
             let Counter { state, row, parent_row, .. } = &counter;
             if catalog.retry(&|until| Box::pin(locations.is_recorded(state, row, until))).await? {
                 return Ok(None);
@@ -204,7 +204,7 @@ impl Reconciliation {
             }
             Ok::<_, Error>(Some(counter))
         });
-        let checked: Vec<_> = checks.buffer_unordered(CONCURRENCY).try_collect().await?;
+        let checked = try_join_limited(CONCURRENCY, checks).await?;
         Ok(checked.into_iter().flatten().collect())
     }
 
@@ -236,8 +236,8 @@ impl Reconciliation {
         for KeySource { store, scope, .. } in sources {
             let mut pages = inventory::watermarks(catalog, &*store, &scope);
             while let Some(page) = pages.next().await? {
-                let repairs = stream::iter(page).map(repair);
-                repairs.buffer_unordered(CONCURRENCY).try_collect::<()>().await?;
+                let repairs = page.into_iter().map(repair);
+                try_join_limited(CONCURRENCY, repairs).await?;
             }
         }
         Ok(())

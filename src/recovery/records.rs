@@ -1,11 +1,11 @@
 //! Finds the furthest confirmed reservation record.
 
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tokio::time::Instant;
 
 use super::Evidence;
 use crate::catalog::Catalog;
 use crate::error::Error;
+use crate::runtime::concurrent::try_join_limited;
 use crate::runtime::{Clock as _, OsClock};
 use crate::store::{RECORD_RETENTION, Record, RecordKind, RecordPage, Records, StoreError, day};
 use crate::values::{Definition, SequenceName};
@@ -32,9 +32,9 @@ impl RecordSearch<'_> {
             first = first.min(day(now.saturating_sub(RECORD_RETENTION)));
         }
         // A client's clock may be ahead.
-        let days = stream::iter(first..=day(now).saturating_add(1));
-        let found: Vec<_> =
-            days.map(|day| self.furthest_on(day)).buffered(CONCURRENT_DAYS).try_collect().await?;
+        let days = first..=day(now).saturating_add(1);
+        let found =
+            try_join_limited(CONCURRENT_DAYS, days.map(|day| self.furthest_on(day))).await?;
         let further =
             |a: Record, b: Record| if self.definition.is_beyond(a.last, b.last) { a } else { b };
         Ok(found.into_iter().flatten().reduce(further))

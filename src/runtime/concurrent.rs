@@ -55,7 +55,7 @@ pub fn join_all<'a, T: Any + Send>(
 
 /// Like [`join_all`], but cancels the other futures after a failure.
 pub fn try_join_all<'a, T: Any + Send, E: Any + Send>(
-    futures: impl IntoIterator<Item: Future<Output = Result<T, E>> + Send + 'a>,
+    futures: impl IntoIterator<Item: Future<Output = Result<T, E>> + Send + 'a, IntoIter: Send + 'a>,
 ) -> BoxFuture<'a, Result<Vec<T>, E>> {
     try_join_limited(usize::MAX, futures)
 }
@@ -63,30 +63,29 @@ pub fn try_join_all<'a, T: Any + Send, E: Any + Send>(
 /// Like [`try_join_all`], but runs at most `limit` futures at a time.
 pub fn try_join_limited<'a, T: Any + Send, E: Any + Send>(
     limit: usize,
-    futures: impl IntoIterator<Item: Future<Output = Result<T, E>> + Send + 'a>,
+    futures: impl IntoIterator<Item: Future<Output = Result<T, E>> + Send + 'a, IntoIter: Send + 'a>,
 ) -> BoxFuture<'a, Result<Vec<T>, E>> {
-    let mut erased = Vec::<Fallible<'a>>::new();
-    for future in futures {
-        erased.push(Box::pin(async { future.await.map(Erased::new).map_err(Erased::new) }));
-    }
-    let outputs = run_limited(limit, erased);
+    let erased = futures.into_iter().map(|future| -> Fallible<'a> {
+        Box::pin(async { future.await.map(Erased::new).map_err(Erased::new) })
+    });
+    let outputs = run_limited(limit, Box::new(erased));
     Box::pin(async {
         let outputs = outputs.await.map_err(Erased::restore::<E>)?;
         Ok(outputs.into_iter().map(Erased::restore).collect())
     })
 }
 
-fn run_limited(
+fn run_limited<'a>(
     limit: usize,
-    futures: Vec<Fallible<'_>>,
-) -> BoxFuture<'_, Result<Vec<Erased>, Erased>> {
-    let mut outputs: Vec<_> = futures.iter().map(|_| None).collect();
-    let numbered = futures.into_iter().enumerate();
-    let numbered = numbered.map(|(index, future)| async move { (index, future.await) });
+    futures: Box<dyn Iterator<Item = Fallible<'a>> + Send + 'a>,
+) -> BoxFuture<'a, Result<Vec<Erased>, Erased>> {
+    let numbered = futures.enumerate().map(|(index, future)| async move { (index, future.await) });
     // Unordered, so that a slow future delays neither the others nor a failure.
     let mut finished = stream::iter(numbered).buffer_unordered(limit).boxed();
     Box::pin(async move {
+        let mut outputs = Vec::new();
         while let Some((index, output)) = finished.next().await {
+            outputs.resize_with(outputs.len().max(index + 1), || None);
             outputs[index] = Some(output?);
         }
         Ok(outputs.into_iter().flatten().collect())

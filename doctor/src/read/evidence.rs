@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use lamport_seq::__private::concurrent::join_all;
 use lamport_seq::__private::{Declaration, Suggestion, admin};
 use lamport_seq::recovery::{Evidence, KeyReport, Source};
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::{Listed, StoreError, StoreErrorKind, WatermarkFailure, WatermarkKind};
 use lamport_seq::{Catalog, Error, SequenceName, StopCause, StoreHandle};
-use tokio::task::JoinSet;
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -154,8 +154,7 @@ async fn gather(
     let mut names = names.into_iter();
     let (mut all, mut is_available) = (Vec::new(), true);
     while is_available && names.len() > 0 {
-        let tasks: JoinSet<_> = names.by_ref().take(CONCURRENCY).map(read).collect();
-        let batch = tasks.join_all().await;
+        let batch = join_all(names.by_ref().take(CONCURRENCY).map(read)).await;
         is_available = !batch.iter().all(|(_, evidence)| has_transient_failure(evidence));
         all.extend(
             batch

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use lamport_seq::__private::Pages;
+use lamport_seq::__private::concurrent::join_all;
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::{Row, StoreError};
-use tokio::task::JoinSet;
 use uuid::Uuid;
 
 use super::nodes::Peer;
@@ -32,9 +32,9 @@ pub(super) struct Names {
 pub(super) async fn read(store: &CqlStore, options: Options) -> ReadResult<Names> {
     // The token of a random name is a random position in the table.
     let sample_start = fastrand::u64(..);
-    let mut tasks = JoinSet::new();
+    let mut tasks = Vec::new();
     for peer in Peer::connected(store, options) {
-        tasks.spawn(async move {
+        tasks.push(async move {
             let privilege = format!("SELECT ON {}", peer.store.table("counters"));
             let entries = entries_on(&peer, &sample_start.to_string()).await;
             let entries = entries.map_err(unreadable(&peer.store, "the sequences", &privilege));
@@ -42,7 +42,7 @@ pub(super) async fn read(store: &CqlStore, options: Options) -> ReadResult<Names
         });
     }
     let (mut names, mut scans) = (Names::default(), Vec::new());
-    for (node, scan) in tasks.join_all().await {
+    for (node, scan) in join_all(tasks).await {
         if let Err(error) = &scan {
             names.unscanned.insert(node, error.clone());
         }

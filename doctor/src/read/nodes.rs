@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use lamport_seq::__private::concurrent::join_all;
 use lamport_seq::__private::server::settings::COMMIT_LOG;
 use lamport_seq::__private::server::{Product, Server, Version};
 use lamport_seq::store::StoreError;
@@ -10,7 +11,6 @@ use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::cql::scylla::cluster;
 use lamport_seq::store::cql::scylla::serialize::row::SerializeRow;
 use lamport_seq::store::cql::scylla::statement::Consistency;
-use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::{DeserializeRow, Options, now_us, unreadable};
@@ -22,11 +22,11 @@ const CLOCK_READS: u32 = 5;
 
 /// Reads all nodes concurrently and returns them sorted by name.
 pub(super) async fn read(store: &CqlStore, options: Options) -> Vec<Node> {
-    let mut tasks = JoinSet::new();
+    let mut tasks = Vec::new();
     for peer in Peer::all(store, options) {
-        tasks.spawn(async move { peer.read().await });
+        tasks.push(async move { peer.read().await });
     }
-    let mut nodes = tasks.join_all().await;
+    let mut nodes = join_all(tasks).await;
     nodes.sort_by(|a, b| a.name.cmp(&b.name));
     nodes
 }

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use fastrand::Rng;
+use lamport_seq::__private::concurrent::join_all;
 use lamport_seq::__private::server::Distribution;
 use lamport_seq::store::StoreError;
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::cql::scylla::cluster::Node;
 use lamport_seq::store::cql::scylla::value::CqlTimeuuid;
-use tokio::task::JoinSet;
 use uuid::Uuid;
 
 use super::names::{self, Names};
@@ -127,17 +127,17 @@ async fn snapshot(
     placement: &mut Placement,
     failed: &mut BTreeMap<String, Unreadable>,
 ) -> Snapshot {
-    let mut tasks = JoinSet::new();
+    let mut tasks = Vec::new();
     for (name, (peer, sequences)) in &*placement {
         let (name, peer, sequences) = (name.clone(), peer.clone(), sequences.clone());
-        tasks.spawn(async move {
+        tasks.push(async move {
             let privilege = format!("SELECT ON {}", peer.store.table("counters"));
             let stored = stored(&peer, &sequences).await;
             (name, sequences, stored.map_err(unreadable(&peer.store, "the sequences", &privilege)))
         });
     }
     let mut snapshot = Snapshot::new();
-    for (node, sequences, stored) in tasks.join_all().await {
+    for (node, sequences, stored) in join_all(tasks).await {
         match stored {
             Ok(mut stored) => {
                 for sequence in sequences {

@@ -2,10 +2,10 @@
 
 use std::io;
 
+use lamport_seq::__private::concurrent::spawn_blocking;
 use lamport_seq::__private::{Space, Volume};
 use lamport_seq::StoreHandle;
 use lamport_seq::store::WatermarkOrigin;
-use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use super::Options;

@@ -18,13 +18,13 @@ use std::sync::{Mutex, RwLock};
 use std::time::Duration;
 
 use lamport_seq::__private::admin;
+use lamport_seq::__private::concurrent::join_all;
 use lamport_seq::history::Recorder;
 use lamport_seq::{
     Catalog, Client, Error, IdRange, Key, KeyCatalog, PerKeySequence, Sequence, SequenceInfo,
     SequenceName, State, StopCause, StoreHandle,
 };
 use tokio::sync::{OnceCell, Semaphore};
-use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 pub(crate) use self::error::{AllocError, ErrorKind};
@@ -288,12 +288,8 @@ impl Ids {
         names.dedup();
         let mut found = Vec::new();
         for batch in names.chunks(READ_BATCH) {
-            let mut reads = JoinSet::new();
-            for &name in batch {
-                let (catalog, name) = (self.catalog(), name.clone());
-                reads.spawn(async move { admin::inspect(&catalog, &name).await });
-            }
-            for result in reads.join_all().await {
+            let catalog = self.catalog();
+            for result in join_all(batch.iter().map(|name| admin::inspect(&catalog, name))).await {
                 match result {
                     Ok(info) if !info.retired => found.push(info),
                     Ok(_) => {}

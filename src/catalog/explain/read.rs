@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use tokio::task::JoinSet;
+use futures_util::{StreamExt as _, stream};
 use tokio::time::Instant;
 
 use super::grid::{Grid, Span};
@@ -22,7 +22,6 @@ const PAGE_SIZE: u32 = 1000;
 const MAX_RECORDS: usize = 100_000;
 
 /// A query for the records of one span.
-#[derive(Clone)]
 pub(super) struct Reader {
     pub(super) store: Arc<dyn Store>,
     pub(super) name: SequenceName,
@@ -37,25 +36,18 @@ impl Reader {
         let Some(records) = self.store.records() else { return Ok(Vec::new()) };
         let first = records.first_day(&self.name, self.deadline).await?;
         // A client's clock may be ahead.
-        let mut days = first..=day(OsClock.time_of_day()).saturating_add(1);
-        let (mut tasks, mut found) = (JoinSet::new(), Vec::new());
-        loop {
-            while tasks.len() < CONCURRENT_DAYS
-                && let Some(day) = days.next()
-            {
-                let reader = self.clone();
-                tasks.spawn(async move { reader.read_day(day).await });
-            }
-            let Some(result) = tasks.join_next().await else { return Ok(found) };
-            let lost =
-                |_| StoreError::new(StoreErrorKind::Unknown, "the task reading records failed");
-            found.extend(result.map_err(lost)??);
+        let days = stream::iter(first..=day(OsClock.time_of_day()).saturating_add(1));
+        let mut reads = days.map(|day| self.read_day(day)).buffer_unordered(CONCURRENT_DAYS);
+        let mut found = Vec::new();
+        while let Some(records) = reads.next().await {
+            found.extend(records?);
             if found.len() > MAX_RECORDS {
                 let message = format!("more than {MAX_RECORDS} records cover these IDs");
                 let refused = StoreError::new(StoreErrorKind::Refused, message);
                 return Err(refused.with_hint("request a smaller range of IDs"));
             }
         }
+        Ok(found)
     }
 
     async fn read_day(&self, day: u32) -> Result<Vec<Record>, StoreError> {

@@ -9,7 +9,6 @@ mod entry;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use futures_util::future::{join_all, try_join_all};
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -18,6 +17,7 @@ pub(super) use self::entry::Checkpoint;
 pub(crate) use self::entry::{Entry, Kind, name_of};
 use super::location::Location;
 use super::{Instances, Locations, WatermarkFailure, WatermarkKind};
+use crate::runtime::concurrent::{join_all, try_join_all};
 use crate::store::{NodeStatus, StoreError, StoreErrorKind};
 use crate::values::SequenceName;
 
@@ -128,7 +128,7 @@ impl<'a> Journal<'a> {
     /// Returns the nodes among `ids` that have an entry, as of their latest start that needs no skip.
     pub(crate) async fn read_nodes(
         self,
-        ids: impl Iterator<Item = &Uuid>,
+        ids: impl Iterator<Item = &Uuid> + Send,
     ) -> Result<BTreeMap<Uuid, NodeStatus>, StoreError> {
         let reads = ids.map(|id| async move {
             let entry = self.read(Kind::Node, &name_of(*id)).await?;

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
-use futures_util::future::{join, join_all};
+use futures_util::future::join;
 use tokio::time::{Instant, timeout};
 
 use super::publish::publish;
 use crate::handle::{SequenceState, StoreHandle};
 use crate::runtime::TIMEOUT;
+use crate::runtime::concurrent::join_all;
 use crate::store::StoreError;
 
 impl StoreHandle {

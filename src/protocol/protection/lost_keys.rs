@@ -5,7 +5,6 @@
 
 use std::sync::Arc;
 
-use futures_util::future::join_all;
 use tokio::time::Instant;
 
 use super::position::CLONE_ADVICE;
@@ -13,6 +12,7 @@ use crate::error::{Error, Stop, StopCause};
 use crate::evidence::KeyWatermark;
 use crate::handle::SequenceState;
 use crate::protocol::{Protocol, Retry};
+use crate::runtime::concurrent::join_all;
 use crate::store::{DurableWatermark, Row, StoreError, StoreErrorKind};
 
 /// Returns the cause with which a key's stop also stops its sequence. Returns `None` if any client

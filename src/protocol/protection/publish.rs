@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use tokio::time::Instant;
 
 use crate::error::{Error, StopCause};
 use crate::evidence::Locations;
 use crate::handle::SequenceState;
 use crate::protocol::{Protocol, Retry};
+use crate::runtime::concurrent::join_all;
 use crate::store::{DurableWatermark, Notice, NoticeKind, Store, StoreError};
 
 /// The longest that publishing may delay the error for a stop.

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use futures_util::future::try_join_all;
 use uuid::Uuid;
 
 use super::Automatic;
 use crate::error::Error;
 use crate::evidence::{Entry, Kind, Losses, name_of};
+use crate::runtime::concurrent::try_join_all;
 use crate::store::NodeStatus;
 use crate::values::SequenceName;
 
