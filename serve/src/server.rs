@@ -1,11 +1,12 @@
 //! Server startup and graceful shutdown.
 
 use std::net::SocketAddr;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 
-use lamport_seq::__private::BoxFuture;
 use lamport_seq::__private::concurrent::spawn;
+use lamport_seq::__private::{BoxFuture, boxed};
 use lamport_seq::StoreHandle;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
@@ -101,10 +102,11 @@ impl Server {
     /// It is also not ready while a required watermark directory cannot be written.
     /// IDs that are still buffered at shutdown are burned and logged.
     pub fn run<'a>(self, stop: impl Future<Output = ()> + Send + 'a) -> BoxFuture<'a, ()> {
-        Box::pin(self.serve(Box::pin(stop)))
+        Box::pin(async { self.serve(pin!(stop)).await })
     }
 
-    async fn serve(self, stop: BoxFuture<'_, ()>) {
+    #[boxed]
+    async fn serve(self, stop: Pin<&mut (dyn Future<Output = ()> + Send)>) {
         let Self { shared, redis, postgres, http, threads, reloader, failure } = self;
         let config = &shared.config;
         if config.install_recorder && http.is_some() {

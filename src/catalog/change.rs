@@ -5,6 +5,7 @@ use super::{
 };
 use crate::error::Error;
 use crate::evidence::Verdict;
+use crate::runtime::boxed;
 use crate::values::{Definition, SequenceName};
 
 pub(super) async fn create(
@@ -42,6 +43,7 @@ pub(super) async fn create_if_missing(
     entered.cover(name).await.map(|()| is_new)
 }
 
+#[boxed]
 pub(super) async fn advance(
     catalog: &Catalog,
     name: &SequenceName,
@@ -78,6 +80,7 @@ pub(super) async fn advance(
 
 /// Fails unless clients would accept the sequence after `advance`. Repeats a drop that the row
 /// has lost, so that a recreation gives the sequence a new identity.
+#[boxed]
 async fn prepare_advance(
     catalog: &Catalog,
     operation: &Operation,

@@ -8,6 +8,7 @@ use super::{Catalog, SequenceInfo, moves, skipping};
 use crate::error::{Error, StopCause};
 use crate::evidence::{Kind, Verdict};
 use crate::protocol::{Position, Retry};
+use crate::runtime::boxed;
 use crate::store::{Change, Row, StoreError, StoreErrorKind};
 use crate::values::SequenceName;
 
@@ -35,6 +36,7 @@ pub(super) async fn drop_sequence(
 }
 
 /// Drops a sequence, for a move to the store `target` unless that is nil.
+#[boxed]
 pub(crate) async fn retire(
     catalog: &Catalog,
     operation: &Operation,
@@ -68,6 +70,7 @@ pub(crate) async fn retire(
 /// Flags a row that has lost its drop, so that clients without the evidence refuse it too.
 /// Returns whether the sequence is dropped. Evidence that may come from a clone counts only if
 /// an operator `has_confirmed` it.
+#[boxed]
 pub(crate) async fn repeat_drop(
     catalog: &Catalog,
     name: &SequenceName,

@@ -8,6 +8,7 @@ use super::{Catalog, CorruptSequence, SequenceInfo};
 use crate::error::Error;
 use crate::error::missing::KnownNames;
 use crate::protocol::creation_grace;
+use crate::runtime::boxed;
 use crate::store::pages::Pages;
 use crate::store::{DurableWatermark, Listed, WatermarkStore};
 use crate::values::SequenceName;
@@ -152,6 +153,7 @@ async fn unrecorded_names(catalog: &Catalog) -> Result<BTreeSet<SequenceName>, E
     Ok(&watermarked - &created_names(catalog).await?)
 }
 
+#[boxed]
 pub(crate) async fn created_names(catalog: &Catalog) -> Result<BTreeSet<SequenceName>, Error> {
     let store = catalog.store.store();
     let read = |after: Option<_>| async move {

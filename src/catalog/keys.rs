@@ -9,7 +9,7 @@ use super::{Advance, Advanced, CONCURRENT_READS, Catalog, CorruptSequence, Seque
 use crate::error::Error;
 use crate::protocol::{Parent, Position, Protocol};
 use crate::runtime::concurrent::try_join_limited;
-use crate::runtime::{self, deadline};
+use crate::runtime::{self, boxed, deadline};
 use crate::store::{Listed, Row};
 use crate::values::{Definition, Key, SequenceName};
 
@@ -53,6 +53,7 @@ pub(super) async fn open(catalog: &Catalog, name: &SequenceName) -> Result<KeyCa
     Ok(KeyCatalog { catalog: catalog.clone(), parent: Arc::new(catalog.run(name, open).await?) })
 }
 
+#[boxed]
 pub(super) async fn open_unchecked(
     catalog: &Catalog,
     name: &SequenceName,
@@ -136,6 +137,7 @@ impl KeyCatalog {
 
     /// Reads a key and, unless the catalog is unchecked, compares it with its watermarks. A
     /// rollback is published unless the caller `is_read_only`.
+    #[boxed]
     pub(crate) async fn read(&self, key: &Key, is_read_only: bool) -> Result<KeyRead, Error> {
         let protocol = Protocol::for_key(&self.parent, key)?;
         let deadline = deadline(self.catalog.timeout)?;

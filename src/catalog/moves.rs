@@ -5,10 +5,12 @@ use uuid::Uuid;
 use super::{Catalog, Operation};
 use crate::error::Error;
 use crate::evidence::{Decisions, Entry, Kind};
+use crate::runtime::boxed;
 use crate::values::SequenceName;
 
 /// Returns the entry of a move that keeps a dropped sequence out of service, because another
 /// store issues its IDs or has yet to hand them over. It is open if the move is unfinished.
+#[boxed]
 pub(crate) async fn read_move(
     catalog: &Catalog,
     name: &SequenceName,
@@ -26,6 +28,7 @@ pub(crate) async fn read_move(
 }
 
 /// Returns the UUID by which the journal names this store.
+#[boxed]
 pub async fn store_tag(catalog: &Catalog) -> Result<Uuid, Error> {
     catalog.retry(&|until| Box::pin(catalog.store.locations().tag(until))).await
 }
@@ -36,6 +39,7 @@ async fn lacks_watermarks(catalog: &Catalog) -> Result<bool, Error> {
 }
 
 /// Lets a dropped sequence be revived although a move has involved it.
+#[boxed]
 pub(crate) async fn forget_move(catalog: &Catalog, name: &SequenceName) -> Result<(), Error> {
     let forget = catalog.run(name, |Operation { protocol, deadline, .. }| async move {
         let has_left = protocol.position(deadline).await?.evidence.decisions.target().is_some();

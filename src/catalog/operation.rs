@@ -11,6 +11,7 @@ use crate::evidence::Verdict;
 use crate::handle::RecordFields;
 use crate::protocol::{Plan, Position, Protocol, Retry, creation_grace};
 use crate::recording::MaybeRecorder;
+use crate::runtime::boxed;
 use crate::store::{Change, RecordKind, Row};
 use crate::values::{Definition, LamportTimestamp, SequenceName};
 
@@ -42,6 +43,7 @@ impl Operation {
     }
 
     /// Returns the sequence's row, and whether this call created it from `new`.
+    #[boxed]
     pub(crate) async fn create(&self, new: Row) -> Result<(Row, bool), Error> {
         // S6: a majority can prove that a sequence exists, but proving absence needs every replica.
         if self.protocol.read_creation(self.deadline).await?.is_none()
@@ -117,6 +119,7 @@ impl Operation {
         self.protocol.state.describe(cause).into()
     }
 
+    #[boxed]
     pub(crate) async fn advance(&self, advance: Advance) -> Result<Advanced, Error> {
         let plan = |row: &Row| {
             let (definition, before) = (row.definition(), row.timestamp.value);
@@ -167,6 +170,7 @@ impl Operation {
 
     /// Recreates a sequence that was dropped, lost its row (S6) or is unknown to the store. Returns
     /// `None` if it does not need recreating.
+    #[boxed]
     pub(crate) async fn recreate(
         &self,
         advance: Advance,
@@ -245,6 +249,7 @@ impl Operation {
 
     /// Gives the sequence the timestamp and identity of `new` if `row` and `creation` are unchanged.
     /// Returns `false` on a conflict.
+    #[boxed]
     pub(crate) async fn replace(
         &self,
         row: Option<Row>,
@@ -326,6 +331,7 @@ impl Operation {
 
     /// Applies `change` if the row still equals `row`, and returns whether it was applied. These
     /// changes are idempotent, so reading the row resolves an unknown outcome.
+    #[boxed]
     pub(crate) async fn try_change(&self, row: &Row, change: Change) -> Result<bool, Error> {
         let (protocol, mut retry) = (&self.protocol, Retry::until(self.deadline));
         let write =

@@ -4,9 +4,11 @@ use super::operation::Operation;
 use super::{Catalog, SequenceInfo, inventory};
 use crate::error::{Error, invalid};
 use crate::protocol::Retry;
+use crate::runtime::boxed;
 use crate::store::Row;
 use crate::values::{Definition, Key, SequenceName};
 
+#[boxed]
 pub(super) async fn create(
     catalog: &Catalog,
     sequence: SequenceName,

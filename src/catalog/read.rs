@@ -10,9 +10,11 @@ use crate::error::Error;
 use crate::evidence::WatermarkState;
 use crate::handle::OUTAGE_TIMEOUT;
 use crate::protocol::{Parent, Protocol, escalated};
+use crate::runtime::boxed;
 use crate::store::Row;
 use crate::values::{Key, SequenceName};
 
+#[boxed]
 pub(super) async fn get(catalog: &Catalog, name: &SequenceName) -> Result<SequenceInfo, Error> {
     catalog
         .run(name, |operation| async move {
@@ -57,6 +59,7 @@ pub async fn inspect_key(
         .await
 }
 
+#[boxed]
 pub(super) async fn is_per_key(catalog: &Catalog, name: &SequenceName) -> Result<bool, Error> {
     let read = catalog.run(name, |operation| async move {
         operation.protocol.read_creation(operation.deadline).await

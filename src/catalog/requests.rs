@@ -9,11 +9,12 @@ use super::{Catalog, Operation};
 use crate::error::{Error, StopCause};
 use crate::evidence::{Access, Entry, Journal, Kind};
 use crate::protocol::{Protocol, Verify};
-use crate::runtime::{self, ClientRng, deadline};
+use crate::runtime::{self, ClientRng, boxed, deadline};
 use crate::store::{Listed, Notice, NoticeKind, Row, StoreError, StoreFuture};
 use crate::values::SequenceName;
 
 impl Catalog {
+    #[boxed]
     pub(crate) async fn begin(&self) -> Result<(ClientRng, Instant), Error> {
         let deadline = deadline(self.timeout)?;
         let rng = ClientRng::draw(self.entropy.clone())?.retag(self.automatic);
@@ -21,6 +22,7 @@ impl Catalog {
         Ok((rng, deadline))
     }
 
+    #[boxed]
     pub(super) async fn operation(&self, name: &SequenceName) -> Result<Operation, Error> {
         let (rng, deadline) = self.begin().await?;
         let protocol = Protocol::new(&self.store, name, rng, Verify::Always);
@@ -59,6 +61,7 @@ impl Catalog {
     }
 
     /// Reads the row and the identity in the creation record. Either may be missing.
+    #[boxed]
     pub(crate) async fn read_row(
         &self,
         name: &SequenceName,
@@ -72,20 +75,22 @@ impl Catalog {
     }
 
     /// Tells followers that an operation has changed its sequence (S20).
+    #[boxed]
     pub(crate) async fn notify(&self, protocol: &Protocol, deadline: Instant) {
         if self.automatic.is_some() {
             return;
         }
         let (store, name) = (&*protocol.store, protocol.name());
-        let post = || Box::pin(Notice::post(store, NoticeKind::Change, name, deadline)) as _;
+        let post = || Notice::post(store, NoticeKind::Change, name, deadline);
         if let Err(error) = self.store.retry_read(&protocol.rng, deadline, post).await {
             self.notice_error.get_or_init(|| error);
         }
     }
 
     /// Posts a notice, which makes followers check a sequence (S20).
+    #[boxed]
     pub(crate) async fn post(&self, kind: NoticeKind, name: &SequenceName) -> Result<(), Error> {
-        self.retry(&|until| Box::pin(Notice::post(&**self.store.store(), kind, name, until))).await
+        self.retry(&|until| Notice::post(&**self.store.store(), kind, name, until)).await
     }
 
     /// Returns this catalog on a handle where the sequence has not stopped (S5), and where a
@@ -110,10 +115,12 @@ impl Catalog {
     }
 
     /// Fails if the store requires an independent store or a scope that the handle does not use.
+    #[boxed]
     pub(crate) async fn check_settings(&self, access: Access) -> Result<(), Error> {
         self.with_journal(|journal| self.store.locations().check_settings(journal, access)).await
     }
 
+    #[boxed]
     pub(crate) async fn read_entry(
         &self,
         kind: Kind,
@@ -122,6 +129,7 @@ impl Catalog {
         self.with_journal(|journal| journal.read(kind, name)).await
     }
 
+    #[boxed]
     pub(crate) async fn list_entries(
         &self,
         kind: Kind,
@@ -129,6 +137,7 @@ impl Catalog {
         self.with_journal(|journal| journal.list(kind)).await
     }
 
+    #[boxed]
     pub(crate) async fn set_entry(
         &self,
         kind: Kind,

@@ -7,8 +7,8 @@ use tokio::time::{Instant, timeout};
 use super::{CONCURRENT_READS, Catalog};
 use crate::error::Error;
 use crate::evidence::{Access, Ticket};
-use crate::runtime;
 use crate::runtime::concurrent::try_join_limited;
+use crate::runtime::{self, boxed};
 use crate::store::{Row, StoreError, StoreErrorKind};
 use crate::values::SequenceName;
 
@@ -47,6 +47,7 @@ pub(crate) async fn enter(catalog: &Catalog) -> Result<Admission, Error> {
 }
 
 /// Like [`enter`], but with a `name`, waits only for the skip of that sequence.
+#[boxed]
 pub(crate) async fn enter_for(
     catalog: &Catalog,
     name: Option<&SequenceName>,
@@ -106,6 +107,7 @@ impl Admission {
     }
 
     /// S33: waits until a skip would find the sequence, and pass the value that it has now.
+    #[boxed]
     pub(super) async fn cover(&self, name: &SequenceName) -> Result<(), Error> {
         let (catalog, Some(ticket)) = (&self.catalog, self.ticket) else { return Ok(()) };
         let row = catalog.retry(&|until| catalog.store.store().read(name, until)).await;
@@ -131,6 +133,7 @@ impl Admission {
 }
 
 /// Waits until the writes so far are on disk, and records that for these sequences (S33).
+#[boxed]
 pub(crate) async fn await_disk(
     catalog: &Catalog,
     ticket: Ticket,

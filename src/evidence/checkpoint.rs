@@ -9,6 +9,7 @@ use tokio::time::{Instant, sleep};
 
 use super::guard::{Guard, POLL_INTERVAL, POLL_TIMEOUT, Ticket, View};
 use super::journal::{Checkpoint, Kind, name_of};
+use crate::runtime::boxed;
 use crate::store::Row;
 use crate::values::SequenceName;
 
@@ -37,6 +38,7 @@ impl Checkpoint {
 impl Guard {
     /// Waits until the creation or revival of `row` is on disk, which any checkpoint of it shows. A
     /// crash could otherwise leave no row to skip. Fails like [`await_disk`](Self::await_disk).
+    #[boxed]
     pub(crate) async fn await_creation(
         &self,
         ticket: Ticket,
@@ -55,6 +57,7 @@ impl Guard {
 
     /// Waits until a skip would pass the confirmed `row`. Returns `false` if a crash may have lost
     /// the row before that, or if the nodes do not show otherwise in time.
+    #[boxed]
     pub(crate) async fn cover(&self, ticket: Ticket, name: &SequenceName, row: &Row) -> bool {
         let (definition, value) = (row.definition(), row.timestamp.value);
         let beyond = |from| definition.remaining(from).saturating_sub(definition.remaining(value));

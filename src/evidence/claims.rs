@@ -9,6 +9,7 @@ use super::journal::{Entry, Kind};
 use super::location::Location;
 use super::registration::wrong_store;
 use super::{Decisions, Locations, WatermarkKind, WatermarkReport, WatermarkState};
+use crate::runtime::boxed;
 use crate::runtime::concurrent::try_join_all;
 use crate::store::watermark::Claim;
 use crate::store::{DurableWatermark, Row, StoreError, Upkeep};
@@ -22,6 +23,7 @@ impl Locations {
     ///
     /// The condition covers one lineage. Clients that disagree on the lineage, and an operator who
     /// drops the sequence, each write and then read, so at least one of them sees the other.
+    #[boxed]
     pub(crate) async fn claim(
         &self,
         state: &WatermarkState,
@@ -77,6 +79,7 @@ impl Locations {
     }
 
     /// Returns whether the independent store has reached `row`.
+    #[boxed]
     pub(crate) async fn is_recorded(
         &self,
         state: &WatermarkState,
@@ -97,6 +100,7 @@ impl Locations {
     }
 
     /// Raises only the independent store to `row`.
+    #[boxed]
     pub(crate) async fn raise_independent(
         &self,
         state: &WatermarkState,

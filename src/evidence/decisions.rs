@@ -4,6 +4,7 @@ use futures_util::future::try_join;
 use uuid::Uuid;
 
 use super::journal::{Entry, Found, Journal, Kind};
+use crate::runtime::boxed;
 use crate::store::StoreError;
 use crate::values::SequenceName;
 
@@ -16,9 +17,10 @@ pub(crate) struct Decisions {
 }
 
 impl Decisions {
-    pub(crate) async fn read(
-        journal: Journal<'_>,
-        name: &SequenceName,
+    #[boxed]
+    pub(crate) async fn read<'a>(
+        journal: Journal<'a>,
+        name: &'a SequenceName,
     ) -> Result<Self, StoreError> {
         let (drop, margin) =
             try_join(journal.find(Kind::Drop, name), journal.find(Kind::Margin, name)).await?;
@@ -29,9 +31,10 @@ impl Decisions {
     }
 
     /// Copies the entries to the locations that lack them (S19).
-    pub(crate) async fn publish(
-        &self,
-        journal: Journal<'_>,
+    #[boxed]
+    pub(crate) async fn publish<'a>(
+        &'a self,
+        journal: Journal<'a>,
         name: &SequenceName,
     ) -> Result<(), StoreError> {
         let departure = journal.publish(Kind::Departure, name, self.departure).await;

@@ -9,7 +9,7 @@ use uuid::Uuid;
 use super::journal::{Choice, DeclarationEntry, Entry, Journal, Kind, name_of};
 use super::locations::Locations;
 use super::registration::{read_registration, wrong_store};
-use crate::runtime::lock;
+use crate::runtime::{boxed, lock};
 use crate::store::watermark::crc;
 use crate::store::{StoreError, StoreErrorKind};
 
@@ -110,9 +110,10 @@ impl Locations {
     /// Reads the declaration unless that was done recently, and fails if this client lacks the
     /// independent store or the scope that the store requires. A client that reserves also
     /// copies these entries to the locations that lack them.
-    pub(crate) async fn check_settings(
-        &self,
-        journal: Journal<'_>,
+    #[boxed]
+    pub(crate) async fn check_settings<'a>(
+        &'a self,
+        journal: Journal<'a>,
         access: Access,
     ) -> Result<(), StoreError> {
         if self.assumed.is_some() {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::report::{FoundWatermark, WatermarkFailure, WatermarkKind, WatermarkOrigin};
-use crate::runtime::lock;
+use crate::runtime::{boxed, lock};
 use crate::store::watermark::key_scope::key_scope;
 use crate::store::watermark::{Claim, Claimed, OWN_SCOPE};
 use crate::store::{
@@ -75,6 +75,7 @@ impl Location {
         WatermarkFailure { origin: self.origin.clone(), error }
     }
 
+    #[boxed]
     pub(super) async fn read(
         &self,
         scope: &str,
@@ -95,6 +96,7 @@ impl Location {
         self.request("read", &self.reads_resume, read).await
     }
 
+    #[boxed]
     pub(super) async fn raise(
         &self,
         scope: &str,

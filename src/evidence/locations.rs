@@ -13,7 +13,7 @@ use super::options::WatermarkOptions;
 use super::report::{WatermarkKind, WatermarkOrigin, WatermarkReport};
 use super::state::{KeyWatermark, WatermarkState, WriteTime};
 use crate::runtime::concurrent::join_all;
-use crate::runtime::{self, TIMEOUT, lock};
+use crate::runtime::{self, TIMEOUT, boxed, lock};
 use crate::store::watermark::crc;
 use crate::store::{
     DurableWatermark, Row, Store, StoreError, StoreIdentity, Upkeep, WatermarkStore,
@@ -93,6 +93,7 @@ impl Locations {
     }
 
     /// Returns the store's identity, with the scope that these locations use for it.
+    #[boxed]
     pub(crate) async fn identity(&self, deadline: Instant) -> Result<StoreIdentity, StoreError> {
         let StoreIdentity { scope, instance } = self.default_identity(deadline).await?;
         Ok(StoreIdentity { scope: self.scope.clone().unwrap_or(scope), instance })
@@ -148,6 +149,7 @@ impl Locations {
     }
 
     /// Reads the watermarks of a sequence or key for a client that is about to use its row (S17).
+    #[boxed]
     pub(crate) async fn read(
         &self,
         state: &WatermarkState,
@@ -227,6 +229,7 @@ impl Locations {
 
     /// Returns the keys of `parent` that this handle and its host raised most recently, and for
     /// each whether its watermark may come from a clone.
+    #[boxed]
     pub(crate) async fn recent_keys(
         &self,
         parent: &WatermarkState,
@@ -250,9 +253,10 @@ impl Locations {
 
     /// Raises the watermarks of a sequence or key to `row` (S18). A key also needs the known
     /// `parent_row`.
-    pub(crate) async fn raise(
-        self: &Arc<Self>,
-        state: &Arc<WatermarkState>,
+    #[boxed]
+    pub(crate) async fn raise<'a>(
+        self: &'a Arc<Self>,
+        state: &'a Arc<WatermarkState>,
         row: &Row,
         parent_row: Option<Row>,
         urgency: Urgency,

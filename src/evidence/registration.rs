@@ -12,17 +12,18 @@ use super::declaration::{Access, refused, suspended};
 use super::journal::{Choice, Entry, Found, Journal, Kind, name_of};
 use super::locations::Locations;
 use crate::error::Suggestion;
-use crate::runtime::lock;
+use crate::runtime::{boxed, lock};
 use crate::store::watermark::crc;
 use crate::store::{StoreError, StoreErrorKind};
 
 impl Locations {
     /// Fails unless this client has the independent store and the scope of `registration`. The
     /// first client that reserves registers its scope.
-    pub(crate) async fn check_registered(
-        &self,
+    #[boxed]
+    pub(crate) async fn check_registered<'a>(
+        &'a self,
         registration: Choice,
-        journal: Journal<'_>,
+        journal: Journal<'a>,
         access: Access,
     ) -> Result<(), StoreError> {
         let name = &name_of(registration.tag());

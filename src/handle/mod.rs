@@ -38,7 +38,7 @@ use crate::evidence::{
     Access, Declaration, Guard, Locations, Urgency, WatermarkFailure, WatermarkKind,
     WatermarkOptions, WatermarkOrigin, WatermarkReport,
 };
-use crate::runtime::{Backoff, ClientRng, Clock, OsClock, OsEntropy, deadline, lock};
+use crate::runtime::{Backoff, ClientRng, Clock, OsClock, OsEntropy, boxed, deadline, lock};
 use crate::store::{Nodes, Row, Store, StoreError, StoreFuture};
 use crate::values::SequenceName;
 
@@ -274,7 +274,7 @@ impl StoreHandle {
         let (state, _) = self.track(name);
         let (locations, state) = (self.locations(), &state.watermarks);
         let raise = || locations.raise(state, row, None, Urgency::Immediate, deadline);
-        self.retry_read(&rng, deadline, || Box::pin(raise())).await
+        self.retry_read(&rng, deadline, || raise()).await
     }
 
     pub(crate) fn locations(&self) -> &Arc<Locations> {
@@ -308,10 +308,12 @@ impl StoreHandle {
     }
 
     /// Validates the store until the first success on this handle (S9, S16).
+    #[boxed]
     pub(crate) async fn check(&self, rng: &ClientRng, deadline: Instant) -> Result<(), Error> {
-        self.retry_read(rng, deadline, || Box::pin(self.check_once(deadline))).await
+        self.retry_read(rng, deadline, || self.check_once(deadline)).await
     }
 
+    #[boxed]
     async fn check_once(&self, deadline: Instant) -> Result<(), StoreError> {
         let Inner { is_checked, checking, store, .. } = &*self.0;
         if is_checked.load(Ordering::Acquire) {

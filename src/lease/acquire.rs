@@ -8,7 +8,7 @@ use uuid::Uuid;
 use super::contender::{Acquisition, Contender, Holder, Target};
 use super::{Lease, timing};
 use crate::error::Error;
-use crate::runtime::{TIMEOUT, sleep_interval};
+use crate::runtime::{TIMEOUT, boxed, sleep_interval};
 use crate::values::SequenceName;
 
 /// How long a caller waits for a lease that another client holds.
@@ -47,6 +47,7 @@ const MIN_POLL_DELAY: Duration = Duration::from_millis(10);
 impl Contender {
     /// Acquires one of `names`, trying them round-robin from a random start. Returns its index and
     /// the lease.
+    #[boxed]
     pub(super) async fn acquire(
         &self,
         names: Vec<SequenceName>,

@@ -8,13 +8,14 @@ use super::send::send;
 use super::token;
 use crate::error::Error;
 use crate::handle::StoreHandle;
-use crate::runtime::{Backoff, ClientRng};
+use crate::runtime::{Backoff, ClientRng, boxed};
 use crate::store::{LeaseChange, LeaseRow, Swapped};
 use crate::values::SequenceName;
 
 /// Frees the lease if its row still shows the grant `held`. Returns `false` if it does not.
 ///
 /// `worked_until` is the latest Unix time at which the holder may be working, by its own clock.
+#[boxed]
 pub(crate) async fn free(
     store: &StoreHandle,
     rng: &ClientRng,

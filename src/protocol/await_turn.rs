@@ -4,12 +4,13 @@ use tokio::time::{Instant, sleep_until};
 
 use super::{Protocol, Retry, Start, hinted};
 use crate::error::Error;
-use crate::runtime::Tag;
+use crate::runtime::{Tag, boxed};
 use crate::store::Row;
 
 impl Protocol {
     /// Waits for this client's turn, refreshing `row` with cheap reads. A write that is bound to
     /// conflict would only slow down the other clients.
+    #[boxed]
     pub(super) async fn await_turn(&self, mut row: Row, retry: &mut Retry) -> Result<Start, Error> {
         if !self.turns.is_contended() {
             return Ok(Start::known(row));

@@ -9,7 +9,7 @@ use super::Protocol;
 use super::retry::Retry;
 use crate::error::{Error, StopCause};
 use crate::evidence::{Urgency, Verdict};
-use crate::runtime::Backoff;
+use crate::runtime::{Backoff, boxed};
 use crate::store::{Row, Swapped};
 use crate::values::Definition;
 
@@ -19,6 +19,7 @@ impl Protocol {
     /// S6: a creation record without a row means the row was lost, and mismatched identities mean
     /// the sequence was recreated. Both are first retried, in case another client is between its
     /// two creation writes.
+    #[boxed]
     pub(crate) async fn find(&self, deadline: Instant) -> Result<Option<Row>, Error> {
         let mut backoff = Backoff::default();
         let missing_row_deadline =
@@ -86,6 +87,7 @@ impl Protocol {
 
     /// Like [`create`](Self::create), but durable watermarks are not checked, so that an operator
     /// can restore a lost sequence.
+    #[boxed]
     pub(crate) async fn create_unchecked(
         &self,
         row: Row,
@@ -175,6 +177,7 @@ impl Protocol {
     }
 
     /// Reads the identity in the creation record.
+    #[boxed]
     pub(crate) async fn read_creation(&self, deadline: Instant) -> Result<Option<Uuid>, Error> {
         let mut retry = Retry::until(deadline);
         let read = self.retry_read(&mut retry, |p, until| p.store.read_birth(p.name(), until));

@@ -12,6 +12,7 @@ use tokio::time::{Instant, timeout};
 use super::{Protocol, Retry};
 use crate::error::{Error, Stop, StopCause};
 use crate::evidence::{Urgency, WatermarkReport, WatermarkState};
+use crate::runtime::boxed;
 use crate::store::Row;
 use crate::values::{Definition, Key, SequenceName};
 
@@ -80,6 +81,7 @@ impl Parent {
 
     /// S22: succeeds once a read sent after this call began has found the row intact. Concurrent
     /// callers share a read.
+    #[boxed]
     async fn check(&self, mut retry: Retry) -> Result<(), Error> {
         if !self.is_checked {
             return Ok(());
@@ -159,9 +161,10 @@ impl Protocol {
     }
 
     /// Rereads a key's parent row. Does nothing for an ordinary sequence.
+    #[boxed]
     pub(super) async fn check_parent(&self, retry: Retry) -> Result<(), Error> {
         match &self.parent {
-            Some(parent) => Box::pin(parent.check(retry)).await,
+            Some(parent) => parent.check(retry).await,
             None => Ok(()),
         }
     }
@@ -183,7 +186,7 @@ impl Protocol {
             (Some(parent), Err(Error::Stopped(stop))) => {
                 // If the whole table was lost, that is the cause to report and to recover from.
                 drop(self.check_parent(Retry::until(deadline)).await);
-                Err(Box::pin(parent.protocol.stop_for_key(&self.state, stop, deadline)).await)
+                Err(parent.protocol.stop_for_key(&self.state, stop, deadline).await)
             }
             (_, result) => self.publish_if_lost(result, deadline).await,
         }
@@ -200,7 +203,7 @@ impl Protocol {
             None => {
                 let state = WatermarkState::new(parent.clone(), None);
                 let read = self.retry_read(retry, |p, until| {
-                    Box::pin(p.locations.read(&state, Urgency::Immediate, until))
+                    p.locations.read(&state, Urgency::Immediate, until)
                 });
                 read.await?.applicable(None).any(|found| found.watermark.row.is_per_key())
             }

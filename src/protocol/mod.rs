@@ -86,6 +86,7 @@ pub(crate) use self::retry::Retry;
 pub(crate) use self::state::Protocol;
 pub use self::state::Verify;
 use crate::error::Error;
+use crate::runtime::boxed;
 use crate::store::{Change, Row, StoreError, StoreErrorKind, StoreFuture, Swapped};
 use crate::values::{LamportTimestamp, Reservation};
 
@@ -180,6 +181,7 @@ impl Protocol {
     }
 
     /// Sends one conditional write and determines its outcome.
+    #[boxed]
     async fn attempt(
         &self,
         row: &Row,
@@ -274,6 +276,7 @@ impl Protocol {
     }
 
     /// Reads the row, retrying until the deadline, and checks it against the known row (S4).
+    #[boxed]
     async fn read_row(&self, retry: &mut Retry) -> Result<Row, Error> {
         let sent = self.state.row();
         let found = self.read_unchecked(retry).await?;
@@ -298,11 +301,12 @@ impl Protocol {
     }
 
     /// Reads the row without checking it against the known row.
+    #[boxed]
     pub(crate) async fn read_unchecked(&self, retry: &mut Retry) -> Result<Option<Row>, Error> {
         loop {
             let found = self.retry_read(retry, |p, until| p.store.read(p.name(), until)).await?;
             match found.filter(|row| row.created.is_none() && self.locations.claims()) {
-                Some(row) if Box::pin(self.complete(row, retry)).await? => {
+                Some(row) if self.complete(row, retry).await? => {
                     retry.check(&self.state)?;
                 }
                 _ => return self.interpret(found),

@@ -6,7 +6,7 @@ use tokio::time::Instant;
 
 use crate::error::Error;
 use crate::handle::SequenceState;
-use crate::runtime::{Backoff, ClientRng};
+use crate::runtime::{Backoff, ClientRng, boxed};
 use crate::store::{StoreError, StoreErrorKind};
 
 /// The deadline, backoff and failures of one call.
@@ -31,6 +31,7 @@ impl Retry {
     }
 
     /// Backs off before the next attempt, or fails at the deadline.
+    #[boxed]
     pub(crate) async fn wait(&mut self, rng: &ClientRng, at: &SequenceState) -> Result<(), Error> {
         if self.backoff.wait(rng, self.deadline).await {
             return Ok(());

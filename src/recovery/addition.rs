@@ -36,7 +36,7 @@ async fn check_no_loss(catalog: &Catalog) -> Result<(), Error> {
 /// Fills the independent store, and returns whether the store has kept `heartbeat` until then.
 /// Otherwise stops every sequence until a recovery has moved it by the margin.
 pub(super) async fn finish(catalog: &Catalog, heartbeat: Entry) -> Result<bool, Error> {
-    Box::pin(reconcile::reconcile(catalog, |_| ())).await?;
+    reconcile::reconcile(catalog, &mut |_| ()).await?;
     let name = &name_of(heartbeat.tag);
     if catalog.with_journal(|it| it.has_kept(Kind::Heartbeat, name, heartbeat)).await? {
         return Ok(true);

@@ -6,9 +6,11 @@ use super::{Action, Evidence, Plan, Target, dropped, parent};
 use crate::catalog::{Advance, Catalog, moves};
 use crate::error::Error;
 use crate::evidence::Kind;
+use crate::runtime::boxed;
 use crate::store::Row;
 use crate::values::{Definition, SequenceName};
 
+#[boxed]
 pub(super) async fn recover(catalog: &Catalog, plan: &Plan) -> Result<(), Error> {
     let name = &plan.evidence.name;
     let Some(Target { value, definition, .. }) = plan.approved_target()? else { return Ok(()) };
@@ -68,6 +70,7 @@ pub(super) async fn restore_bounds(
 
 /// Copies the journal's entries, and the watermarks that contradict a plan's row, to every
 /// location, so that all clients refuse the sequence and any recovery finds them. Moves no row.
+#[boxed]
 pub(super) async fn publish(catalog: &Catalog, plan: &Plan) -> Result<(), Error> {
     let Evidence { name, row, applicable, .. } = &plan.evidence;
     let watermarks = applicable.iter().map(|found| found.watermark);

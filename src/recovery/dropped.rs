@@ -6,6 +6,7 @@ use super::{Plan, apply};
 use crate::catalog::{Catalog, Operation, changed, dropping};
 use crate::error::Error;
 use crate::evidence::{Kind, Verdict};
+use crate::runtime::boxed;
 use crate::store::{Change, Row};
 use crate::values::{Definition, LamportTimestamp, SequenceName};
 
@@ -76,6 +77,7 @@ pub(super) async fn restore(
 }
 
 /// Gives a row that was written as dropped its entry in the journal.
+#[boxed]
 pub(super) async fn add_entry(catalog: &Catalog, name: &SequenceName) -> Result<(), Error> {
     catalog
         .run(name, |Operation { protocol, deadline, .. }| async move {

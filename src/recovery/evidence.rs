@@ -12,7 +12,7 @@ use crate::evidence::{
     Decisions, Declaration, Entry, FoundWatermark, Instances, Verdict, WatermarkKind,
     WatermarkOrigin, WatermarkReport,
 };
-use crate::runtime::deadline;
+use crate::runtime::{boxed, deadline};
 use crate::store::{Change, DurableWatermark, Record, Row};
 use crate::values::{Definition, SequenceName};
 
@@ -170,6 +170,7 @@ pub(super) async fn plan_recovery(
     Ok(Plan::new(evidence, None, options))
 }
 
+#[boxed]
 pub(super) async fn gather(
     catalog: &Catalog,
     name: SequenceName,

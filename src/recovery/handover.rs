@@ -59,7 +59,7 @@ pub async fn hand_over(
     };
     let repair = async || {
         if has_old && wanted != Independent {
-            Box::pin(reconcile::reconcile(&assuming(former, Independent), |_| ())).await?;
+            reconcile::reconcile(&assuming(former, Independent), &mut |_| ()).await?;
         }
         Ok::<_, Error>(())
     };

@@ -36,7 +36,7 @@ pub(crate) async fn keep_reconciled(catalog: &Catalog) {
             // S29: a reservation that overlaps a loss is claimed by then, or checks its row again.
             sleep(MIN_RESTART).await;
             let began = Instant::now();
-            match Box::pin(reconcile::reconcile(catalog, |_| ())).await {
+            match reconcile::reconcile(catalog, &mut |_| ()).await {
                 Ok(refilled) if refilled.is_empty() => {}
                 Ok(refilled) => tracing::warn!(
                     sequences = refilled.len(),

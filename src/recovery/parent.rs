@@ -7,6 +7,7 @@ use super::{
 use crate::catalog::{Catalog, changed, moves};
 use crate::error::Error;
 use crate::evidence::WatermarkKind;
+use crate::runtime::boxed;
 use crate::store::Row;
 use crate::values::Definition;
 
@@ -14,6 +15,7 @@ use crate::values::Definition;
 pub(super) const KEY_MARGIN_IDS: u64 = 100;
 
 /// Stops a per-key sequence for all clients until a recovery completes (S19).
+#[boxed]
 pub(super) async fn stop_keys(catalog: &Catalog, plan: &Plan) -> Result<(), Error> {
     let Some(row) = plan.evidence.effective_row().filter(|row| row.is_per_key() && !row.retired)
     else {
@@ -38,6 +40,7 @@ pub(super) async fn link_instances(catalog: &Catalog, plan: &Plan) -> Result<(),
 }
 
 /// Puts a per-key sequence back into service. Its keys must have been advanced first (S22).
+#[boxed]
 pub(super) async fn recover(
     catalog: &Catalog,
     plan: &Plan,

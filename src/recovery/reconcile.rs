@@ -14,6 +14,7 @@ use crate::evidence::{
     Access, CLAIM_WAIT, KeySource, Kind, Verdict, WatermarkKind, WatermarkState,
 };
 use crate::protocol::Position;
+use crate::runtime::boxed;
 use crate::runtime::concurrent::try_join_limited;
 use crate::store::{DurableWatermark, Listed, Row};
 use crate::values::{Key, SequenceName};
@@ -44,9 +45,10 @@ struct Reconciliation {
 
 /// Repairs the store from its declared independent store, and refills that from the store.
 /// Returns the sequences that were refilled. `on_progress` receives the number of rows done.
+#[boxed]
 pub async fn reconcile(
     catalog: &Catalog,
-    mut on_progress: impl FnMut(u64) + Send,
+    on_progress: &mut (dyn FnMut(u64) + Send),
 ) -> Result<Vec<SequenceName>, Error> {
     let run = Reconciliation { catalog: catalog.for_recovery(), writes: true };
     let (catalog, sequences) = (&run.catalog, run.examine_all().await?);
@@ -59,7 +61,7 @@ pub async fn reconcile(
         catalog.check_settings(Access::Reserve).await?;
     }
     catalog.with_journal(|journal| journal.spread(Kind::Replacement, name)).await?;
-    let refilled = run.compare_rows(&sequences, u64::MAX, &mut on_progress).await?;
+    let refilled = run.compare_rows(&sequences, u64::MAX, on_progress).await?;
     for (name, (row, state)) in &sequences {
         if row.is_per_key() && !row.retired {
             unless_unusable(run.repair_keys(name, state).await)?;
@@ -70,6 +72,7 @@ pub async fn reconcile(
 
 /// Returns the sequences for which the declared independent store is behind, judging by about
 /// `max_rows` rows. Changes nothing.
+#[boxed]
 pub async fn unrecorded(catalog: &Catalog, max_rows: u64) -> Result<Vec<SequenceName>, Error> {
     let run = Reconciliation { catalog: catalog.for_recovery(), writes: false };
     run.compare_rows(&run.examine_all().await?, max_rows, &mut |_| ()).await
@@ -77,6 +80,7 @@ pub async fn unrecorded(catalog: &Catalog, max_rows: u64) -> Result<Vec<Sequence
 
 impl Reconciliation {
     /// Reads every sequence that either database knows, if ranges are claimed.
+    #[boxed]
     async fn examine_all(&self) -> Result<Sequences, Error> {
         let catalog = &self.catalog;
         let (mut names, failures) = catalog.store.list_watermarks(catalog.timeout).await?;
@@ -96,6 +100,7 @@ impl Reconciliation {
     }
 
     /// Reads a sequence. A run that `writes` also repairs its row and its journal entries.
+    #[boxed]
     async fn examine_one(
         &self,
         name: &SequenceName,
@@ -126,12 +131,13 @@ impl Reconciliation {
         };
         let (found, is_dropped) = self.catalog.run(name, examine).await?;
         if writes && is_dropped {
-            Box::pin(self.repair_dropped(name)).await?;
+            self.repair_dropped(name).await?;
         }
         Ok(found)
     }
 
     /// Gives a dropped sequence and its keys their final values, from which a revival continues.
+    #[boxed]
     async fn repair_dropped(&self, name: &SequenceName) -> Result<(), Error> {
         let options =
             RecoveryOptions::default().complete(true).own_watermarks(true).ignore_unreadable(true);
@@ -153,6 +159,7 @@ impl Reconciliation {
 
     /// Returns the sequences with a row that is ahead of the independent store. A run that
     /// `writes` raises it.
+    #[boxed]
     async fn compare_rows(
         &self,
         sequences: &Sequences,
@@ -195,12 +202,12 @@ impl Reconciliation {
         let (catalog, locations) = (&self.catalog, self.catalog.store.locations());
         let checks = counters.into_iter().map(|counter| async move {
             let Counter { state, row, parent_row, .. } = &counter;
-            if catalog.retry(&|until| Box::pin(locations.is_recorded(state, row, until))).await? {
+            if catalog.retry(&|until| locations.is_recorded(state, row, until)).await? {
                 return Ok(None);
             }
             if raises {
                 let raise = |until| locations.raise_independent(state, row, *parent_row, until);
-                catalog.retry(&|until| Box::pin(raise(until))).await?;
+                catalog.retry(&|until| raise(until)).await?;
             }
             Ok::<_, Error>(Some(counter))
         });
@@ -209,6 +216,7 @@ impl Reconciliation {
     }
 
     /// Repairs the keys of `parent` that are behind the independent store.
+    #[boxed]
     async fn repair_keys(
         &self,
         parent: &SequenceName,

@@ -5,6 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::rng::ClientRng;
+use crate::runtime::boxed;
 
 /// The upper bound of the first delay. It doubles with each retry.
 const INITIAL_DELAY: Duration = Duration::from_millis(5);
@@ -19,6 +20,7 @@ pub(crate) struct Backoff {
 
 impl Backoff {
     /// Sleeps for a random delay, at most until `deadline`. Returns whether any time remains.
+    #[boxed]
     pub(crate) async fn wait(&mut self, rng: &ClientRng, deadline: Instant) -> bool {
         let bound = INITIAL_DELAY * (1 << self.waits.min(MAX_DOUBLINGS));
         self.waits = self.waits.saturating_add(1);

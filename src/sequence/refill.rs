@@ -18,7 +18,7 @@ use super::timeout::Timeout;
 use crate::error::Error;
 use crate::protocol::Request;
 use crate::recording::Recorded;
-use crate::runtime::{self, GRACE};
+use crate::runtime::{self, GRACE, boxed};
 use crate::store::{RecordKind, Row};
 use crate::values::{IdRange, Reservation};
 
@@ -85,6 +85,7 @@ impl Generator {
     }
 
     /// Waits for a reservation to end. Returns the strict ID reserved for this caller, if any.
+    #[boxed]
     pub(super) async fn wait_for_share(
         joined: Joined,
         missing: u64,
@@ -136,6 +137,7 @@ impl Generator {
     }
 
     /// Reserves a block and notifies the waiting callers.
+    #[boxed]
     pub(super) async fn refill(&self, permit: Permit, blocks: &dyn BlockPolicy, deadline: Instant) {
         let began = Instant::now();
         permit.extend(self.protocol.handle.guard().max_wait());
@@ -225,6 +227,7 @@ impl Generator {
 
     /// Waits for a permit and reserves the range. Then refills the buffer for any callers that
     /// joined, so that back-to-back range requests cannot starve them.
+    #[boxed]
     async fn reserve_in_turn(
         &self,
         count: u64,

@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use super::block_size::{BURST_WINDOW, Fixed, REMAINING_DIVISOR, ceil_to_u64, per_second};
 use super::generator::Generator;
 use crate::evidence::MARGIN_IDS;
-use crate::runtime::lock;
+use crate::runtime::{boxed, lock};
 use crate::store::{RecordKind, RecordPage, day};
 
 /// How often the buffer is compared with the demand.
@@ -139,6 +139,7 @@ impl Generator {
     }
 
     /// Adds a block if the reserve is low, unless other reserves keep the store busy until `end`.
+    #[boxed]
     async fn fill_reserve(&self, end: Instant) -> Option<()> {
         let reserve = self.reserve.as_ref()?;
         let value = self.protocol.state.furthest_row().map(|row| row.timestamp.value);
@@ -192,7 +193,7 @@ async fn keep(weak: Weak<Generator>) {
     while let Some(generator) = weak.upgrade().filter(|it| it.lock().is_ok()) {
         let end = Instant::now() + INTERVAL;
         // Boxed to keep the tasks of idle generators small.
-        Box::pin(generator.fill_reserve(end)).await;
+        generator.fill_reserve(end).await;
         drop(generator);
         sleep_until(end).await;
     }

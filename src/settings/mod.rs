@@ -14,7 +14,7 @@ pub use self::variables::{password_variable, read_password, user_directory};
 pub use self::watermarks::{Independent, Watermarks};
 use crate::error::{Error, invalid_setting};
 use crate::handle::StoreHandle;
-use crate::runtime::TIMEOUT;
+use crate::runtime::{TIMEOUT, boxed};
 use crate::store::address;
 
 /// The forms of a store URL.
@@ -88,6 +88,7 @@ impl Settings {
         self.watermarks.add_to(&self.connect_alone(timeout).await?, timeout).await
     }
 
+    #[boxed]
     async fn connect_alone(&self, timeout: Duration) -> Result<StoreHandle, Error> {
         let mut connect = StoreHandle::connect(&self.url).timeout(timeout).create(self.creates);
         if let Some(password) = &self.password.text {

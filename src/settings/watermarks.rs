@@ -9,6 +9,7 @@ use super::{Config, Settings, credentials, password_in_url, user_directory};
 use crate::error::{Error, StoreError, StoreErrorKind, invalid_setting};
 use crate::evidence::WatermarkOptions;
 use crate::handle::StoreHandle;
+use crate::runtime::boxed;
 #[cfg(any(feature = "mysql", feature = "postgres"))]
 use crate::store::sql::SqlWatermarks;
 use crate::store::{WatermarkDirectory, WatermarkStore};
@@ -67,6 +68,7 @@ impl Watermarks {
     }
 
     /// Returns a handle to `store` that uses these locations.
+    #[boxed]
     pub(crate) async fn add_to(
         &self,
         store: &StoreHandle,

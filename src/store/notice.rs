@@ -4,7 +4,7 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::{Store, StoreError, StoreErrorKind, StoreFuture};
-use crate::runtime::{Entropy as _, OsEntropy};
+use crate::runtime::{Entropy as _, OsEntropy, boxed};
 use crate::values::SequenceName;
 
 /// Storage for the notices that a [`Follower`](crate::Follower) polls.
@@ -72,6 +72,7 @@ impl Notice {
     }
 
     /// Posts a new notice. Repeating the call is safe.
+    #[boxed]
     pub(crate) async fn post(
         store: &dyn Store,
         kind: NoticeKind,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use lamport_seq::__private::boxed;
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::cql::scylla::client::session::Session;
 use lamport_seq::store::cql::scylla::errors::ExecutionError;
@@ -29,6 +30,7 @@ pub(super) struct Baseline {
 
 impl Baseline {
     /// Creates `table` in the store's keyspace and prepares the statements.
+    #[boxed]
     pub(super) async fn create(
         store: &CqlStore,
         table: &str,
@@ -49,12 +51,14 @@ impl Baseline {
         })
     }
 
+    #[boxed]
     pub(super) async fn drop_table(store: &CqlStore, table: &str) -> Result<(), ExecutionError> {
         let statement = format!("DROP TABLE IF EXISTS {}", store.table(table));
         store.session().query_unpaged(statement, ()).await.map(drop)
     }
 
     /// Increments the counter, retrying until the timeout. An unknown outcome leaves a gap.
+    #[boxed]
     pub(super) async fn next_id(&self, key: &str) -> Result<i64, Error> {
         let (deadline, mut backoff) = (Instant::now() + self.timeout, MIN_BACKOFF_MS);
         loop {

@@ -90,7 +90,7 @@ impl KeyPlan {
             }
             self.measure(&counters, watch).await
         };
-        let measured = Box::pin(measured).await;
+        let measured = measured.await;
         let mut warnings = Vec::new();
         if let Err(error) = catalog.drop(name.as_str()).await {
             warnings.push(format!("cannot drop temporary sequence {name}: {error}"));

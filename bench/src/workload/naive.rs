@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use lamport_seq::__private::lock;
+use lamport_seq::__private::{boxed, lock};
 use lamport_seq::Error;
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::cql::scylla::client::session::Session;
@@ -45,6 +45,7 @@ struct Shared {
 
 impl Naive {
     /// Prepares the statements and returns the first client.
+    #[boxed]
     pub(crate) async fn open(trial: &Trial, store: &CqlStore) -> Result<Self, Error> {
         let session = store.session();
         let location: Arc<str> = store.location().into();
@@ -105,6 +106,7 @@ impl Naive {
     }
 
     /// Retries until a reservation succeeds or the timeout expires. Returns its first and last ID.
+    #[boxed]
     pub(crate) async fn reserve(&mut self) -> Result<(i64, i64), Error> {
         let (began, timeout) = (Instant::now(), self.shared.timeout);
         let location = self.shared.location.clone();

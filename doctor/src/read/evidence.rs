@@ -102,7 +102,7 @@ async fn compare_keys(
     let compared = if is_unavailable {
         Ok(KeyReport::default())
     } else {
-        Box::pin(admin::compare_keys(&Catalog::new(store).timeout(options.timeout), name)).await
+        admin::compare_keys(&Catalog::new(store).timeout(options.timeout), name).await
     };
     let context = format!("cannot compare the keys of {name} with their watermarks");
     let failure = match &compared {

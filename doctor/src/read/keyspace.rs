@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use lamport_seq::__private::missing_keyspace_hint;
 use lamport_seq::__private::server::settings::replication_factor;
 use lamport_seq::__private::server::{Distribution, Product, Server};
+use lamport_seq::__private::{boxed, missing_keyspace_hint};
 use lamport_seq::Error;
 use lamport_seq::store::cql::scylla::statement::Consistency;
 use lamport_seq::store::cql::{CqlStore, Replication};
@@ -34,6 +34,7 @@ const SELECT_KEYSPACE: &str = "SELECT replication, durable_writes, WRITETIME(rep
     system_schema.keyspaces WHERE keyspace_name = ?";
 
 /// Returns the keyspace and, if `counters` exists, the table ID that keys its Paxos state.
+#[boxed]
 pub(super) async fn read(
     store: &CqlStore,
     server: &Server,

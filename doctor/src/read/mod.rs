@@ -18,6 +18,7 @@ mod volumes;
 use std::error::Error as _;
 use std::time::{Duration, SystemTime};
 
+use lamport_seq::__private::boxed;
 use lamport_seq::__private::server::{Distribution, Product, Server};
 use lamport_seq::store::cql::scan::{Column, ScanOptions, ScanProgress};
 use lamport_seq::store::cql::scylla::deserialize::row::DeserializeRow;
@@ -129,41 +130,46 @@ pub fn examine_with_data(
     columns: Vec<(SequenceName, Column)>,
     mut on_progress: impl FnMut(ScanProgress<'_>) + Send,
 ) -> impl Future<Output = Result<Report, Error>> + Send {
-    Box::pin(async move {
-        let mut facts = if let Some(cluster) = store.downcast::<CqlStore>() {
-            // The future holds many concurrent queries, so it is large.
-            Box::pin(read_cluster(cluster, options)).await?
-        } else {
-            match store.downcast::<SqliteStore>() {
-                Some(file) => file::read(file, options).await,
-                None => {
-                    let rows = sequences::rows(&**store.store(), options).await;
-                    Facts::new(now_us(), rows)
-                }
+    Box::pin(async move { read_and_check(store, options, columns, &mut on_progress).await })
+}
+
+#[boxed]
+async fn read_and_check(
+    store: &StoreHandle,
+    options: Options,
+    columns: Vec<(SequenceName, Column)>,
+    on_progress: &mut (dyn FnMut(ScanProgress<'_>) + Send),
+) -> Result<Report, Error> {
+    let mut facts = if let Some(cluster) = store.downcast::<CqlStore>() {
+        read_cluster(cluster, options).await?
+    } else {
+        match store.downcast::<SqliteStore>() {
+            Some(file) => file::read(file, options).await,
+            None => {
+                let rows = sequences::rows(&**store.store(), options).await;
+                Facts::new(now_us(), rows)
             }
-        };
-        sequences::ignore_records_of_keys(&**store.store(), &mut facts, options).await;
-        facts.losses = Some(evidence::read(store, &mut facts, options).await);
-        // Reading the evidence has also read the declaration.
-        facts.declaration = store.declaration();
-        if facts.has_claims() {
-            facts.unrecorded = Some(unrecorded::read(store, &facts, options).await);
         }
-        facts.volumes = volumes::read(store, options).await;
-        facts.auto_recover = options.auto_recover;
-        facts.has_independent_store = store
-            .watermark_origins()
-            .iter()
-            .any(|origin| origin.kind == WatermarkKind::Independent);
-        for (sequence, column) in columns {
-            let result = data::read(store, &sequence, &column, options, &mut on_progress).await;
-            facts.scans.push(ColumnScan { sequence, column, result });
-        }
-        if options.key_spellings {
-            facts.spellings = Some(spellings::read(&**store.store(), &facts.rows, options).await);
-        }
-        Ok(Report::of(&facts))
-    })
+    };
+    sequences::ignore_records_of_keys(&**store.store(), &mut facts, options).await;
+    facts.losses = Some(evidence::read(store, &mut facts, options).await);
+    // Reading the evidence has also read the declaration.
+    facts.declaration = store.declaration();
+    if facts.has_claims() {
+        facts.unrecorded = Some(unrecorded::read(store, &facts, options).await);
+    }
+    facts.volumes = volumes::read(store, options).await;
+    facts.auto_recover = options.auto_recover;
+    facts.has_independent_store =
+        store.watermark_origins().iter().any(|origin| origin.kind == WatermarkKind::Independent);
+    for (sequence, column) in columns {
+        let result = data::read(store, &sequence, &column, options, on_progress).await;
+        facts.scans.push(ColumnScan { sequence, column, result });
+    }
+    if options.key_spellings {
+        facts.spellings = Some(spellings::read(&**store.store(), &facts.rows, options).await);
+    }
+    Ok(Report::of(&facts))
 }
 
 /// Checks only the node settings and replication of a cluster, as `lseq init` does.
@@ -222,6 +228,7 @@ struct Counters {
     distribution: Distribution,
 }
 
+#[boxed]
 async fn read_cluster(store: &CqlStore, options: Options) -> Result<Facts, Error> {
     let server = identify(store, options).await?;
     let (nodes, keyspace) =

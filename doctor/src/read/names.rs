@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lamport_seq::__private::Pages;
 use lamport_seq::__private::concurrent::join_all;
+use lamport_seq::__private::{Pages, boxed};
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::{Row, StoreError};
 use uuid::Uuid;
@@ -83,6 +83,7 @@ async fn scan_until(
     Ok(entries)
 }
 
+#[boxed]
 async fn page(peer: &Peer, table: &str, after: Option<&str>) -> Result<Vec<Entry>, StoreError> {
     let select = format!("SELECT name, created FROM {}", peer.store.table(table));
     match after {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use lamport_seq::__private::boxed;
 use lamport_seq::__private::concurrent::join_all;
 use lamport_seq::__private::server::settings::COMMIT_LOG;
 use lamport_seq::__private::server::{Product, Server, Version};
@@ -21,6 +22,7 @@ use crate::facts::{Node, ReadResult, Unreadable};
 const CLOCK_READS: u32 = 5;
 
 /// Reads all nodes concurrently and returns them sorted by name.
+#[boxed]
 pub(super) async fn read(store: &CqlStore, options: Options) -> Vec<Node> {
     let mut tasks = Vec::new();
     for peer in Peer::all(store, options) {

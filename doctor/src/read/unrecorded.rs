@@ -28,8 +28,7 @@ pub(super) async fn read(
         listed.map_err(|error| Unreadable::because(CONTEXT, &error))?.len() > MAX_ROWS as usize
     };
     let max_rows = if is_partial { MAX_ROWS.into() } else { u64::MAX };
-    let found =
-        Box::pin(admin::unrecorded(&Catalog::new(store).timeout(options.timeout), max_rows)).await;
+    let found = admin::unrecorded(&Catalog::new(store).timeout(options.timeout), max_rows).await;
     let sequences = found
         .map_err(|error| Unreadable::because(CONTEXT, &error).hint(error.hint().as_deref()))?;
     Ok(Unrecorded { sequences, is_partial })

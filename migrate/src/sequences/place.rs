@@ -1,5 +1,6 @@
 //! Creates or advances sequences to their planned start.
 
+use lamport_seq::__private::boxed;
 use lamport_seq::{Advance, Catalog, Definition, Error, SequenceInfo, StopCause};
 
 use super::concurrent::{is_unavailable, run_concurrently};
@@ -66,6 +67,7 @@ impl Sequences {
 
 /// Ensures that the sequence exists and issues no ID before its planned start. Idempotent, and
 /// never moves a sequence backward.
+#[boxed]
 async fn place(
     catalog: &Catalog,
     planned: &Planned,

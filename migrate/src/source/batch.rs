@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use lamport_seq::__private::BoxFuture;
+use lamport_seq::__private::boxed;
 use tokio::time::{Instant, sleep};
 
 use super::options::bounded;
@@ -42,27 +42,24 @@ pub(crate) fn flatten(batches: Vec<Batch>) -> Vec<String> {
 impl Database {
     /// Runs the batches in order, and gives up if one has not got its lock within `timeout`. A
     /// rehearsal only checks that they can run.
-    pub(crate) fn run<'a>(
-        &'a mut self,
-        batches: &'a [Batch],
+    #[boxed]
+    pub(crate) async fn run(
+        &mut self,
+        batches: &[Batch],
         timeout: Duration,
         is_rehearsal: bool,
-    ) -> BoxFuture<'a, Result<(), Error>> {
-        Box::pin(async move {
-            for (done, batch) in batches.iter().enumerate() {
-                let Err(error) = self.retry(batch, bounded(timeout), is_rehearsal).await else {
-                    continue;
-                };
-                if done == 0 || is_rehearsal {
-                    return Err(error);
-                }
-                let total = batches.len();
-                return Err(
-                    error.after(&format!("{done} of {total} tables and counters were changed"))
-                );
+    ) -> Result<(), Error> {
+        for (done, batch) in batches.iter().enumerate() {
+            let Err(error) = self.retry(batch, bounded(timeout), is_rehearsal).await else {
+                continue;
+            };
+            if done == 0 || is_rehearsal {
+                return Err(error);
             }
-            Ok(())
-        })
+            let total = batches.len();
+            return Err(error.after(&format!("{done} of {total} tables and counters were changed")));
+        }
+        Ok(())
     }
 
     async fn retry(

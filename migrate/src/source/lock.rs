@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use lamport_seq::__private::BoxFuture;
+use lamport_seq::__private::boxed;
 use tokio::time::{Instant, sleep};
 
 use super::{Catalog as _, Database, Driver, dispatch};
@@ -17,27 +17,27 @@ pub(crate) struct Lock(Database);
 
 impl Database {
     /// Takes the lock, waiting up to `timeout` for another step to finish.
-    pub(crate) fn lock(&mut self, timeout: Duration) -> BoxFuture<'_, Result<Lock, Error>> {
-        Box::pin(async move {
-            let mut lock = Lock(Self::open(&self.url, self.options.clone()).await?);
-            let since = Instant::now();
-            while !lock.hold().await? {
-                if since.elapsed() >= timeout {
-                    return Err(Error::refused("another step is changing the source").with_hint(
-                        "nothing was changed: run this step again when the other has finished, or \
+    #[boxed]
+    pub(crate) async fn lock(&mut self, timeout: Duration) -> Result<Lock, Error> {
+        let mut lock = Lock(Self::open(&self.url, self.options.clone()).await?);
+        let since = Instant::now();
+        while !lock.hold().await? {
+            if since.elapsed() >= timeout {
+                return Err(Error::refused("another step is changing the source").with_hint(
+                    "nothing was changed: run this step again when the other has finished, or \
                          wait for longer with --lock-timeout",
-                    ));
-                }
-                sleep(POLL_INTERVAL).await;
+                ));
             }
-            Ok(lock)
-        })
+            sleep(POLL_INTERVAL).await;
+        }
+        Ok(lock)
     }
 }
 
 impl Lock {
-    fn hold(&mut self) -> BoxFuture<'_, Result<bool, Error>> {
-        Box::pin(async { dispatch!(self.0, database => database.try_lock().await) })
+    #[boxed]
+    async fn hold(&mut self) -> Result<bool, Error> {
+        dispatch!(self.0, database => database.try_lock().await)
     }
 
     /// Fails if the server has closed the lock's connection.

@@ -22,7 +22,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-use lamport_seq::__private::BoxFuture;
+use lamport_seq::__private::boxed;
 
 pub(crate) use self::analysis::Opaque;
 #[cfg(fuzzing)]
@@ -177,72 +177,61 @@ macro_rules! dispatch {
 }
 use dispatch;
 
-// Boxing the futures keeps the three database clients from being compiled into each calling crate.
 impl Database {
-    pub(crate) fn identity(&mut self) -> BoxFuture<'_, Result<Identity, Error>> {
-        Box::pin(async { dispatch!(self, database => database.identity().await) })
+    #[boxed]
+    pub(crate) async fn identity(&mut self) -> Result<Identity, Error> {
+        dispatch!(self, database => database.identity().await)
     }
 
     /// Scans the schema. Every step calls this first, since other methods use the cached results.
-    pub(crate) fn survey(&mut self) -> BoxFuture<'_, Result<Survey, Error>> {
-        Box::pin(async {
-            if !self.options.replica && dispatch!(self, database => database.is_replica().await)? {
-                let message = "the source is a replica and may lag behind the primary";
-                return Err(Error::refused(message)
-                    .with_hint("nothing was changed: connect to the primary, or pass --replica"));
-            }
-            dispatch!(self, database => database.survey().await).map(Survey::linked)
-        })
+    #[boxed]
+    pub(crate) async fn survey(&mut self) -> Result<Survey, Error> {
+        if !self.options.replica && dispatch!(self, database => database.is_replica().await)? {
+            let message = "the source is a replica and may lag behind the primary";
+            return Err(Error::refused(message)
+                .with_hint("nothing was changed: connect to the primary, or pass --replica"));
+        }
+        dispatch!(self, database => database.survey().await).map(Survey::linked)
     }
 
-    pub(crate) fn read<'a>(
-        &'a mut self,
-        supply: &'a Supply,
-    ) -> BoxFuture<'a, Result<Reading, Error>> {
-        Box::pin(async {
-            match self.counter_table(supply) {
-                Some((column, _)) => self.read_counter_table(&column, &supply.columns).await,
-                None => dispatch!(self, database => database.read(supply).await),
-            }
-        })
+    #[boxed]
+    pub(crate) async fn read(&mut self, supply: &Supply) -> Result<Reading, Error> {
+        match self.counter_table(supply) {
+            Some((column, _)) => self.read_counter_table(&column, &supply.columns).await,
+            None => dispatch!(self, database => database.read(supply).await),
+        }
     }
 
     pub(crate) fn generates_ids(&mut self, supply: &Supply) -> bool {
         dispatch!(self, database => database.generates_ids(supply))
     }
 
-    pub(crate) fn check_fence<'a>(
-        &'a mut self,
-        supply: &'a Supply,
-        fence: Fence,
-    ) -> BoxFuture<'a, Result<(), Error>> {
-        Box::pin(
-            async move { dispatch!(self, database => database.check_fence(supply, fence).await) },
-        )
+    #[boxed]
+    pub(crate) async fn check_fence(&mut self, supply: &Supply, fence: Fence) -> Result<(), Error> {
+        dispatch!(self, database => database.check_fence(supply, fence).await)
     }
 
     /// Returns the statements that enforce `limit`, those for the counter first.
-    pub(crate) fn statements<'a>(
-        &'a mut self,
-        supply: &'a Supply,
+    #[boxed]
+    pub(crate) async fn statements(
+        &mut self,
+        supply: &Supply,
         fence: Fence,
         limit: Limit,
-    ) -> BoxFuture<'a, Result<Vec<Batch>, Error>> {
-        Box::pin(async move {
-            let gaps = supply.columns.first().and_then(|column| self.gaps.get(column));
-            let gaps = gaps.cloned().unwrap_or_default();
-            let (mut batches, rest) = match self.counter_table(supply) {
-                Some((column, pool)) => {
-                    (self.limit_counter_table(column, pool, limit).await?, supply.without_counter())
-                }
-                None => (Vec::new(), supply.clone()),
-            };
-            batches.extend(
-                dispatch!(self, database => database.statements(&rest, fence, limit, &gaps).await)?,
-            );
-            batches.retain(|batch| !batch.statements.is_empty());
-            Ok(batches)
-        })
+    ) -> Result<Vec<Batch>, Error> {
+        let gaps = supply.columns.first().and_then(|column| self.gaps.get(column));
+        let gaps = gaps.cloned().unwrap_or_default();
+        let (mut batches, rest) = match self.counter_table(supply) {
+            Some((column, pool)) => {
+                (self.limit_counter_table(column, pool, limit).await?, supply.without_counter())
+            }
+            None => (Vec::new(), supply.clone()),
+        };
+        batches.extend(
+            dispatch!(self, database => database.statements(&rest, fence, limit, &gaps).await)?,
+        );
+        batches.retain(|batch| !batch.statements.is_empty());
+        Ok(batches)
     }
 
     /// Returns whether `limit` is already enforced. An error counts as not enforced.

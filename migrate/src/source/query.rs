@@ -1,6 +1,6 @@
 //! Queries that differ between databases only in how they quote names and cast numbers.
 
-use lamport_seq::__private::BoxFuture;
+use lamport_seq::__private::{BoxFuture, boxed};
 
 use super::{Catalog as _, Database, Driver, dispatch, literal, mysql, postgres, quoted};
 use crate::error::{Error, ErrorKind};
@@ -91,39 +91,35 @@ impl Database {
     }
 
     /// Describes the partition bounds or the constraint that would reject `id`, fences aside.
-    pub(crate) fn rejection<'a>(
-        &'a mut self,
-        column: &'a ColumnPath,
+    #[boxed]
+    pub(crate) async fn rejection(
+        &mut self,
+        column: &ColumnPath,
         id: i64,
-    ) -> BoxFuture<'a, Result<Option<String>, Error>> {
-        Box::pin(async move {
-            let table = dotted(&column[..2]);
-            let row = format!(
-                "(SELECT {id} AS {}) AS {}",
-                self.name(&column[2..]),
-                self.name(&column[1..2])
-            );
-            for [limit, sql] in dispatch!(self, database => database.conditions(column).await)? {
-                if !may_mention(&sql, &column[2]) {
-                    continue;
-                }
-                let problem = match self.select("1", &format!("{row} WHERE NOT ({sql})")).await {
-                    Ok(rejected) if rejected.is_empty() => continue,
-                    Ok(_) => format!("{table} would reject ID {id} because of {limit}"),
-                    // The condition depends on other columns, so the ID alone does not decide it.
-                    Err(error) if error.to_string() == UNKNOWN_COLUMN => continue,
-                    Err(error) if error.kind() == ErrorKind::Refused && !error.is_busy() => {
-                        format!(
-                            "{table} may reject ID {id}, because testing {limit} failed ({})",
-                            error.in_one_line()
-                        )
-                    }
-                    Err(error) => return Err(error),
-                };
-                return Ok(Some(problem));
+    ) -> Result<Option<String>, Error> {
+        let table = dotted(&column[..2]);
+        let row =
+            format!("(SELECT {id} AS {}) AS {}", self.name(&column[2..]), self.name(&column[1..2]));
+        for [limit, sql] in dispatch!(self, database => database.conditions(column).await)? {
+            if !may_mention(&sql, &column[2]) {
+                continue;
             }
-            Ok(None)
-        })
+            let problem = match self.select("1", &format!("{row} WHERE NOT ({sql})")).await {
+                Ok(rejected) if rejected.is_empty() => continue,
+                Ok(_) => format!("{table} would reject ID {id} because of {limit}"),
+                // The condition depends on other columns, so the ID alone does not decide it.
+                Err(error) if error.to_string() == UNKNOWN_COLUMN => continue,
+                Err(error) if error.kind() == ErrorKind::Refused && !error.is_busy() => {
+                    format!(
+                        "{table} may reject ID {id}, because testing {limit} failed ({})",
+                        error.in_one_line()
+                    )
+                }
+                Err(error) => return Err(error),
+            };
+            return Ok(Some(problem));
+        }
+        Ok(None)
     }
 }
 

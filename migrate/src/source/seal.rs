@@ -4,7 +4,7 @@
 //! narrowed to values that it has never issued, and its tables reject those. Counters that were
 //! closed before release 0.1.5 have no seal until `cutover` runs again.
 
-use lamport_seq::__private::BoxFuture;
+use lamport_seq::__private::boxed;
 
 use super::{Batch, Catalog as _, Database, Driver, dispatch};
 use crate::error::Error;
@@ -43,49 +43,48 @@ impl Seal {
 impl Database {
     /// Returns the statements that are missing from the seal of a closed supply, or `None` if it
     /// needs no seal.
-    pub(crate) fn seal<'a>(
-        &'a mut self,
-        supply: &'a Supply,
+    #[boxed]
+    pub(crate) async fn seal(
+        &mut self,
+        supply: &Supply,
         fence: Fence,
         boundary: i64,
-    ) -> BoxFuture<'a, Result<Option<Vec<Batch>>, Error>> {
-        Box::pin(async move {
-            let (mut batches, mut seals) = (Vec::new(), Vec::new());
-            if let Some((column, _)) = self.counter_table(supply) {
-                seals.push((column, Seal::Updates));
-            } else if let Some(counter) = &supply.counter {
-                let (statements, ids) = match &mut self.driver {
-                    Driver::Postgres(postgres) => postgres.seal_sequence(counter, boundary).await?,
-                    Driver::MySql(mariadb) => mariadb.seal_sequence(counter, boundary).await?,
-                    _ => return Ok(None),
-                };
-                batches.push(Batch::new(counter, statements));
-                // A closed table fence rejects these IDs already.
-                let columns = supply.columns.iter().filter(|_| fence == Fence::Counter);
-                seals.extend(columns.map(|column| (column.clone(), Seal::Ids(ids))));
+    ) -> Result<Option<Vec<Batch>>, Error> {
+        let (mut batches, mut seals) = (Vec::new(), Vec::new());
+        if let Some((column, _)) = self.counter_table(supply) {
+            seals.push((column, Seal::Updates));
+        } else if let Some(counter) = &supply.counter {
+            let (statements, ids) = match &mut self.driver {
+                Driver::Postgres(postgres) => postgres.seal_sequence(counter, boundary).await?,
+                Driver::MySql(mariadb) => mariadb.seal_sequence(counter, boundary).await?,
+                _ => return Ok(None),
+            };
+            batches.push(Batch::new(counter, statements));
+            // A closed table fence rejects these IDs already.
+            let columns = supply.columns.iter().filter(|_| fence == Fence::Counter);
+            seals.extend(columns.map(|column| (column.clone(), Seal::Ids(ids))));
+        }
+        // A closed counter fence rejects rows without an ID already.
+        for column in supply.columns.iter().filter(|_| fence == Fence::Table) {
+            if self.has_counters() && self.generates_ids(&Supply::of(column.clone())) {
+                seals.push((column.clone(), Seal::MissingId));
             }
-            // A closed counter fence rejects rows without an ID already.
-            for column in supply.columns.iter().filter(|_| fence == Fence::Table) {
-                if self.has_counters() && self.generates_ids(&Supply::of(column.clone())) {
-                    seals.push((column.clone(), Seal::MissingId));
-                }
+        }
+        for (column, seal) in seals {
+            let mut statements =
+                dispatch!(self, database => database.seal(&column, seal, boundary).await)?;
+            // Unlike a trigger, a constraint would also reject every update of a stored row.
+            if let Seal::Ids(ids) = seal
+                && self.is_postgres()
+                && !statements.is_empty()
+                && self.has_rows(&column, ids, 1).await?
+            {
+                statements.clear();
             }
-            for (column, seal) in seals {
-                let mut statements =
-                    dispatch!(self, database => database.seal(&column, seal, boundary).await)?;
-                // Unlike a trigger, a constraint would also reject every update of a stored row.
-                if let Seal::Ids(ids) = seal
-                    && self.is_postgres()
-                    && !statements.is_empty()
-                    && self.has_rows(&column, ids, 1).await?
-                {
-                    statements.clear();
-                }
-                batches.push(Batch::new(&column, statements));
-            }
-            let is_needed = !batches.is_empty();
-            batches.retain(|batch| !batch.statements.is_empty());
-            Ok(is_needed.then_some(batches))
-        })
+            batches.push(Batch::new(&column, statements));
+        }
+        let is_needed = !batches.is_empty();
+        batches.retain(|batch| !batch.statements.is_empty());
+        Ok(is_needed.then_some(batches))
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::mem::discriminant;
 use std::path::Path;
 
-use lamport_seq::__private::{sql, text};
+use lamport_seq::__private::{boxed, sql, text};
 
 use super::connection::{WRONG_PASSWORD, failure};
 use super::csv::Csv;
@@ -47,7 +47,7 @@ pub async fn connect_shards(urls: &[String], options: SourceOptions) -> Result<S
     let mut databases = Vec::new();
     for url in urls {
         let not_read = format!("shard {} was not read", address(split(url)?.1));
-        let shard = Box::pin(Database::open(url, options.clone())).await;
+        let shard = Database::open(url, options.clone()).await;
         databases.push(shard.map_err(|error| {
             let hint = error.hint().unwrap_or("nothing was changed: check its URL").to_owned();
             error.about(not_read).with_hint(hint)
@@ -68,6 +68,7 @@ fn address(rest: &str) -> String {
 }
 
 impl Database {
+    #[boxed]
     pub(super) async fn open(url: &str, options: SourceOptions) -> Result<Self, Error> {
         let (kind, rest) = split(url)?;
         let timeout = options.timeout;

@@ -39,7 +39,7 @@ pub(super) async fn allocate(
 
 async fn open(ids: &Ids, name: &str, key: Option<&str>) -> Result<Sequence, AllocError> {
     let sequence = match key {
-        Some(key) => Box::pin(ids.key(name, key)).await,
+        Some(key) => ids.key(name, key).await,
         None => ids.sequence(name).await,
     };
     match sequence {
@@ -98,7 +98,7 @@ pub(super) async fn lookup(
     name: &str,
     key: Option<&str>,
 ) -> Result<Response, HttpError> {
-    match Box::pin(ids.describe(name, key)).await {
+    match ids.describe(name, key).await {
         Ok(found) => {
             let mut body = describe(&found.info);
             if found.is_stale {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use lamport_seq::__private::admin;
+use lamport_seq::__private::{admin, boxed};
 use lamport_seq::{Key, SequenceInfo};
 
 use super::{AllocError, ErrorKind, Ids};
@@ -16,6 +16,7 @@ pub(crate) struct Description {
 
 impl Ids {
     /// Like [`lookup`](Self::lookup), but falls back on the last known state during an outage.
+    #[boxed]
     pub(crate) async fn describe(
         &self,
         name: &str,

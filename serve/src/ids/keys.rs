@@ -2,6 +2,7 @@
 
 use std::sync::PoisonError;
 
+use lamport_seq::__private::boxed;
 use lamport_seq::{Error, Key, PerKeySequence, Sequence, SequenceInfo, SequenceName, StopCause};
 use tokio::sync::SemaphorePermit;
 
@@ -13,11 +14,13 @@ pub(super) const WRITE_PERMITS: u32 = 1 << 20;
 
 impl Ids {
     /// Returns the generator of a key. It cannot be evicted, so hold it only for one request.
+    #[boxed]
     pub(crate) async fn key(&self, sequence: &str, key: &str) -> Result<Sequence, AllocError> {
         Ok(self.parent(sequence, key).await?.key(key).await?)
     }
 
     /// Reads the stored state of a key without allocating an ID.
+    #[boxed]
     pub(crate) async fn lookup_key(
         &self,
         sequence: &str,

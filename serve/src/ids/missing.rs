@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use lamport_seq::__private::{KnownNames, admin};
+use lamport_seq::__private::{KnownNames, admin, boxed};
 use lamport_seq::{Catalog, Error, Key, SequenceName};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -29,7 +29,7 @@ impl Ids {
             return error;
         };
         // Boxed to keep the futures of successful requests small.
-        let known = Box::pin(self.known_names(name)).await;
+        let known = self.known_names(name).await;
         let similar = known.similar(name).cloned();
         if similar.is_none() && matches!(error, AllocError::NotServed(_)) {
             return error;
@@ -38,6 +38,7 @@ impl Ids {
     }
 
     /// Returns the names that may be shown to a client that asked for `missing`.
+    #[boxed]
     async fn known_names(&self, missing: &SequenceName) -> Arc<KnownNames> {
         if !self.only.is_empty() {
             // A listed name need not exist, so the key's own sequence is no suggestion.

@@ -17,8 +17,8 @@ use std::ops::RangeInclusive;
 use std::sync::{Mutex, RwLock};
 use std::time::Duration;
 
-use lamport_seq::__private::admin;
 use lamport_seq::__private::concurrent::join_all;
+use lamport_seq::__private::{admin, boxed};
 use lamport_seq::history::Recorder;
 use lamport_seq::{
     Catalog, Client, Error, IdRange, Key, KeyCatalog, PerKeySequence, Sequence, SequenceInfo,
@@ -112,7 +112,7 @@ impl Ids {
         // Boxed to keep the future of the open case small.
         let ordinary = Box::pin(self.ordinary(name));
         let Some((prefix, key)) = self.split(name) else { return ordinary.await };
-        self.ordinary_or_key(prefix, ordinary, Box::pin(self.key(prefix, key))).await
+        self.ordinary_or_key(prefix, ordinary, self.key(prefix, key)).await
     }
 
     /// Splits a name that could be a combined name into its sequence and key.
@@ -215,6 +215,7 @@ impl Ids {
     }
 
     /// Allocates `count` consecutive IDs, for clients that receive one ID and derive the rest.
+    #[boxed]
     pub(crate) async fn range(
         &self,
         sequence: &Sequence,
@@ -253,6 +254,7 @@ impl Ids {
 
     /// Reads the stored state of a sequence or key without allocating an ID. Fails if it was rolled
     /// back.
+    #[boxed]
     pub(crate) async fn lookup(&self, name: &str) -> Result<SequenceInfo, AllocError> {
         let ordinary = Box::pin(async {
             let sequence = self.allowed(name)?;
@@ -261,7 +263,7 @@ impl Ids {
         });
         match self.split(name) {
             Some((prefix, key)) => {
-                self.ordinary_or_key(prefix, ordinary, Box::pin(self.lookup_key(prefix, key))).await
+                self.ordinary_or_key(prefix, ordinary, self.lookup_key(prefix, key)).await
             }
             None => ordinary.await,
         }

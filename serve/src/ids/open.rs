@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use lamport_seq::__private::concurrent::join_all;
-use lamport_seq::__private::lock;
+use lamport_seq::__private::{boxed, lock};
 use lamport_seq::{
     Error, Follower, KeyCatalog, PerKeySequence, Sequence, SequenceName, State, StopCause,
 };
@@ -25,11 +25,12 @@ impl Ids {
         if self.per_key.get(name).is_some() {
             return Err(Error::KeyRequired { sequence }.into());
         }
-        let opening = Box::pin(self.open_ordinary(&sequence));
+        let opening = self.open_ordinary(&sequence);
         let opened = self.open.get_or_open(name, opening);
         Ok(self.store.unless_down(self.wait, opened).await?)
     }
 
+    #[boxed]
     async fn open_ordinary(&self, name: &SequenceName) -> Result<Sequence, Error> {
         // S6: never create a sequence here; an unknown name is an error.
         let open = self.client().await?.sequence(name);
@@ -59,10 +60,11 @@ impl Ids {
         if self.open.get(name.as_str()).is_some() {
             return Err(Error::NotPerKey { sequence: name.clone() }.into());
         }
-        let opened = self.per_key.get_or_open(name.as_str(), Box::pin(self.open_per_key(name)));
+        let opened = self.per_key.get_or_open(name.as_str(), self.open_per_key(name));
         Ok(self.store.unless_down(self.wait, opened).await?)
     }
 
+    #[boxed]
     async fn open_per_key(&self, name: &SequenceName) -> Result<PerKeySequence, Error> {
         let open = self.client().await?.per_key(name);
         let mut open = open.timeout(self.wait).cache_size(self.key_cache).label_metrics();
@@ -95,6 +97,7 @@ impl Ids {
     }
 
     /// Opens a sequence of either kind ahead of any request. Returns `None` for a per-key one.
+    #[boxed]
     pub(super) async fn preload(
         &self,
         name: &SequenceName,

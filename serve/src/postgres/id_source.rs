@@ -1,5 +1,6 @@
 //! Resolves the argument of `nextval` to a sequence, a key or a block view.
 
+use lamport_seq::__private::boxed;
 use lamport_seq::{IdRange, Sequence};
 
 use super::error::PgError;
@@ -16,6 +17,7 @@ pub(crate) struct IdSource {
 }
 
 impl IdSource {
+    #[boxed]
     pub(crate) async fn open(ids: &Ids, target: &Target) -> Result<Self, PgError> {
         let (name, opened) = match target {
             Target::Typed { target, spellings } => {
@@ -52,7 +54,7 @@ impl IdSource {
         target: &Target,
         spellings: &Spellings,
     ) -> Result<Self, PgError> {
-        let source = Box::pin(Self::open(ids, target)).await?;
+        let source = Self::open(ids, target).await?;
         let sent = spellings.sent();
         if source.is_view() || !source.is_key() {
             return sent.map_or(Ok(source), |sent| Err(renamed(&sent)));

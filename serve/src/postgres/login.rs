@@ -3,6 +3,8 @@
 use std::io;
 use std::sync::Arc;
 
+use lamport_seq::__private::boxed;
+
 use super::cancel::{Key, Keys};
 use super::error::{PgError, RequestError};
 use super::message::{Fields, receive};
@@ -35,6 +37,7 @@ pub(crate) struct Startup {
 
 /// Reads the startup message, negotiating TLS first if requested. Returns `None` if no session
 /// follows, as after a cancel request or a TCP health check.
+#[boxed]
 pub(crate) async fn open(
     stream: Stream,
     context: &Arc<Context>,

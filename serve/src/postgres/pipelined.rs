@@ -83,7 +83,7 @@ impl Session {
         }
         let response =
             self.pipeline.start(&mut self.wire, name.as_bytes(), bytes, |turn| async move {
-                let source = Box::pin(IdSource::open(&ids, &next.target)).await?;
+                let source = IdSource::open(&ids, &next.target).await?;
                 match turn.next_id(&ids, source.sequence()).await {
                     Ok(id) => Ok((next, source, id)),
                     Err(error) => Err(PgError::from_allocation(source.name(), &error)),

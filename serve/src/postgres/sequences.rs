@@ -59,7 +59,7 @@ impl SessionSequences {
             return Ok(Handle::Cached(index));
         }
         // Boxed to keep the future of the cached case small.
-        let source = Box::pin(IdSource::open(ids, target)).await?;
+        let source = IdSource::open(ids, target).await?;
         self.handle(source)
     }
 

@@ -1,5 +1,6 @@
 //! Commands that may wait for the store.
 
+use lamport_seq::__private::boxed;
 use lamport_seq::Error;
 
 use super::error::RedisError;
@@ -67,6 +68,7 @@ impl<'a> AsyncCommand<'a> {
     }
 }
 
+#[boxed]
 async fn allocate(ids: &Ids, turn: &Turn, name: &[u8], count: u64) -> Result<i64, RedisError> {
     let sequence = match ids.sequence(text(name)?).await {
         Ok(sequence) => sequence,

@@ -17,6 +17,7 @@ pub(super) use self::entry::Checkpoint;
 pub(crate) use self::entry::{Entry, Kind, name_of};
 use super::location::Location;
 use super::{Instances, Locations, WatermarkFailure, WatermarkKind};
+use crate::runtime::boxed;
 use crate::runtime::concurrent::{join_all, try_join_all};
 use crate::store::{NodeStatus, StoreError, StoreErrorKind};
 use crate::values::SequenceName;
@@ -78,10 +79,11 @@ impl<'a> Journal<'a> {
     }
 
     /// Returns the latest entry. One from a possible clone can stop a sequence, but not release it.
+    #[boxed]
     pub(super) async fn find(
         self,
         kind: Kind,
-        name: &SequenceName,
+        name: &'a SequenceName,
     ) -> Result<Option<Found>, StoreError> {
         let (instances, mut stored) = self.fetch(kind, name).await?;
         if matches!(kind, Kind::Departure | Kind::Replacement) {
@@ -164,10 +166,11 @@ impl<'a> Journal<'a> {
     }
 
     /// Opens or closes an entry as of now.
+    #[boxed]
     pub(crate) async fn set(
         self,
         kind: Kind,
-        name: &SequenceName,
+        name: &'a SequenceName,
         is_open: bool,
         tag: Uuid,
     ) -> Result<Entry, StoreError> {
@@ -177,10 +180,11 @@ impl<'a> Journal<'a> {
     }
 
     /// Writes an entry to every location that keeps its kind, unless that has a later one.
+    #[boxed]
     pub(crate) async fn write(
         self,
         kind: Kind,
-        name: &SequenceName,
+        name: &'a SequenceName,
         entry: Entry,
     ) -> Result<(), StoreError> {
         let Self { locations, deadline, .. } = self;

@@ -6,7 +6,7 @@ use super::Protection;
 use crate::error::Error;
 use crate::evidence::{CLAIM_WAIT, MIN_RESTART, Urgency};
 use crate::protocol::Retry;
-use crate::runtime::Backoff;
+use crate::runtime::{Backoff, boxed};
 use crate::store::Row;
 use crate::values::LamportTimestamp;
 
@@ -37,6 +37,7 @@ impl Protection<'_> {
     }
 
     /// Claims the IDs from `old` to `new`, and returns whether this client owns them.
+    #[boxed]
     pub(super) async fn claim(
         &self,
         old: &Row,
@@ -46,13 +47,13 @@ impl Protection<'_> {
         let (protocol, retry) = (self.protocol, &mut Retry::until(deadline));
         let (state, decisions) = (&protocol.state, &self.evidence.decisions);
         let send = || {
-            Box::pin(protocol.locations.claim(
+            protocol.locations.claim(
                 &state.watermarks,
                 (old, new),
                 state.parent_row(),
                 decisions,
                 deadline,
-            )) as _
+            )
         };
         let claimed = protocol.retry_locations::<bool>(retry, send).await;
         if !claimed.inspect_err(|_| state.watermarks.set_unraised(Some(*new)))? {

@@ -7,19 +7,22 @@ use super::publish::{PUBLISH_TIMEOUT, publish};
 use crate::error::Error;
 use crate::evidence::{Decisions, Entry, Instances, Kind};
 use crate::protocol::{Protocol, Retry};
+use crate::runtime::boxed;
 use crate::store::{StoreError, StoreErrorKind, StoreIdentity};
 
 impl Protocol {
     /// Reads the decisions about this sequence, or about a key's sequence. Writes nothing.
+    #[boxed]
     pub(crate) async fn read_decisions(&self, deadline: Instant) -> Result<Decisions, Error> {
         let instances = self.instances(deadline).await?;
         let journal = self.locations.journal(deadline).of(&instances);
-        let read = || Box::pin(Decisions::read(journal, self.root().name())) as _;
+        let read = || Decisions::read(journal, self.root().name());
         self.retry_locations(&mut Retry::until(deadline), read).await
     }
 
     /// Like [`read_decisions`](Self::read_decisions), but also copies them to the locations that
     /// lack them. If the store is one of those, it has lost writes, so followers are told (S19).
+    #[boxed]
     pub(super) async fn refresh_decisions(&self, deadline: Instant) -> Result<Decisions, Error> {
         let (root, sent) = (self.root(), Instant::now());
         let decisions = self.read_decisions(deadline).await?;
@@ -35,6 +38,7 @@ impl Protocol {
     }
 
     /// Copies `decisions` to the locations that lack them.
+    #[boxed]
     pub(crate) async fn publish_decisions(
         &self,
         decisions: Decisions,
@@ -42,11 +46,12 @@ impl Protocol {
     ) -> Result<(), Error> {
         let instances = self.instances(deadline).await?;
         let journal = self.locations.journal(deadline).of(&instances);
-        let publish = || Box::pin(decisions.publish(journal, self.root().name())) as _;
+        let publish = || decisions.publish(journal, self.root().name());
         self.retry_locations(&mut Retry::until(deadline), publish).await
     }
 
     /// Opens or closes one of this sequence's entries.
+    #[boxed]
     pub(crate) async fn decide(
         &self,
         kind: Kind,
@@ -56,7 +61,7 @@ impl Protocol {
     ) -> Result<(), Error> {
         let instances = self.instances(deadline).await?;
         let journal = self.locations.journal(deadline).of(&instances);
-        let set = || Box::pin(journal.set(kind, self.name(), is_open, tag)) as _;
+        let set = || journal.set(kind, self.name(), is_open, tag);
         self.retry_locations::<Entry>(&mut Retry::until(deadline), set).await.map(drop)
     }
 

@@ -12,6 +12,7 @@ use crate::error::{Error, Stop, StopCause};
 use crate::evidence::KeyWatermark;
 use crate::handle::SequenceState;
 use crate::protocol::{Protocol, Retry};
+use crate::runtime::boxed;
 use crate::runtime::concurrent::join_all;
 use crate::store::{DurableWatermark, Row, StoreError, StoreErrorKind};
 
@@ -35,6 +36,7 @@ pub(crate) fn escalated(stop: &Stop) -> Option<StopCause> {
 impl Protocol {
     /// Stops this per-key sequence because of the `stop` of one of its keys, and publishes both.
     /// Returns the error to report.
+    #[boxed]
     pub(in crate::protocol) async fn stop_for_key(
         &self,
         key: &SequenceState,
@@ -76,7 +78,7 @@ impl Protocol {
         if self.repairs() {
             return Ok(None);
         }
-        let read = || Box::pin(self.locations.recent_keys(&self.state.watermarks, deadline)) as _;
+        let read = || self.locations.recent_keys(&self.state.watermarks, deadline);
         let keys: Vec<(KeyWatermark, bool)> =
             self.retry_locations(&mut Retry::until(deadline), read).await?;
         let checks = keys.iter().map(|(key, _)| async move {

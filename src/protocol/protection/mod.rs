@@ -24,6 +24,7 @@ pub(crate) use self::position::Position;
 use super::{Protocol, Retry, Start, hinted};
 use crate::error::Error;
 use crate::evidence::{Access, Declaration, Ticket, Urgency, Verdict, WatermarkReport};
+use crate::runtime::boxed;
 use crate::store::{Row, StoreError, StoreErrorKind, StoreFuture};
 
 /// Why a row is moved, which decides how it is protected against a loss.
@@ -64,6 +65,7 @@ impl<'a> Protection<'a> {
 
     /// Returns the row to write from, which is behind neither the last known position (S4) nor,
     /// for a reservation, a watermark (S17) or a crash (S24).
+    #[boxed]
     pub(super) async fn before_write(
         &mut self,
         mut start: Start,
@@ -123,6 +125,7 @@ impl<'a> Protection<'a> {
     }
 
     /// Records a confirmed write from `old` to `row`, and returns whether the client owns its IDs.
+    #[boxed]
     pub(super) async fn before_issue(
         &self,
         old: &Row,
@@ -130,7 +133,7 @@ impl<'a> Protection<'a> {
         deadline: Instant,
     ) -> Result<bool, Error> {
         if self.declared == Declaration::Independent {
-            return Box::pin(self.claim(old, row, deadline)).await.map_err(Error::after_change);
+            return self.claim(old, row, deadline).await.map_err(Error::after_change);
         }
         if self.purpose == Purpose::Reserve && self.has_new_declaration(deadline).await? {
             return Ok(false);
@@ -138,7 +141,7 @@ impl<'a> Protection<'a> {
         // S33: wait first, because the watermark of a lost range this large would prevent the skip.
         let (guard, began) = (self.protocol.handle.guard(), Instant::now());
         if let Some(ticket) = self.ticket
-            && !Box::pin(guard.cover(ticket, self.protocol.name(), row)).await
+            && !guard.cover(ticket, self.protocol.name(), row).await
         {
             return Err(self.burned());
         }
@@ -148,9 +151,7 @@ impl<'a> Protection<'a> {
     /// S32: returns whether an operator has chosen another protection during a slow attempt.
     async fn has_new_declaration(&self, deadline: Instant) -> Result<bool, Error> {
         let locations = &self.protocol.locations;
-        let check = || {
-            Box::pin(locations.check_settings(locations.journal(deadline), Access::Reserve)) as _
-        };
+        let check = || locations.check_settings(locations.journal(deadline), Access::Reserve);
         let checked = self.protocol.retry_locations::<()>(&mut Retry::until(deadline), check).await;
         checked.map(|()| locations.declaration() != self.declared).map_err(Error::after_change)
     }
@@ -184,7 +185,7 @@ impl<'a> Protection<'a> {
         let decisions = async {
             match protocol.root().state.watermarks.recent_decisions() {
                 Some(decisions) => Ok(decisions),
-                None => Box::pin(protocol.refresh_decisions(deadline)).await,
+                None => protocol.refresh_decisions(deadline).await,
             }
         };
         let watermarks = protocol.read_evidence(Urgency::Reservation, retry);
@@ -211,12 +212,14 @@ impl<'a> Protection<'a> {
 
 impl Protocol {
     /// Like [`find`](Self::find), but fails if the result contradicts a durable watermark.
+    #[boxed]
     pub(crate) async fn find_checked(&self, deadline: Instant) -> Result<Option<Row>, Error> {
         let checked = self.find_unpublished(deadline).await;
         self.publish_if_lost(checked, deadline).await
     }
 
     /// Like [`find_checked`](Self::find_checked), but the caller must publish a loss (S19).
+    #[boxed]
     pub(super) async fn find_unpublished(&self, deadline: Instant) -> Result<Option<Row>, Error> {
         let is_open = self.state.row().is_some();
         // S17: read the watermarks first, or a concurrent reservation would look like a loss.
@@ -246,6 +249,7 @@ impl Protocol {
 
     /// Determines the store instances that a sequence with this row belongs to. One that `is_open`
     /// stays with its instance, so that its evidence never reaches a recreated store.
+    #[boxed]
     pub(super) async fn attribute(
         &self,
         mut evidence: WatermarkReport,
@@ -262,17 +266,19 @@ impl Protocol {
     }
 
     /// Reads the sequence's durable watermarks (S17).
+    #[boxed]
     pub(crate) async fn read_evidence(
         &self,
         urgency: Urgency,
         retry: &mut Retry,
     ) -> Result<WatermarkReport, Error> {
         let deadline = retry.deadline;
-        let read = || Box::pin(self.locations.read(&self.state.watermarks, urgency, deadline)) as _;
+        let read = || self.locations.read(&self.state.watermarks, urgency, deadline);
         self.retry_locations(retry, read).await
     }
 
     /// Raises every durable watermark to a confirmed row (S18).
+    #[boxed]
     pub(crate) async fn raise_watermarks(&self, row: &Row, deadline: Instant) -> Result<(), Error> {
         self.raise_at(Urgency::Immediate, row, deadline).await
     }
@@ -302,11 +308,12 @@ impl Protocol {
         deadline: Instant,
     ) -> StoreFuture<'a, ()> {
         let (state, parent_row) = (&self.state.watermarks, self.state.parent_row());
-        Box::pin(self.locations.raise(state, row, parent_row, urgency, deadline))
+        self.locations.raise(state, row, parent_row, urgency, deadline)
     }
 
     /// Repeats the last failed watermark write. Reserving before it succeeds would burn one range
     /// after another.
+    #[boxed]
     pub(super) async fn raise_outstanding(&self, deadline: Instant) -> Result<(), Error> {
         let Some(row) = self.state.watermarks.unraised() else { return Ok(()) };
         self.raise_unmoved(&row, deadline).await?;

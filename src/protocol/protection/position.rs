@@ -10,6 +10,7 @@ use tokio::time::Instant;
 use crate::error::{Error, Stop, StopCause};
 use crate::evidence::{Urgency, Verdict, WatermarkReport};
 use crate::protocol::{Protocol, Retry};
+use crate::runtime::boxed;
 use crate::store::Row;
 
 /// Added to the hint of a stop whose evidence was not published, because only then does it work.
@@ -28,6 +29,7 @@ pub(crate) struct Position {
 impl Protocol {
     /// Reads the row and compares it with the evidence. Writes nothing, and stops no generator
     /// because of lost writes.
+    #[boxed]
     pub(crate) async fn position(&self, deadline: Instant) -> Result<Position, Error> {
         let (row, evidence) = self.read_position(deadline).await?;
         let mut stop = self.compare(&evidence, row.as_ref());

@@ -8,6 +8,7 @@ use crate::error::{Error, StopCause};
 use crate::evidence::Locations;
 use crate::handle::SequenceState;
 use crate::protocol::{Protocol, Retry};
+use crate::runtime::boxed;
 use crate::runtime::concurrent::join_all;
 use crate::store::{DurableWatermark, Notice, NoticeKind, Store, StoreError};
 
@@ -24,8 +25,7 @@ impl Protocol {
         if matches!(&result, Err(Error::Stopped(stop)) if stop.cause.is_loss()) {
             self.recoveries.request(self.name());
             let deadline = deadline.min(Instant::now() + PUBLISH_TIMEOUT);
-            let request =
-                || Box::pin(publish(&*self.store, &self.locations, &self.state, deadline)) as _;
+            let request = || publish(&*self.store, &self.locations, &self.state, deadline);
             if let Err(error) = self.retry_locations(&mut Retry::until(deadline), request).await {
                 let sequence = self.name();
                 tracing::warn!(
@@ -40,6 +40,7 @@ impl Protocol {
 
 /// Raises every location to the furthest rows that this handle knows of, marks the parent row
 /// of a rolled-back key, and notifies followers.
+#[boxed]
 pub(super) async fn publish(
     store: &dyn Store,
     locations: &Locations,

@@ -10,7 +10,7 @@ use crate::error::Error;
 use crate::evidence::{Kind, Urgency, Verdict, WatermarkKind, WatermarkReport};
 use crate::handle::SequenceState;
 use crate::protocol::{Protocol, Retry};
-use crate::runtime::BoxFuture;
+use crate::runtime::boxed;
 use crate::store::{Change, DurableWatermark, Row};
 use crate::values::{Definition, LamportTimestamp};
 
@@ -57,50 +57,50 @@ impl Protocol {
 
     /// Returns the row once it is behind neither a watermark nor the last known position. Returns
     /// `None` unless ranges are claimed and the sequence is in service.
-    pub(crate) fn repair(&self, deadline: Instant) -> BoxFuture<'_, Result<Option<Row>, Error>> {
-        Box::pin(async move {
-            let (mut retry, mut writes, mut written) = (Retry::until(deadline), 0, None);
-            while self.repairs() && writes < MAX_WRITES {
-                let known = self.state.row();
-                let (found, evidence) = self.read_position(deadline).await?;
-                if !self.is_repairable(found.as_ref(), &evidence, deadline).await? {
-                    break;
-                }
-                let mut seen: Vec<_> =
-                    evidence.applicable(found.as_ref()).map(|it| it.watermark).collect();
-                let creation = match self.parent {
-                    Some(_) => found.and_then(|row| row.created),
-                    None => self.read_creation(deadline).await?,
-                };
-                if seen.is_empty() && creation.is_none() {
-                    break;
-                }
-                seen.extend(known.map(|row| DurableWatermark::new(row, evidence.instance)));
-                let Some(step) = self.next_step(found, creation, &seen)? else {
-                    // Raising the watermarks to another client's write would burn its claim.
-                    if let Some(row) = found.filter(|row| Some(row.timestamp) == written) {
-                        self.raise_at(Urgency::Immediate, &row, deadline).await?;
-                    }
-                    return Ok(self.finish_repair(known, found, writes > 0));
-                };
-                if let Step::Insert(Row { timestamp: to, .. })
-                | Step::Change(_, Change::Move { to }) = step
-                {
-                    written = Some(to);
-                }
-                if self.take_step(step, creation, &mut retry).await? {
-                    writes += 1;
-                } else {
-                    retry.conflicts += 1;
-                    retry.wait(&self.rng, &self.state).await?;
-                }
+    #[boxed]
+    pub(crate) async fn repair(&self, deadline: Instant) -> Result<Option<Row>, Error> {
+        let (mut retry, mut writes, mut written) = (Retry::until(deadline), 0, None);
+        while self.repairs() && writes < MAX_WRITES {
+            let known = self.state.row();
+            let (found, evidence) = self.read_position(deadline).await?;
+            if !self.is_repairable(found.as_ref(), &evidence, deadline).await? {
+                break;
             }
-            Ok(None)
-        })
+            let mut seen: Vec<_> =
+                evidence.applicable(found.as_ref()).map(|it| it.watermark).collect();
+            let creation = match self.parent {
+                Some(_) => found.and_then(|row| row.created),
+                None => self.read_creation(deadline).await?,
+            };
+            if seen.is_empty() && creation.is_none() {
+                break;
+            }
+            seen.extend(known.map(|row| DurableWatermark::new(row, evidence.instance)));
+            let Some(step) = self.next_step(found, creation, &seen)? else {
+                // Raising the watermarks to another client's write would burn its claim.
+                if let Some(row) = found.filter(|row| Some(row.timestamp) == written) {
+                    self.raise_at(Urgency::Immediate, &row, deadline).await?;
+                }
+                return Ok(self.finish_repair(known, found, writes > 0));
+            };
+            if let Step::Insert(Row { timestamp: to, .. }) | Step::Change(_, Change::Move { to }) =
+                step
+            {
+                written = Some(to);
+            }
+            if self.take_step(step, creation, &mut retry).await? {
+                writes += 1;
+            } else {
+                retry.conflicts += 1;
+                retry.wait(&self.rng, &self.state).await?;
+            }
+        }
+        Ok(None)
     }
 
     /// Gives a row that has only a timestamp its identity and definition back. A write that is
     /// committed after a `TRUNCATE` leaves such a row. Returns `false` if it is an adopted row.
+    #[boxed]
     pub(in crate::protocol) async fn complete(
         &self,
         row: Row,
@@ -149,9 +149,7 @@ impl Protocol {
             hosts.map(|it| it.watermark).filter(|it| row.is_none_or(|row| it.is_beyond(row)));
         let Some(lost) = lost.max_by_key(DurableWatermark::position) else { return Ok(true) };
         // The independent store is raised first, so it must be read last.
-        let read = || {
-            Box::pin(self.locations.is_recorded(&self.state.watermarks, &lost.row, deadline)) as _
-        };
+        let read = || self.locations.is_recorded(&self.state.watermarks, &lost.row, deadline);
         let is_recorded: bool = self.retry_locations(&mut Retry::until(deadline), read).await?;
         if !is_recorded {
             self.root().decide(Kind::Margin, true, Uuid::nil(), deadline).await?;

@@ -316,7 +316,7 @@ impl Automatic {
             Outcome::Refused(_) => return self.queue().finish(name, true),
         };
         if is_recovered {
-            Box::pin(resume_recovered(&self.store, name, self.entropy.clone())).await;
+            resume_recovered(&self.store, name, self.entropy.clone()).await;
             // Without the notice, a client that has not opted in stays stopped.
             drop(self.catalog(0).post(NoticeKind::Change, name).await);
         }

@@ -3,6 +3,7 @@
 use crate::catalog::{Advance, KeyCatalog};
 use crate::error::{Error, StopCause};
 use crate::recovery::{KeyChange, KeyReport};
+use crate::runtime::boxed;
 use crate::store::Row;
 use crate::values::{Definition, Key};
 
@@ -70,6 +71,7 @@ impl KeyAdvance {
     }
 
     /// Advances `key` if it is behind `id`. Fails only if other keys are affected too.
+    #[boxed]
     pub(super) async fn apply(
         self,
         keys: &KeyCatalog,

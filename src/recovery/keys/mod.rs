@@ -15,10 +15,11 @@ use super::{Action, Concern, KeyReport, Plan, RecoveryOptions, Source, apply, pa
 use crate::catalog::Catalog;
 use crate::error::{Error, invalid};
 use crate::evidence::WatermarkFailure;
+use crate::runtime::boxed;
 use crate::values::SequenceName;
 
 /// Receives the number of keys done and their total.
-type Progress<'a> = &'a mut (dyn FnMut(u64, u64) + Send);
+type Progress<'a> = dyn FnMut(u64, u64) + Send + 'a;
 
 /// A proposed recovery of a per-key sequence and its keys.
 #[derive(Debug)]
@@ -37,6 +38,7 @@ pub struct KeyRecovery {
 ///
 /// [`Error::NotPerKey`]. If no key is found to be behind, also [`Error::Refused`] or
 /// [`Error::Unavailable`] if a location cannot be read, unless it is optional and does not exist.
+#[boxed]
 pub async fn compare_keys(catalog: &Catalog, name: &SequenceName) -> Result<KeyReport, Error> {
     let mut evidence = catalog.evidence(name).await?;
     let Some(definition) = evidence.definition.filter(|_| evidence.is_per_key) else {
@@ -64,7 +66,7 @@ impl KeyRecovery {
         plan: Plan,
         options: &RecoveryOptions,
         values: KeyValues,
-        on_progress: Progress<'_>,
+        on_progress: &mut Progress<'_>,
     ) -> Result<Self, Error> {
         let ignore_unreadable = options.ignore_unreadable;
         let mut this = Self { catalog, plan, values, advance: None, ignore_unreadable };
@@ -91,16 +93,17 @@ impl KeyRecovery {
     pub(super) async fn revise(
         &mut self,
         options: &RecoveryOptions,
-        on_progress: Progress<'_>,
+        on_progress: &mut Progress<'_>,
     ) -> Result<(), Error> {
         if self.advance.is_some() { self.check(options, on_progress).await } else { Ok(()) }
     }
 
     /// Finds out how `options` would move the keys, unless that is known, and updates the plan.
+    #[boxed]
     async fn check(
         &mut self,
         options: &RecoveryOptions,
-        on_progress: Progress<'_>,
+        on_progress: &mut Progress<'_>,
     ) -> Result<(), Error> {
         let Self { catalog, plan, values, advance: checked, .. } = self;
         let margin = plan.evidence.key_margin(values.definition, options);
@@ -140,7 +143,8 @@ impl KeyRecovery {
         self.apply(&mut on_progress).await.map(|()| self.plan)
     }
 
-    pub(super) async fn apply(&mut self, on_progress: Progress<'_>) -> Result<(), Error> {
+    #[boxed]
+    pub(super) async fn apply(&mut self, on_progress: &mut Progress<'_>) -> Result<(), Error> {
         let Self { catalog, plan, values, advance, ignore_unreadable } = self;
         let Some(target) = plan.approved_target()? else { return Ok(()) };
         let keys = catalog.keys_unchecked(&plan.evidence.name, target.definition).await?;
@@ -166,7 +170,10 @@ impl KeyRecovery {
         self.publish_keys(&mut on_progress).await.map(|()| self.plan)
     }
 
-    pub(super) async fn publish_keys(&mut self, on_progress: Progress<'_>) -> Result<(), Error> {
+    pub(super) async fn publish_keys(
+        &mut self,
+        on_progress: &mut Progress<'_>,
+    ) -> Result<(), Error> {
         let Self { catalog, plan, values, .. } = self;
         apply::publish(catalog, plan).await?;
         if plan.keys.as_ref().is_some_and(|keys| keys.outdated() + keys.failed > 0) {

@@ -9,6 +9,7 @@ use crate::catalog::KeyCatalog;
 use crate::error::{Error, invalid};
 use crate::recovery::KeyReport;
 use crate::recovery::evidence::widen;
+use crate::runtime::boxed;
 use crate::store::Row;
 use crate::values::{Definition, Key};
 
@@ -140,10 +141,11 @@ impl KeyValues {
     }
 
     /// Scans the stored keys, and discards the values of those that are not behind.
+    #[boxed]
     pub(super) async fn compare(
         &mut self,
         keys: &KeyCatalog,
-        on_progress: Progress<'_>,
+        on_progress: &mut Progress<'_>,
     ) -> Result<(), Error> {
         let mut scan = keys.scan();
         let (mut unlisted, mut not_independent) = (0, 0);
@@ -178,7 +180,7 @@ impl KeyValues {
     pub(in crate::recovery) async fn add_stored(
         &mut self,
         keys: &KeyCatalog,
-        on_progress: Progress<'_>,
+        on_progress: &mut Progress<'_>,
     ) -> Result<Option<String>, Error> {
         // The keys that `compare` has discarded are counted again.
         self.total -= std::mem::take(&mut self.current);

@@ -7,15 +7,17 @@ use crate::error::Error;
 use crate::evidence::{KeySource, WatermarkKind};
 use crate::recovery::evidence::same_direction;
 use crate::recovery::{Evidence, Source, Unreadable};
+use crate::runtime::boxed;
 use crate::store::{StoreError, StoreErrorKind};
 use crate::values::{Key, SequenceName};
 
 /// Adds the keys' watermarks to `values`, and notes in `evidence` what each location held.
+#[boxed]
 pub(in crate::recovery) async fn read_key_watermarks(
     catalog: &Catalog,
     evidence: &mut Evidence,
     values: &mut KeyValues,
-    on_progress: Progress<'_>,
+    on_progress: &mut Progress<'_>,
 ) -> Result<(), Error> {
     let related = evidence.applicable.iter().map(|found| found.watermark.instance);
     let instances = related.chain([evidence.watermarks.instance]).collect();
@@ -46,7 +48,7 @@ async fn read_source(
     KeySource { store, scope, origin }: &KeySource,
     parent: &SequenceName,
     values: &mut KeyValues,
-    on_progress: Progress<'_>,
+    on_progress: &mut Progress<'_>,
 ) -> Result<Result<u64, StoreError>, Error> {
     let (mut pages, mut count) = (inventory::watermarks(catalog, &**store, scope), 0);
     loop {

@@ -18,7 +18,7 @@ use crate::error::Error;
 use crate::handle::StoreHandle;
 use crate::protocol::{Parent, Protocol, escalated};
 use crate::recording::MaybeRecorder;
-use crate::runtime::{self, GRACE, lock};
+use crate::runtime::{self, GRACE, boxed, lock};
 use crate::values::{Definition, Key, SequenceName};
 
 /// A sequence with a separate counter for each key, such as a tenant, a conversation or a day.
@@ -120,9 +120,8 @@ impl PerKeySequence {
         let slot = lock(&self.0.cache).get(key, |generator| is_current(generator, parent));
         let waited = self.0.store.limit_timeout(self.0.policy.timeout);
         let deadline = Instant::now() + waited;
-        let opening = slot
-            .generator
-            .get_or_try_init(|| Box::pin(self.open_key(parent, key, slot.floor, deadline)));
+        let opening =
+            slot.generator.get_or_try_init(|| self.open_key(parent, key, slot.floor, deadline));
         // S13: the caller that is opening this key may no longer be polled.
         let Ok(generator) = timeout_at(deadline + GRACE, opening).await else {
             return Err(Error::TimedOut { sequence: self.name().clone(), waited, source: None });
@@ -172,6 +171,7 @@ impl PerKeySequence {
         parent.clone()
     }
 
+    #[boxed]
     async fn open_key(
         &self,
         parent: &Arc<Parent>,

@@ -23,6 +23,7 @@ use super::routing::{Route, Suspects};
 use super::rows::LwtResult;
 use super::statements::{Action, apply_safe_defaults};
 use super::tables::Tables;
+use crate::runtime::boxed;
 use crate::runtime::concurrent::spawn;
 use crate::server::{Distribution, Product};
 use crate::store::{StoreError, StoreErrorKind, StoreFuture, Swapped};
@@ -129,7 +130,7 @@ impl Executor {
         values: Values<'a>,
         deadline: Instant,
     ) -> StoreFuture<'a, QueryResult> {
-        Box::pin(self.send_once(action, key, values, None, deadline))
+        self.send_once(action, key, values, None, deadline)
     }
 
     /// Sends an unconditional write with this timestamp, in microseconds.
@@ -142,14 +143,15 @@ impl Executor {
         timestamp: i64,
         deadline: Instant,
     ) -> StoreFuture<'a, QueryResult> {
-        Box::pin(self.send_once(action, None, values, Some(timestamp), deadline))
+        self.send_once(action, None, values, Some(timestamp), deadline)
     }
 
-    async fn send_once(
-        self: &Arc<Self>,
+    #[boxed]
+    async fn send_once<'a>(
+        self: &'a Arc<Self>,
         action: Action,
-        key: Option<&SequenceName>,
-        values: Values<'_>,
+        key: Option<&'a SequenceName>,
+        values: Values<'a>,
         timestamp: Option<i64>,
         deadline: Instant,
     ) -> Result<QueryResult, StoreError> {
@@ -255,6 +257,7 @@ impl Executor {
     }
 
     /// Runs a DDL statement and waits for schema agreement.
+    #[boxed]
     pub(super) async fn execute_ddl(&self, cql: &str, deadline: Instant) -> Result<(), StoreError> {
         let label = "changing the schema";
         let timeout = deadline.saturating_duration_since(Instant::now());

@@ -51,7 +51,7 @@ use super::{
     StoreError, StoreErrorKind, StoreFuture, StoreIdentity, Swapped, WatermarkStore,
 };
 use crate::error::Error;
-use crate::runtime::BoxFuture;
+use crate::runtime::{BoxFuture, boxed};
 use crate::store::lease::corrupt;
 use crate::values::{LamportTimestamp, SequenceName};
 
@@ -97,9 +97,10 @@ impl CqlStore {
     ///
     /// Dropping the future closes any open connections.
     pub fn connect(options: CqlOptions) -> impl Future<Output = Result<Self, Error>> + Send {
-        Box::pin(Self::open(options))
+        Self::open(options)
     }
 
+    #[boxed]
     async fn open(options: CqlOptions) -> Result<Self, Error> {
         let started = Instant::now();
         let failed =

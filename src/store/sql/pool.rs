@@ -18,7 +18,7 @@ use super::connection::{Connection, Row, Server};
 use super::dialect::Dialect;
 use super::failure;
 use crate::runtime::concurrent::{spawn, spawn_blocking};
-use crate::runtime::{self, lock};
+use crate::runtime::{self, boxed, lock};
 use crate::store::{StoreError, StoreErrorKind};
 use crate::text;
 
@@ -47,6 +47,7 @@ impl Pool {
     }
 
     /// Runs SQL that is safe to repeat. A connection is closed if its request fails.
+    #[boxed]
     pub(super) async fn run(&self, sql: &str, deadline: Instant) -> Result<Vec<Row>, StoreError> {
         let request = async {
             let permit = Arc::clone(&self.permits).acquire_owned().await;
@@ -58,7 +59,7 @@ impl Pool {
                     result => return result,
                 }
             }
-            self.run_on(Box::pin(self.connect(deadline)).await?, permit, sql, deadline).await
+            self.run_on(self.connect(deadline).await?, permit, sql, deadline).await
         };
         // A connection must not depend on the runtime of the caller that happened to open it.
         let result = timeout_at(deadline, runtime::in_background(Box::pin(request))).await;
@@ -100,6 +101,7 @@ impl Pool {
         task.await.map_err(failure::unavailable)?
     }
 
+    #[boxed]
     async fn connect(&self, deadline: Instant) -> Result<Connection, StoreError> {
         let password = self.read_password(deadline).await.or_else(|| self.password.clone());
         let server = Server::parse(self.dialect, &self.url)?;

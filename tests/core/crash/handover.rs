@@ -172,7 +172,7 @@ async fn s31_a_refill_does_not_overtake_a_claim() {
     let refill = async {
         sleep(Duration::from_millis(9500)).await;
         assert_eq!(site.row().await.timestamp.value, 1);
-        admin::reconcile(&catalog, drop).await.unwrap()
+        admin::reconcile(&catalog, &mut drop).await.unwrap()
     };
     let (reserved, refilled) = tokio::join!(sequence.reserve(1), refill);
     assert_eq!((reserved.unwrap().first(), refilled), (1, vec![]));

@@ -162,9 +162,10 @@ pub(super) fn apply(
     connection.wait(admin::declare(&catalog, wanted)).map_err(unfinished)?;
     if wanted == Declaration::Independent {
         let mut progress = Progress::new(context.printer, "{spinner} {human_pos} {msg}, {per_sec}");
-        let fill =
-            admin::reconcile(&catalog, move |rows| progress.update(rows, rows, "rows compared"));
-        let filled = connection.wait(fill).map_err(unfinished)?;
+        let mut update = |rows| progress.update(rows, rows, "rows compared");
+        let filled =
+            connection.wait(admin::reconcile(&catalog, &mut update)).map_err(unfinished)?;
+        drop(progress);
         if !filled.is_empty() {
             let sequences = counted(filled.len() as u64, "sequence");
             context.printer.note(&format!("copied {sequences} to the independent store"));

@@ -1,6 +1,8 @@
 //! Finds the copies of a table fence that `CREATE TABLE ... LIKE`, detaching a partition or logical
 //! replication leave on other tables.
 
+use lamport_seq::__private::boxed;
+
 use super::check::{boundary_in_name, drop_constraint};
 use super::{Postgres, literal, path};
 use crate::error::Error;
@@ -42,6 +44,7 @@ struct CopiedFence {
 }
 
 impl Postgres {
+    #[boxed]
     async fn copies(
         &mut self,
         [schema, table, column]: &ColumnPath,

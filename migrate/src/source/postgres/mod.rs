@@ -10,6 +10,7 @@ mod survey;
 
 use std::time::Duration;
 
+use lamport_seq::__private::boxed;
 use sqlx::Postgres as Engine;
 use sqlx::postgres::{PgConnectOptions, PgRow};
 
@@ -42,6 +43,7 @@ impl Postgres {
     ///
     /// Settings are transaction-local, because a pooler may pass the connection to the application
     /// next.
+    #[boxed]
     async fn rows(&mut self, sql: &str) -> Result<Vec<PgRow>, Error> {
         // Nested loops take quadratic time on a catalog without statistics. With `row_security`
         // off, a query fails instead of hiding rows and understating the largest ID.
@@ -84,6 +86,7 @@ impl Postgres {
     }
 
     /// Returns an expression for the IDs in a column, which may hold them as text.
+    #[boxed]
     pub(super) async fn id(
         &mut self,
         [schema, table, column]: &ColumnPath,

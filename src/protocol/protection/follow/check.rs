@@ -9,7 +9,7 @@ use crate::error::{Error, StopCause};
 use crate::evidence::{Urgency, Verdict, WatermarkReport};
 use crate::handle::StoreHandle;
 use crate::protocol::{Protocol, Retry, Verify};
-use crate::runtime::{ClientRng, Entropy};
+use crate::runtime::{ClientRng, Entropy, boxed};
 use crate::store::{DurableWatermark, Row};
 use crate::values::SequenceName;
 
@@ -37,6 +37,7 @@ pub(super) enum Outcome {
     Retry,
 }
 
+#[boxed]
 pub(super) async fn check(
     store: &StoreHandle,
     name: &SequenceName,

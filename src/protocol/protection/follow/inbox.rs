@@ -8,7 +8,7 @@ use uuid::Uuid;
 use super::POLL_TIMEOUT;
 use super::check::Reason;
 use crate::handle::StoreHandle;
-use crate::runtime::TIMEOUT;
+use crate::runtime::{TIMEOUT, boxed};
 use crate::store::{Notice, NoticeKind, StoreError, notices_of};
 use crate::values::SequenceName;
 
@@ -21,6 +21,7 @@ pub(super) struct Inbox {
 
 impl Inbox {
     /// Returns the sequences to check. After a failure, a later call returns them instead.
+    #[boxed]
     pub(super) async fn read(&mut self, store: &StoreHandle) -> Vec<(SequenceName, Reason)> {
         let (result, location) = (self.try_read(store).await, store.location());
         match &result {

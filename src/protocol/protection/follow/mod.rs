@@ -19,7 +19,7 @@ use self::audit::Audit;
 use self::check::{Outcome, Reason, check};
 use self::inbox::Inbox;
 use crate::handle::StoreHandle;
-use crate::runtime::{Entropy, OsEntropy};
+use crate::runtime::{Entropy, OsEntropy, boxed};
 use crate::values::SequenceName;
 
 /// The timeout of a routine read. It is short, so that a stalled node delays only one round.
@@ -83,6 +83,7 @@ impl Follower {
     }
 
     /// Like [`new`](Self::new), but draws retry delays from `entropy`.
+    #[boxed]
     pub(crate) async fn with_entropy(store: &StoreHandle, entropy: Arc<dyn Entropy>) -> Self {
         let (inbox, audit, pending, recovery) = Default::default();
         let mut follower = Self { store: store.clone(), entropy, inbox, audit, pending, recovery };
@@ -152,6 +153,7 @@ impl Follower {
 
 /// Lets a sequence that has stopped on `store` be reopened, if its recovery covers everything that
 /// the handle knows (S20).
+#[boxed]
 pub(crate) async fn resume_recovered(
     store: &StoreHandle,
     name: &SequenceName,

@@ -14,6 +14,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::transport::Transport;
+use crate::runtime::boxed;
 
 /// The time allowed for one step of a probe.
 #[derive(Clone, Copy)]
@@ -54,6 +55,7 @@ impl Prober {
     }
 
     /// Fails only if `address` stalls. Other failures are left for the driver to report.
+    #[boxed]
     pub(super) async fn probe(&self, address: SocketAddr) -> Result<(), Stall> {
         let started = Instant::now();
         let connected = self.within(TCP_HANDSHAKE, TcpStream::connect(address)).await;

@@ -36,6 +36,7 @@ pub use self::keys::scan_keys;
 pub use self::options::ScanOptions;
 use self::reader::{Cursor, Reader, refused};
 pub use self::summary::ScanSummary;
+use crate::runtime::boxed;
 use crate::store::{StoreError, StoreErrorKind};
 
 /// Enough for the highest concurrency and for smooth progress, yet quick on a small table.
@@ -89,6 +90,7 @@ pub fn scan<'a>(
 type OnPage<'a> = dyn FnMut(&[Row]) -> Result<(), StoreError> + Send + 'a;
 
 /// Reads all token ranges. Each row starts with the ID, followed by any key columns.
+#[boxed]
 async fn for_each_page(
     session: &Arc<Session>,
     column: &Column,

@@ -8,6 +8,7 @@ use uuid::Uuid;
 
 use super::layout::{ExpectedTable, Keyspace, LEASES, Layout, SEQUENCE_TABLES, Table, all};
 use super::query::{QUERY_LABEL, Query};
+use crate::runtime::boxed;
 use crate::runtime::concurrent::join_all;
 use crate::store::cql::connection::AGREEMENT_INTERVAL;
 use crate::store::cql::executor::Executor;
@@ -53,6 +54,7 @@ struct View {
 ///
 /// Table IDs must match too (S9), because concurrent creation on two nodes produces two tables with
 /// one name. Unresponsive nodes are ignored; they fetch the schema when they return.
+#[boxed]
 pub(super) async fn await_agreement(
     executor: &Arc<Executor>,
     scope: Scope,

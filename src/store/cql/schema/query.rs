@@ -14,12 +14,13 @@ use scylla::serialize::row::SerializeRow;
 use scylla::statement::{Consistency, Statement};
 use tokio::time::Instant;
 
+use crate::runtime::boxed;
 use crate::store::cql::executor::{Executor, Values, decoded};
 use crate::store::cql::failure;
 use crate::store::cql::liveness::Liveness;
 use crate::store::cql::routing::{Route, Suspects};
 use crate::store::cql::statements::apply_safe_defaults;
-use crate::store::{StoreError, StoreErrorKind, StoreFuture};
+use crate::store::{StoreError, StoreErrorKind};
 
 /// The operation name used in errors.
 pub(super) const QUERY_LABEL: &str = "querying a node";
@@ -82,11 +83,8 @@ impl Query {
     }
 
     /// Takes type-erased values to reduce compile time, like [`Executor::send`].
-    fn send<'a>(&'a self, cql: &'a str, values: Values<'a>) -> StoreFuture<'a, QueryResult> {
-        Box::pin(self.send_once(cql, values))
-    }
-
-    async fn send_once(&self, cql: &str, values: Values<'_>) -> Result<QueryResult, StoreError> {
+    #[boxed]
+    async fn send<'a>(&'a self, cql: &str, values: Values<'a>) -> Result<QueryResult, StoreError> {
         let mut statement = Statement::new(cql);
         apply_safe_defaults(&mut statement);
         statement.set_consistency(self.consistency);

@@ -172,7 +172,7 @@ impl Scenario {
         let (mut client, counter) = (Client::start(self, Role::Unconfigured), self.pick(&COUNTERS));
         client.call(counter, true).await?;
         admin::declare(&self.catalog(), Declaration::Independent).await?;
-        admin::reconcile(&self.catalog(), |_| ()).await?;
+        admin::reconcile(&self.catalog(), &mut |_| ()).await?;
         self.independent.back_up();
         // S34: the callers of a running client may retry, because a restarted one can serve them.
         let running = client.call(counter, true).await;
@@ -197,7 +197,7 @@ impl Scenario {
                 self.monitor.dropped(&info);
             }
         } else if self.losses == Losses::AtRest || self.rng.happens(100) {
-            drop(admin::reconcile(&self.catalog(), |_| ()).await);
+            drop(admin::reconcile(&self.catalog(), &mut |_| ()).await);
         }
     }
 
@@ -229,12 +229,12 @@ impl Scenario {
         drop(self.catalog().drop(DROPPED.0).await);
         // The independent store first forgets the drop, and that the tables were replaced before.
         self.store.change_instance();
-        admin::reconcile(&self.catalog(), |_| ()).await?;
+        admin::reconcile(&self.catalog(), &mut |_| ()).await?;
         self.independent.servers().restore(&before_drop);
-        admin::reconcile(&self.catalog(), |_| ()).await?;
+        admin::reconcile(&self.catalog(), &mut |_| ()).await?;
         self.store.servers().restore(&MemoryStore::new());
         self.store.change_instance();
-        admin::reconcile(&self.catalog(), |_| ()).await?;
+        admin::reconcile(&self.catalog(), &mut |_| ()).await?;
         self.independent.restore_first();
         if Client::start(self, Role::Command).call(DROPPED, true).await.is_ok() {
             self.monitor.report("a dropped sequence is in service again".to_owned());

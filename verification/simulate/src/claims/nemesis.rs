@@ -52,7 +52,7 @@ impl Scenario {
             self.independent.heal();
             if is_in_turn {
                 sleep(SETTLING_TIME).await;
-                admin::reconcile(&self.catalog(), |_| ()).await?;
+                admin::reconcile(&self.catalog(), &mut |_| ()).await?;
                 self.count("reconciled by a command");
             }
         }
