@@ -22,7 +22,6 @@ pub(crate) mod watermark;
 
 use std::any::Any;
 use std::fmt;
-use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 
@@ -313,9 +312,9 @@ pub trait Store: Any + Send + Sync {
 }
 
 fn leases_unsupported<'a, T: Send + 'a>() -> StoreFuture<'a, T> {
-    let refused = StoreError::new(StoreErrorKind::Refused, "this store does not support leases")
+    let error = refused("this store does not support leases")
         .with_hint("implement `read_lease`, `swap_lease` and `list_leases` for the store");
-    Box::pin(std::future::ready(Err(refused)))
+    Box::pin(std::future::ready(Err(error)))
 }
 
 impl dyn Store {
@@ -518,4 +517,9 @@ pub enum InvalidRow {
         /// The sequence's first ID.
         start: i64,
     },
+}
+
+/// Builds a permanent error for an operation that changed nothing.
+fn refused(message: impl Into<String>) -> StoreError {
+    StoreError::new(StoreErrorKind::Refused, message)
 }

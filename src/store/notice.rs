@@ -3,7 +3,7 @@
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::{Store, StoreError, StoreErrorKind, StoreFuture};
+use super::{Store, StoreError, StoreFuture, refused};
 use crate::runtime::{Entropy as _, OsEntropy, boxed};
 use crate::values::SequenceName;
 
@@ -80,7 +80,7 @@ impl Notice {
         deadline: Instant,
     ) -> Result<(), StoreError> {
         let mut id = [0; 16];
-        OsEntropy.fill(&mut id).map_err(|error| StoreError::new(StoreErrorKind::Refused, error))?;
+        OsEntropy.fill(&mut id).map_err(refused)?;
         let id = uuid::Builder::from_random_bytes(id).into_uuid();
         let notice = Self { kind, sequence: sequence.clone(), id };
         notices_of(store)?.post_notice(&notice, deadline).await
@@ -90,7 +90,7 @@ impl Notice {
 /// Returns a store's notices, or an error if it does not support them.
 pub(crate) fn notices_of(store: &dyn Store) -> Result<&dyn Notices, StoreError> {
     store.notices().ok_or_else(|| {
-        StoreError::new(StoreErrorKind::Refused, "this store does not support notices")
+        refused("this store does not support notices")
             .with_hint("implement `notices` for the store")
     })
 }

@@ -6,7 +6,6 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockWriteGuard};
 use std::time::Duration;
 
 use scylla::client::session::Session;
-use scylla::deserialize::row::DeserializeRow;
 use scylla::errors::{ExecutionError, PrepareError, RequestAttemptError};
 use scylla::frame::response::result::TableSpec;
 use scylla::response::query_result::{QueryResult, QueryRowsResult};
@@ -20,13 +19,13 @@ use uuid::Uuid;
 use super::failure;
 use super::liveness::Liveness;
 use super::routing::{Route, Suspects};
-use super::rows::LwtResult;
+use super::rows::{LwtResult, OwnedRow};
 use super::statements::{Action, apply_safe_defaults};
 use super::tables::Tables;
 use crate::runtime::boxed;
 use crate::runtime::concurrent::spawn;
 use crate::server::{Distribution, Product};
-use crate::store::{StoreError, StoreErrorKind, StoreFuture, Swapped};
+use crate::store::{StoreError, StoreErrorKind, Swapped};
 use crate::values::SequenceName;
 
 /// Type-erased bind values.
@@ -87,17 +86,14 @@ impl Executor {
     }
 
     /// Sends a read. `key` is the partition key used for routing, if there is one.
-    pub(super) async fn read<T>(
+    pub(super) async fn read<T: OwnedRow>(
         self: &Arc<Self>,
         action: Action,
         key: Option<&SequenceName>,
         values: impl SerializeRow + Sync,
         deadline: Instant,
-    ) -> Result<Vec<T>, StoreError>
-    where
-        T: for<'frame, 'metadata> DeserializeRow<'frame, 'metadata>,
-    {
-        let response = self.send(action, key, &values, deadline).await?;
+    ) -> Result<Vec<T>, StoreError> {
+        let response = self.send(action, key, &values, None, deadline).await?;
         // S9: an undecodable row is corrupt.
         decoded(response)
             .map_err(|error| failure::unreadable(action.label(), StoreErrorKind::Corrupt, error))
@@ -111,7 +107,7 @@ impl Executor {
         values: impl SerializeRow + Sync,
         deadline: Instant,
     ) -> Result<Swapped, StoreError> {
-        let response = self.send(action, key, &values, deadline).await?;
+        let response = self.send(action, key, &values, None, deadline).await?;
         // S3: an undecodable response leaves the outcome unknown.
         let unknown_outcome =
             |error: String| failure::unreadable(action.label(), StoreErrorKind::Unknown, error);
@@ -123,31 +119,11 @@ impl Executor {
     /// Sends a statement, at most once (S8).
     ///
     /// Values are type-erased because the driver's request code is slow to compile for each type.
-    pub(super) fn send<'a>(
-        self: &'a Arc<Self>,
-        action: Action,
-        key: Option<&'a SequenceName>,
-        values: Values<'a>,
-        deadline: Instant,
-    ) -> StoreFuture<'a, QueryResult> {
-        self.send_once(action, key, values, None, deadline)
-    }
-
-    /// Sends an unconditional write with this timestamp, in microseconds.
     ///
-    /// It is sent as the request's timestamp, because a guardrail can forbid `USING TIMESTAMP`.
-    pub(super) fn send_at<'a>(
-        self: &'a Arc<Self>,
-        action: Action,
-        values: Values<'a>,
-        timestamp: i64,
-        deadline: Instant,
-    ) -> StoreFuture<'a, QueryResult> {
-        self.send_once(action, None, values, Some(timestamp), deadline)
-    }
-
+    /// An unconditional write may have a `timestamp`, in microseconds. It is sent as the request's
+    /// timestamp, because a guardrail can forbid `USING TIMESTAMP`.
     #[boxed]
-    async fn send_once<'a>(
+    pub(super) async fn send<'a>(
         self: &'a Arc<Self>,
         action: Action,
         key: Option<&'a SequenceName>,
@@ -227,16 +203,12 @@ impl Executor {
             // During a rolling upgrade, nodes can assign different IDs to one statement if the
             // session has a keyspace.
             Err(_) | Ok(Ok(Err(PrepareError::PreparedStatementIdsMismatch))) => {
-                Ok(self.suspend_preparation())
+                self.prepared_mut().unprepared_until = Some(Instant::now() + UNPREPARED_PERIOD);
+                Ok(None)
             }
             Ok(Ok(Err(error))) => Err(failure::prepare_failed(action.label(), &error)),
             Ok(Err(_)) => Ok(None),
         }
-    }
-
-    fn suspend_preparation(&self) -> Option<PreparedStatement> {
-        self.prepared_mut().unprepared_until = Some(Instant::now() + UNPREPARED_PERIOD);
-        None
     }
 
     async fn prepare(self: Arc<Self>, action: Action) -> Result<PreparedStatement, PrepareError> {
@@ -294,10 +266,7 @@ fn add_hint(action: Action, error: StoreError) -> StoreError {
     error
 }
 
-pub(super) fn decoded<T>(response: QueryResult) -> Result<Vec<T>, String>
-where
-    T: for<'frame, 'metadata> DeserializeRow<'frame, 'metadata>,
-{
+pub(super) fn decoded<T: OwnedRow>(response: QueryResult) -> Result<Vec<T>, String> {
     let rows: QueryRowsResult = response.into_rows_result().map_err(|e| e.to_string())?;
     let rows = rows.rows::<T>().map_err(|e| e.to_string())?;
     rows.collect::<Result<_, _>>().map_err(|e| e.to_string())

@@ -157,11 +157,20 @@ pub(super) fn is_read_failure(error: &StoreError) -> bool {
 }
 
 /// Adds `hint` to a rejection, unless a guardrail caused it, which has its own hint.
-pub(super) fn hint_if_refused(error: StoreError, hint: &str) -> StoreError {
+fn hint_if_refused(error: StoreError, hint: &str) -> StoreError {
     if error.kind() != StoreErrorKind::Refused || error.hint() == Some(GUARDRAIL_HINT) {
         return error;
     }
     error.with_hint(hint)
+}
+
+/// Explains a refused request to an optional `table`, which may be missing or lack a grant.
+pub(super) fn suggest_init(error: StoreError, table: &str) -> StoreError {
+    let hint = format!(
+        "run {} to create the `{table}` table, and grant the privileges in cql/grants.cql",
+        Suggestion::Init
+    );
+    hint_if_refused(error, &hint)
 }
 
 const GUARDRAIL_HINT: &str =

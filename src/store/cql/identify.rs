@@ -14,7 +14,7 @@ use super::executor::Executor;
 use super::schema::query::{Query, first_response};
 use crate::runtime::lock;
 use crate::server::{Product, Server, Support};
-use crate::store::{StoreError, StoreErrorKind};
+use crate::store::{StoreError, StoreErrorKind, refused};
 
 /// Checks the host names before connecting, since TLS or login errors would hide the real problem.
 pub(super) fn check_hosts(options: &CqlOptions) -> Result<(), StoreError> {
@@ -65,9 +65,7 @@ fn admit(product: Product) -> Result<(), StoreError> {
             tracing::warn!(target: "lamport_seq::compatibility", hint = HINT, "{warning}");
             Ok(())
         }
-        Support::Unsupported(message) => {
-            Err(StoreError::new(StoreErrorKind::Refused, message).with_hint(HINT))
-        }
+        Support::Unsupported(message) => Err(refused(message).with_hint(HINT)),
     }
 }
 

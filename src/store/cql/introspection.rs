@@ -5,18 +5,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use scylla::cluster::Node;
-use scylla::deserialize::row::DeserializeRow;
 use scylla::serialize::row::SerializeRow;
 use scylla::statement::Consistency;
 use tokio::time::Instant;
 
 use super::connection::host::Host;
 use super::connection::options::CqlOptions;
+use super::rows::OwnedRow;
 use super::schema::query::Query;
 use super::tables::quoted;
 use super::{CqlStore, StoreError, identify, schema};
-use crate::runtime::lock;
-use crate::server::{Product, Server};
+use crate::server::Server;
 
 /// The user and transport that a store authenticated with.
 #[doc(hidden)]
@@ -37,17 +36,14 @@ impl Login {
 #[doc(hidden)]
 impl CqlStore {
     /// Runs a query at `consistency`, coordinated by `node` or, if `None`, by any node.
-    pub async fn ask<T>(
+    pub async fn ask<T: OwnedRow>(
         &self,
         node: Option<&Arc<Node>>,
         consistency: Consistency,
         cql: &str,
         values: impl SerializeRow + Sync,
         deadline: Instant,
-    ) -> Result<Vec<T>, StoreError>
-    where
-        T: for<'frame, 'metadata> DeserializeRow<'frame, 'metadata>,
-    {
+    ) -> Result<Vec<T>, StoreError> {
         let mut query = Query::new(&self.executor, deadline).consistency(consistency);
         if let Some(node) = node {
             query = query.on_node(node);
@@ -81,13 +77,6 @@ impl CqlStore {
         deadline: Instant,
     ) -> Result<BTreeMap<String, String>, StoreError> {
         schema::accord::tables(&self.executor, deadline).await
-    }
-
-    /// Returns whether the cluster is known to be ScyllaDB. Prefer [`identify`](Self::identify).
-    pub fn is_scylladb(&self) -> bool {
-        let cluster = self.session().get_cluster_state();
-        *lock(&self.executor.product) == Some(Product::ScyllaDb)
-            || cluster.get_nodes_info().iter().any(|node| node.sharder().is_some())
     }
 
     /// Returns the unquoted table name, including the prefix.

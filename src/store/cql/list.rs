@@ -2,11 +2,10 @@
 
 use std::sync::Arc;
 
-use scylla::deserialize::row::DeserializeRow;
 use tokio::time::Instant;
 
 use super::executor::Executor;
-use super::rows::{Counter, Creation, Lease};
+use super::rows::{Counter, Creation, Lease, OwnedRow};
 use super::statements::Action;
 use crate::runtime::concurrent::try_join_all;
 use crate::store::{Listed, ListedLease, StoreError};
@@ -19,7 +18,7 @@ const NAMES_PER_QUERY: usize = 20;
 const NAMES_PER_ROUND: u32 = 200;
 
 /// A row of a table that can be listed.
-pub(super) trait Listable: for<'frame, 'metadata> DeserializeRow<'frame, 'metadata> {
+pub(super) trait Listable: OwnedRow {
     /// The item returned to the caller.
     type Entry;
     /// The statements for the first page and for later pages.

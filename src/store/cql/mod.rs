@@ -30,7 +30,6 @@ use std::time::Duration;
 
 pub use scylla;
 use scylla::client::session::Session;
-use scylla::deserialize::row::DeserializeRow;
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -40,6 +39,8 @@ use self::executor::Executor;
 #[doc(hidden)]
 pub use self::introspection::Login;
 use self::liveness::Liveness;
+#[doc(hidden)]
+pub use self::rows::OwnedRow;
 use self::rows::{Counter, Creation, Lease};
 #[doc(hidden)]
 pub use self::schema::check::missing_keyspace_hint;
@@ -143,13 +144,8 @@ impl CqlStore {
     pub fn from_session(session: Arc<Session>, keyspace: &str) -> Result<Self, Error> {
         let keyspace = options::identifier("keyspace", keyspace)?;
         let timeout = options::DEFAULT_REQUEST_TIMEOUT;
-        let executor = Executor::new(
-            session,
-            Liveness::of_current_runtime(),
-            Tables::new(keyspace, ""),
-            timeout,
-        );
-        Ok(Self::from_executor(executor))
+        let tables = Tables::new(keyspace, "");
+        Ok(Self::on_session(session, Liveness::of_current_runtime(), tables, timeout))
     }
 
     /// Sets a prefix for all table names. By default there is none.
@@ -161,12 +157,7 @@ impl CqlStore {
         let prefix = options::table_prefix(prefix)?;
         let Executor { session, liveness, tables, request_timeout, .. } = &*self.executor;
         let tables = Tables::new(tables.keyspace.clone(), prefix);
-        Ok(Self::from_executor(Executor::new(
-            session.clone(),
-            liveness.clone(),
-            tables,
-            *request_timeout,
-        )))
+        Ok(Self::on_session(session.clone(), liveness.clone(), tables, *request_timeout))
     }
 
     /// Sets the [request timeout](CqlOptions::request_timeout), from 100 ms to 5 min.
@@ -177,12 +168,7 @@ impl CqlStore {
     pub fn with_request_timeout(self, timeout: Duration) -> Result<Self, Error> {
         options::check_timeout("request_timeout", timeout)?;
         let Executor { session, liveness, tables, .. } = &*self.executor;
-        Ok(Self::from_executor(Executor::new(
-            session.clone(),
-            liveness.clone(),
-            tables.clone(),
-            timeout,
-        )))
+        Ok(Self::on_session(session.clone(), liveness.clone(), tables.clone(), timeout))
     }
 
     /// Returns the underlying driver session.
@@ -195,15 +181,12 @@ impl CqlStore {
         &self.executor.tables.keyspace
     }
 
-    async fn row<T>(
+    async fn row<T: OwnedRow>(
         &self,
         action: Action,
         name: &SequenceName,
         deadline: Instant,
-    ) -> Result<Option<T>, StoreError>
-    where
-        T: for<'frame, 'metadata> DeserializeRow<'frame, 'metadata>,
-    {
+    ) -> Result<Option<T>, StoreError> {
         let rows = self.executor.read(action, Some(name), (name.as_str(),), deadline).await?;
         Ok(rows.into_iter().next())
     }
@@ -231,16 +214,21 @@ impl CqlStore {
     }
 
     /// Builds a store without connection options, deriving its location from the session's nodes.
-    fn from_executor(executor: Executor) -> Self {
-        let cluster = executor.session.get_cluster_state();
+    fn on_session(
+        session: Arc<Session>,
+        liveness: Liveness,
+        tables: Tables,
+        timeout: Duration,
+    ) -> Self {
+        let cluster = session.get_cluster_state();
         let mut hosts: Vec<_> =
             cluster.get_nodes_info().iter().map(|node| Self::name_of(node)).collect();
         hosts.sort_unstable();
         hosts.truncate(3);
-        let tables = &executor.tables;
         let location =
-            options::location("cassandra", &hosts.join(","), &tables.keyspace, tables.prefix());
-        Self { location: location.into(), executor: Arc::new(executor), login: None }
+            options::location("cassandra", &hosts.join(","), &tables.keyspace, &tables.prefix);
+        let executor = Arc::new(Executor::new(session, liveness, tables, timeout));
+        Self { location: location.into(), executor, login: None }
     }
 }
 

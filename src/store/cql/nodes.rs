@@ -12,7 +12,7 @@ use super::{CqlStore, identify};
 use crate::runtime::concurrent::join_all;
 use crate::server::Product;
 use crate::server::settings::{self, COMMIT_LOG, SYNC_LAG, SYNC_PERIOD, Settings};
-use crate::store::{NodeStatus, Nodes, StoreError, StoreErrorKind};
+use crate::store::{NodeStatus, Nodes, StoreError, refused};
 
 /// A role needs no grant for this. The generation is the node's start time in seconds.
 const STATUS: &str =
@@ -73,14 +73,14 @@ impl CqlStore {
 fn times(rows: &[(Option<i32>, i64)]) -> Result<(i64, i64), StoreError> {
     match *rows {
         [(Some(started @ 1..), millis)] => Ok((started.into(), millis / 1000)),
-        _ => Err(StoreError::new(StoreErrorKind::Refused, "`gossip_generation` is 0 or missing")),
+        _ => Err(refused("`gossip_generation` is 0 or missing")),
     }
 }
 
 fn unwatchable(cause: &StoreError) -> StoreError {
     let message =
         format!("crashes cannot be detected, because no node reports its start time: {cause}");
-    StoreError::new(StoreErrorKind::Refused, message).with_hint(
+    refused(message).with_hint(
         "connect to Cassandra's nodes without a proxy, or protect the store with an independent store",
     )
 }

@@ -4,22 +4,17 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::CqlStore;
-use super::failure::hint_if_refused;
+use super::failure::suggest_init;
 use super::statements::Action;
-use crate::error::Suggestion;
+use super::tables::Tables;
 use crate::runtime::{Clock as _, OsClock};
+use crate::store::pages::Pages;
 use crate::store::{Notice, NoticeKind, Notices, StoreError, StoreFuture};
 
 const PAGE_SIZE: i32 = 1000;
 
 fn add_hint(error: StoreError) -> StoreError {
-    hint_if_refused(
-        error,
-        &format!(
-            "run {} to create the `notices` table, and grant the privileges in cql/grants.cql",
-            Suggestion::Init
-        ),
-    )
+    suggest_init(error, Tables::NOTICES)
 }
 
 impl CqlStore {
@@ -46,7 +41,8 @@ impl CqlStore {
         let now = i64::try_from(OsClock.time_of_day().as_micros()).unwrap_or_default();
         let timestamp = previous.map_or(now, |(_, written)| now.max(written.saturating_add(1)));
         let values = (id, kind, name);
-        let sent = self.executor.send_at(Action::WriteNotice, &values, timestamp, deadline).await;
+        let sent =
+            self.executor.send(Action::WriteNotice, None, &values, Some(timestamp), deadline).await;
         sent.map(drop).map_err(add_hint)
     }
 }
@@ -70,15 +66,17 @@ impl Notices for CqlStore {
         Box::pin(async move {
             let mut notices = Vec::new();
             for kind in NoticeKind::ALL.map(NoticeKind::as_str) {
-                let mut cursor = Some(String::new());
-                while let Some(after) = cursor {
-                    let values = (kind, after, PAGE_SIZE);
-                    let page: Vec<(String, Uuid)> =
-                        self.executor.read(Action::ListNotices, None, values, deadline).await?;
-                    cursor = page.last().map(|(name, _)| name.clone());
-                    let decoded =
-                        page.iter().map(|(name, id)| Notice::from_columns(kind, name, *id));
-                    notices.extend(decoded.flatten());
+                let read = |after: Option<String>| {
+                    let values = (kind, after.unwrap_or_default(), PAGE_SIZE);
+                    self.executor.read::<(String, Uuid)>(
+                        Action::ListNotices,
+                        None,
+                        values,
+                        deadline,
+                    )
+                };
+                for (name, id) in Pages::new(read, |(name, _)| name).all().await? {
+                    notices.extend(Notice::from_columns(kind, &name, id));
                 }
             }
             Ok(notices)

@@ -6,12 +6,11 @@ use scylla::value::{CqlDate, CqlTimestamp};
 use tokio::time::Instant;
 
 use super::CqlStore;
-use super::failure::{hint_if_refused, is_tombstone_limit};
+use super::failure::{is_tombstone_limit, suggest_init};
 use super::rows::Reservation;
 use super::schema::query::Query;
 use super::statements::Action;
 use super::tables::Tables;
-use crate::error::Suggestion;
 use crate::runtime::{Clock as _, OsClock};
 use crate::store::record::{RECORD_RETENTION, day, millis, time};
 use crate::store::{Record, RecordPage, Records, StoreError, StoreFuture};
@@ -23,13 +22,7 @@ fn date(day: u32) -> CqlDate {
 }
 
 fn add_hint(error: StoreError) -> StoreError {
-    hint_if_refused(
-        error,
-        &format!(
-            "run {} to create the `reservations` table, and grant the privileges in cql/grants.cql",
-            Suggestion::Init
-        ),
-    )
+    suggest_init(error, Tables::RESERVATIONS)
 }
 
 /// The start of 2025, which precedes every release. Limits a search if records never expire.
@@ -141,7 +134,7 @@ impl Records for CqlStore {
             CqlTimestamp(millis(*at)),
         );
         Box::pin(async move {
-            let sent = self.executor.send(Action::WriteRecord, None, &values, deadline).await;
+            let sent = self.executor.send(Action::WriteRecord, None, &values, None, deadline).await;
             sent.map(drop).map_err(add_hint)
         })
     }

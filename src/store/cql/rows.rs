@@ -5,7 +5,7 @@
 
 use scylla::deserialize::row::{ColumnIterator, DeserializeRow};
 use scylla::deserialize::value::DeserializeValue;
-use scylla::deserialize::{DeserializationError, FrameSlice, TypeCheckError};
+use scylla::deserialize::{DeserializationError, TypeCheckError};
 use scylla::frame::response::result::{ColumnSpec, ColumnType, NativeType};
 use scylla::value::CqlTimestamp;
 use uuid::Uuid;
@@ -13,6 +13,11 @@ use uuid::Uuid;
 use crate::store::record::time;
 use crate::store::{LeaseRow, Record, RecordKind, Row, Swapped, WriteTimes};
 use crate::values::{Definition, LamportTimestamp};
+
+/// A row that borrows nothing from its response.
+pub trait OwnedRow: for<'frame, 'metadata> DeserializeRow<'frame, 'metadata> {}
+
+impl<T: for<'frame, 'metadata> DeserializeRow<'frame, 'metadata>> OwnedRow for T {}
 
 /// Defines a row type with one optional field per column. Unknown columns are skipped, missing ones
 /// are `None`, and a type mismatch is an error.
@@ -38,9 +43,9 @@ macro_rules! row {
                 let mut row = Self::default();
                 for column in columns {
                     let column = column?;
-                    let (spec, cell) = (column.spec, column.slice);
-                    match spec.name() {
-                        $(stringify!($column) => row.$column = decode(spec.typ(), cell)?,)*
+                    let (typ, cell) = (column.spec.typ(), column.slice);
+                    match column.spec.name() {
+                        $(stringify!($column) => row.$column = Option::deserialize(typ, cell)?,)*
                         _ => {}
                     }
                 }
@@ -211,16 +216,6 @@ impl Reservation {
     }
 }
 
-fn decode<'frame, 'metadata, T>(
-    column_type: &'metadata ColumnType<'metadata>,
-    cell: Option<FrameSlice<'frame>>,
-) -> Result<Option<T>, DeserializationError>
-where
-    Option<T>: DeserializeValue<'frame, 'metadata>,
-{
-    <Option<T>>::deserialize(column_type, cell)
-}
-
 impl<'frame, 'metadata> DeserializeRow<'frame, 'metadata> for LwtResult {
     fn type_check(specs: &[ColumnSpec<'_>]) -> Result<(), TypeCheckError> {
         let mut applied = specs.iter().filter(|spec| spec.name() == "[applied]");
@@ -235,13 +230,15 @@ impl<'frame, 'metadata> DeserializeRow<'frame, 'metadata> for LwtResult {
             let column = column?;
             let (spec, cell) = (column.spec, column.slice);
             match (spec.name(), spec.typ()) {
-                ("[applied]", column_type) => result.applied = decode(column_type, cell)?,
+                ("[applied]", column_type) => {
+                    result.applied = Option::deserialize(column_type, cell)?
+                }
                 // The type is matched because `lseq_meta` has a text column of the same name.
                 ("value", bigint @ ColumnType::Native(NativeType::BigInt)) => {
-                    result.value = decode(bigint, cell)?;
+                    result.value = Option::deserialize(bigint, cell)?;
                 }
                 ("node", uuid @ ColumnType::Native(NativeType::Uuid)) => {
-                    result.node = decode(uuid, cell)?;
+                    result.node = Option::deserialize(uuid, cell)?;
                 }
                 _ => {}
             }
@@ -253,6 +250,7 @@ impl<'frame, 'metadata> DeserializeRow<'frame, 'metadata> for LwtResult {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use scylla::deserialize::FrameSlice;
     use scylla::frame::response::result::TableSpec;
 
     /// A column type and its serialized value, or null.

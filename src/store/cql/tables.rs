@@ -10,7 +10,7 @@ pub(super) const FORMAT: &str = "1";
 #[derive(Clone, Debug)]
 pub(super) struct Tables {
     pub(super) keyspace: String,
-    prefix: String,
+    pub(super) prefix: String,
 }
 
 impl Tables {
@@ -25,10 +25,6 @@ impl Tables {
     pub(super) fn new(keyspace: impl Into<String>, prefix: impl Into<String>) -> Self {
         let (keyspace, prefix) = (keyspace.into(), prefix.into());
         Self { keyspace, prefix }
-    }
-
-    pub(super) fn prefix(&self) -> &str {
-        &self.prefix
     }
 
     /// Returns the unquoted table name, including the prefix.

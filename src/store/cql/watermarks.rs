@@ -21,7 +21,7 @@ use crate::runtime::lock;
 use crate::store::watermark::key_scope::{bucket, list_keys, parent_scope, stored_name};
 use crate::store::{
     DurableWatermark, Store, StoreError, StoreErrorKind, StoreFuture, StoreIdentity, Upkeep,
-    WatermarkStore,
+    WatermarkStore, refused,
 };
 use crate::values::SequenceName;
 
@@ -173,7 +173,8 @@ impl WatermarkStore for CqlStore {
             };
             let (position, text) = (watermark.position(), watermark.to_string());
             let values = (scope, name, lineage, position, text, scope, name, lineage, position);
-            let sent = self.executor.send(Action::RaiseWatermark, None, &values, deadline).await;
+            let sent =
+                self.executor.send(Action::RaiseWatermark, None, &values, None, deadline).await;
             sent.map(drop).map_err(add_hint)
         })
     }
@@ -210,7 +211,7 @@ impl WatermarkStore for CqlStore {
             if parent_scope(scope).is_none() {
                 let message = format!("cannot scan the scope `{scope}`: it does not hold keys");
                 let hint = "use `list_watermarks` for the watermarks of sequences";
-                return Err(StoreError::new(StoreErrorKind::Refused, message).with_hint(hint));
+                return Err(refused(message).with_hint(hint));
             }
             let mut rows = self.read_buckets(scope, after, deadline).await?;
             // A delayed raise leaves a row behind the first one of its key.

@@ -6,7 +6,7 @@ use sqlx::mysql::MySqlDatabaseError;
 use super::login;
 use super::pgpass;
 use crate::error::Suggestion;
-use crate::store::{StoreError, StoreErrorKind};
+use crate::store::{StoreError, StoreErrorKind, refused};
 
 /// Fails unless `state`, which the server returns with every request, is `ok`.
 pub(super) fn check_state(state: &str) -> Result<(), StoreError> {
@@ -117,8 +117,4 @@ pub(super) fn of_driver(error: sqlx::Error) -> StoreError {
              SELECT, INSERT and UPDATE on `lseq_watermarks`, and CREATE to create it",
         ),
     }
-}
-
-fn refused(message: impl Into<String>) -> StoreError {
-    StoreError::new(StoreErrorKind::Refused, message)
 }

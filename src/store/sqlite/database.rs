@@ -6,11 +6,11 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use super::busy_timeout::BusyTimeout;
-use super::failure::{Failure, refused};
+use super::failure::Failure;
 use super::path::{DatabasePath, OpenFiles};
 use super::tables::{self, Content};
 use crate::error::Suggestion;
-use crate::store::{StoreError, StoreErrorKind};
+use crate::store::{StoreError, StoreErrorKind, refused};
 
 /// How long a write waits for readers of an older snapshot to finish.
 const CHECKPOINT_TIMEOUT: Duration = Duration::from_millis(100);

@@ -134,11 +134,6 @@ static RESTORE_HINT: LazyLock<String> = LazyLock::new(|| {
 static NOT_A_DATABASE_HINT: LazyLock<String> =
     LazyLock::new(|| format!("check the path; if this file held sequences, {}", *RESTORE_HINT));
 
-/// Builds a permanent error for an operation that changed nothing.
-pub(super) fn refused(message: impl Into<String>) -> StoreError {
-    StoreError::new(StoreErrorKind::Refused, message)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

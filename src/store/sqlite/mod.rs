@@ -24,12 +24,12 @@ use uuid::Uuid;
 
 use self::busy_timeout::BusyTimeout;
 use self::database::Database;
-use self::failure::{Failure, refused};
+use self::failure::Failure;
 use self::path::DatabasePath;
 use self::tables::Content;
 use super::{
     Change, LeaseChange, LeaseRow, Listed, ListedLease, Notices, Records, Row, Store, StoreError,
-    StoreErrorKind, StoreFuture, Swapped, WatermarkStore,
+    StoreErrorKind, StoreFuture, Swapped, WatermarkStore, refused,
 };
 use crate::runtime::concurrent::spawn_blocking;
 use crate::runtime::{Erased, boxed};

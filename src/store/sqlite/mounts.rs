@@ -2,8 +2,7 @@
 
 use std::path::Path;
 
-use super::failure::refused;
-use crate::store::StoreError;
+use crate::store::{StoreError, refused};
 
 /// Refuses a path on a file system that other machines may write to as well.
 ///

@@ -9,9 +9,8 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use super::failure::refused;
 use super::mounts;
-use crate::store::{StoreError, StoreErrorKind};
+use crate::store::{StoreError, StoreErrorKind, refused};
 use crate::text;
 
 /// A validated path for an existing or new database.

@@ -4,11 +4,11 @@ use rusqlite::types::FromSql;
 use rusqlite::{Connection, OptionalExtension, params};
 use uuid::Uuid;
 
-use super::failure::{Failure, refused};
+use super::failure::Failure;
 use crate::runtime::{Clock as _, OsClock};
 use crate::store::key_row::KEY_IDENTITY;
 use crate::store::record::millis;
-use crate::store::{Change, Listed, Row, StoreError, StoreErrorKind, Swapped};
+use crate::store::{Change, Listed, Row, StoreError, StoreErrorKind, Swapped, refused};
 use crate::values::{Definition, LamportTimestamp, SequenceName};
 
 /// "lseq" in ASCII. Stored in the file header so that another application's database is never

@@ -7,11 +7,10 @@ use chrono::NaiveDate;
 use scylla::client::session::Session;
 use scylla::value::{CqlDate, CqlValue, Row};
 
-use super::reader::refused;
 use super::summary::integer;
 use super::{Column, ScanOptions, ScanProgress, ScanSummary, for_each_page};
 use crate::error::Error;
-use crate::store::StoreError;
+use crate::store::{StoreError, refused};
 use crate::values::{Definition, Key};
 
 /// Reads a column [with key columns](Column::keyed_by), and calls `on_key` with the furthest ID of

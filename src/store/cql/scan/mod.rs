@@ -34,10 +34,10 @@ use tokio::time::{Instant, sleep_until};
 pub use self::column::{Column, InvalidColumn};
 pub use self::keys::scan_keys;
 pub use self::options::ScanOptions;
-use self::reader::{Cursor, Reader, refused};
+use self::reader::{Cursor, Reader};
 pub use self::summary::ScanSummary;
 use crate::runtime::boxed;
-use crate::store::{StoreError, StoreErrorKind};
+use crate::store::{StoreError, StoreErrorKind, refused};
 
 /// Enough for the highest concurrency and for smooth progress, yet quick on a small table.
 const TOKEN_RANGES: u64 = 256;
@@ -99,10 +99,7 @@ async fn for_each_page(
     on_page: &mut OnPage<'_>,
 ) -> Result<(), StoreError> {
     let reader = Arc::new(Reader::new(session.clone(), column, options).await?);
-    let read = |cursor| {
-        let reader = reader.clone();
-        async move { reader.read(cursor).await }
-    };
+    let read = |cursor| reader.clone().read(cursor);
     let mut ranges = (0..TOKEN_RANGES).map(token_range);
     let mut pages: JoinSet<_> =
         ranges.by_ref().take(options.concurrency.into()).map(read).collect();

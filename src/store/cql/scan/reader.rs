@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use scylla::client::session::Session;
-use scylla::deserialize::row::DeserializeRow;
 use scylla::response::PagingState;
 use scylla::statement::{Consistency, Statement};
 use scylla::value::Row;
@@ -15,9 +14,10 @@ use super::options::ScanOptions;
 use super::summary::INTEGER_TYPES;
 use crate::store::cql::executor::{Values, decoded};
 use crate::store::cql::failure::{self, is_read_failure};
+use crate::store::cql::rows::OwnedRow;
 use crate::store::cql::statements::apply_safe_defaults;
 use crate::store::cql::tables::quoted;
-use crate::store::{StoreError, StoreErrorKind};
+use crate::store::{StoreError, StoreErrorKind, refused};
 
 const LABEL: &str = "scanning the table";
 /// Smaller than the driver's default, because a server may load whole rows to return one column.
@@ -97,10 +97,10 @@ impl Reader {
 
     /// Returns the page at `cursor`, and the next cursor unless the range is complete.
     pub(super) async fn read(
-        &self,
+        self: Arc<Self>,
         cursor: Cursor,
     ) -> Result<(Vec<Row>, Option<Cursor>), StoreError> {
-        let Self { session, options, select, key } = self;
+        let Self { session, options, select, key } = &*self;
         let Cursor { start, end, state, mut page_size } = cursor;
         // Unprepared, because preparing waits for every node, including a stalled one (S13).
         let mut statement = Statement::new(format!(
@@ -134,15 +134,12 @@ async fn check_partitioner(session: &Session, timeout: Duration) -> Result<(), S
 }
 
 /// Reads all rows of a query on a node-local table.
-async fn system_rows<T>(
+async fn system_rows<T: OwnedRow>(
     session: &Session,
     cql: &str,
     values: Values<'_>,
     timeout: Duration,
-) -> Result<Vec<T>, StoreError>
-where
-    T: for<'frame, 'metadata> DeserializeRow<'frame, 'metadata>,
-{
+) -> Result<Vec<T>, StoreError> {
     let mut statement = Statement::new(cql);
     statement.set_consistency(Consistency::One);
     let (mut rows, mut next) = (Vec::new(), Some(PagingState::start()));
@@ -156,16 +153,13 @@ where
 }
 
 /// Reads one page, retrying transient errors until `timeout`.
-async fn fetch_page<T>(
+async fn fetch_page<T: OwnedRow>(
     session: &Session,
     mut statement: Statement,
     values: Values<'_>,
     state: PagingState,
     timeout: Duration,
-) -> Result<(Vec<T>, Option<PagingState>), StoreError>
-where
-    T: for<'frame, 'metadata> DeserializeRow<'frame, 'metadata>,
-{
+) -> Result<(Vec<T>, Option<PagingState>), StoreError> {
     apply_safe_defaults(&mut statement);
     let deadline = Instant::now() + timeout;
     let (result, paging) = loop {
@@ -199,8 +193,4 @@ where
     let rows = decoded(result)
         .map_err(|error| failure::unreadable(LABEL, StoreErrorKind::Refused, error))?;
     Ok((rows, paging.into_paging_control_flow().continue_value()))
-}
-
-pub(super) fn refused(message: impl Into<String>) -> StoreError {
-    StoreError::new(StoreErrorKind::Refused, message)
 }

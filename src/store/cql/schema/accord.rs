@@ -12,7 +12,7 @@ use crate::server::Server;
 use crate::server::accord::{PAXOS_OPTION, unsupported_option};
 use crate::store::cql::executor::Executor;
 use crate::store::cql::tables::quoted;
-use crate::store::{StoreError, StoreErrorKind};
+use crate::store::{StoreError, refused};
 
 /// Returns the store's tables that may run on Accord, each with the option that shows it.
 pub(in crate::store::cql) async fn tables(
@@ -48,5 +48,5 @@ pub(super) async fn require_paxos(
     let message = format!("table {keyspace}.{table} has {option}, but Accord is not supported");
     let hint =
         format!("migrate it to `{PAXOS_OPTION}`; {} prints the commands", Suggestion::Doctor);
-    Err(StoreError::new(StoreErrorKind::Refused, message).with_hint(hint))
+    Err(refused(message).with_hint(hint))
 }

@@ -114,8 +114,7 @@ async fn views(
     let none_connected = !nodes.iter().any(|node| node.is_connected());
     for node in nodes.iter().filter(|node| none_connected || node.is_connected()) {
         let query = Query::new(executor, deadline).on_node(node);
-        let tables = executor.tables.clone();
-        requests.push(async move { view(&query, scope, &tables).await });
+        requests.push(view(query, scope, &executor.tables));
     }
     let mut views = Vec::new();
     let mut failure =
@@ -129,7 +128,7 @@ async fn views(
     if views.is_empty() { Err(failure) } else { Ok(views) }
 }
 
-async fn view(query: &Query, scope: Scope, tables: &Tables) -> Result<View, StoreError> {
+async fn view(query: Query, scope: Scope, tables: &Tables) -> Result<View, StoreError> {
     let version = match scope {
         Scope::Sequences | Scope::Leases | Scope::Tables => None,
         Scope::Schema => {
@@ -137,7 +136,7 @@ async fn view(query: &Query, scope: Scope, tables: &Tables) -> Result<View, Stor
             query.rows::<(Uuid,)>(local).await?.first().map(|(version,)| *version)
         }
     };
-    Ok(View { version, layout: layout(query, scope, tables).await? })
+    Ok(View { version, layout: layout(&query, scope, tables).await? })
 }
 
 /// Reads the keyspace and the tables in `scope` from the system tables.

@@ -19,7 +19,7 @@ use crate::store::cql::executor::Executor;
 use crate::store::cql::identify;
 use crate::store::cql::statements::{Action, RowOrigin};
 use crate::store::cql::tables::{FORMAT, Tables, quoted};
-use crate::store::{StoreError, StoreErrorKind};
+use crate::store::{StoreError, refused};
 
 /// Statements prepared at startup. The others are prepared on first use.
 const SEQUENCE_STATEMENTS: [Action; 3] =
@@ -92,10 +92,6 @@ async fn prepare(
         executor.prepared(*action, deadline).await?;
     }
     Ok(())
-}
-
-fn refused(message: impl Into<String>) -> StoreError {
-    StoreError::new(StoreErrorKind::Refused, message)
 }
 
 /// Returns the hint for a keyspace that does not exist, with a replication that fits the cluster.

@@ -164,6 +164,24 @@ mod tests {
     }
 
     #[test]
+    fn optional_tables_have_the_columns_that_statements_use() {
+        let watermarks = "scope text, name text, lineage text, position bigint, watermark text";
+        let reservations = "name text, day date, last bigint, attempt uuid, kind text, \
+            first bigint, before_value bigint, before_attempt uuid, given bigint, client text, \
+            at timestamp";
+        for (name, columns) in [
+            (Tables::WATERMARKS, watermarks),
+            (Tables::NOTICES, "kind text, name text, id uuid"),
+            (Tables::RESERVATIONS, reservations),
+        ] {
+            let statement = table(&Tables::new("shop", ""), name, &[]).unwrap();
+            for column in columns.split(", ") {
+                assert!(statement.contains(&format!("    {column}")), "{statement}");
+            }
+        }
+    }
+
+    #[test]
     fn scylladb_gets_a_keyspace_without_tablets() {
         let one = BTreeMap::from([("dc'1".to_owned(), 1)]);
         let statement = keyspace(&Tables::new("Shop", ""), &one, true);

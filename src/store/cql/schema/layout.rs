@@ -93,48 +93,16 @@ pub(super) static LEASES: ExpectedTable = ExpectedTable {
     required: 6,
 };
 
-/// The optional table of durable watermarks.
-static WATERMARKS: ExpectedTable = ExpectedTable {
-    table: Tables::WATERMARKS,
-    columns: &[
-        ("scope", "text"),
-        ("name", "text"),
-        ("lineage", "text"),
-        ("position", "bigint"),
-        ("watermark", "text"),
-    ],
-    required: 0,
-};
-
-/// The optional table of notices for running clients.
-static NOTICES: ExpectedTable = ExpectedTable {
-    table: Tables::NOTICES,
-    columns: &[("kind", "text"), ("name", "text"), ("id", "uuid")],
-    required: 0,
-};
-
-/// The optional table of reservation records.
-static RESERVATIONS: ExpectedTable = ExpectedTable {
-    table: Tables::RESERVATIONS,
-    columns: &[
-        ("name", "text"),
-        ("day", "date"),
-        ("last", "bigint"),
-        ("attempt", "uuid"),
-        ("kind", "text"),
-        ("first", "bigint"),
-        ("before_value", "bigint"),
-        ("before_attempt", "uuid"),
-        ("given", "bigint"),
-        ("client", "text"),
-        ("at", "timestamp"),
-    ],
-    required: 0,
-};
+/// The optional tables, which are not validated.
+static OPTIONAL_TABLES: [ExpectedTable; 3] = [
+    ExpectedTable { table: Tables::WATERMARKS, columns: &[], required: 0 },
+    ExpectedTable { table: Tables::NOTICES, columns: &[], required: 0 },
+    ExpectedTable { table: Tables::RESERVATIONS, columns: &[], required: 0 },
+];
 
 /// Returns all tables in creation order.
 pub(super) fn all() -> impl Iterator<Item = &'static ExpectedTable> {
-    SEQUENCE_TABLES.iter().chain([&LEASES, &WATERMARKS, &NOTICES, &RESERVATIONS])
+    SEQUENCE_TABLES.iter().chain([&LEASES]).chain(&OPTIONAL_TABLES)
 }
 
 const FOREIGN_TABLE_HINT: &str =

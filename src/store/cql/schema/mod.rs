@@ -22,6 +22,7 @@ use self::layout::{Layout, SEQUENCE_TABLES, TableStatus, all};
 use self::query::Query;
 use self::retry::retry;
 use super::CqlStore;
+use super::list::list;
 use super::rows::Counter;
 use super::statements::Action;
 use super::tables::Tables;
@@ -30,6 +31,7 @@ use crate::runtime::{ClientRng, OsEntropy, end_of};
 use crate::server::accord::PAXOS_OPTION;
 use crate::server::settings::DETERMINISTIC_TABLE_IDS;
 use crate::server::{Server, repair_instruction};
+use crate::store::pages::Pages;
 use crate::store::{StoreError, StoreErrorKind, Swapped};
 
 /// A snapshot of a [`CqlStore`]'s schema, used to plan and create the missing parts.
@@ -174,23 +176,17 @@ impl Schema {
     ) -> Result<SchemaPlan, Error> {
         let mut plan = SchemaPlan::default();
         let tables = self.tables();
-        let replicas = match &self.layout.keyspace {
-            Some(keyspace) => {
-                let repair =
-                    repair_instruction(&tables.keyspace, self.store.executor.distribution());
-                plan.warnings =
-                    warnings::for_keyspace(keyspace, tables, &self.datacenters, &repair);
-                if replication.is_some() {
-                    plan.notes.push(format!(
-                        "keyspace {} already exists; its replication is unchanged",
-                        tables.keyspace
-                    ));
-                }
-                None
+        if let Some(keyspace) = &self.layout.keyspace {
+            let repair = repair_instruction(&tables.keyspace, self.store.executor.distribution());
+            plan.warnings = warnings::for_keyspace(keyspace, tables, &self.datacenters, &repair);
+            if replication.is_some() {
+                plan.notes.push(format!(
+                    "keyspace {} already exists; its replication is unchanged",
+                    tables.keyspace
+                ));
             }
-            None => Some(self.replicas(replication)?),
-        };
-        if let Some(replicas) = replicas {
+        } else {
+            let replicas = self.replicas(replication)?;
             plan.warnings = warnings::for_replicas(&replicas, "use `--rf 3`");
             let statement = ddl::keyspace(tables, &replicas, self.without_tablets);
             plan.steps.push(Step::Create(statement));
@@ -403,14 +399,11 @@ impl Schema {
             |error: Error| StoreError::new(StoreErrorKind::NotApplied, error.to_string());
         let rng = ClientRng::draw(Arc::new(OsEntropy)).map_err(no_entropy)?;
         let mut written = 0;
-        let mut last = None;
-        loop {
-            let page = || super::list::list::<Counter>(executor, last.as_ref(), 1000, deadline);
-            let rows = retry(deadline, page).await?;
-            let Some(end) = rows.last().map(|row| row.name.clone()) else {
-                return Ok(written);
-            };
-            last = Some(end);
+        let read = |after: Option<_>| async move {
+            retry(deadline, || list::<Counter>(executor, after.as_ref(), 1000, deadline)).await
+        };
+        let mut pages = Pages::new(read, |listed| &listed.name);
+        while let Some(rows) = pages.next().await? {
             // S21: keys have no creation records.
             for listed in rows.iter().filter(|listed| !listed.is_key()) {
                 let created = match (action, listed.row.as_ref().map(|row| row.created)) {
@@ -423,6 +416,7 @@ impl Schema {
                 written += u64::from(retry(deadline, write).await? == Swapped::Applied);
             }
         }
+        Ok(written)
     }
 }
 

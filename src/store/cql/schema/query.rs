@@ -4,9 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::select_ok;
-use scylla::client::session::Session;
 use scylla::cluster::Node;
-use scylla::deserialize::row::DeserializeRow;
 use scylla::errors::ExecutionError;
 use scylla::policies::load_balancing::{NodeIdentifier, SingleTargetLoadBalancingPolicy};
 use scylla::response::query_result::QueryResult;
@@ -17,8 +15,8 @@ use tokio::time::Instant;
 use crate::runtime::boxed;
 use crate::store::cql::executor::{Executor, Values, decoded};
 use crate::store::cql::failure;
-use crate::store::cql::liveness::Liveness;
-use crate::store::cql::routing::{Route, Suspects};
+use crate::store::cql::routing::Route;
+use crate::store::cql::rows::OwnedRow;
 use crate::store::cql::statements::apply_safe_defaults;
 use crate::store::{StoreError, StoreErrorKind};
 
@@ -27,9 +25,7 @@ pub(super) const QUERY_LABEL: &str = "querying a node";
 
 /// A query sent to a specific node or to any node.
 pub(in crate::store::cql) struct Query {
-    session: Arc<Session>,
-    liveness: Liveness,
-    suspects: Arc<Suspects>,
+    executor: Arc<Executor>,
     node: Option<Arc<Node>>,
     timeout: Duration,
     consistency: Consistency,
@@ -39,9 +35,7 @@ impl Query {
     pub(in crate::store::cql) fn new(executor: &Arc<Executor>, deadline: Instant) -> Self {
         let left = deadline.saturating_duration_since(Instant::now());
         Self {
-            session: executor.session.clone(),
-            liveness: executor.liveness.clone(),
-            suspects: executor.suspects.clone(),
+            executor: executor.clone(),
             node: None,
             // Leave time for a second query before the deadline.
             timeout: executor.request_timeout.min(left / 2),
@@ -61,22 +55,19 @@ impl Query {
     }
 
     /// Runs a query without bind values. `cql` must be built from validated names only.
-    pub(in crate::store::cql) async fn rows<T>(&self, cql: &str) -> Result<Vec<T>, StoreError>
-    where
-        T: for<'frame, 'metadata> DeserializeRow<'frame, 'metadata>,
-    {
+    pub(in crate::store::cql) async fn rows<T: OwnedRow>(
+        &self,
+        cql: &str,
+    ) -> Result<Vec<T>, StoreError> {
         self.rows_with(cql, ()).await
     }
 
     /// Runs a query with bind values.
-    pub(in crate::store::cql) async fn rows_with<T>(
+    pub(in crate::store::cql) async fn rows_with<T: OwnedRow>(
         &self,
         cql: &str,
         values: impl SerializeRow + Sync,
-    ) -> Result<Vec<T>, StoreError>
-    where
-        T: for<'frame, 'metadata> DeserializeRow<'frame, 'metadata>,
-    {
+    ) -> Result<Vec<T>, StoreError> {
         let response = self.send(cql, &values).await?;
         decoded(response)
             .map_err(|error| failure::unreadable(QUERY_LABEL, StoreErrorKind::Refused, error))
@@ -85,11 +76,12 @@ impl Query {
     /// Takes type-erased values to reduce compile time, like [`Executor::send`].
     #[boxed]
     async fn send<'a>(&'a self, cql: &str, values: Values<'a>) -> Result<QueryResult, StoreError> {
+        let Executor { session, liveness, suspects, .. } = &*self.executor;
         let mut statement = Statement::new(cql);
         apply_safe_defaults(&mut statement);
         statement.set_consistency(self.consistency);
         statement.set_request_timeout(Some(self.timeout));
-        let any = Route::new(self.suspects.clone(), None);
+        let any = Route::new(suspects.clone(), None);
         statement.set_load_balancing_policy(Some(match &self.node {
             Some(node) => {
                 let node = NodeIdentifier::Node(node.clone());
@@ -97,18 +89,18 @@ impl Query {
             }
             None => any.clone(),
         }));
-        self.liveness.probe();
-        let response = self.session.query_unpaged(statement, values).await;
+        liveness.probe();
+        let response = session.query_unpaged(statement, values).await;
         response.map_err(|error| {
             // S13: later requests avoid a node that timed out here.
             match (&error, &self.node) {
                 (ExecutionError::RequestTimeout(_), Some(node)) => {
-                    self.suspects.count_timeout(node.host_id, self.timeout);
+                    suspects.count_timeout(node.host_id, self.timeout);
                 }
                 (ExecutionError::RequestTimeout(_), None) => any.count_timeout(self.timeout),
                 _ => {}
             }
-            self.liveness.explain(failure::failed(QUERY_LABEL, &error, self.timeout))
+            liveness.explain(failure::failed(QUERY_LABEL, &error, self.timeout))
         })
     }
 }

@@ -15,7 +15,7 @@ use crate::server::{Product, Server, Support};
 use crate::store::cql::CqlStore;
 use crate::store::cql::executor::Executor;
 use crate::store::cql::tables::{Tables, quoted};
-use crate::store::{StoreError, StoreErrorKind};
+use crate::store::{StoreError, refused};
 
 /// A node's name, and its settings or the error from reading them.
 pub(super) type NodeSettings = (String, Result<Settings, StoreError>);
@@ -50,7 +50,7 @@ async fn settings_of(node: &Query) -> Result<Settings, StoreError> {
         rows.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
     if !settings.contains_key(COMMIT_LOG) {
         let message = format!("the node does not report {COMMIT_LOG}");
-        return Err(StoreError::new(StoreErrorKind::Refused, message));
+        return Err(refused(message));
     }
     Ok(settings)
 }
@@ -208,6 +208,7 @@ pub(super) fn for_adoption(tables: &Tables) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::store::StoreErrorKind;
 
     fn map(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
         pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
