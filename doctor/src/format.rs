@@ -3,17 +3,31 @@
 use std::fmt::Display;
 use std::time::Duration;
 
+use lamport_seq::__private::text::visible_name;
+
 const MAX_NAMES: usize = 5;
 
 /// Formats `a, b and c`, abbreviating long lists.
-pub(crate) fn join_names<T: Display>(names: &[T]) -> String {
-    let text = |names: &[T]| names.iter().map(T::to_string).collect::<Vec<_>>().join(", ");
-    match names {
+pub(crate) fn join_names(names: impl IntoIterator<Item: Display>) -> String {
+    let names: Vec<_> = names.into_iter().map(|name| name.to_string()).collect();
+    match names.as_slice() {
         [] => String::new(),
-        [name] => name.to_string(),
-        [first @ .., last] if names.len() <= MAX_NAMES => format!("{} and {last}", text(first)),
-        _ => format!("{} and {} more", text(&names[..MAX_NAMES]), names.len() - MAX_NAMES),
+        [name] => name.clone(),
+        [first @ .., last] if names.len() <= MAX_NAMES => {
+            format!("{} and {last}", first.join(", "))
+        }
+        _ => format!("{} and {} more", names[..MAX_NAMES].join(", "), names.len() - MAX_NAMES),
     }
+}
+
+/// Like [`join_names`], but shows the invisible characters in sequence names.
+pub(crate) fn join_sequences(names: &[impl AsRef<str>]) -> String {
+    join_names(names.iter().map(|name| visible_name(name.as_ref())))
+}
+
+/// Formats `a runs` or `a and b run`, given the plural form of a regular verb.
+pub(crate) fn with_verb(nodes: &[String], plural: &str) -> String {
+    format!("{} {plural}{}", join_names(nodes), verb(nodes, "s", ""))
 }
 
 /// Chooses the singular or plural form for the number of `subjects`.
@@ -44,9 +58,9 @@ mod tests {
 
     #[test]
     fn long_lists_are_abbreviated() {
-        assert_eq!(join_names(&["a"]), "a");
-        assert_eq!(join_names(&["a", "b", "c"]), "a, b and c");
-        assert_eq!(join_names(&["a", "b", "c", "d", "e", "f", "g"]), "a, b, c, d, e and 2 more");
+        assert_eq!(join_names(["a"]), "a");
+        assert_eq!(join_names(["a", "b", "c"]), "a, b and c");
+        assert_eq!(join_names(["a", "b", "c", "d", "e", "f", "g"]), "a, b, c, d, e and 2 more");
     }
 
     #[test]

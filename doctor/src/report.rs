@@ -190,10 +190,8 @@ fn subject(facts: &Facts) -> String {
     let cluster = facts.cluster.as_ref().map(|cluster| {
         let versions = cluster.nodes.iter().filter_map(|node| node.version.as_ref().ok());
         let versions: BTreeSet<_> = versions.map(|version| version.text.as_str()).collect();
-        let versions: Vec<_> = versions.into_iter().collect();
         let datacenters: BTreeSet<_> =
             cluster.nodes.iter().map(|node| node.datacenter.as_str()).collect();
-        let datacenters: Vec<_> = datacenters.into_iter().collect();
         let (product, nodes) = (cluster.product, count(cluster.nodes.len(), "node"));
         let product = format!("{product} {}", join_names(&versions));
         format!("{}, {nodes} in {}", product.trim_end(), join_names(&datacenters))

@@ -7,12 +7,11 @@ use lamport_seq::__private::{Declaration, Suggestion};
 use lamport_seq::store::{NodeStatus, Row};
 
 use super::protection::or_independent_store;
-use super::replicas::visible;
 use super::settings::{assume_default, by_node, read_settings};
 use super::{CheckResult, cluster_if};
 use crate::facts::{Facts, Node};
 use crate::finding::{Draft, Fix};
-use crate::format::{format_duration, join_names, verb};
+use crate::format::{format_duration, join_names, join_sequences, verb};
 
 pub(super) const COMMITLOG_PERIODIC: &str = "commitlog-periodic";
 
@@ -77,7 +76,7 @@ fn after_a_crash(facts: &Facts, cause: &str, retune: Fix) -> Draft {
          time and every client is a server with `--auto-recover`"
     } else {
         let affected = match facts.rows {
-            Ok(_) => join_names(&visible(&per_key)),
+            Ok(_) => join_sequences(&per_key),
             Err(_) => "any per-key sequence (the sequences could not be listed)".to_owned(),
         };
         let problem = format!("{cause}; keys do not skip ahead, so {DUPLICATES} in {affected}");

@@ -70,7 +70,7 @@ fn describe(Loss { name, value, sources, is_repairable }: &Loss) -> Draft {
         "{} {}, but it reached {}",
         visible_name(name.as_str()),
         position(*value),
-        join_names(&sources.collect::<Vec<_>>())
+        join_names(sources)
     );
     rolled_back(&problem, *is_repairable).sequences(&[name])
 }

@@ -9,7 +9,7 @@ use super::settings::{by_node, is};
 use super::{CheckResult, applicable};
 use crate::facts::{Cluster, Facts, Node};
 use crate::finding::{Draft, Fix};
-use crate::format::{count, join_names, verb};
+use crate::format::{count, join_names, verb, with_verb};
 
 /// The clock skew at which Cassandra nodes discard each other's messages as expired.
 const MAX_SKEW: Duration = Duration::from_secs(2);
@@ -104,10 +104,9 @@ pub(super) fn faulty_version(facts: &Facts) -> CheckResult {
     };
     Ok(by_node(cluster, affected, |(version, fixed_in), nodes| {
         let problem = format!(
-            "{} {} version {version}, which can lose committed transactions and cause duplicate \
+            "{} version {version}, which can lose committed transactions and cause duplicate \
              IDs",
-            join_names(nodes),
-            verb(nodes, "runs", "run")
+            with_verb(nodes, "run")
         );
         Draft::new(problem, Fix::manual(format!("upgrade to {fixed_in} or later")))
     }))

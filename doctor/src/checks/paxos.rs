@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use super::keyspace::DEFAULT_GRACE;
-use super::replicas::{replicas, visible};
+use super::replicas::replicas;
 use super::{CheckResult, SkipReason};
 use crate::facts::{Facts, ReplicaRow, Unreadable};
 use crate::finding::{Draft, Fix};
-use crate::format::join_names;
+use crate::format::join_sequences;
 
 pub(super) const PAXOS_STATE: &str = "paxos-state";
 
@@ -62,7 +62,7 @@ pub(super) fn paxos_state(facts: &Facts) -> CheckResult {
     let names: Vec<_> = uncompared.map(|(name, _)| name.as_str()).collect();
     let problem = format!(
         "no Paxos state was found for the last write of {}, {EFFECT}",
-        join_names(&visible(&names))
+        join_sequences(&names)
     );
     let fix = Fix::manual(
         "this is normal until the first reservation after an adoption or a restore, and if the \

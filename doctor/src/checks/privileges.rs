@@ -8,7 +8,7 @@ use super::replicas::is_attempt;
 use super::{CheckResult, SkipReason, applicable};
 use crate::facts::{Cluster, Facts, Permission, Role};
 use crate::finding::{Draft, Fix};
-use crate::format::{join_names, verb};
+use crate::format::{join_names, join_sequences, verb};
 
 const LEAST_PRIVILEGE: &str =
     "give clients a dedicated role with only the privileges in cql/grants.cql";
@@ -51,7 +51,6 @@ pub(super) fn wide_rights(facts: &Facts) -> CheckResult {
         own.iter().filter(|permission| is_excessive(permission, &cluster.keyspace.name));
     let excessive: BTreeSet<_> =
         excessive.map(|p| format!("{} on {}", p.name, p.resource)).collect();
-    let excessive: Vec<_> = excessive.into_iter().collect();
     let problem = format!(
         "{} has more privileges than a client needs: {}",
         role.name,
@@ -116,12 +115,10 @@ fn foreign_writers(facts: &Facts) -> Option<Draft> {
         row.is_some_and(|row| row.created.is_some() && !is_attempt(row.timestamp.node))
     });
     let names: Vec<_> = written.map(|listed| listed.name.as_str()).collect();
-    let shown: Vec<_> =
-        names.iter().map(|name| lamport_seq::__private::text::visible_name(name)).collect();
     let problem = format!(
         "{} {} last written by a program that does not follow cql/protocol.md (`node` is not a \
          UUIDv8)",
-        join_names(&shown),
+        join_sequences(&names),
         verb(&names, "was", "were")
     );
     let fix = Fix::manual("stop that program, or make it follow the protocol");
@@ -141,7 +138,6 @@ pub(super) fn other_writers(facts: &Facts) -> CheckResult {
     };
     let writers = permissions.iter().filter(|permission| permission.name == "MODIFY");
     let writers: BTreeSet<_> = writers.map(|permission| permission.role.as_str()).collect();
-    let writers: Vec<_> = writers.into_iter().collect();
     // One writing role is expected: that of the clients.
     if writers.len() > 1 {
         let problem = format!("roles {} can modify the sequences", join_names(&writers));

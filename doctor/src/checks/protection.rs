@@ -3,11 +3,10 @@
 use lamport_seq::__private::Suggestion;
 use lamport_seq::SequenceName;
 
-use super::replicas::visible;
 use super::{COMMITLOG_PERIODIC, CheckResult, PAXOS_V1, READ_BALANCING, applicable};
 use crate::facts::{Facts, Unreadable, Unrecorded};
 use crate::finding::{Draft, Finding, Fix, Level};
-use crate::format::join_names;
+use crate::format::join_sequences;
 
 /// The checks about crashes, node changes and restored nodes, which claims make unnecessary.
 pub(super) const UNNECESSARY: [&str; 5] =
@@ -46,7 +45,7 @@ pub(super) fn independent_behind(facts: &Facts) -> CheckResult {
     let problem = format!(
         "the independent store lacks the latest reservations of {}; if the store loses them too, \
          IDs can be reissued",
-        join_names(&visible(&names))
+        join_sequences(&names)
     );
     let fix = Fix::run([Suggestion::Init.line()])
         .after("running servers refill it by themselves; to do that now:");

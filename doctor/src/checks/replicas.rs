@@ -14,7 +14,7 @@ use super::paxos::LastWrite;
 use super::{CheckResult, SkipReason, applicable};
 use crate::facts::{Cluster, Commits, Facts, ReplicaRow, Replicas, Snapshot, Unreadable};
 use crate::finding::{Draft, Fix};
-use crate::format::{count, format_duration, join_names};
+use crate::format::{count, format_duration, join_sequences};
 
 /// Returns the replica data, and findings for the nodes and sequences that were not compared.
 pub(super) fn replicas(facts: &Facts) -> Result<(&Cluster, &Replicas, Vec<Draft>), SkipReason> {
@@ -23,21 +23,16 @@ pub(super) fn replicas(facts: &Facts) -> Result<(&Cluster, &Replicas, Vec<Draft>
     let errors = replicas.unreadable.iter().map(|(node, unreadable)| (node.as_str(), unreadable));
     let mut found = Draft::unreadable_nodes(errors);
     if !replicas.skipped.is_empty() {
-        let names: Vec<_> = replicas.skipped.iter().map(|name| visible_name(name)).collect();
+        let names = &replicas.skipped;
         let reason = format!(
             "replicas were not compared for {} outside this run's random batch: {}",
             count(names.len(), "sequence"),
-            join_names(&names)
+            join_sequences(names)
         );
         let grant = Some(Suggestion::DoctorAll.line());
-        found.push(Draft::unreadable(&Unreadable { reason, grant }).sequences(&replicas.skipped));
+        found.push(Draft::unreadable(&Unreadable { reason, grant }).sequences(names));
     }
     Ok((cluster, replicas, found))
-}
-
-/// Escapes sequence names for display.
-pub(super) fn visible(names: &[&str]) -> Vec<String> {
-    names.iter().map(|name| visible_name(name).into_owned()).collect()
 }
 
 /// Returns, by sequence, the replicas that in `last` still trail the high-water mark in `first`.
@@ -85,7 +80,7 @@ pub(super) fn replica_behind(facts: &Facts) -> CheckResult {
         let problem = format!(
             "{node} is missing the latest reservations of {}; if another replica loses them too, \
              IDs will be duplicated",
-            join_names(&visible(&sequences))
+            join_sequences(&sequences)
         );
         let keyspace = &cluster.keyspace;
         let mut fix = Fix::on(node, keyspace.distribution.repair_command(&keyspace.name));
@@ -179,7 +174,7 @@ pub(super) fn plain_write(facts: &Facts) -> CheckResult {
     if !names.is_empty() {
         let problem = format!(
             "a program wrote {} without a condition, which can cause duplicate IDs",
-            join_names(&visible(&names))
+            join_sequences(&names)
         );
         let fix = Fix::manual("stop that program and all clients");
         found
@@ -211,7 +206,7 @@ pub(super) fn local_serial(facts: &Facts) -> CheckResult {
         let problem = format!(
             "a program wrote {} at LOCAL_SERIAL, which uses a different quorum than lamport-seq \
              and can cause duplicate IDs",
-            join_names(&visible(&names))
+            join_sequences(&names)
         );
         let fix = Fix::manual("find that program, and set its serial consistency to SERIAL");
         let is_harmless = cluster.datacenters().len() < 2;
@@ -241,7 +236,7 @@ pub(super) fn expiring_row(facts: &Facts) -> CheckResult {
     let mut report = |(names, first): (Vec<&str>, Duration), what: &str, fix: Fix| {
         let problem = format!(
             "{} will lose {what} in {} and stop: a program wrote the row with a TTL",
-            join_names(&visible(&names)),
+            join_sequences(&names),
             format_duration(first),
         );
         found.push(Draft::new(problem, fix).sequences(&names));

@@ -11,7 +11,7 @@ use super::nodes::median_offset;
 use super::{CheckResult, SkipReason, applicable};
 use crate::facts::{Creation, Creations, Facts, Unreadable};
 use crate::finding::{Draft, Fix};
-use crate::format::{format_duration, join_names, verb};
+use crate::format::{format_duration, join_sequences, verb};
 
 /// The time allowed between writing a creation record and its row. SQLite writes both atomically.
 const CREATION_GRACE_US: i64 = 60_000_000;
@@ -76,11 +76,10 @@ pub(super) fn missing_rows(facts: &Facts) -> Result<Vec<&String>, SkipReason> {
 
 pub(super) fn missing_row(facts: &Facts) -> CheckResult {
     let missing = missing_rows(facts)?;
-    let names: Vec<_> = missing.iter().map(|name| visible_name(name)).collect();
     let problem = format!(
         "{} {} created, but the row is missing: allocation fails",
-        join_names(&names),
-        verb(&names, "was", "were")
+        join_sequences(&missing),
+        verb(&missing, "was", "were")
     );
     let found = Draft::new(problem, recover_row(facts));
     Ok(found.sequences(&missing).when(!missing.is_empty()))

@@ -9,7 +9,7 @@ use super::settings::by_node;
 use super::{CheckResult, SkipReason, applicable, cluster_if};
 use crate::facts::{Cluster, Facts, Node};
 use crate::finding::{Draft, Fix};
-use crate::format::{join_names, verb};
+use crate::format::{join_names, with_verb};
 
 pub(crate) const UNTESTED_SERVER: &str = "untested-server";
 
@@ -71,10 +71,9 @@ pub(super) fn tablet_migration(facts: &Facts) -> CheckResult {
     let fixed_in = |node: &Node| Ok(node.version.clone()?.tablet_migration_fix());
     Ok(by_node(cluster, fixed_in, |fixed_in, nodes| {
         let problem = format!(
-            "{} {} a version on which transactions can fail if a tablet moves after a schema \
+            "{} a version on which transactions can fail if a tablet moves after a schema \
              change, which stops allocation",
-            join_names(nodes),
-            verb(nodes, "runs", "run")
+            with_verb(nodes, "run")
         );
         Draft::new(problem, Fix::manual(format!("upgrade to {fixed_in}")))
     }))

@@ -13,7 +13,7 @@ use super::protection::or_independent_store;
 use super::{CheckResult, SkipReason, applicable, cluster_if};
 use crate::facts::{Cluster, Facts, Node, ReadResult, Unreadable};
 use crate::finding::{Draft, Fix};
-use crate::format::{format_duration, join_names, verb};
+use crate::format::{format_duration, join_names, with_verb};
 
 /// The settings to read. A server omits those that it does not have.
 pub(crate) const READ: [&str; 18] = [
@@ -140,9 +140,8 @@ pub(super) fn disk_errors_ignored(facts: &Facts) -> CheckResult {
     };
     Ok(by_settings(cassandra_only(facts)?, ignores, |(), nodes| {
         let problem = format!(
-            "{} {} commit log disk errors: acknowledged writes may be lost, causing duplicate IDs",
-            join_names(nodes),
-            verb(nodes, "ignores", "ignore"),
+            "{} commit log disk errors: acknowledged writes may be lost, causing duplicate IDs",
+            with_verb(nodes, "ignore"),
         );
         Draft::new(
             problem,
@@ -165,10 +164,9 @@ pub(super) fn paxos_v1(facts: &Facts) -> CheckResult {
     let has_v2 = cluster.nodes.iter().flat_map(|node| &node.server).all(Server::has_paxos_v2);
     Ok(by_node(cluster, is_v1, |unread, nodes| {
         let problem = format!(
-            "{} {} Paxos v1: adding, removing or replacing a node can cause duplicate IDs, and \
+            "{} Paxos v1: adding, removing or replacing a node can cause duplicate IDs, and \
              each reservation takes two extra round trips",
-            join_names(nodes),
-            verb(nodes, "runs", "run"),
+            with_verb(nodes, "run"),
         );
         let fix = if has_v2 {
             paxos_v2(cluster, nodes)
@@ -226,10 +224,9 @@ pub(super) fn paxos_repair_off(facts: &Facts) -> CheckResult {
     };
     Ok(by_settings_if(cluster, Server::has_paxos_v2, is_off, |lines, nodes| {
         let problem = format!(
-            "{} {} Paxos repair when nodes are added, removed or replaced, which can cause \
+            "{} Paxos repair when nodes are added, removed or replaced, which can cause \
              duplicate IDs",
-            join_names(nodes),
-            verb(nodes, "skips", "skip"),
+            with_verb(nodes, "skip"),
         );
         // The empty entry stands for the keyspace exclusion list, which must be deleted.
         let remove: &[&str] = if lines.contains(&"") { &[SKIP_KEYSPACES] } else { &[] };
@@ -259,9 +256,8 @@ pub(super) fn consistency_refused(facts: &Facts) -> CheckResult {
     };
     Ok(by_settings_if(cluster, Server::has_guardrails, refuses, |level, nodes| {
         let problem = format!(
-            "{} {} requests that reserve IDs or create sequences: {level}",
-            join_names(nodes),
-            verb(nodes, "rejects", "reject"),
+            "{} requests that reserve IDs or create sequences: {level}",
+            with_verb(nodes, "reject"),
         );
         let file = cluster.product.config_file();
         let how = format!("in {file} of {}: remove {level}; then restart", join_names(nodes));

@@ -17,7 +17,7 @@ const MAX_LISTED: usize = 10_000;
 const SMALL_JUMP: u64 = 1_000_000;
 
 /// The keys that have one standard spelling.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Group {
     is_ascending: bool,
     /// The value of the key in the standard spelling, if it has a row.
@@ -32,14 +32,7 @@ pub(crate) struct Group {
 
 impl Group {
     pub(crate) fn new(is_ascending: bool) -> Self {
-        Self {
-            is_ascending,
-            standard_value: None,
-            others: 0,
-            other: String::new(),
-            other_value: 0,
-            is_timestamp: false,
-        }
+        Self { is_ascending, ..Self::default() }
     }
 
     /// Adds a key that is not in the standard spelling.

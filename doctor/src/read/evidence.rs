@@ -147,26 +147,18 @@ async fn gather(
     names: BTreeSet<SequenceName>,
     options: Options,
 ) -> Vec<(SequenceName, ReadResult<Evidence>)> {
-    let read = |name: SequenceName| {
-        let catalog = Catalog::new(store).timeout(options.timeout);
-        async move { (name.clone(), catalog.evidence(name).await) }
-    };
-    let mut names = names.into_iter();
-    let (mut all, mut is_available) = (Vec::new(), true);
-    while is_available && names.len() > 0 {
-        let batch = join_all(names.by_ref().take(CONCURRENCY).map(read)).await;
-        is_available = !batch.iter().all(|(_, evidence)| has_transient_failure(evidence));
-        all.extend(
-            batch
-                .into_iter()
-                .map(|(name, evidence)| (name, evidence.map_err(|error| unreadable_row(&error)))),
-        );
+    let catalog = Catalog::new(store).timeout(options.timeout);
+    let (names, mut all) = (Vec::from_iter(names), Vec::new());
+    for batch in names.chunks(CONCURRENCY) {
+        let results = join_all(batch.iter().map(|name| catalog.evidence(name))).await;
+        let is_unavailable = results.iter().all(has_transient_failure);
+        all.extend(results.into_iter().map(|it| it.map_err(|error| unreadable_row(&error))));
+        if is_unavailable {
+            break;
+        }
     }
-    all.extend(
-        names.map(|name| (name, Err(Unreadable::new("skipped after repeated read failures")))),
-    );
-    all.sort_by(|(a, _), (b, _)| a.cmp(b));
-    all
+    all.resize_with(names.len(), || Err(Unreadable::new("skipped after repeated read failures")));
+    names.into_iter().zip(all).collect()
 }
 
 fn has_transient_failure(evidence: &Result<Evidence, Error>) -> bool {

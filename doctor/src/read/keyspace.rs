@@ -8,23 +8,20 @@ use lamport_seq::__private::server::{Distribution, Product, Server};
 use lamport_seq::__private::{boxed, missing_keyspace_hint};
 use lamport_seq::Error;
 use lamport_seq::store::cql::scylla::statement::Consistency;
-use lamport_seq::store::cql::{CqlStore, Replication};
+use lamport_seq::store::cql::{CqlStore, OwnedRow, Replication};
 use lamport_seq::store::{Store as _, StoreError, StoreErrorKind};
 use uuid::Uuid;
 
-use super::{DeserializeRow, Options, any_node, unreadable};
+use super::{Options, any_node, unreadable};
 use crate::checks::TABLETS_MODE;
 use crate::facts::{Keyspace, Node, ReadResult, Unreadable};
 
-async fn ask<T>(
+async fn ask<T: OwnedRow>(
     store: &CqlStore,
     cql: &str,
     name: &str,
     options: Options,
-) -> Result<Vec<T>, StoreError>
-where
-    T: for<'frame, 'metadata> DeserializeRow<'frame, 'metadata>,
-{
+) -> Result<Vec<T>, StoreError> {
     any_node(options, |deadline| store.ask(None, Consistency::One, cql, (name,), deadline)).await
 }
 

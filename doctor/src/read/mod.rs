@@ -21,7 +21,6 @@ use std::time::{Duration, SystemTime};
 use lamport_seq::__private::boxed;
 use lamport_seq::__private::server::{Distribution, Product, Server};
 use lamport_seq::store::cql::scan::{Column, ScanOptions, ScanProgress};
-use lamport_seq::store::cql::scylla::deserialize::row::DeserializeRow;
 use lamport_seq::store::cql::{CqlStore, Replication};
 use lamport_seq::store::sqlite::SqliteStore;
 use lamport_seq::store::{StoreError, StoreErrorKind, WatermarkKind};
@@ -142,14 +141,11 @@ async fn read_and_check(
 ) -> Result<Report, Error> {
     let mut facts = if let Some(cluster) = store.downcast::<CqlStore>() {
         read_cluster(cluster, options).await?
+    } else if let Some(file) = store.downcast::<SqliteStore>() {
+        file::read(file, options).await
     } else {
-        match store.downcast::<SqliteStore>() {
-            Some(file) => file::read(file, options).await,
-            None => {
-                let rows = sequences::rows(&**store.store(), options).await;
-                Facts::new(now_us(), rows)
-            }
-        }
+        let rows = sequences::rows(&**store.store(), options).await;
+        Facts::new(now_us(), rows)
     };
     sequences::ignore_records_of_keys(&**store.store(), &mut facts, options).await;
     facts.losses = Some(evidence::read(store, &mut facts, options).await);

@@ -9,8 +9,8 @@ use lamport_seq::store::{Row, StoreError};
 use uuid::Uuid;
 
 use super::nodes::Peer;
-use super::sequences::PAGE_SIZE;
-use super::{Options, successes, unreadable};
+use super::sequences::{PAGE_SIZE, page_query, unreadable_counters};
+use super::{Options, successes};
 use crate::facts::{ReadResult, Unreadable};
 
 /// The number of keys compared in one run.
@@ -31,20 +31,14 @@ pub(super) struct Names {
 /// could be scanned.
 pub(super) async fn read(store: &CqlStore, options: Options) -> ReadResult<Names> {
     // The token of a random name is a random position in the table.
-    let sample_start = fastrand::u64(..);
-    let mut tasks = Vec::new();
-    for peer in Peer::connected(store, options) {
-        tasks.push(async move {
-            let privilege = format!("SELECT ON {}", peer.store.table("counters"));
-            let entries = entries_on(&peer, &sample_start.to_string()).await;
-            let entries = entries.map_err(unreadable(&peer.store, "the sequences", &privilege));
-            (CqlStore::name_of(&peer.node), entries)
-        });
-    }
+    let sample_start = fastrand::u64(..).to_string();
+    let peers: Vec<_> = Peer::connected(store, options).collect();
+    let results = join_all(peers.iter().map(|peer| entries_on(peer, &sample_start))).await;
     let (mut names, mut scans) = (Names::default(), Vec::new());
-    for (node, scan) in join_all(tasks).await {
+    for (peer, result) in peers.iter().zip(results) {
+        let scan = result.map_err(|error| unreadable_counters(store, error));
         if let Err(error) = &scan {
-            names.unscanned.insert(node, error.clone());
+            names.unscanned.insert(CqlStore::name_of(&peer.node), error.clone());
         }
         scans.push(scan);
     }
@@ -85,14 +79,7 @@ async fn scan_until(
 
 #[boxed]
 async fn page(peer: &Peer, table: &str, after: Option<&str>) -> Result<Vec<Entry>, StoreError> {
-    let select = format!("SELECT name, created FROM {}", peer.store.table(table));
-    match after {
-        Some(name) => {
-            let cql = format!("{select} WHERE token(name) > token(?) LIMIT {PAGE_SIZE}");
-            peer.ask(&cql, (name,)).await
-        }
-        None => peer.ask(&format!("{select} LIMIT {PAGE_SIZE}"), ()).await,
-    }
+    peer.ask(&page_query("name, created", &peer.store.table(table), after), after.as_slice()).await
 }
 
 fn is_key((_, created): &Entry) -> bool {

@@ -8,13 +8,13 @@ use lamport_seq::__private::concurrent::join_all;
 use lamport_seq::__private::server::settings::COMMIT_LOG;
 use lamport_seq::__private::server::{Product, Server, Version};
 use lamport_seq::store::StoreError;
-use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::cql::scylla::cluster;
 use lamport_seq::store::cql::scylla::serialize::row::SerializeRow;
 use lamport_seq::store::cql::scylla::statement::Consistency;
+use lamport_seq::store::cql::{CqlStore, OwnedRow};
 use tokio::time::Instant;
 
-use super::{DeserializeRow, Options, now_us, unreadable};
+use super::{Options, now_us, unreadable};
 use crate::checks::SETTINGS;
 use crate::facts::{Node, ReadResult, Unreadable};
 
@@ -24,11 +24,7 @@ const CLOCK_READS: u32 = 5;
 /// Reads all nodes concurrently and returns them sorted by name.
 #[boxed]
 pub(super) async fn read(store: &CqlStore, options: Options) -> Vec<Node> {
-    let mut tasks = Vec::new();
-    for peer in Peer::all(store, options) {
-        tasks.push(async move { peer.read().await });
-    }
-    let mut nodes = join_all(tasks).await;
+    let mut nodes = join_all(Peer::all(store, options).iter().map(Peer::read)).await;
     nodes.sort_by(|a, b| a.name.cmp(&b.name));
     nodes
 }
@@ -53,14 +49,11 @@ impl Peer {
         Self::all(store, options).into_iter().filter(|peer| peer.node.is_connected())
     }
 
-    pub(super) async fn ask<T>(
+    pub(super) async fn ask<T: OwnedRow>(
         &self,
         cql: &str,
         values: impl SerializeRow + Sync,
-    ) -> Result<Vec<T>, StoreError>
-    where
-        T: for<'frame, 'metadata> DeserializeRow<'frame, 'metadata>,
-    {
+    ) -> Result<Vec<T>, StoreError> {
         let deadline = self.options.deadline();
         self.store.ask(Some(&self.node), Consistency::One, cql, values, deadline).await
     }

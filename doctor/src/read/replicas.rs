@@ -16,6 +16,7 @@ use uuid::Uuid;
 
 use super::names::{self, Names};
 use super::nodes::Peer;
+use super::sequences::unreadable_counters;
 use super::tablets::TabletReplicas;
 use super::{Counters, Options, unreadable};
 use crate::checks::lagging_replicas;
@@ -127,25 +128,17 @@ async fn snapshot(
     placement: &mut Placement,
     failed: &mut BTreeMap<String, Unreadable>,
 ) -> Snapshot {
-    let mut tasks = Vec::new();
-    for (name, (peer, sequences)) in &*placement {
-        let (name, peer, sequences) = (name.clone(), peer.clone(), sequences.clone());
-        tasks.push(async move {
-            let privilege = format!("SELECT ON {}", peer.store.table("counters"));
-            let stored = stored(&peer, &sequences).await;
-            (name, sequences, stored.map_err(unreadable(&peer.store, "the sequences", &privilege)))
-        });
-    }
+    let results = join_all(placement.values().map(|(peer, names)| stored(peer, names))).await;
     let mut snapshot = Snapshot::new();
-    for (node, sequences, stored) in join_all(tasks).await {
-        match stored {
+    for ((node, (peer, sequences)), stored) in placement.iter().zip(results) {
+        match stored.map_err(|error| unreadable_counters(&peer.store, error)) {
             Ok(mut stored) => {
                 for sequence in sequences {
-                    let row = stored.remove(&sequence);
-                    snapshot.entry(sequence).or_default().insert(node.clone(), row);
+                    let row = stored.remove(sequence);
+                    snapshot.entry(sequence.clone()).or_default().insert(node.clone(), row);
                 }
             }
-            Err(unreadable) => drop(failed.insert(node, unreadable)),
+            Err(unreadable) => drop(failed.insert(node.clone(), unreadable)),
         }
     }
     placement.retain(|node, _| !failed.contains_key(node));

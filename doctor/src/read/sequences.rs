@@ -33,10 +33,9 @@ async fn list(store: &dyn Store, options: Options) -> Result<Vec<Listed>, StoreE
 
 /// Reads the rows, and the creation records both before and after them.
 pub(super) async fn read(store: &CqlStore, options: Options) -> Read {
-    let counters = format!("SELECT ON {}", store.table("counters"));
     let before = creations(store, options).await;
     let rows = list(store, options).await;
-    let rows = rows.map_err(unreadable(store, "the sequences", &counters));
+    let rows = rows.map_err(|error| unreadable_counters(store, error));
     let after = match before {
         Ok(_) => creations(store, options).await,
         Err(ref unreadable) => Err(unreadable.clone()),
@@ -65,32 +64,29 @@ pub(super) async fn ignore_records_of_keys(store: &dyn Store, facts: &mut Facts,
     }
 }
 
-async fn creations(store: &CqlStore, options: Options) -> ReadResult<BTreeMap<String, Creation>> {
-    let table = store.table("sequences");
-    let all = all_creations(store, &table, options).await;
-    all.map_err(unreadable(store, "the creation records", &format!("SELECT ON {table}")))
+pub(super) fn unreadable_counters(store: &CqlStore, error: StoreError) -> Unreadable {
+    unreadable(store, "the sequences", &format!("SELECT ON {}", store.table("counters")))(error)
 }
 
-async fn all_creations(
-    store: &CqlStore,
-    table: &str,
-    options: Options,
-) -> Result<BTreeMap<String, Creation>, StoreError> {
+/// Returns the query for one page of `table`. Its bind value is `after`, if there is one.
+pub(super) fn page_query(columns: &str, table: &str, after: Option<&str>) -> String {
+    let filter = if after.is_some() { "WHERE token(name) > token(?) " } else { "" };
+    format!("SELECT {columns} FROM {table} {filter}LIMIT {PAGE_SIZE}")
+}
+
+async fn creations(store: &CqlStore, options: Options) -> ReadResult<BTreeMap<String, Creation>> {
     type Record = (String, Option<Uuid>, Option<CqlTimestamp>);
-    let read = |last: Option<String>| async move {
-        let after = if last.is_some() { "WHERE token(name) > token(?) " } else { "" };
-        let cql = format!("SELECT name, created, created_at FROM {table} {after}LIMIT {PAGE_SIZE}");
-        let (level, cql, beyond) = (Consistency::Quorum, &cql, &last);
-        let ask = |deadline| async move {
-            match beyond {
-                Some(last) => store.ask(None, level, cql, (last,), deadline).await,
-                None => store.ask(None, level, cql, (), deadline).await,
-            }
-        };
+    let table = &store.table("sequences");
+    let read = |after: Option<String>| async move {
+        let cql = page_query("name, created, created_at", table, after.as_deref());
+        let ask = |deadline| store.ask(None, Consistency::Quorum, &cql, after.as_slice(), deadline);
         any_node(options, ask).await
     };
     let pages = Pages::new(read, |(name, ..): &Record| name).until_shorter_than(PAGE_SIZE);
-    let creations = pages.all().await?.into_iter().map(|(name, created, at)| {
+    let privilege = format!("SELECT ON {table}");
+    let records =
+        pages.all().await.map_err(unreadable(store, "the creation records", &privilege))?;
+    let creations = records.into_iter().map(|(name, created, at)| {
         let at_us = at.map_or(0, |CqlTimestamp(millis)| millis.saturating_mul(1000));
         (name, Creation { created: created.unwrap_or_default(), at_us })
     });
