@@ -37,12 +37,7 @@ impl SharedBuffer {
     }
 
     /// Creates the recorder for a new process.
-    pub(super) fn recorder(
-        &self,
-        client: &str,
-        run: Uuid,
-        clock: &LogicalClock,
-    ) -> io::Result<Recorder> {
+    pub(super) fn recorder(&self, client: &str, run: Uuid, clock: &LogicalClock) -> Recorder {
         let process = Process {
             format: FORMAT,
             client: client.to_owned().into(),
@@ -53,6 +48,7 @@ impl SharedBuffer {
         let (clock, writer) =
             (clock.clone(), BufferWriter { buffer: self.clone(), process: self.contents().ended });
         Recorder::to_writer(writer, process, move || clock.next())
+            .expect("writing to memory cannot fail")
     }
 
     /// Discards all further output of the current process.

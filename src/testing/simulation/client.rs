@@ -1,6 +1,5 @@
 //! A simulated client process that opens generators, calls them at random, crashes and restarts.
 
-use std::future::Future;
 use std::pin::pin;
 use std::sync::Arc;
 use std::task::{Context, Waker};
@@ -37,10 +36,7 @@ pub(super) async fn run_client(
     keeps_watermarks: bool,
 ) {
     loop {
-        let recorder = match buffer.recorder(&name, sim.rng.uuid(), &sim.clock) {
-            Ok(recorder) => recorder,
-            Err(error) => return sim.report_stuck(format!("{name} cannot record: {error}")),
-        };
+        let recorder = buffer.recorder(&name, sim.rng.uuid(), &sim.clock);
         let connection = sim.store.connect();
         if keeps_watermarks {
             connection.enable_watermarks(Upkeep::Coalesced);
@@ -129,43 +125,28 @@ async fn call(sim: Arc<Simulation>, generator: Generator) {
     let mut local = sequence.local();
     let rng = &sim.rng;
     while !sim.is_healed() {
-        let called = match rng.number(0..=99) {
-            0..30 => sequence.next_id().await.map(drop),
-            30..45 => local.next_id().await.map(drop),
-            45..50 => {
-                drop(local.try_next_id());
-                Ok(())
-            }
-            50..51 => {
-                local = sequence.local();
-                Ok(())
-            }
-            51..65 => {
-                drop(sequence.try_next_id());
-                Ok(())
-            }
-            65..73 => sequence.next_ids(rng.number(0..=12)).await.map(drop),
-            73..79 => sequence.reserve(rng.number(1..=12)).await.map(drop),
-            79..85 => {
-                sim.broadcast(number, sequence.timestamp());
-                sim.receive(number).map_or(Ok(()), |seen| sequence.observe(seen))
-            }
-            85..88 => sequence.warm_up().await,
-            88..95 => {
+        let call = async {
+            match rng.number(0..=99) {
+                0..30 => _ = sequence.next_id().await?,
+                30..45 => _ = local.next_id().await?,
+                45..50 => drop(local.try_next_id()),
+                50..51 => local = sequence.local(),
+                51..65 => drop(sequence.try_next_id()),
+                65..73 => _ = sequence.next_ids(rng.number(0..=12)).await?,
+                73..79 => _ = sequence.reserve(rng.number(1..=12)).await?,
+                79..85 => {
+                    sim.broadcast(number, sequence.timestamp());
+                    sim.receive(number).map_or(Ok(()), |seen| sequence.observe(seen))?;
+                }
+                85..88 => sequence.warm_up().await?,
                 // Cancel the call while it may be in progress.
-                drop(timeout(rng.millis(0..=15), sequence.next_id()).await);
-                Ok(())
+                88..95 => drop(timeout(rng.millis(0..=15), sequence.next_id()).await),
+                95 => lose_runtime(&sequence),
+                _ => tokio::time::sleep(rng.millis(0..=2000)).await,
             }
-            95 => {
-                lose_runtime(&sequence);
-                Ok(())
-            }
-            _ => {
-                tokio::time::sleep(rng.millis(0..=2000)).await;
-                Ok(())
-            }
+            Ok(())
         };
-        match called {
+        match call.await {
             Err(error) if is_final(&error) => return,
             Ok(()) if rng.happens(300) => tokio::time::sleep(rng.millis(0..=50)).await,
             Ok(()) | Err(_) => {}

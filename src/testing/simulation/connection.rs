@@ -1,7 +1,6 @@
 //! A client's unreliable connection to the simulated store.
 
 use std::fmt::Debug;
-use std::future::Future;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -12,9 +11,8 @@ use uuid::Uuid;
 use super::store::{Delivery, REQUEST_TIMEOUT, Servers, SimulatedStore};
 use super::watermarks::{RecentKeys, SimulatedWatermarks};
 use crate::runtime::{self, BoxFuture, lock};
-use crate::store::Nodes;
 use crate::store::{
-    Change, LeaseChange, LeaseRow, Listed, ListedLease, Notices, Row, Store, StoreError,
+    Change, LeaseChange, LeaseRow, Listed, ListedLease, Nodes, Notices, Row, Store, StoreError,
     StoreErrorKind, StoreFuture, StoreIdentity, Swapped, Upkeep, WatermarkStore, WriteTimes,
 };
 use crate::values::{LamportTimestamp, SequenceName};
@@ -280,7 +278,7 @@ impl Store for SimulatedConnection {
         self.call(deadline, move |servers| async move {
             let inserted = servers.memory.insert(&name, &row, Instant::now()).await?;
             if inserted == Swapped::Applied {
-                servers.save_version(&name).await;
+                servers.save_version(&name);
             }
             if row.is_key() {
                 servers.count(match inserted {

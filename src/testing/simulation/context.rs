@@ -1,6 +1,6 @@
 //! State shared by the clients and the operator of a simulation.
 
-use std::sync::{Mutex, MutexGuard};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -19,14 +19,10 @@ pub(super) struct Simulation {
     pub(super) sequences: Vec<(SequenceName, Definition)>,
     /// When fault injection ends.
     pub(super) heals_at: Instant,
-    state: Mutex<State>,
-}
-
-#[derive(Debug, Default)]
-struct State {
+    /// Liveness failures.
+    stuck: Mutex<Vec<String>>,
     /// Recently broadcast timestamps, each with the index of its sequence.
-    timestamps: Vec<(usize, LamportTimestamp)>,
-    stuck: Vec<String>,
+    timestamps: Mutex<Vec<(usize, LamportTimestamp)>>,
 }
 
 const MAX_TIMESTAMPS: usize = 16;
@@ -38,45 +34,37 @@ impl Simulation {
         sequences: Vec<(SequenceName, Definition)>,
         duration: Duration,
     ) -> Self {
-        let (clock, state) = (LogicalClock::default(), Mutex::default());
-        Self { rng, store, clock, sequences, heals_at: Instant::now() + duration, state }
+        let (clock, stuck, timestamps) = Default::default();
+        let heals_at = Instant::now() + duration;
+        Self { rng, store, clock, sequences, heals_at, stuck, timestamps }
     }
 
     pub(super) fn is_healed(&self) -> bool {
         Instant::now() >= self.heals_at
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        lock(&self.state)
-    }
-
     /// Makes a timestamp available for other clients to observe.
     pub(super) fn broadcast(&self, sequence: usize, timestamp: LamportTimestamp) {
-        let mut state = self.state();
-        if state.timestamps.len() == MAX_TIMESTAMPS {
-            state.timestamps.remove(0);
+        let mut timestamps = lock(&self.timestamps);
+        if timestamps.len() == MAX_TIMESTAMPS {
+            timestamps.remove(0);
         }
-        state.timestamps.push((sequence, timestamp));
+        timestamps.push((sequence, timestamp));
     }
 
     /// Returns a random recently broadcast timestamp of the sequence.
     pub(super) fn receive(&self, sequence: usize) -> Option<LamportTimestamp> {
-        let timestamps: Vec<_> = self
-            .state()
-            .timestamps
-            .iter()
-            .filter(|(index, _)| *index == sequence)
-            .map(|(_, t)| *t)
-            .collect();
-        self.rng.choose(&timestamps).copied()
+        let mut timestamps = lock(&self.timestamps).clone();
+        timestamps.retain(|(index, _)| *index == sequence);
+        self.rng.choose(&timestamps).map(|(_, timestamp)| *timestamp)
     }
 
     /// Records a liveness failure.
     pub(super) fn report_stuck(&self, message: String) {
-        self.state().stuck.push(message);
+        lock(&self.stuck).push(message);
     }
 
     pub(super) fn stuck(&self) -> Vec<String> {
-        self.state().stuck.clone()
+        lock(&self.stuck).clone()
     }
 }

@@ -126,16 +126,6 @@ async fn simulate(
 
     let mut buffers = vec![("operator".to_owned(), SharedBuffer::default())];
     let recorder = buffers[0].1.recorder("operator", rng.uuid(), &sim.clock);
-    let recorder = match recorder {
-        Ok(recorder) => recorder,
-        Err(error) => {
-            return (
-                buffers,
-                vec![format!("the operator cannot record: {error}")],
-                BTreeMap::new(),
-            );
-        }
-    };
     let operator = Operator::new(sim.clone(), recorder);
     if let Err(error) = operator.create().await {
         sim.report_stuck(format!("cannot create a sequence: {error}"));

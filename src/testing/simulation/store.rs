@@ -93,9 +93,8 @@ impl SimulatedStore {
 
     /// Simulates a total outage that lasts until `until`.
     pub fn go_away(&self, until: Instant) {
-        let mut state = self.0.state();
-        state.outage_until = Some(until);
-        state.count("outage");
+        self.0.state().outage_until = Some(until);
+        self.0.count("outage");
     }
 
     /// Ends all network faults and outages. Damaged rows are not repaired.
@@ -143,12 +142,6 @@ impl SimulatedStore {
     }
 }
 
-impl FaultState {
-    fn count(&mut self, event: &'static str) {
-        *self.happened.entry(event).or_default() += 1;
-    }
-}
-
 impl Servers {
     fn state(&self) -> MutexGuard<'_, FaultState> {
         lock(&self.state)
@@ -181,7 +174,7 @@ impl Servers {
 
     /// Counts one occurrence of a fault or another event.
     pub fn count(&self, event: &'static str) {
-        self.state().count(event);
+        *self.state().happened.entry(event).or_default() += 1;
     }
 
     pub(super) fn past(&self, name: &SequenceName) -> Vec<Row> {
@@ -194,14 +187,12 @@ impl Servers {
 
     fn tamper(&self, name: &SequenceName, row: Option<Row>) {
         self.memory.tamper(name, row);
-        if let Some(row) = row {
-            self.state().past.entry(name.clone()).or_default().push(row);
-        }
+        self.save_version(name);
     }
 
     /// Appends the current row to its version history.
-    pub(super) async fn save_version(&self, name: &SequenceName) {
-        if let Ok(Some(row)) = self.memory.read(name, Instant::now()).await {
+    pub(super) fn save_version(&self, name: &SequenceName) {
+        if let Some(row) = self.current(name) {
             self.state().past.entry(name.clone()).or_default().push(row);
         }
     }
@@ -221,7 +212,7 @@ impl Servers {
         }
         let swapped = self.memory.swap(name, expected, change, now).await?;
         if swapped == Swapped::Applied {
-            self.save_version(name).await;
+            self.save_version(name);
         }
         Ok(swapped)
     }
@@ -258,36 +249,36 @@ impl Servers {
 
     /// Picks the delays and faults of one call.
     pub(super) fn delivery(&self) -> Delivery {
-        let mut state = self.state();
-        let Faults { request_lost, answer_lost, late, slow, refused } = state.faults;
+        let FaultState { faults, outage_until, slow_responses, .. } = *self.state();
+        let Faults { request_lost, answer_lost, late, slow, refused } = faults;
         let short = || self.rng.millis(0..=5);
-        if state.outage_until.is_some_and(|until| Instant::now() < until) {
+        if outage_until.is_some_and(|until| Instant::now() < until) {
             let lost = Delivery { request: None, response: None, refused: false };
             return if self.rng.happens(500) { lost } else { Delivery { refused: true, ..lost } };
         }
-        let happens = |state: &mut FaultState, event, rate| {
+        let happens = |event, rate| {
             let happens = rate > 0 && self.rng.happens(rate);
             if happens {
-                state.count(event);
+                self.count(event);
             }
             happens
         };
-        if happens(&mut state, "refused", refused) {
+        if happens("refused", refused) {
             return Delivery { request: None, response: None, refused: true };
         }
-        if happens(&mut state, "request lost", request_lost) {
+        if happens("request lost", request_lost) {
             return Delivery { request: None, response: None, refused: false };
         }
         let mut delivery =
             Delivery { request: Some(short()), response: Some(short()), refused: false };
-        if happens(&mut state, "answer lost", answer_lost) {
+        if happens("answer lost", answer_lost) {
             delivery.response = None;
         }
-        if happens(&mut state, "late", late) {
+        if happens("late", late) {
             delivery.request = Some(REQUEST_TIMEOUT + self.rng.millis(0..=8000));
-        } else if happens(&mut state, "slow", slow) {
+        } else if happens("slow", slow) {
             let time = Some(self.rng.millis(20..=2500));
-            if state.slow_responses && self.rng.happens(500) {
+            if slow_responses && self.rng.happens(500) {
                 delivery.response = delivery.response.and(time);
             } else {
                 delivery.request = time;

@@ -140,7 +140,7 @@ impl<'a> Process<'a> {
             .cache_size(rng.choose(&[1, 2, 4]).copied().unwrap_or(1))
             .timeout(rng.millis(if is_hasty { 150..=400 } else { 1000..=3000 }))
             .entropy(Arc::new(rng.clone()))
-            .record(&recorder.expect("writing to memory cannot fail"))
+            .record(&recorder)
             .await
             .inspect_err(|error| {
                 if let Error::Stopped(stop) = error {
