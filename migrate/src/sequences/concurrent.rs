@@ -3,40 +3,34 @@
 use lamport_seq::Error;
 use tokio::task::JoinSet;
 
-pub(super) fn is_unavailable(error: &Error) -> bool {
-    matches!(error, Error::Unavailable { .. })
-}
+use super::Sequences;
+use crate::source::Progress;
 
-/// Runs `call` for every item and returns the results in item order.
+/// Runs a call for each sequence, reports the progress and returns the results in order.
 ///
-/// After a fatal error, requests in flight still finish and the remaining items yield `None`.
-pub(super) async fn run_concurrently<T, A, E, F>(
-    items: impl ExactSizeIterator<Item = T>,
-    max_in_flight: usize,
-    call: impl Fn(T) -> F,
-    is_fatal: impl Fn(&E) -> bool,
-    on_progress: impl Fn(usize),
-) -> Vec<Option<Result<A, E>>>
-where
-    A: Send + 'static,
-    E: Send + 'static,
-    F: Future<Output = Result<A, E>> + Send + 'static,
-{
-    let mut results: Vec<Option<Result<A, E>>> = (0..items.len()).map(|_| None).collect();
-    let (mut items, mut done) = (items.enumerate(), 0);
-    let (mut calls, mut may_continue) = (JoinSet::new(), true);
+/// Once the store is unavailable, calls in flight still finish and the others yield `None`.
+pub(super) async fn run_concurrently<T: Send + 'static>(
+    sequences: &Sequences,
+    calls: impl ExactSizeIterator<Item: Future<Output = Result<T, Error>> + Send + 'static>,
+) -> Vec<Option<Result<T, Error>>> {
+    // A cluster batches the disk syncs of concurrent requests, whereas SQLite runs one at a time
+    // while the timeouts of the others pass.
+    let max_in_flight = if sequences.store.location().starts_with("sqlite:") { 4 } else { 64 };
+    let total = calls.len() as u64;
+    let mut results: Vec<_> = (0..total).map(|_| None).collect();
+    let (mut calls, mut done) = (calls.enumerate(), 0);
+    let (mut tasks, mut may_continue) = (JoinSet::new(), true);
     loop {
-        while may_continue && calls.len() < max_in_flight {
-            let Some((index, item)) = items.next() else { break };
-            let call = call(item);
-            calls.spawn(async move { (index, call.await) });
+        while may_continue && tasks.len() < max_in_flight {
+            let Some((index, call)) = calls.next() else { break };
+            tasks.spawn(async move { (index, call.await) });
         }
-        match calls.join_next().await {
+        match tasks.join_next().await {
             Some(Ok((index, result))) => {
-                may_continue &= !result.as_ref().is_err_and(&is_fatal);
+                may_continue &= !matches!(result, Err(Error::Unavailable { .. }));
                 results[index] = Some(result);
                 done += 1;
-                on_progress(done);
+                (sequences.options.progress)(Progress { unit: "sequences", done, total });
             }
             Some(Err(panic)) => std::panic::resume_unwind(panic.into_panic()),
             None => break,

@@ -8,14 +8,14 @@ mod target;
 
 use lamport_seq::{Catalog, Error, StoreHandle};
 
-use self::concurrent::{is_unavailable, run_concurrently};
+use self::concurrent::run_concurrently;
 pub(crate) use self::ownership::check_ownership;
 pub use self::place::Placed;
 pub(crate) use self::place::{Placement, PriorState, WriteMode, check_definition, suits};
 pub(crate) use self::stored::{StoredSequence, is_unused};
 pub use self::target::{Target, Targeted, verify_targets};
 use crate::plan::Planned;
-use crate::source::{Progress, SourceOptions};
+use crate::source::SourceOptions;
 
 /// A store handle with the timeout and progress callback of the current step.
 #[derive(Clone)]
@@ -59,25 +59,12 @@ impl Sequences {
         &self,
         planned: impl ExactSizeIterator<Item = &Planned>,
     ) -> Vec<Lookup> {
-        let (catalog, total) = (self.catalog(), planned.len());
+        let catalog = self.catalog();
         let call = |planned: &Planned| {
             let (catalog, name) = (catalog.clone(), planned.name.clone());
             async move { StoredSequence::get(&catalog, &name).await }
         };
-        run_concurrently(planned, self.max_in_flight(), call, is_unavailable, |done| {
-            self.progress("sequences", done, total);
-        })
-        .await
-    }
-
-    /// Returns how many requests to send at once. A cluster batches their disk syncs, whereas SQLite
-    /// runs one at a time while the timeouts of the others pass.
-    fn max_in_flight(&self) -> usize {
-        if self.store.location().starts_with("sqlite:") { 4 } else { 64 }
-    }
-
-    fn progress(&self, unit: &'static str, done: usize, total: usize) {
-        (self.options.progress)(Progress { unit, done: done as u64, total: total as u64 });
+        run_concurrently(self, planned.map(call)).await
     }
 }
 

@@ -3,7 +3,7 @@
 use lamport_seq::__private::boxed;
 use lamport_seq::{Advance, Catalog, Definition, Error, SequenceInfo, StopCause};
 
-use super::concurrent::{is_unavailable, run_concurrently};
+use super::concurrent::run_concurrently;
 use super::{Sequences, StoredSequence};
 use crate::plan::Planned;
 use crate::supply::Fence;
@@ -53,15 +53,12 @@ impl Sequences {
         planned: impl ExactSizeIterator<Item = (&'p Planned, PriorState)>,
         mode: WriteMode,
     ) -> Vec<Option<Result<Placement, Error>>> {
-        let (catalog, total) = (self.catalog(), planned.len());
+        let catalog = self.catalog();
         let call = |(planned, before): (&Planned, PriorState)| {
             let (catalog, planned) = (catalog.clone(), planned.clone());
             async move { place(&catalog, &planned, before, mode).await }
         };
-        run_concurrently(planned, self.max_in_flight(), call, is_unavailable, |done| {
-            self.progress("sequences", done, total);
-        })
-        .await
+        run_concurrently(self, planned.map(call)).await
     }
 }
 

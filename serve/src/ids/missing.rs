@@ -28,7 +28,6 @@ impl Ids {
         else {
             return error;
         };
-        // Boxed to keep the futures of successful requests small.
         let known = self.known_names(name).await;
         let similar = known.similar(name).cloned();
         if similar.is_none() && matches!(error, AllocError::NotServed(_)) {
