@@ -40,15 +40,11 @@ pub(crate) struct Context {
 impl Context {
     /// Connects to the store. Creates the default store if needed, but no other.
     pub(crate) fn connect(&self) -> anyhow::Result<Connection> {
-        self.connect_and_retain(false)
+        self.connect_or_create(false)
     }
 
-    /// Connects to the store, creating the SQLite file if it is missing.
-    pub(crate) fn connect_or_create(&self) -> anyhow::Result<Connection> {
-        self.connect_and_retain(true)
-    }
-
-    fn connect_and_retain(&self, create: bool) -> anyhow::Result<Connection> {
+    /// Connects to the store. If `create` is set, creates the SQLite file if it is missing.
+    pub(crate) fn connect_or_create(&self, create: bool) -> anyhow::Result<Connection> {
         let connection = self.connect_with(self.settings()?, create)?;
         self.lookup.get_or_init(|| connection.lookup());
         Ok(connection)

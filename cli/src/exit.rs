@@ -1,7 +1,5 @@
 //! Process exit codes.
 
-use std::process::ExitCode;
-
 /// The exit codes documented in `lseq --help`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "bench", derive(serde::Deserialize, serde::Serialize))]
@@ -30,11 +28,5 @@ impl Exit {
             Self::Unavailable => 4,
             Self::Command(code) => code,
         }
-    }
-}
-
-impl From<Exit> for ExitCode {
-    fn from(exit: Exit) -> Self {
-        exit.code().into()
     }
 }

@@ -10,7 +10,7 @@ use crate::exit::Exit;
 pub(crate) struct Failure {
     pub(crate) exit: Exit,
     message: String,
-    hint: Option<String>,
+    pub(crate) hint: Option<String>,
     source: Option<Box<dyn Error + Send + Sync>>,
 }
 
@@ -38,10 +38,6 @@ impl Failure {
     pub(crate) fn source(mut self, source: impl Into<Box<dyn Error + Send + Sync>>) -> Self {
         self.source = Some(source.into());
         self
-    }
-
-    pub(crate) fn advice(&self) -> Option<&str> {
-        self.hint.as_deref()
     }
 }
 

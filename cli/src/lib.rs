@@ -77,7 +77,7 @@ pub fn main() -> ExitCode {
         Ok(cli) => run(cli),
         Err(error) => usage::report(&error),
     };
-    exit.into()
+    exit.code().into()
 }
 
 fn parse() -> Result<Cli, clap::Error> {
@@ -99,8 +99,7 @@ fn run(cli: Cli) -> Exit {
         context.printer.warning(&format!("the variable {given} is ignored; did you mean {known}?"));
     }
     let has_key = cli.command.has_key();
-    match commands::run(cli.command, &context, help::command) {
-        Ok(exit) => exit,
-        Err(error) => report::report(&lookup::explain(error, &context, has_key), &context),
-    }
+    commands::run(cli.command, &context, help::command).unwrap_or_else(|error| {
+        report::report(&lookup::explain(error, &context, has_key), &context, |exit| exit)
+    })
 }

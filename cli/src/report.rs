@@ -13,13 +13,8 @@ use crate::lookup;
 use crate::printer::OutputError;
 use crate::watermarks::WatermarkFlags;
 
-/// Prints `error` with its causes and hint, and returns the exit code.
-pub(crate) fn report(error: &anyhow::Error, context: &Context) -> Exit {
-    report_as(error, context, |exit| exit)
-}
-
-/// Prints `error` like [`report`], translating the exit code with `map_exit`.
-pub(crate) fn report_as(
+/// Prints `error` with its causes and hint, and returns the exit code after applying `map_exit`.
+pub(crate) fn report(
     error: &anyhow::Error,
     context: &Context,
     map_exit: impl FnOnce(Exit) -> Exit,
@@ -33,8 +28,7 @@ pub(crate) fn report_as(
     let exit = map_exit(exit);
     let hint = lookup::widening(error, context).or(hint);
     let hint = hint.map(|hint| on_the_same_store(&hint, context));
-    let hints: Vec<String> = hint.into_iter().collect();
-    context.printer.error(&message, &causes, &hints, exit.code());
+    context.printer.error(&message, &causes, hint.as_slice(), exit.code());
     exit
 }
 
@@ -92,7 +86,11 @@ fn exit_of(error: &anyhow::Error) -> Exit {
     }
     #[cfg(feature = "migrate")]
     if let Some(error) = error.downcast_ref::<lamport_seq_migrate::Error>() {
-        return exit_of_migration(error);
+        return match error.kind() {
+            ErrorKind::Invalid => Exit::Usage,
+            ErrorKind::Unavailable => Exit::Unavailable,
+            _ => Exit::Refused,
+        };
     }
     match error.downcast_ref::<Error>() {
         Some(error) if error.is_unknown() => Exit::Unknown,
@@ -104,15 +102,6 @@ fn exit_of(error: &anyhow::Error) -> Exit {
             | Error::InvalidOption(_)
             | Error::InvalidSetting { .. },
         ) => Exit::Usage,
-        _ => Exit::Refused,
-    }
-}
-
-#[cfg(feature = "migrate")]
-fn exit_of_migration(error: &lamport_seq_migrate::Error) -> Exit {
-    match error.kind() {
-        ErrorKind::Invalid => Exit::Usage,
-        ErrorKind::Unavailable => Exit::Unavailable,
         _ => Exit::Refused,
     }
 }
@@ -135,8 +124,8 @@ fn messages(error: &anyhow::Error) -> Vec<String> {
 }
 
 fn hint_of(error: &anyhow::Error) -> Option<String> {
-    if let Some(hint) = error.downcast_ref::<Failure>().and_then(Failure::advice) {
-        return Some(hint.to_owned());
+    if let Some(hint) = error.downcast_ref::<Failure>().and_then(|failure| failure.hint.as_ref()) {
+        return Some(hint.clone());
     }
     #[cfg(feature = "migrate")]
     if let Some(error) = error.downcast_ref::<lamport_seq_migrate::Error>() {

@@ -1,11 +1,13 @@
 //! Creates, advances and widens a sequence, and waits for the disk if the store skips (S33).
 
 use super::{
-    Advance, Advanced, Catalog, MOVED, MOVING, Operation, SequenceInfo, dropping, moves, skipping,
+    Advance, Advanced, Catalog, MOVED, MOVING, Operation, SequenceInfo, blocked, dropping, moves,
+    skipping,
 };
 use crate::error::Error;
 use crate::evidence::Verdict;
 use crate::runtime::boxed;
+use crate::store::Row;
 use crate::values::{Definition, SequenceName};
 
 pub(super) async fn create(
@@ -14,14 +16,23 @@ pub(super) async fn create(
     definition: Definition,
 ) -> Result<SequenceInfo, Error> {
     let create = catalog.run(name, |operation| async move {
-        match operation.create(operation.protocol.new_row(definition)?).await? {
-            (row, true) => Ok(SequenceInfo::new(operation.protocol.name().clone(), &row)),
-            (_, false) => Err(operation.exists()),
-        }
+        operation.create(operation.protocol.new_row(definition)?).await
     });
-    let info = create.await?;
+    let info = require_new(catalog, name, create.await?)?;
     let entered = skipping::enter(catalog).await.map_err(Error::after_change)?;
     entered.cover(name).await.map(|()| info)
+}
+
+/// Describes the row that a creation has returned, or fails if the row existed before.
+pub(super) fn require_new(
+    catalog: &Catalog,
+    name: &SequenceName,
+    (row, is_new): (Row, bool),
+) -> Result<SequenceInfo, Error> {
+    if is_new {
+        return Ok(SequenceInfo::new(name.clone(), &row));
+    }
+    Err(Error::AlreadyExists { sequence: name.clone(), location: catalog.store.location().into() })
 }
 
 pub(super) async fn create_if_missing(
@@ -98,8 +109,7 @@ async fn prepare_advance(
         return Ok(());
     }
     if let Some(entry) = moves::read_move(catalog, name, &position.evidence.decisions).await? {
-        let reason = if entry.is_open { MOVING } else { MOVED }.to_owned();
-        return Err(Error::RecoveryBlocked { sequence: name.clone(), reason });
+        return Err(blocked(name, if entry.is_open { MOVING } else { MOVED }));
     }
     if verdict == Verdict::DropLost && !advance.dry_run {
         dropping::repeat_drop(catalog, name, true).await?;

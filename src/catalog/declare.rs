@@ -6,15 +6,14 @@ use crate::evidence::{DECLARATION_LIFETIME, Declaration};
 
 /// Makes every client of the store obey `declaration`, and returns whether that is a change.
 pub async fn declare(catalog: &Catalog, declaration: Declaration) -> Result<bool, Error> {
-    let (locations, random) = (catalog.store.locations(), catalog.begin().await?.0.attempt()?);
+    let random = catalog.begin().await?.0.attempt()?;
     if matches!(declaration, Declaration::Skip { .. }) {
         catalog.retry(&|until| Box::pin(catalog.store.check_nodes(until))).await?;
     } else {
         // S25: no client skips from now on, so the IDs so far must not depend on a skip.
         skipping::enter_if_declared(catalog).await?.leave(Vec::new()).await?;
     }
-    let is_new =
-        catalog.retry(&|until| Box::pin(locations.declare(declaration, random, until))).await?;
+    let is_new = catalog.with_journal(|journal| journal.declare(declaration, random)).await?;
     if is_new
         && !catalog.retry(&|until| catalog.store.store().list(None, 1, until)).await?.is_empty()
     {
@@ -26,7 +25,7 @@ pub async fn declare(catalog: &Catalog, declaration: Declaration) -> Result<bool
         let rows = inventory::rows(catalog).all().await.map_err(Error::after_change)?;
         let names = rows.into_iter().map(|listed| listed.name).collect::<Vec<_>>();
         // A crash before the ticket was taken may have lost the declaration.
-        catalog.retry(&|until| Box::pin(locations.declare(declaration, random, until))).await?;
+        catalog.with_journal(|journal| journal.declare(declaration, random)).await?;
         skipping::await_disk(catalog, ticket, names).await.map_err(Error::after_change)?;
     }
     Ok(is_new)

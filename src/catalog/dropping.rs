@@ -6,10 +6,10 @@ use uuid::Uuid;
 use super::operation::Operation;
 use super::{Catalog, SequenceInfo, moves, skipping};
 use crate::error::{Error, StopCause};
-use crate::evidence::{Kind, Verdict};
+use crate::evidence::{Kind, Verdict, refused};
 use crate::protocol::{Position, Retry};
 use crate::runtime::boxed;
-use crate::store::{Change, Row, StoreError, StoreErrorKind};
+use crate::store::{Change, Row};
 use crate::values::SequenceName;
 
 /// Why a sequence that was moved cannot be revived.
@@ -60,9 +60,7 @@ pub(crate) async fn retire(
     {
         let message = format!("`{}` is being moved to another store", info.name);
         let hint = "it is dropped in this store only; finish the move, then drop it in the new one";
-        return Err(catalog
-            .store
-            .refused(StoreError::new(StoreErrorKind::Refused, message).with_hint(hint)));
+        return Err(catalog.store.refused(refused(message, hint)));
     }
     Ok(info)
 }

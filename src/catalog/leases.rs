@@ -22,7 +22,9 @@ impl Catalog {
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
-        get(self, to_name(name)?).await
+        let name = to_name(name)?;
+        let (found, ..) = read_lease(self, &name).await?;
+        Ok(found.map(|row| LeaseInfo::new(name, row)))
     }
 
     /// Lists up to `limit` leases that follow `after` in the store's order, including free ones.
@@ -57,11 +59,6 @@ impl Catalog {
     {
         break_lease(self, to_name(name)?).await
     }
-}
-
-async fn get(catalog: &Catalog, name: SequenceName) -> Result<Option<LeaseInfo>, Error> {
-    let (found, ..) = read_lease(catalog, &name).await?;
-    Ok(found.map(|row| LeaseInfo::new(name, row)))
 }
 
 async fn break_lease(catalog: &Catalog, name: SequenceName) -> Result<Option<LeaseInfo>, Error> {

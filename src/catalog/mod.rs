@@ -27,7 +27,7 @@ pub use self::explain::{Explained, IdStatus, RecordAuthor};
 pub use self::info::{Advance, Advanced, CorruptSequence, SequenceInfo};
 pub(crate) use self::inventory::PAGE_SIZE;
 pub use self::keys::{KeyCatalog, KeyScan};
-pub(crate) use self::operation::{Operation, changed};
+pub(crate) use self::operation::{Operation, blocked, changed};
 use crate::error::Error;
 use crate::handle::StoreHandle;
 use crate::recording::MaybeRecorder;
@@ -265,7 +265,8 @@ impl Catalog {
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
-        per_key::create(self, to_name(name)?, definition).await
+        let name = &to_name(name)?;
+        change::require_new(self, name, per_key::create(self, name, definition).await?)
     }
 
     /// Creates a per-key sequence unless an identical one exists. Returns whether this call created

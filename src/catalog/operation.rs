@@ -28,12 +28,6 @@ impl Operation {
         self.protocol.start_history(&self.recorder, found, self.recorder.now());
     }
 
-    pub(crate) fn exists(&self) -> Error {
-        let state = &self.protocol.state;
-        let (sequence, location) = (state.sequence.clone(), state.location.clone());
-        Error::AlreadyExists { sequence, location }
-    }
-
     /// Fails if `created` is the identity of a per-key sequence.
     pub(crate) fn check_ordinary(&self, created: Option<Uuid>) -> Result<(), Error> {
         if created.is_some_and(Row::is_per_key_identity) {
@@ -182,18 +176,11 @@ impl Operation {
             let (row, creation) = self.read_unchecked().await?;
             // S22: only a recovery of its keys may recreate a per-key sequence.
             self.check_ordinary(creation)?;
-            let Some(creation) = creation else {
-                if row.is_some() {
-                    return Ok(None);
-                }
-                if let Some(advanced) = self.create_beyond(advance, fallback).await? {
-                    return Ok(Some(advanced));
-                }
-                self.back_off(&mut retry).await?;
-                continue;
-            };
+            if creation.is_none() && row.is_some() {
+                return Ok(None);
+            }
             let alive = row.filter(|row| !row.retired);
-            if alive.is_some_and(|row| row.created.is_none_or(|own| own == creation)) {
+            if alive.is_some_and(|row| row.created.is_none_or(|own| Some(own) == creation)) {
                 return Ok(None);
             }
             // A mismatch may be a concurrent recreation between its two writes, so let it finish.
@@ -204,22 +191,6 @@ impl Operation {
             }
             self.back_off(&mut retry).await?;
         }
-    }
-
-    /// Creates a sequence that is already advanced. Returns `None` if another client won the race.
-    async fn create_beyond(
-        &self,
-        advance: Advance,
-        definition: Definition,
-    ) -> Result<Option<Advanced>, Error> {
-        let after = self.target(&definition, definition.initial_value(), advance)?;
-        let advanced = Advanced { recreated: true, ..Advanced::new(None, after, &definition) };
-        if advance.dry_run {
-            return Ok(Some(advanced));
-        }
-        let new = self.new_row_at(after, definition)?;
-        self.end_drop().await?;
-        Ok(self.protocol.create_unchecked(new, self.deadline).await?.map(|_| advanced))
     }
 
     pub(crate) fn new_row_at(&self, value: i64, definition: Definition) -> Result<Row, Error> {
@@ -233,7 +204,7 @@ impl Operation {
         advance: Advance,
         fallback: Definition,
         row: Option<Row>,
-        creation: Uuid,
+        creation: Option<Uuid>,
     ) -> Result<Option<Advanced>, Error> {
         let definition = row.map_or(fallback, |row| row.definition());
         let before = row.map(|row| row.timestamp.value);
@@ -244,7 +215,11 @@ impl Operation {
             return Ok(Some(advanced));
         }
         let new = self.new_row_at(after, definition)?;
-        Ok(self.replace(row, Some(creation), new).await?.then_some(advanced))
+        if creation.is_none() {
+            self.end_drop().await?;
+            return Ok(self.protocol.create_unchecked(new, self.deadline).await?.map(|_| advanced));
+        }
+        Ok(self.replace(row, creation, new).await?.then_some(advanced))
     }
 
     /// Gives the sequence the timestamp and identity of `new` if `row` and `creation` are unchanged.
@@ -358,6 +333,9 @@ fn shows(found: &Row, row: &Row, change: Change) -> bool {
 
 /// Returns the error for a row that no longer matches its recovery plan.
 pub(crate) fn changed(name: &SequenceName) -> Error {
-    let reason = "the sequence changed in the meantime; run the same command again".to_owned();
-    Error::RecoveryBlocked { sequence: name.clone(), reason }
+    blocked(name, "the sequence changed in the meantime; run the same command again")
+}
+
+pub(crate) fn blocked(name: &SequenceName, reason: &str) -> Error {
+    Error::RecoveryBlocked { sequence: name.clone(), reason: reason.to_owned() }
 }

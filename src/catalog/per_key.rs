@@ -1,33 +1,19 @@
 //! Creation and restoration of a per-key sequence's parent row.
 
 use super::operation::Operation;
-use super::{Catalog, SequenceInfo, inventory};
+use super::{Catalog, inventory};
 use crate::error::{Error, invalid};
 use crate::protocol::Retry;
 use crate::runtime::boxed;
 use crate::store::Row;
 use crate::values::{Definition, Key, SequenceName};
 
-#[boxed]
-pub(super) async fn create(
-    catalog: &Catalog,
-    sequence: SequenceName,
-    definition: Definition,
-) -> Result<SequenceInfo, Error> {
-    match create_parent(catalog, &sequence, definition).await? {
-        (row, true) => Ok(SequenceInfo::new(sequence, &row)),
-        (_, false) => {
-            Err(Error::AlreadyExists { sequence, location: catalog.store.location_arc().clone() })
-        }
-    }
-}
-
 pub(super) async fn create_if_missing(
     catalog: &Catalog,
     sequence: SequenceName,
     definition: Definition,
 ) -> Result<bool, Error> {
-    let (row, is_new) = create_parent(catalog, &sequence, definition).await?;
+    let (row, is_new) = create(catalog, &sequence, definition).await?;
     let (expected, found) = (definition.to_strict(), row.definition().to_strict());
     if !row.is_per_key() {
         return Err(Error::NotPerKey { sequence });
@@ -39,7 +25,8 @@ pub(super) async fn create_if_missing(
 }
 
 /// Returns the row named `name`, and whether this call created it.
-async fn create_parent(
+#[boxed]
+pub(super) async fn create(
     catalog: &Catalog,
     name: &SequenceName,
     definition: Definition,

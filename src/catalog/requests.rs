@@ -117,7 +117,7 @@ impl Catalog {
     /// Fails if the store requires an independent store or a scope that the handle does not use.
     #[boxed]
     pub(crate) async fn check_settings(&self, access: Access) -> Result<(), Error> {
-        self.with_journal(|journal| self.store.locations().check_settings(journal, access)).await
+        self.with_journal(|journal| async move { journal.check_settings(access).await }).await
     }
 
     #[boxed]

@@ -22,8 +22,8 @@ use crate::store::Store;
 #[must_use = "nothing is connected until it is awaited"]
 pub struct Connect {
     url: String,
-    password: Option<String>,
-    password_file: Option<PathBuf>,
+    pub(crate) password: Option<String>,
+    pub(crate) password_file: Option<PathBuf>,
     timeout: Duration,
     create: bool,
 }

@@ -107,53 +107,9 @@ impl Locations {
         self.declaration() == Declaration::Independent
     }
 
-    /// Reads the declaration unless that was done recently, and fails if this client lacks the
-    /// independent store or the scope that the store requires. A client that reserves also
-    /// copies these entries to the locations that lack them.
-    #[boxed]
-    pub(crate) async fn check_settings<'a>(
-        &'a self,
-        journal: Journal<'a>,
-        access: Access,
-    ) -> Result<(), StoreError> {
-        if self.assumed.is_some() {
-            return Ok(());
-        }
-        let (began, name) = (Instant::now(), &Kind::Protection.name());
-        if !lock(&self.declared).begin_check(access) {
-            return Ok(());
-        }
-        // Without a declaration, only clients that start later need the registered store.
-        let checked = lock(&self.declared).passed.map(|(_, checked)| checked);
-        let access = checked.map_or(access, |checked| checked.max(access));
-        let is_first = checked != Some(access);
-        let registration =
-            async { if is_first { read_registration(journal).await } else { Ok(None) } };
-        let (found, registration) =
-            try_join(journal.find(Kind::Protection, name), registration).await?;
-        let entry = self.remember(found.map(|it| DeclarationEntry::decode(it.entry)));
-        let claimed = entry.filter(|entry| entry.choice.is_independent());
-        if let Some(required) =
-            claimed.or(registration.map(|it| DeclarationEntry::decode(it.entry)))
-        {
-            let checked = self.check_registered(required.choice, journal, access).await;
-            checked.map_err(|error| lock(&self.declared).fail(error, claimed))?;
-        }
-        if access == Access::Reserve {
-            // This client is protected even if it cannot write every location.
-            drop(journal.publish(Kind::Registration, name, registration).await);
-            if let Some(entry) = entry
-                && found.is_none_or(|it| it.entry != entry.encode() || !it.is_everywhere)
-            {
-                drop(self.write_declaration(entry, journal).await);
-            }
-        }
-        let (mut declared, entry) = (lock(&self.declared), entry.unwrap_or_default());
-        if entry.is_suspended {
-            return Err(declared.fail(suspended(StoreErrorKind::NotApplied), None));
-        }
-        (declared.passed, declared.accepted) = (Some((began, access)), Some(entry.choice));
-        Ok(())
+    /// Returns whether this client's independent store decides what follows `entry`.
+    pub(crate) fn decides(&self, entry: DeclarationEntry) -> bool {
+        entry.choice.is_independent() && self.independent().is_some()
     }
 
     /// Keeps `found` unless a later entry is known, and returns the entry that counts.
@@ -163,30 +119,73 @@ impl Locations {
         *known = entries.max_by_key(|entry| (entry.time, entry.choice != Choice::None));
         *known
     }
+}
 
-    pub(crate) async fn write_declaration(
-        &self,
-        entry: DeclarationEntry,
-        journal: Journal<'_>,
-    ) -> Result<(), StoreError> {
+impl<'a> Journal<'a> {
+    /// Reads the declaration unless that was done recently, and fails if this client lacks the
+    /// independent store or the scope that the store requires. A client that reserves also
+    /// copies these entries to the locations that lack them.
+    #[boxed]
+    pub(crate) async fn check_settings(&'a self, access: Access) -> Result<(), StoreError> {
+        let Locations { assumed, declared, .. } = self.locations;
+        if assumed.is_some() {
+            return Ok(());
+        }
+        let (began, name) = (Instant::now(), &Kind::Protection.name());
+        if !lock(declared).begin_check(access) {
+            return Ok(());
+        }
+        // Without a declaration, only clients that start later need the registered store.
+        let checked = lock(declared).passed.map(|(_, checked)| checked);
+        let access = checked.map_or(access, |checked| checked.max(access));
+        let is_first = checked != Some(access);
+        let registration =
+            async { if is_first { read_registration(*self).await } else { Ok(None) } };
+        let (found, registration) =
+            try_join(self.find(Kind::Protection, name), registration).await?;
+        let entry = self.locations.remember(found.map(|it| DeclarationEntry::decode(it.entry)));
+        let claimed = entry.filter(|entry| entry.choice.is_independent());
+        if let Some(required) =
+            claimed.or(registration.map(|it| DeclarationEntry::decode(it.entry)))
+        {
+            let checked = self.check_registered(&required.choice, access).await;
+            checked.map_err(|error| lock(declared).fail(error, claimed))?;
+        }
+        if access == Access::Reserve {
+            // This client is protected even if it cannot write every location.
+            drop(self.publish(Kind::Registration, name, registration).await);
+            if let Some(entry) = entry
+                && found.is_none_or(|it| it.entry != entry.encode() || !it.is_everywhere)
+            {
+                drop(self.write_declaration(entry).await);
+            }
+        }
+        let (mut declared, entry) = (lock(declared), entry.unwrap_or_default());
+        if entry.is_suspended {
+            return Err(declared.fail(suspended(StoreErrorKind::NotApplied), None));
+        }
+        (declared.passed, declared.accepted) = (Some((began, access)), Some(entry.choice));
+        Ok(())
+    }
+
+    pub(crate) async fn write_declaration(self, entry: DeclarationEntry) -> Result<(), StoreError> {
         let name = &Kind::Protection.name();
         if entry.choice.is_independent() && !entry.is_suspended {
             // Release 0.1.4 reads only this entry.
-            journal.write(Kind::Registration, name, entry.encode()).await?;
+            self.write(Kind::Registration, name, entry.encode()).await?;
         }
-        journal.write(Kind::Protection, name, entry.encode()).await
+        self.write(Kind::Protection, name, entry.encode()).await
     }
 
     /// Declares the store's protection, and returns whether that has changed it.
     pub(crate) async fn declare(
-        &self,
+        self,
         wanted: Declaration,
         random: Uuid,
-        deadline: Instant,
     ) -> Result<bool, StoreError> {
-        let (journal, name) = (self.journal(deadline), &Kind::Protection.name());
+        let name = &Kind::Protection.name();
         let (declared, registered) =
-            try_join(journal.read(Kind::Protection, name), journal.read(Kind::Registration, name))
+            try_join(self.read(Kind::Protection, name), self.read(Kind::Registration, name))
                 .await?;
         let latest = declared.max(registered);
         let [declared, registered] =
@@ -197,7 +196,7 @@ impl Locations {
         let mut choices = declared.iter().chain(&registered).map(|entry| entry.choice);
         let required = choices.find(|choice| choice.is_independent());
         let choice = match wanted {
-            Declaration::Independent => self.choose_independent(required, random, journal).await?,
+            Declaration::Independent => self.choose_independent(required, random).await?,
             Declaration::Skip { .. } if required.is_some() => {
                 return Err(refused(
                     "the store requires an independent store, so its protection was not changed",
@@ -210,10 +209,10 @@ impl Locations {
         let kept = declared.filter(|entry| entry.choice == choice);
         let time = Entry::time_after(latest);
         let entry = kept.unwrap_or(DeclarationEntry { time, choice, is_suspended: false });
-        self.write_declaration(entry, journal).await?;
-        lock(&self.declared).expire();
-        self.check_settings(journal, Access::Read).await?;
-        if self.declaration() != wanted {
+        self.write_declaration(entry).await?;
+        lock(&self.locations.declared).expire();
+        self.check_settings(Access::Read).await?;
+        if self.locations.declaration() != wanted {
             return Err(conflict());
         }
         Ok(declared.unwrap_or_default().choice != choice)
@@ -221,12 +220,12 @@ impl Locations {
 
     /// Returns the choice that declares this client's independent store.
     pub(crate) async fn choose_independent(
-        &self,
+        self,
         required: Option<Choice>,
         random: Uuid,
-        journal: Journal<'_>,
     ) -> Result<Choice, StoreError> {
-        let Some(independent) = self.independent().filter(|it| it.store.claims().is_some()) else {
+        let independent = self.locations.independent();
+        let Some(independent) = independent.filter(|it| it.store.claims().is_some()) else {
             return Err(refused(
                 "this protection needs an independent store in PostgreSQL, MySQL, MariaDB or SQLite",
                 "set LSEQ_WATERMARK_STORE to the URL of one",
@@ -235,8 +234,8 @@ impl Locations {
         let url = &independent.origin.location;
         if let Some(required) = required {
             let has_same_url = required.is_at(url);
-            if journal.read(Kind::Registered, &name_of(required.tag())).await?.is_some() {
-                self.check_registered(required, journal, Access::Read).await?;
+            if self.read(Kind::Registered, &name_of(required.tag())).await?.is_some() {
+                self.check_registered(&required, Access::Read).await?;
                 if has_same_url {
                     return Ok(required);
                 }
@@ -247,7 +246,7 @@ impl Locations {
         // In this order, an interruption cannot lock out the clients.
         let choice = Choice::Independent { url_checksum: crc(url), id: random.as_u64_pair().1 };
         let tag = choice.tag();
-        journal.set(Kind::Registered, &name_of(tag), true, tag).await.map(|_| choice)
+        self.set(Kind::Registered, &name_of(tag), true, tag).await.map(|_| choice)
     }
 }
 

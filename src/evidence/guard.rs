@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use tokio::sync::Notify;
@@ -133,10 +133,6 @@ impl Guard {
         Self { clock, locations, has_nodes, fallback, followers, changes, was_assessed, state }
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
-        lock(&self.state)
-    }
-
     /// Chooses the method for as long as the store declares none.
     pub(crate) fn opt_in(&self, method: Method) {
         self.fallback.get_or_init(|| method);
@@ -203,7 +199,7 @@ impl Guard {
 
     /// Forgets the nodes, because automatic recovery starts over with `method`.
     pub(crate) fn reset(&self, method: Option<Method>) {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         *state = State { method, ticket: Ticket(state.ticket.0 + 1), ..State::default() };
     }
 
@@ -218,7 +214,7 @@ impl Guard {
         if !self.watches() {
             return Ok(None);
         }
-        let state = self.lock();
+        let state = lock(&self.state);
         self.check_view(&state)?;
         let is_settled = state.settled == Some(state.losses);
         let is_released = name.is_some_and(|name| state.released.contains(name));
@@ -232,14 +228,14 @@ impl Guard {
 
     /// Tells automatic recovery that a caller waits for this sequence.
     pub(crate) fn want(&self, name: &SequenceName) {
-        *self.lock().wanted.entry(name.clone()).or_default() += 1;
+        *lock(&self.state).wanted.entry(name.clone()).or_default() += 1;
     }
 
     /// Removes the sequence that was asked for most often, once the losses are known.
     pub(crate) fn take_wanted(&self) -> Option<(SequenceName, Losses)> {
-        let name = self.lock().wanted.iter().max_by_key(|(_, count)| **count)?.0.clone();
+        let name = lock(&self.state).wanted.iter().max_by_key(|(_, count)| **count)?.0.clone();
         let losses = self.losses()?;
-        self.lock().wanted.remove(&name);
+        lock(&self.state).wanted.remove(&name);
         Some((name, losses))
     }
 
@@ -250,7 +246,7 @@ impl Guard {
         }
         let needs_consent =
             self.locations.declaration() == Declaration::Skip { allows_keys: false };
-        if needs_consent && !self.check_view(&self.lock())?.sync_time.is_zero() {
+        if needs_consent && !self.check_view(&lock(&self.state))?.sync_time.is_zero() {
             return Err(refused(
                 "a crash of this cluster could repeat the numbers of keys, so none was reserved",
                 format!(
@@ -265,17 +261,17 @@ impl Guard {
 
     /// S24: returns whether no loss has overlapped an attempt, or fails until that is known.
     pub(crate) fn confirm(&self, ticket: Ticket) -> Result<bool, StoreError> {
-        let state = self.lock();
+        let state = lock(&self.state);
         if state.ticket == ticket { self.check_view(&state).map(|_| true) } else { Ok(false) }
     }
 
     pub(crate) fn is_outdated(&self, ticket: Ticket) -> bool {
-        self.lock().ticket != ticket
+        lock(&self.state).ticket != ticket
     }
 
     /// Returns the current view, if it confirms `ticket`.
     pub(super) fn view(&self, ticket: Ticket) -> Option<View> {
-        let state = self.lock();
+        let state = lock(&self.state);
         self.check_view(&state).ok().filter(|_| state.ticket == ticket)
     }
 
@@ -291,22 +287,22 @@ impl Guard {
 
     /// Returns how long to wait for a view which shows that a write is on disk.
     pub(super) fn sync_timeout(&self) -> Duration {
-        self.lock().view.map_or(Duration::ZERO, |view| view.sync_time) + TIMEOUT
+        lock(&self.state).view.map_or(Duration::ZERO, |view| view.sync_time) + TIMEOUT
     }
 
     /// Returns how long a reservation may wait for the disk, in addition to its timeout (S33).
     pub(crate) fn max_wait(&self) -> Duration {
         let may_wait =
-            self.is_declared() && self.lock().view.is_none_or(|it| !it.sync_time.is_zero());
+            self.is_declared() && lock(&self.state).view.is_none_or(|it| !it.sync_time.is_zero());
         if may_wait { self.sync_timeout() } else { Duration::ZERO }
     }
 
     pub(super) fn synced(&self, name: &SequenceName) -> Option<i64> {
-        self.lock().synced.get(name).copied()
+        lock(&self.state).synced.get(name).copied()
     }
 
     pub(super) fn set_synced(&self, name: &SequenceName, value: i64) {
-        self.lock().synced.insert(name.clone(), value);
+        lock(&self.state).synced.insert(name.clone(), value);
     }
 
     /// Returns whether rows may be behind because a skip is still due.
@@ -318,7 +314,7 @@ impl Guard {
     pub(crate) async fn watch(&self) {
         let (locations, mut nodes) = (&self.locations, Nodes::default());
         // S26: the independent store shows any loss before this process started.
-        let mut is_loaded = self.lock().method == Some(Method::Evidence);
+        let mut is_loaded = lock(&self.state).method == Some(Method::Evidence);
         loop {
             let (requested, deadline) = (self.clock.elapsed(), Instant::now() + POLL_TIMEOUT);
             let Some(poll) = locations.store.nodes(&nodes, deadline) else { return };
@@ -326,7 +322,7 @@ impl Guard {
             if !is_loaded {
                 let journal = locations.journal(Instant::now() + TIMEOUT);
                 match journal.read_nodes(nodes.all.keys()).await {
-                    Ok(known) => (self.lock().restarts.known, is_loaded) = (known, true),
+                    Ok(known) => (lock(&self.state).restarts.known, is_loaded) = (known, true),
                     // Opening a sequence reports the same failure.
                     Err(error) => tracing::debug!(%error, "cannot read the nodes' start times"),
                 }
@@ -341,7 +337,7 @@ impl Guard {
 
     /// Adds a view of the nodes that was `requested` at that time. Returns whether it shows a loss.
     fn observe(&self, nodes: &Nodes, requested: Duration) -> bool {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         let finding = state.restarts.observe(nodes, requested);
         if let Some(time) = finding.loss {
             (state.losses, state.loss_time) = (state.losses + 1, time);
@@ -363,7 +359,7 @@ impl Guard {
 
     /// Returns the losses so far, or `None` while a further one cannot be ruled out.
     pub(crate) fn losses(&self) -> Option<Losses> {
-        let state = self.lock();
+        let state = lock(&self.state);
         // S34: a change of protection fails after a new loss, and leaves it to the old protection.
         if self.locations.assumed.is_some() && state.settled.is_some_and(|it| it != state.losses) {
             return None;
@@ -382,18 +378,18 @@ impl Guard {
     }
 
     pub(crate) fn is_settled(&self, losses: &Losses) -> bool {
-        self.lock().settled == Some(losses.count)
+        lock(&self.state).settled == Some(losses.count)
     }
 
     pub(crate) fn is_released(&self, name: &SequenceName) -> bool {
-        let state = self.lock();
+        let state = lock(&self.state);
         state.settled == Some(state.losses) || state.released.contains(name)
     }
 
     /// Lets reservations of these sequences, or of all, continue after `losses`. Returns `false`,
     /// and does nothing, if there has been a further loss.
     pub(crate) fn release(&self, losses: &Losses, names: &[SequenceName], is_all: bool) -> bool {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         if state.losses != losses.count {
             return false;
         }

@@ -92,7 +92,7 @@ impl Locations {
         if failures.iter().any(|failure| failure.origin.kind != WatermarkKind::Host) {
             return Ok(());
         }
-        self.check_settings(self.journal(deadline).except(failures), Access::Read).await
+        self.journal(deadline).except(failures).check_settings(Access::Read).await
     }
 
     /// Fails if a configured location does not exist.

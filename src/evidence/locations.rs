@@ -185,8 +185,8 @@ impl Locations {
         let (instance, ancestors) = (identity.instance, instances.ancestors.clone());
         let mut report = WatermarkReport { instance, ancestors, ..Default::default() };
         let access = if urgency == Urgency::Reservation { Access::Reserve } else { Access::Read };
-        let settings = self.check_settings(self.journal(deadline), access);
-        let (checked, reads) = join(Box::pin(settings), join_all(reads)).await;
+        let journal = self.journal(deadline);
+        let (checked, reads) = join(journal.check_settings(access), join_all(reads)).await;
         checked?;
         report.is_claimed = self.claims();
         for (location, read) in self.all.iter().zip(reads) {

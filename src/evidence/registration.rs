@@ -5,112 +5,96 @@
 //! independent store with a random tag, which that store holds too. The first client to reserve
 //! adds its scope there.
 
-use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::declaration::{Access, refused, suspended};
 use super::journal::{Choice, Entry, Found, Journal, Kind, name_of};
-use super::locations::Locations;
 use crate::error::Suggestion;
 use crate::runtime::{boxed, lock};
 use crate::store::watermark::crc;
 use crate::store::{StoreError, StoreErrorKind};
+use crate::values::SequenceName;
 
-impl Locations {
+impl<'a> Journal<'a> {
     /// Fails unless this client has the independent store and the scope of `registration`. The
     /// first client that reserves registers its scope.
     #[boxed]
-    pub(crate) async fn check_registered<'a>(
-        &'a self,
-        registration: Choice,
-        journal: Journal<'a>,
+    pub(crate) async fn check_registered(
+        self,
+        registration: &'a Choice,
         access: Access,
     ) -> Result<(), StoreError> {
         let name = &name_of(registration.tag());
         // Only the registered store has the entry of the scope.
-        if self.check_scope(registration, journal).await? {
+        if self.check_scope(name).await? {
             return Ok(());
         }
-        if journal.read(Kind::Registered, name).await?.is_none() {
-            let is_lost =
-                self.independent().is_some_and(|it| self.is_declared_at(&it.origin.location));
+        if self.read(Kind::Registered, name).await?.is_none() {
+            let url = self.locations.independent().map(|it| &it.origin.location);
+            let is_lost = url.is_some_and(|url| self.locations.is_declared_at(url));
             return Err(if is_lost { lost_store() } else { wrong_store() });
         }
         if access == Access::Reserve {
             // All clients write the same time, so the first entry stays.
-            let scope = Entry { tag: self.scope_tag(journal.deadline).await?, ..Entry::default() };
-            journal.write(Kind::Scope, name, scope).await?;
-            self.check_scope(registration, journal).await?;
+            let scope = Entry { tag: self.scope_tag().await?, ..Entry::default() };
+            self.write(Kind::Scope, name, scope).await?;
+            self.check_scope(name).await?;
         }
         Ok(())
     }
 
     /// Returns whether `choice` is this client's independent store, at its present URL.
-    pub(crate) async fn holds(
-        &self,
-        choice: Choice,
-        journal: Journal<'_>,
-    ) -> Result<bool, StoreError> {
-        Ok(self.independent().is_some_and(|it| choice.is_at(&it.origin.location))
-            && journal.read(Kind::Registered, &name_of(choice.tag())).await?.is_some())
+    pub(crate) async fn holds(self, choice: Choice) -> Result<bool, StoreError> {
+        Ok(self.locations.independent().is_some_and(|it| choice.is_at(&it.origin.location))
+            && self.read(Kind::Registered, &name_of(choice.tag())).await?.is_some())
     }
 
     /// Registers the independent store under `tag` with this client's scope, unless it is
     /// registered. Fails if another is.
-    pub(crate) async fn register_with_scope(
-        &self,
-        tag: Uuid,
-        deadline: Instant,
-    ) -> Result<(), StoreError> {
-        self.register(tag, deadline).await?;
-        self.check_settings(self.journal(deadline), Access::Reserve).await
+    pub(crate) async fn register_with_scope(self, tag: Uuid) -> Result<(), StoreError> {
+        self.register(tag).await?;
+        self.check_settings(Access::Reserve).await
     }
 
     /// Registers the independent store under `tag`, unless it is registered. Fails if another is.
-    pub(crate) async fn register(&self, tag: Uuid, deadline: Instant) -> Result<(), StoreError> {
+    pub(crate) async fn register(self, tag: Uuid) -> Result<(), StoreError> {
         // The next reservation checks the outcome, even if this call fails.
-        lock(&self.declared).expire();
-        let journal = self.journal(deadline);
-        if read_registration(journal).await?.is_none() {
+        lock(&self.locations.declared).expire();
+        if read_registration(self).await?.is_none() {
             // In this order, an interruption cannot lock out the clients.
-            journal.set(Kind::Registered, &name_of(tag), true, tag).await?;
-            journal.set(Kind::Registration, &Kind::Registration.name(), true, tag).await?;
+            self.set(Kind::Registered, &name_of(tag), true, tag).await?;
+            self.set(Kind::Registration, &Kind::Registration.name(), true, tag).await?;
         }
-        lock(&self.declared).expire();
-        self.check_settings(journal, Access::Read).await
+        lock(&self.locations.declared).expire();
+        self.check_settings(Access::Read).await
     }
 
     /// Lets clients use any independent store, or none. The entries are written even if this client
     /// finds no registration, because other hosts may have one that the store has lost.
-    pub(crate) async fn unregister(&self, deadline: Instant) -> Result<(), StoreError> {
-        let (journal, name) = (self.journal(deadline), &Kind::Registration.name());
-        let declared = journal.read_declaration().await?.unwrap_or_default();
+    pub(crate) async fn unregister(self) -> Result<(), StoreError> {
+        let name = &Kind::Registration.name();
+        let declared = self.read_declaration().await?.unwrap_or_default();
         if declared.is_suspended {
             return Err(suspended(StoreErrorKind::Refused));
         }
         if !matches!(declared.choice, Choice::Skip { .. }) {
-            journal.set(Kind::Protection, name, false, Uuid::nil()).await?;
+            self.set(Kind::Protection, name, false, Uuid::nil()).await?;
         }
-        journal.set(Kind::Registration, name, false, Uuid::nil()).await.map(drop)
+        self.set(Kind::Registration, name, false, Uuid::nil()).await.map(drop)
     }
 
     /// Returns whether `registration` has a scope, and fails if it is not this client's.
-    async fn check_scope(
-        &self,
-        registration: Choice,
-        journal: Journal<'_>,
-    ) -> Result<bool, StoreError> {
-        let deadline = journal.deadline;
-        let Some(scope) = journal.read(Kind::Scope, &name_of(registration.tag())).await? else {
+    async fn check_scope(self, registration: &SequenceName) -> Result<bool, StoreError> {
+        let Some(scope) = self.read(Kind::Scope, registration).await? else {
             return Ok(false);
         };
-        if scope.tag == self.scope_tag(deadline).await? {
+        if scope.tag == self.scope_tag().await? {
             return Ok(true);
         }
         let message = format!(
             "the store's other clients use another watermark scope than `{}`, so a crash could \
              cause duplicates",
-            self.identity(deadline).await?.scope.escape_debug()
+            self.locations.identity(self.deadline).await?.scope.escape_debug()
         );
         Err(refused(
             message,
@@ -119,8 +103,8 @@ impl Locations {
         ))
     }
 
-    async fn scope_tag(&self, deadline: Instant) -> Result<Uuid, StoreError> {
-        Ok(Uuid::from_u128(crc(&self.identity(deadline).await?.scope).into()))
+    async fn scope_tag(self) -> Result<Uuid, StoreError> {
+        Ok(Uuid::from_u128(crc(&self.locations.identity(self.deadline).await?.scope).into()))
     }
 }
 

@@ -1,19 +1,17 @@
 //! Suspends a store's declaration, and chooses its successor (S34).
 
-use super::Locations;
 use super::declaration::{conflict, refused};
 use super::journal::Choice::Independent;
 use super::journal::{Choice, DeclarationEntry, Entry, Journal, Kind};
 use crate::store::StoreError;
 
-impl Locations {
+impl Journal<'_> {
     /// Makes all clients stop reserving, and returns the entry that says so.
     pub(crate) async fn suspend(
-        &self,
+        self,
         entry: DeclarationEntry,
-        journal: Journal<'_>,
     ) -> Result<DeclarationEntry, StoreError> {
-        let latest = journal.read_declaration().await?;
+        let latest = self.read_declaration().await?;
         let entry = match latest.filter(|it| it.time > entry.time) {
             Some(it) if !it.is_suspended || it.choice != entry.choice => return Err(conflict()),
             latest => latest.unwrap_or(entry),
@@ -21,29 +19,25 @@ impl Locations {
         let mut suspended = DeclarationEntry { is_suspended: true, ..entry };
         if !entry.is_suspended {
             // A database that cannot be written must fail before the clients are affected.
-            self.write_declaration(entry, journal).await?;
+            self.write_declaration(entry).await?;
             // Without the independent store, hosts may have later entries than the store has.
             let now = Entry::time_after(Some(entry.encode()));
-            suspended.time = if self.decides(entry) { entry.time + 1 } else { now };
+            suspended.time = if self.locations.decides(entry) { entry.time + 1 } else { now };
         }
-        self.write_declaration(suspended, journal).await.map(|()| suspended)
-    }
-
-    /// Returns whether this client's independent store decides what follows `entry`.
-    pub(crate) fn decides(&self, entry: DeclarationEntry) -> bool {
-        entry.choice.is_independent() && self.independent().is_some()
+        self.write_declaration(suspended).await.map(|()| suspended)
     }
 
     /// Ends a suspension in one location, and returns the entry for the others. All operators write
     /// the same time, so the first entry stays.
     pub(crate) async fn choose_successor(
-        &self,
+        self,
         suspended: DeclarationEntry,
         choice: Choice,
-        Journal { deadline, .. }: Journal<'_>,
     ) -> Result<DeclarationEntry, StoreError> {
-        let (kind, identity) = (Kind::Protection, self.identity(deadline).await?);
-        let location = if self.decides(suspended) { self.independent() } else { self.own() };
+        let Self { locations, deadline, .. } = self;
+        let (kind, identity) = (Kind::Protection, locations.identity(deadline).await?);
+        let location =
+            if locations.decides(suspended) { locations.independent() } else { locations.own() };
         let scope = location.and_then(|it| kind.scope(it.origin.kind, &identity));
         let Some((location, scope)) = location.zip(scope) else {
             return Err(refused("this store keeps no watermarks", "choose another store"));

@@ -68,7 +68,7 @@ struct Inner {
     records: Arc<RecordQueue>,
     locations: Arc<Locations>,
     guard: Guard,
-    recoveries: Arc<Recoveries>,
+    recoveries: Recoveries,
     recover: Recover,
     health: Health,
     background_slots: [Semaphore; 2],
@@ -123,7 +123,7 @@ impl StoreHandle {
                 records,
                 guard: Guard::new(clock.clone(), locations.clone()),
                 locations,
-                recoveries: Arc::new(Recoveries::new(clock.clone())),
+                recoveries: Recoveries::new(clock.clone()),
                 recover,
                 health: Health::default(),
                 background_slots: [BACKGROUND_SLOTS; 2].map(Semaphore::new),
@@ -178,7 +178,7 @@ impl StoreHandle {
     /// Fails if the store requires an independent store or a scope that this handle does not use.
     #[doc(hidden)]
     pub async fn check_independent_store(&self, deadline: Instant) -> Result<(), StoreError> {
-        self.0.locations.check_settings(self.0.locations.journal(deadline), Access::Read).await
+        self.0.locations.journal(deadline).check_settings(Access::Read).await
     }
 
     /// Fails if the store has nodes whose restarts cannot be seen.
@@ -206,14 +206,12 @@ impl StoreHandle {
     #[doc(hidden)]
     pub async fn register_independent_store(&self, timeout: Duration) -> Result<(), Error> {
         let (rng, deadline) = self.begin(timeout).await?;
-        let locations = &self.0.locations;
+        let journal = self.0.locations.journal(deadline);
         if !self.has_independent_store() {
-            return self
-                .retry_read(&rng, deadline, || Box::pin(locations.unregister(deadline)))
-                .await;
+            return self.retry_read(&rng, deadline, || Box::pin(journal.unregister())).await;
         }
         let tag = rng.attempt()?;
-        self.retry_read(&rng, deadline, || Box::pin(locations.register(tag, deadline))).await
+        self.retry_read(&rng, deadline, || Box::pin(journal.register(tag))).await
     }
 
     /// Returns whether the [declaration](Self::declaration) names an independent store at `url`.
@@ -274,7 +272,7 @@ impl StoreHandle {
         let (state, _) = self.track(name);
         let (locations, state) = (self.locations(), &state.watermarks);
         let raise = || locations.raise(state, row, None, Urgency::Immediate, deadline);
-        self.retry_read(&rng, deadline, || raise()).await
+        self.retry_read(&rng, deadline, raise).await
     }
 
     pub(crate) fn locations(&self) -> &Arc<Locations> {
@@ -285,7 +283,7 @@ impl StoreHandle {
         &self.0.guard
     }
 
-    pub(crate) fn recoveries(&self) -> &Arc<Recoveries> {
+    pub(crate) fn recoveries(&self) -> &Recoveries {
         &self.0.recoveries
     }
 

@@ -38,6 +38,7 @@ struct State {
     refused_until: Option<Instant>,
     /// The number of dropped records.
     lost: u64,
+    #[cfg(feature = "metrics")]
     lost_reported: u64,
     has_logged: bool,
 }
@@ -188,27 +189,18 @@ impl RecordQueue {
             );
         }
     }
-
-    fn report_losses(&self) {
-        let lost = {
-            let mut state = lock(&self.state);
-            let lost = state.lost - state.lost_reported;
-            state.lost_reported = state.lost;
-            lost
-        };
-        if lost > 0 {
-            count(lost);
-        }
-    }
 }
 
 #[cfg(feature = "metrics")]
-fn count(lost: u64) {
-    metrics::counter!("lamport_seq_unrecorded_total").increment(lost);
+fn report_losses(state: &Mutex<State>) {
+    let mut state = lock(state);
+    let lost = state.lost - state.lost_reported;
+    state.lost_reported = state.lost;
+    drop(state);
+    if lost > 0 {
+        metrics::counter!("lamport_seq_unrecorded_total").increment(lost);
+    }
 }
-
-#[cfg(not(feature = "metrics"))]
-fn count(_lost: u64) {}
 
 struct WriterTask {
     queue: Arc<RecordQueue>,
@@ -220,7 +212,8 @@ impl WriterTask {
         let queue = self.queue.clone();
         loop {
             let step = lock(&queue.state).step();
-            queue.report_losses();
+            #[cfg(feature = "metrics")]
+            report_losses(&queue.state);
             match step {
                 Step::Write(name, record) => queue.write(&name, &record).await,
                 Step::WaitUntil(due) => {

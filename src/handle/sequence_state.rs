@@ -4,7 +4,7 @@
 //! `protocol/mod.rs` lists the rules.
 
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use crate::error::{Error, Stop, StopCause};
 use crate::evidence::WatermarkState;
@@ -51,14 +51,7 @@ impl Progress {
 
 impl SequenceState {
     pub(crate) fn new(sequence: SequenceName, location: Arc<str>) -> Self {
-        Self::with_watermarks(WatermarkState::new(sequence.clone(), None), sequence, location)
-    }
-
-    fn with_watermarks(
-        watermarks: Arc<WatermarkState>,
-        sequence: SequenceName,
-        location: Arc<str>,
-    ) -> Self {
+        let watermarks = WatermarkState::new(sequence.clone(), None);
         Self {
             sequence,
             location,
@@ -76,8 +69,8 @@ impl SequenceState {
     /// Creates the state of the key whose row is `name`.
     pub(crate) fn for_key(parent: &Arc<Self>, name: SequenceName) -> Self {
         let watermarks = WatermarkState::new(name.clone(), Some(parent.watermarks.clone()));
-        let state = Self::with_watermarks(watermarks, name, parent.location.clone());
-        let state = Self { parent: Some(parent.clone()), ..state };
+        let state = Self::new(name, parent.location.clone());
+        let state = Self { parent: Some(parent.clone()), watermarks, ..state };
         state.set_per_key(true);
         state
     }
@@ -85,11 +78,6 @@ impl SequenceState {
     /// Returns the known parent row of a key.
     pub(crate) fn parent_row(&self) -> Option<Row> {
         self.parent.as_ref()?.row()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Progress> {
-        // A panic cannot leave the state partly updated, so poisoning is ignored.
-        lock(&self.progress)
     }
 
     /// Returns the current generation.
@@ -106,34 +94,34 @@ impl SequenceState {
     /// Returns the most advanced row seen. Capture it before sending a read, for
     /// [`check_read`](Self::check_read).
     pub(crate) fn row(&self) -> Option<Row> {
-        self.lock().known
+        lock(&self.progress).known
     }
 
     pub(crate) fn set_sampled(&self, timestamp: LamportTimestamp) {
-        self.lock().sampled = Some(timestamp);
+        lock(&self.progress).sampled = Some(timestamp);
     }
 
     /// Like [`row`](Self::row), but includes the follower's samples. Use it only for reports.
     pub(crate) fn furthest_row(&self) -> Option<Row> {
-        let Progress { known, sampled, .. } = *self.lock();
+        let Progress { known, sampled, .. } = *lock(&self.progress);
         let known = known?;
         Some(sampled.map_or(known, |timestamp| most_advanced(known, Row { timestamp, ..known })))
     }
 
     /// Returns whether eviction would lose a position (S4), a stop (S5) or a floor (S14).
     pub(super) fn has_state(&self) -> bool {
-        let Progress { known, floor, .. } = &*self.lock();
+        let Progress { known, floor, .. } = &*lock(&self.progress);
         known.is_some() || floor.is_some() || self.stop.get().is_some()
     }
 
     /// Returns the floor set by an advance through this handle, or by its follower.
     pub(crate) fn floor(&self) -> Option<i64> {
-        self.lock().floor
+        lock(&self.progress).floor
     }
 
     /// Raises the floor for every generator on this handle. The floor never moves backward.
     pub(crate) fn raise_floor(&self, floor: i64, row: &Row) {
-        let mut progress = self.lock();
+        let mut progress = lock(&self.progress);
         let definition = row.definition();
         progress.floor = Some(progress.floor.map_or(floor, |old| definition.furthest(old, floor)));
         drop(progress);
@@ -152,7 +140,8 @@ impl SequenceState {
     /// Returns the state that replaces this stopped one, starting from `row` (S20).
     pub(super) fn supersede(&self, row: Row) -> Self {
         let (sequence, location) = (self.sequence.clone(), self.location.clone());
-        let successor = Self::with_watermarks(self.watermarks.successor(), sequence, location);
+        let successor =
+            Self { watermarks: self.watermarks.successor(), ..Self::new(sequence, location) };
         successor.raise(row);
         successor.set_per_key(row.is_per_key());
         self.is_superseded.store(true, Ordering::Release);
@@ -292,7 +281,7 @@ impl SequenceState {
         let is_beyond =
             |a: &Row, b: &Row| old.definition().is_beyond(a.timestamp.value, b.timestamp.value);
         let seen = {
-            let mut progress = self.lock();
+            let mut progress = lock(&self.progress);
             let before = progress.known;
             progress.raise(new);
             before.filter(|known| is_beyond(known, old) && known.timestamp != new.timestamp)
@@ -311,7 +300,7 @@ impl SequenceState {
 
     /// Continues from a repaired `row`, whose node and identity may be new (S30).
     pub(crate) fn continue_from(&self, row: Row) {
-        let mut progress = self.lock();
+        let mut progress = lock(&self.progress);
         let known = progress.known;
         progress.known = Some(known.map_or(row, |known| most_advanced(row, known)));
         drop(progress);
@@ -330,7 +319,7 @@ impl SequenceState {
 
     /// Raises the last known position to `row`, which must come from a SERIAL read or an applied write (S4).
     pub(crate) fn raise(&self, row: Row) {
-        self.lock().raise(row);
+        lock(&self.progress).raise(row);
     }
 }
 

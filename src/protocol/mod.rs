@@ -320,19 +320,10 @@ impl Protocol {
         retry: &mut Retry,
         read: impl Fn(&'a Self, Instant) -> StoreFuture<'a, T>,
     ) -> Result<T, Error> {
-        loop {
-            match read(self, retry.deadline).await {
-                Ok(response) => {
-                    self.outage.succeeded(&self.state);
-                    return Ok(response);
-                }
-                Err(error) => {
-                    self.outage.failed(&error, &self.state);
-                    retry.read_failed(error, &self.state)?;
-                }
-            }
-            retry.wait(&self.rng, &self.state).await?;
-        }
+        let deadline = retry.deadline;
+        let response = self.retry_locations(retry, || read(self, deadline)).await?;
+        self.outage.succeeded(&self.state);
+        Ok(response)
     }
 
     /// Retries an idempotent write until the store responds or the deadline passes. Returns whether

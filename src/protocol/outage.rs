@@ -1,6 +1,6 @@
 //! Tracks store outages for readiness probes, and logs the start and end of each.
 
-use std::sync::{Mutex, MutexGuard};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -20,19 +20,15 @@ pub(crate) struct OutageTracker {
 impl Protocol {
     /// Returns the outage that the handle's probes or this client's own requests have met.
     pub(crate) fn current_outage(&self) -> Option<Outage> {
-        self.handle.outage().or_else(|| self.outage.lock().as_deref().cloned())
+        self.handle.outage().or_else(|| lock(&self.outage.current).as_deref().cloned())
     }
 }
 
 impl OutageTracker {
-    fn lock(&self) -> MutexGuard<'_, Option<Box<Outage>>> {
-        lock(&self.current)
-    }
-
     /// Records a failed request, and logs it if it starts an outage.
     pub(crate) fn failed(&self, cause: &StoreError, state: &SequenceState) {
         let is_first = {
-            let mut current = self.lock();
+            let mut current = lock(&self.current);
             let since = current.as_ref().map_or_else(Instant::now, |outage| outage.since);
             current.replace(Box::new(Outage { since, cause: cause.clone() })).is_none()
         };
@@ -47,7 +43,7 @@ impl OutageTracker {
 
     /// Records a successful request, and logs it if it ends an outage.
     pub(crate) fn succeeded(&self, state: &SequenceState) {
-        let ended = self.lock().take();
+        let ended = lock(&self.current).take();
         if let Some(outage) = ended {
             let SequenceState { sequence, location, .. } = state;
             let lasted = outage.since.elapsed().as_millis();

@@ -8,7 +8,7 @@ use super::outage::OutageTracker;
 use super::turns::Turns;
 use crate::error::Error;
 use crate::evidence::Locations;
-use crate::handle::{RecordWriter, Recoveries, SequenceState, StoreHandle};
+use crate::handle::{RecordWriter, SequenceState, StoreHandle};
 use crate::recording::{MaybeRecorder, Recording};
 use crate::runtime::ClientRng;
 use crate::store::{Row, Store};
@@ -21,7 +21,6 @@ pub(crate) struct Protocol {
     pub(crate) state: Arc<SequenceState>,
     pub(crate) locations: Arc<Locations>,
     pub(crate) handle: StoreHandle,
-    pub(super) recoveries: Arc<Recoveries>,
     pub(crate) rng: ClientRng,
     pub(super) verify: Verify,
     /// Shared by the keys of a sequence, so that an outage is logged once.
@@ -61,19 +60,23 @@ impl Protocol {
         verify: Verify,
     ) -> Self {
         let (state, records) = store.track(name);
+        Self { records, verify, ..Self::with_state(store, state, rng) }
+    }
+
+    /// Creates a protocol that confirms every write and keeps no reservation records.
+    fn with_state(store: &StoreHandle, state: Arc<SequenceState>, rng: ClientRng) -> Self {
         Self {
             store: store.store().clone(),
+            records: RecordWriter::disabled(state.clone()),
             state,
             locations: store.locations().clone(),
             handle: store.clone(),
-            recoveries: store.recoveries().clone(),
             rng,
-            verify,
+            verify: Verify::Always,
             outage: Arc::default(),
             turns: Turns::default(),
             counts: Counts::default(),
             recording: Recording::default(),
-            records,
             warned_of_clock_skew: AtomicBool::new(false),
             parent: None,
             is_name_taken: AtomicBool::new(false),
@@ -86,21 +89,10 @@ impl Protocol {
         let shared = &parent.protocol;
         let state = Arc::new(SequenceState::for_key(&shared.state, key.row_name(shared.name())?));
         Ok(Self {
-            store: shared.store.clone(),
-            records: RecordWriter::disabled(state.clone()),
-            state,
-            locations: shared.locations.clone(),
-            handle: shared.handle.clone(),
-            recoveries: shared.recoveries.clone(),
-            rng: shared.rng.clone(),
-            verify: Verify::Always,
             outage: shared.outage.clone(),
             turns: Turns::eager(),
-            counts: Counts::default(),
-            recording: Recording::default(),
-            warned_of_clock_skew: AtomicBool::new(false),
             parent: Some(parent.clone()),
-            is_name_taken: AtomicBool::new(false),
+            ..Self::with_state(&shared.handle, state, shared.rng.clone())
         })
     }
 

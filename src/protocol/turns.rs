@@ -13,7 +13,7 @@
 //! Turns only delay writes. Uniqueness does not depend on them.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -108,17 +108,13 @@ impl Turns {
         Self { is_eager: true, ..Self::default() }
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
-        lock(&self.state)
-    }
-
     fn skips_turns(&self, state: &State) -> bool {
         self.is_eager && !state.is_busy && state.conflicts < 2
     }
 
     /// Records the start of a reservation.
     pub(crate) fn begin(&self) {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         state.rivals.retain(|_, rival| rival.seen.elapsed() < RIVAL_EXPIRY);
         let pause = state.last_write.map_or(Duration::MAX, |last| last.elapsed());
         state.is_busy = pause < 2 * state.latency;
@@ -134,7 +130,7 @@ impl Turns {
         if node.is_nil() || tag == rng.tag() {
             return;
         }
-        let rivals = &mut self.lock().rivals;
+        let rivals = &mut lock(&self.state).rivals;
         if rivals.len() < MAX_RIVALS || rivals.contains_key(&tag) {
             rivals.insert(tag, Rival { seen: Instant::now(), has_missed_turn: false });
         }
@@ -142,7 +138,7 @@ impl Turns {
 
     /// Records a conflict and its latency.
     pub(crate) fn lost(&self, took: Duration) {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         state.conflicts = state.conflicts.saturating_add(1);
         // Many clients wrote at once again, so this one needs its full backoff.
         if took > (state.congestion / 2).max(state.latency * TURN_LATENCIES) {
@@ -153,7 +149,7 @@ impl Turns {
 
     /// Records a successful reservation and its latency.
     pub(crate) fn won(&self, took: Duration) {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         if self.skips_turns(&state) {
             state.rivals.clear();
         }
@@ -167,7 +163,7 @@ impl Turns {
 
     /// Returns whether this client must poll the row before it writes.
     pub(crate) fn is_contended(&self) -> bool {
-        let state = self.lock();
+        let state = lock(&self.state);
         let is_alone = state.rivals.is_empty() && state.congestion.is_zero();
         !is_alone && !self.skips_turns(&state)
     }
@@ -183,7 +179,7 @@ impl Turns {
         waited: Duration,
         rng: &ClientRng,
     ) -> Option<Duration> {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         if std::mem::take(&mut state.may_retry) {
             return None;
         }
@@ -306,10 +302,10 @@ mod tests {
     async fn latency_outliers_are_clamped_and_rivals_are_bounded() {
         let (turns, own) = (Turns::default(), client(1));
         turns.won(Duration::from_secs(100));
-        assert!(turns.lock().latency < 3 * INITIAL_LATENCY);
+        assert!(lock(&turns.state).latency < 3 * INITIAL_LATENCY);
         for _ in 0..MAX_RIVALS + 10 {
             turns.saw(Uuid::new_v4(), &own);
         }
-        assert_eq!(turns.lock().rivals.len(), MAX_RIVALS);
+        assert_eq!(lock(&turns.state).rivals.len(), MAX_RIVALS);
     }
 }

@@ -32,28 +32,24 @@ pub async fn hand_over(
     let (current, is_resumed) = (entry.choice.declaration(), entry.is_suspended);
     let is_due = match current {
         Independent if is_resumed => may_give_up || wanted == Independent,
-        Independent => {
-            may_give_up && !catalog.with_journal(|it| new.holds(entry.choice, it)).await?
-        }
+        Independent => may_give_up && !catalog.with_journal(|it| it.holds(entry.choice)).await?,
         Skip { .. } => is_resumed || wanted == Independent,
         Declaration::None => false,
     };
     if !is_due {
         if may_give_up {
             // An interrupted command may have told only the former independent store.
-            catalog.with_journal(|it| new.write_declaration(entry, it)).await?;
+            catalog.with_journal(|it| it.write_declaration(entry)).await?;
         }
         return Ok(());
     }
 
     let (random, has_old) = (catalog.begin().await?.0.attempt()?, old.decides(entry));
     if has_old {
-        former.with_journal(|it| old.check_registered(entry.choice, it, Access::Read)).await?;
+        former.with_journal(|it| it.check_registered(&entry.choice, Access::Read)).await?;
     }
     let choice = match (wanted, current) {
-        (Independent, _) => {
-            catalog.with_journal(|it| new.choose_independent(None, random, it)).await?
-        }
+        (Independent, _) => catalog.with_journal(|it| it.choose_independent(None, random)).await?,
         (Skip { allows_keys }, _) | (_, Skip { allows_keys }) => Choice::Skip { allows_keys },
         _ => Choice::None,
     };
@@ -73,7 +69,7 @@ pub async fn hand_over(
     let is_addition = current != Independent && wanted == Independent;
     let heartbeat =
         if is_addition { Some(addition::begin(&watcher, random, is_resumed).await?) } else { None };
-    let suspended = former.with_journal(|it| old.suspend(entry, it)).await?;
+    let suspended = former.with_journal(|it| it.suspend(entry)).await?;
     sleep(DECLARATION_LIFETIME).await;
     repair().await?;
     if let Some((from, to)) = old.independent_store().zip(new.independent_store())
@@ -82,15 +78,15 @@ pub async fn hand_over(
     {
         copy_evidence(catalog, from, to).await?;
         // The copies protect only the clients that have this scope.
-        catalog.with_journal(|it| new.check_registered(choice, it, Access::Reserve)).await?;
+        catalog.with_journal(|it| it.check_registered(&choice, Access::Reserve)).await?;
     }
     entered.leave(Vec::from_iter(inventory::created_names(catalog).await?)).await?;
     let is_intact = match heartbeat {
         Some(heartbeat) => addition::finish(&assuming(catalog, Independent), heartbeat).await?,
         None => true,
     };
-    let next = former.with_journal(|it| old.choose_successor(suspended, choice, it)).await?;
-    catalog.with_journal(|it| new.write_declaration(next, it)).await?;
+    let next = former.with_journal(|it| it.choose_successor(suspended, choice)).await?;
+    catalog.with_journal(|it| it.write_declaration(next)).await?;
     if is_intact { Ok(()) } else { Err(addition::lost_writes(catalog)) }
 }
 

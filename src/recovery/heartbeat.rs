@@ -82,7 +82,7 @@ async fn send_heartbeat(
     let locations = catalog.store.locations();
     let journal = locations.journal(Instant::now() + TIMEOUT);
     // This also returns the declaration to a store that has lost it.
-    locations.check_settings(journal, Access::Reserve).await?;
+    journal.check_settings(Access::Reserve).await?;
     if !locations.claims() {
         return Ok(None);
     }

@@ -106,22 +106,18 @@ impl Plan {
     ) -> Self {
         let unreadable =
             evidence.unreadable.iter().cloned().map(Box::new).map(Concern::Unreadable).collect();
-        let (blockers, warnings) = if options.ignore_unreadable {
-            (Vec::new(), unreadable)
-        } else {
-            (unreadable, Vec::new())
-        };
         let mut plan = Self {
             evidence,
             action: Action::Blocked,
             target: None,
             keys,
-            blockers,
-            warnings,
+            blockers: Vec::new(),
+            warnings: unreadable,
             stays_dropped: false,
             is_in_doubt: options.is_in_doubt,
             is_conditional: false,
         };
+        plan.block_on(|_| !options.ignore_unreadable);
         match plan.decide(options) {
             Ok(action) if plan.blockers.is_empty() => plan.action = action,
             Ok(_) => {}

@@ -207,7 +207,7 @@ impl Reconciliation {
             }
             if raises {
                 let raise = |until| locations.raise_independent(state, row, *parent_row, until);
-                catalog.retry(&|until| raise(until)).await?;
+                catalog.retry(&raise).await?;
             }
             Ok::<_, Error>(Some(counter))
         });

@@ -15,11 +15,11 @@ use uuid::Uuid;
 use super::keys::read_key_watermarks;
 use super::{Input, KeyAdvance, KeyValues, Plan, Recovery, RecoveryOptions, dropped, move_lock};
 use crate::catalog::{
-    Advance, Catalog, Operation, changed, declare, dropping, inventory, moves, skipping,
+    Advance, Catalog, Operation, blocked, changed, declare, dropping, inventory, moves, skipping,
 };
 use crate::error::Error;
-use crate::evidence::{Access, Declaration, Entry, Kind, WatermarkKind};
-use crate::store::{Change, Row, StoreError, StoreErrorKind};
+use crate::evidence::{Access, Declaration, Entry, Kind, WatermarkKind, refused};
+use crate::store::{Change, Row};
 use crate::values::SequenceName;
 
 /// A move of all sequences to another store, as `lseq move` runs it.
@@ -91,8 +91,7 @@ impl<I: Input> Transfer<I> {
         }
         if self.needs_independent_store().await? {
             let id = target.begin().await?.0.attempt()?;
-            let locations = target.store.locations();
-            target.retry(&|until| Box::pin(locations.register_with_scope(id, until))).await?;
+            target.with_journal(|journal| journal.register_with_scope(id)).await?;
         }
         let in_target = skipping::enter(target).await?;
         for sequence in pending.clone() {
@@ -160,9 +159,8 @@ impl<I: Input> Transfer<I> {
             && self.needs_independent_store().await?
         {
             let message = "the source requires an independent store, but the target has none";
-            let error = StoreError::new(StoreErrorKind::Refused, message)
-                .with_hint("nothing was moved; give the target the same watermark options");
-            return Err(target.store.refused(error));
+            let hint = "nothing was moved; give the target the same watermark options";
+            return Err(target.store.refused(refused(message, hint)));
         }
         let is_other = |entry: &Entry| Some(entry.tag) != tag;
         let is_taken =
@@ -409,8 +407,4 @@ async fn reserve_name(target: &Catalog, sequence: &Transferred) -> Result<(), Er
 
 fn moved_elsewhere(name: &SequenceName) -> Error {
     blocked(name, "it was moved, or is being moved, to another store")
-}
-
-fn blocked(name: &SequenceName, reason: &str) -> Error {
-    Error::RecoveryBlocked { sequence: name.clone(), reason: reason.to_owned() }
 }

@@ -74,14 +74,11 @@ impl BlockPolicy for Adaptive {
 
 /// Sizes each block to last for the application's lookahead.
 #[derive(Clone, Debug)]
-pub(crate) struct LookaheadPolicy {
-    pub(crate) sizes: RangeInclusive<u64>,
-    pub(crate) lasts: Duration,
-}
+pub(crate) struct LookaheadPolicy(pub(crate) Adaptive);
 
 impl BlockPolicy for LookaheadPolicy {
     fn next_block(&self, usage: &Usage) -> u64 {
-        adaptive_size(usage, &self.sizes, self.lasts)
+        adaptive_size(usage, &self.0.sizes, self.0.lasts)
     }
 }
 

@@ -384,20 +384,14 @@ impl BlockSizing {
         };
         let Adaptive { sizes: default_sizes, lasts } = Adaptive::default();
         let adaptive = |sizes| -> Arc<dyn BlockPolicy> {
-            if ahead > lasts {
-                Arc::new(LookaheadPolicy { sizes, lasts: ahead })
-            } else {
-                Arc::new(Adaptive { sizes, lasts })
-            }
+            let policy = Adaptive { sizes, lasts: lasts.max(ahead) };
+            if ahead > lasts { Arc::new(LookaheadPolicy(policy)) } else { Arc::new(policy) }
         };
         match self {
             Self::Default if ahead <= lasts => Ok(DEFAULT_POLICY.clone()),
             Self::Default => Ok(adaptive(default_sizes)),
             Self::Fixed(ids) => check(&(*ids..=*ids)).map(|()| Arc::new(Fixed(*ids)) as _),
-            Self::Between(sizes) => {
-                check(sizes)?;
-                Ok(adaptive(sizes.clone()))
-            }
+            Self::Between(sizes) => check(sizes).map(|()| adaptive(sizes.clone())),
             Self::Policy(policy) => Ok(policy.clone()),
         }
     }

@@ -1,7 +1,7 @@
 //! Limits a generator to one reservation in flight (S11), shared by all waiting callers.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tokio::sync::{broadcast, oneshot};
@@ -129,18 +129,14 @@ impl State {
 }
 
 impl InFlight {
-    fn lock(&self) -> MutexGuard<'_, State> {
-        lock(&self.state)
-    }
-
     pub(crate) fn is_busy(&self) -> bool {
-        self.lock().current.is_some()
+        lock(&self.state).current.is_some()
     }
 
     /// Joins the reservation in flight with a request for `ids` IDs. If there is none, the caller
     /// gets a permit to start one with `deadline`.
     pub(crate) fn join(self: &Arc<Self>, ids: u64, deadline: Instant) -> Joined {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         let permit = state.is_free().then(|| state.start(self, deadline));
         let Some(current) = &mut state.current else { unreachable!("a reservation is in flight") };
         let index = current.demand.total(u64::MAX);
@@ -157,11 +153,12 @@ impl InFlight {
     /// other callers.
     pub(crate) async fn acquire(self: &Arc<Self>, deadline: Instant) -> Option<Permit> {
         let (sender, mut permit) = oneshot::channel();
-        self.lock().queue.push_back((sender, deadline));
+        lock(&self.state).queue.push_back((sender, deadline));
         while Instant::now() < deadline {
-            let returned = self.lock().start_next(self);
+            let returned = lock(&self.state).start_next(self);
             drop(returned);
-            let expires = self.lock().current.as_ref().map_or(deadline, |current| current.expires);
+            let expires =
+                lock(&self.state).current.as_ref().map_or(deadline, |current| current.expires);
             if let Ok(permit) = timeout_at(expires.min(deadline), &mut permit).await {
                 return permit.ok();
             }
@@ -171,7 +168,7 @@ impl InFlight {
 
     /// Ends a reservation, and lets the first caller in the queue start.
     fn end(self: &Arc<Self>, number: u64) -> Option<Permit> {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         state.current.take_if(|current| current.number == number)?;
         state.start_next(self)
     }
@@ -180,13 +177,13 @@ impl InFlight {
 impl Permit {
     /// Returns `false` if this reservation has been abandoned.
     pub(crate) fn is_current(&self) -> bool {
-        let state = self.in_flight.lock();
+        let state = lock(&self.in_flight.state);
         state.current.as_ref().is_some_and(|current| current.number == self.number)
     }
 
     /// Gives the reservation more time before it is abandoned.
     pub(crate) fn extend(&self, time: Duration) {
-        let mut state = self.in_flight.lock();
+        let mut state = lock(&self.in_flight.state);
         if let Some(own) = state.current.as_mut().filter(|current| current.number == self.number) {
             own.expires += time;
         }
@@ -208,7 +205,7 @@ impl Permit {
 
     /// Returns the demand of the callers that have joined so far.
     pub(crate) fn demand(&self) -> Demand {
-        let state = self.in_flight.lock();
+        let state = lock(&self.in_flight.state);
         let own = state.current.as_ref().filter(|current| current.number == self.number);
         own.map(|current| current.demand.clone()).unwrap_or_default()
     }
@@ -248,7 +245,7 @@ mod tests {
         for _ in 0..100 {
             assert!(in_flight.acquire(after(1)).await.is_none());
         }
-        assert_eq!(in_flight.lock().queue.len(), 1, "only the most recent caller remains");
+        assert_eq!(lock(&in_flight.state).queue.len(), 1, "only the most recent caller remains");
         drop(never_ends);
     }
 }

@@ -66,15 +66,14 @@ impl<'a> Timeout<'a> {
 
     /// Fails if the deadline has passed.
     pub(crate) fn check(&mut self) -> Result<(), Error> {
-        if Instant::now() < self.deadline { Ok(()) } else { Err(self.timed_out()) }
-    }
-
-    /// Builds the timeout error, caused by the last failure or an ongoing outage.
-    fn timed_out(&mut self) -> Error {
+        if Instant::now() < self.deadline {
+            return Ok(());
+        }
+        // The cause is the last failure or an ongoing outage.
         let state = &self.protocol.state;
         let outage = || Some(self.protocol.handle.unavailable(self.protocol.current_outage()?));
         let cause = self.last.take().or_else(outage);
         let (sequence, waited) = (state.sequence.clone(), self.began.elapsed());
-        Error::TimedOut { sequence, waited, source: cause.map(Arc::new) }
+        Err(Error::TimedOut { sequence, waited, source: cause.map(Arc::new) })
     }
 }

@@ -91,12 +91,8 @@ impl Settings {
     #[boxed]
     async fn connect_alone(&self, timeout: Duration) -> Result<StoreHandle, Error> {
         let mut connect = StoreHandle::connect(&self.url).timeout(timeout).create(self.creates);
-        if let Some(password) = &self.password.text {
-            connect = connect.password(password);
-        }
-        if let Some(file) = &self.password.file {
-            connect = connect.password_file(file);
-        }
+        connect.password.clone_from(&self.password.text);
+        connect.password_file.clone_from(&self.password.file);
         connect.await
     }
 }

@@ -32,10 +32,8 @@ pub(super) fn path_variable(name: &str) -> Result<Option<PathBuf>, Error> {
 /// Reads a password from an environment variable.
 pub fn password_variable(name: &str) -> Result<Option<String>, Error> {
     let Some(value) = variable(name)? else { return Ok(None) };
-    match text::password(&value) {
-        Ok(password) => Ok(Some(password.to_owned())),
-        Err(why) => Err(invalid_setting(format!("{name} {why}"), None)),
-    }
+    let password = text::password(&value).map(str::to_owned);
+    password.map(Some).map_err(|why| invalid_setting(format!("{name} {why}"), None))
 }
 
 /// Returns the directory that the variable `name` gives, or else `default` in the user's home. Ignores
@@ -60,10 +58,8 @@ pub fn read_password(file: &Path, timeout: Duration) -> Result<String, Error> {
     let hint = "the file must contain only the password";
     let name = format!("the password file {}", file.display());
     let text = read_file(file, timeout, format!("{name} cannot be read"), hint)?;
-    match text::password(&text) {
-        Ok(password) => Ok(password.to_owned()),
-        Err(why) => Err(invalid_setting(format!("{name} {why}"), Some(hint))),
-    }
+    let password = text::password(&text).map(str::to_owned);
+    password.map_err(|why| invalid_setting(format!("{name} {why}"), Some(hint)))
 }
 
 /// Reads a small file or pipe, or fails with `message` and `hint`.

@@ -49,8 +49,7 @@ impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let target = self.target.parse()?;
         let advance = self.advance()?;
-        let is_creating = self.recreate && !self.dry_run;
-        let connection = if is_creating { context.connect_or_create() } else { context.connect() }?;
+        let connection = context.connect_or_create(self.recreate && !self.dry_run)?;
         let target = connection.wait(target.resolve(&connection.catalog()))?;
         let catalog = connection.catalog();
         let advanced = self.apply(&connection, &catalog, &target, advance)?;
@@ -122,10 +121,7 @@ impl Args {
     }
 
     fn advance(&self) -> anyhow::Result<Advance> {
-        let mut advance = Advance::above(self.above);
-        if self.yes {
-            advance = advance.max_jump(u64::MAX);
-        }
+        let mut advance = Advance::above(self.above).max_jump(super::max_jump(self.yes));
         if self.dry_run {
             advance = advance.dry_run();
         }

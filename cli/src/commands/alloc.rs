@@ -85,8 +85,7 @@ impl Args {
             ));
         }
         let history = self.history.as_deref().map(History::start).transpose()?;
-        let connection =
-            if self.create { context.connect_or_create()? } else { context.connect()? };
+        let connection = context.connect_or_create(self.create)?;
         if !self.create && lost_writes::check_locations(&connection).is_err() {
             context.printer.warning(
                 "the configured watermark directory was not found, so it holds no evidence of \
@@ -154,9 +153,7 @@ impl Job<'_> {
             return self.connection.wait(self.open_per_key(timeout)?.key(key.as_str()));
         }
         let mut builder = self.connection.client().sequence(&self.target.name).timeout(timeout);
-        if self.args.yes {
-            builder = builder.max_jump(u64::MAX);
-        }
+        builder = builder.max_jump(super::max_jump(self.args.yes));
         if let Some(history) = &self.history {
             builder = builder.record(&history.recorder);
         }
@@ -165,9 +162,7 @@ impl Job<'_> {
 
     fn open_per_key(&self, timeout: Duration) -> Result<PerKeySequence, Error> {
         let mut builder = self.connection.client().per_key(&self.target.name).timeout(timeout);
-        if self.args.yes {
-            builder = builder.max_jump(u64::MAX);
-        }
+        builder = builder.max_jump(super::max_jump(self.args.yes));
         if let Some(history) = &self.history {
             builder = builder.record(&history.recorder);
         }

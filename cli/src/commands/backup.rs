@@ -73,8 +73,7 @@ fn healthy_sequences(connection: &Connection, console: Console) -> anyhow::Resul
     let mut recovery = Recovery::with_input(&catalog, options, console);
     connection.wait(recovery.plan())?;
     recovery.check_healthy(|_| false).map_err(|error| lost_writes::refusal("back up", error))?;
-    let plans = recovery.plans().flat_map(|(_, plan)| plan);
-    let plans: Vec<_> = plans.collect();
+    let plans: Vec<_> = recovery.plans().flat_map(|(_, plan)| plan).collect();
     if let Some(plan) = plans.iter().find(|plan| plan.evidence.is_moving) {
         let message = format!("cannot back up sequence `{}`", plan.evidence.name);
         return Err(Failure::refused(message).hint(Concern::Moving.to_string()).into());

@@ -38,7 +38,7 @@ impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let definition = self.definition.strict_if(self.per_key).build()?;
         let name = super::name(&self.name)?;
-        let connection = context.connect_or_create()?.after_skip()?;
+        let connection = context.connect_or_create(true)?.after_skip()?;
         let catalog = connection.catalog();
         // Read first, so that a failure leaves the store unchanged.
         let unusable = if self.per_key {

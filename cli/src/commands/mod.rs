@@ -96,6 +96,11 @@ fn name(name: &str) -> Result<SequenceName, Error> {
     Ok(SequenceName::new(name)?)
 }
 
+/// Returns the largest jump that the operator has confirmed, given the value of `--yes`.
+fn max_jump(yes: bool) -> u64 {
+    if yes { u64::MAX } else { 0 }
+}
+
 /// Parses a positive integer.
 fn count(text: &str) -> Result<u64, String> {
     match text.parse() {

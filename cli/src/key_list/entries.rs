@@ -1,7 +1,7 @@
 //! Converts rows to entries, and refuses those that could mean something else.
 
 use std::collections::{HashMap, HashSet};
-use std::hash::{DefaultHasher, Hash, Hasher as _};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 
 use lamport_seq::__private::spelling::{Kind, respell};
 use lamport_seq::__private::text::table::{self, Row, excerpt};
@@ -194,7 +194,5 @@ impl<'a> Entries<'a> {
 }
 
 fn hash(value: &impl Hash) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    value.hash(&mut hasher);
-    hasher.finish()
+    BuildHasherDefault::<DefaultHasher>::new().hash_one(value)
 }

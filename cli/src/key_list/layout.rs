@@ -77,7 +77,7 @@ impl Layout {
             let hint = "add a header, or a first line that declares the separator, such as `sep=;`";
             return Err(Problem::new(first.line, "the separator is ambiguous", hint));
         }
-        let layout = Self {
+        Ok(Self {
             separator,
             first: Row {
                 line: first.line,
@@ -90,8 +90,7 @@ impl Layout {
                 && !first.text.contains('"'),
             columns,
             is_saved_list: text.starts_with(HEADER),
-        };
-        Ok(layout)
+        })
     }
 
     /// Checks that the heading of the value column can mean the last ID issued.

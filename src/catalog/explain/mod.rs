@@ -85,9 +85,9 @@ pub(super) async fn explain(
     name: SequenceName,
     ids: [i64; 2],
 ) -> Result<Vec<Explained>, Error> {
-    if catalog.store.store().records().is_none() {
+    let Some(records) = catalog.store.store().records() else {
         return Err(invalid("this store keeps no records of reservations"));
-    }
+    };
     let info = inspect(catalog, &name).await?;
     if info.per_key {
         return Err(invalid(format!("`{name}` is per-key, and keys have no reservation records")));
@@ -99,7 +99,7 @@ pub(super) async fn explain(
         return Err(catalog.store.track(&name).0.describe(cause).into());
     }
     let (rng, deadline) = catalog.begin().await?;
-    let reader = read::Reader { store: catalog.store.store().clone(), name, grid, span, deadline };
+    let reader = read::Reader { records, name, grid, span, deadline };
     let found = catalog.store.retry_read(&rng, deadline, || Box::pin(reader.around())).await?;
     let explained = classify::classify(&found, &grid, info.timestamp, span);
     if !explained.iter().any(|part| matches!(part.fate, IdStatus::Unrecorded(_))) {

@@ -3,14 +3,12 @@
 //! Records are partitioned by day. Every day is queried, because a restore can cause old IDs to be
 //! reissued much later.
 
-use std::sync::Arc;
-
 use futures_util::{StreamExt as _, stream};
 use tokio::time::Instant;
 
 use super::grid::{Grid, Span};
 use crate::runtime::{Clock as _, OsClock};
-use crate::store::{Record, RecordPage, Store, StoreError, StoreErrorKind, day};
+use crate::store::{Record, RecordPage, Records, StoreError, StoreErrorKind, day};
 use crate::values::SequenceName;
 
 const CONCURRENT_DAYS: usize = 32;
@@ -22,19 +20,18 @@ const PAGE_SIZE: u32 = 1000;
 const MAX_RECORDS: usize = 100_000;
 
 /// A query for the records of one span.
-pub(super) struct Reader {
-    pub(super) store: Arc<dyn Store>,
+pub(super) struct Reader<'a> {
+    pub(super) records: &'a dyn Records,
     pub(super) name: SequenceName,
     pub(super) grid: Grid,
     pub(super) span: Span,
     pub(super) deadline: Instant,
 }
 
-impl Reader {
+impl Reader<'_> {
     /// Returns the records that cover the span, plus some that follow it.
     pub(super) async fn around(&self) -> Result<Vec<Record>, StoreError> {
-        let Some(records) = self.store.records() else { return Ok(Vec::new()) };
-        let first = records.first_day(&self.name, self.deadline).await?;
+        let first = self.records.first_day(&self.name, self.deadline).await?;
         // A client's clock may be ahead.
         let days = stream::iter(first..=day(OsClock.time_of_day()).saturating_add(1));
         let mut reads = days.map(|day| self.read_day(day)).buffer_unordered(CONCURRENT_DAYS);
@@ -54,7 +51,8 @@ impl Reader {
         let (mut found, mut limit) = (Vec::new(), FIRST_PAGE_SIZE);
         let mut from = self.grid.id(self.span.from);
         loop {
-            let page = self.page(day, from, self.grid.is_ascending(), limit).await?;
+            let request = RecordPage { day, from, is_rising: self.grid.is_ascending(), limit };
+            let page = self.records.read_records(&self.name, request, self.deadline).await?;
             let is_last = page.len() < limit as usize;
             let is_beyond = |record: &Record| self.grid.index(record.first) > self.span.to;
             let is_over = page.iter().all(is_beyond);
@@ -79,21 +77,11 @@ impl Reader {
         let mut all = found.to_vec();
         for day in [last, last.saturating_sub(1)] {
             let from = self.grid.id(self.span.from);
-            let page = self.page(day, from, !self.grid.is_ascending(), PAGE_SIZE).await?;
+            let request =
+                RecordPage { day, from, is_rising: !self.grid.is_ascending(), limit: PAGE_SIZE };
+            let page = self.records.read_records(&self.name, request, self.deadline).await?;
             all.extend(page.into_iter().filter(|record| !found.contains(record)));
         }
         Ok(all)
-    }
-
-    async fn page(
-        &self,
-        day: u32,
-        from: i64,
-        is_rising: bool,
-        limit: u32,
-    ) -> Result<Vec<Record>, StoreError> {
-        let Some(records) = self.store.records() else { return Ok(Vec::new()) };
-        let page = RecordPage { day, from, is_rising, limit };
-        records.read_records(&self.name, page, self.deadline).await
     }
 }

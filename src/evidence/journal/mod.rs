@@ -25,7 +25,7 @@ use crate::values::SequenceName;
 /// The journal of one store, for requests with one deadline.
 #[derive(Clone, Copy)]
 pub(crate) struct Journal<'a> {
-    locations: &'a Locations,
+    pub(super) locations: &'a Locations,
     /// The instances whose entries apply, if there may be others than the current one.
     instances: Option<&'a Instances>,
     /// The locations that an operator has been told are unreadable.

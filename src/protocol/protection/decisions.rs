@@ -5,10 +5,10 @@ use uuid::Uuid;
 
 use super::publish::{PUBLISH_TIMEOUT, publish};
 use crate::error::Error;
-use crate::evidence::{Decisions, Entry, Instances, Kind};
+use crate::evidence::{Decisions, Entry, Instances, Kind, refused};
 use crate::protocol::{Protocol, Retry};
 use crate::runtime::boxed;
-use crate::store::{StoreError, StoreErrorKind, StoreIdentity};
+use crate::store::StoreIdentity;
 
 impl Protocol {
     /// Reads the decisions about this sequence, or about a key's sequence. Writes nothing.
@@ -80,10 +80,8 @@ impl Protocol {
         let name = self.name();
         let message =
             format!("its sequences were moved to another store, so `{name}` was not created");
-        let error = StoreError::new(StoreErrorKind::Refused, message);
-        Err(self
-            .state
-            .refusal(error.with_hint("restart this client with the URL of the new store")))
+        let hint = "restart this client with the URL of the new store";
+        Err(self.state.refusal(refused(message, hint)))
     }
 
     /// Returns the store instances of this sequence, as of its last comparison with the evidence.

@@ -151,7 +151,8 @@ impl<'a> Protection<'a> {
     /// S32: returns whether an operator has chosen another protection during a slow attempt.
     async fn has_new_declaration(&self, deadline: Instant) -> Result<bool, Error> {
         let locations = &self.protocol.locations;
-        let check = || locations.check_settings(locations.journal(deadline), Access::Reserve);
+        let journal = locations.journal(deadline);
+        let check = || journal.check_settings(Access::Reserve);
         let checked = self.protocol.retry_locations::<()>(&mut Retry::until(deadline), check).await;
         checked.map(|()| locations.declaration() != self.declared).map_err(Error::after_change)
     }

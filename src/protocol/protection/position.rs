@@ -98,7 +98,7 @@ impl Protocol {
         let Some(stop) = self.compare(evidence, row) else { return Ok(()) };
         self.state.watermarks.remember(evidence, row);
         if evidence.decisions.without_clones().is_dropped() {
-            self.recoveries.request(self.root().name());
+            self.handle.recoveries().request(self.root().name());
         }
         let state = if stop.sequence == *self.name() { &self.state } else { &self.root().state };
         Err(Error::Stopped(match row {

@@ -23,7 +23,7 @@ impl Protocol {
         deadline: Instant,
     ) -> Result<T, Error> {
         if matches!(&result, Err(Error::Stopped(stop)) if stop.cause.is_loss()) {
-            self.recoveries.request(self.name());
+            self.handle.recoveries().request(self.name());
             let deadline = deadline.min(Instant::now() + PUBLISH_TIMEOUT);
             let request = || publish(&*self.store, &self.locations, &self.state, deadline);
             if let Err(error) = self.retry_locations(&mut Retry::until(deadline), request).await {

@@ -250,7 +250,7 @@ impl Protocol {
         let row = found.filter(is_same_kind)?;
         self.state.continue_from(row);
         if has_written {
-            self.recoveries.add_recovered(self.root().name(), 0);
+            self.handle.recoveries().add_recovered(self.root().name(), 0);
             tracing::warn!(sequence = %self.name(), "the store had lost writes, and was repaired from the independent store");
         }
         Some(row)

@@ -107,9 +107,9 @@ impl Automatic {
         if *registered == Some(losses.count) {
             return Ok(());
         }
-        let (catalog, locations) = (self.catalog(0), self.store.locations());
+        let catalog = self.catalog(0);
         let tag = catalog.begin().await?.0.attempt()?;
-        match catalog.retry(&|until| Box::pin(locations.register_with_scope(tag, until))).await {
+        match catalog.with_journal(|journal| journal.register_with_scope(tag)).await {
             Err(error) if error.is_retryable() => return Err(error),
             // Reservations make the same check, and fail if another store or scope is registered.
             Err(error) => {
@@ -272,7 +272,8 @@ impl Automatic {
             match Box::pin(attempt(attempts == ATTEMPTS)).await {
                 Err(error) if error.is_retryable() || error.is_unknown() => return Err(error),
                 Err(_) if attempts < ATTEMPTS => sleep(TICK * attempts).await,
-                Err(error) => break Outcome::Refused(reason_of(error)),
+                Err(Error::RecoveryBlocked { reason, .. }) => break Outcome::Refused(reason),
+                Err(error) => break Outcome::Refused(error.to_string()),
                 Ok(outcome) => break outcome,
             }
             attempts += 1;
@@ -321,13 +322,6 @@ impl Automatic {
             drop(self.catalog(0).post(NoticeKind::Change, name).await);
         }
         self.queue().finish(name, false);
-    }
-}
-
-fn reason_of(error: Error) -> String {
-    match error {
-        Error::RecoveryBlocked { reason, .. } => reason,
-        error => error.to_string(),
     }
 }
 

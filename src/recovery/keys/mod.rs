@@ -25,7 +25,7 @@ type Progress<'a> = dyn FnMut(u64, u64) + Send + 'a;
 #[derive(Debug)]
 pub struct KeyRecovery {
     catalog: Catalog,
-    plan: Plan,
+    pub(super) plan: Plan,
     values: KeyValues,
     /// The options with which the keys were checked, if they were.
     advance: Option<KeyAdvance>,
@@ -126,10 +126,6 @@ impl KeyRecovery {
         &self.plan
     }
 
-    pub(super) fn plan_mut(&mut self) -> &mut Plan {
-        &mut self.plan
-    }
-
     /// Stops the sequence if a key is behind, advances the keys, and then puts the sequence back
     /// into service. Returns the plan with the changes that were made to the keys.
     ///
@@ -163,17 +159,7 @@ impl KeyRecovery {
     /// Publishes the evidence of the parent row and the watermarks of the keys that are behind, and
     /// then stops the sequence (S19).
     #[doc(hidden)]
-    pub async fn publish(
-        mut self,
-        mut on_progress: impl FnMut(u64, u64) + Send,
-    ) -> Result<Plan, Error> {
-        self.publish_keys(&mut on_progress).await.map(|()| self.plan)
-    }
-
-    pub(super) async fn publish_keys(
-        &mut self,
-        on_progress: &mut Progress<'_>,
-    ) -> Result<(), Error> {
+    pub async fn publish(&mut self, on_progress: &mut Progress<'_>) -> Result<(), Error> {
         let Self { catalog, plan, values, .. } = self;
         apply::publish(catalog, plan).await?;
         if plan.keys.as_ref().is_some_and(|keys| keys.outdated() + keys.failed > 0) {

@@ -154,7 +154,7 @@ impl<I: Input> Recovery<I> {
         for candidate in &mut self.candidates {
             let published = match &mut candidate.proposal {
                 Ok(Proposal::Row(plan)) => apply::publish(&self.catalog, plan).await,
-                Ok(Proposal::Keys(keys)) => keys.publish_keys(&mut self.input.progress()).await,
+                Ok(Proposal::Keys(keys)) => keys.publish(&mut self.input.progress()).await,
                 Err(_) => Ok(()),
             };
             let outage = timeouts.check(published.as_ref().err());

@@ -93,7 +93,7 @@ impl Proposal {
     pub(super) fn plan_mut(&mut self) -> &mut Plan {
         match self {
             Self::Row(plan) => plan,
-            Self::Keys(keys) => keys.plan_mut(),
+            Self::Keys(keys) => &mut keys.plan,
         }
     }
 }

@@ -7,10 +7,9 @@ use uuid::Uuid;
 
 use super::{Input, Recovery};
 use crate::error::Error;
-use crate::evidence::{FoundWatermark, Kind, WatermarkKind};
+use crate::evidence::{FoundWatermark, Kind, WatermarkKind, refused};
 use crate::recovery::records;
 use crate::runtime::process;
-use crate::store::{StoreError, StoreErrorKind};
 use crate::values::SequenceName;
 
 /// How many of a sequence's latest records are searched for hosts, on each of two days.
@@ -66,11 +65,8 @@ impl<I: Input> Recovery<I> {
             if origins.iter().any(|at| at.kind != WatermarkKind::Store && at.is_required) {
                 return Ok(());
             }
-            let error = StoreError::new(
-                StoreErrorKind::Refused,
+            let error = refused(
                 "this host has no watermarks to publish",
-            )
-            .with_hint(
                 "pass the clients' --watermark-dir and --watermark-scope; if their directory is \
                      lost or they keep none, skip this host and recover with --incomplete",
             );

@@ -187,12 +187,6 @@ impl<I: Input> Recovery<I> {
         &self.input
     }
 
-    /// Returns the caller's input.
-    #[doc(hidden)]
-    pub fn input_mut(&mut self) -> &mut I {
-        &mut self.input
-    }
-
     /// Fails unless the latest plans show every sequence that is not exempt to be healthy.
     #[doc(hidden)]
     pub fn check_healthy(&self, is_exempt: impl Fn(&SequenceName) -> bool) -> Result<(), Error> {

@@ -84,7 +84,7 @@ impl Args {
             _ => 3,
         });
         let is_explained = findings.iter().all(Finding::is_explained);
-        match print(&findings, count, self.last.is_none(), used.is_some(), context) {
+        match print(&self, &findings, count, context.printer) {
             // A closed pipe must not turn a finding into a success.
             Err(error) if !error.is_broken_pipe() => Err(error.into()),
             _ => Ok(if is_explained { Exit::Done } else { Exit::Refused }),
@@ -102,22 +102,23 @@ fn all(part: &Explained) -> Finding {
 }
 
 fn print(
+    args: &Args,
     findings: &[Finding],
     count: u64,
-    is_one: bool,
-    has_list: bool,
-    context: &Context,
+    printer: Printer,
 ) -> Result<(), OutputError> {
-    if context.printer.is_json() {
+    if printer.is_json() {
         let listed: u64 = findings.iter().map(|finding| finding.part.ids.len()).sum();
         let unexplained = findings.iter().filter(|finding| !finding.is_explained());
         let unexplained: u64 = unexplained.map(|finding| finding.part.ids.len()).sum();
         let end = json!({ "ids": count, "listed": listed, "unexplained": unexplained });
         return Printer::objects(findings.iter().map(text::object).chain([end]));
     }
-    let text =
-        if is_one { text::sentences(findings) } else { text::table(findings, count, has_list) };
-    context.printer.answer(text, &json!(null))
+    let text = match args.last {
+        None => text::sentences(findings),
+        Some(_) => text::table(findings, count, args.used.is_some()),
+    };
+    printer.answer(text, &json!(null))
 }
 
 fn no_id(name: &SequenceName, first: i64, last: Option<i64>) -> Failure {

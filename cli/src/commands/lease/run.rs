@@ -81,7 +81,7 @@ impl Args {
     pub(super) fn run(&self, context: &Context) -> Exit {
         let outcome = self.hold(context);
         outcome.unwrap_or_else(|error| {
-            report::report_as(&error, context, |exit| match exit {
+            report::report(&error, context, |exit| match exit {
                 Exit::Usage | Exit::Command(_) => exit,
                 _ => FAILED,
             })

@@ -132,6 +132,7 @@ impl Args {
         }
         let mut options = RecoveryOptions::default()
             .revive(self.revive)
+            .max_jump(crate::commands::max_jump(self.yes))
             .per_key(self.per_key || (self.without_keys && self.definition.is_given()))
             .all_keys(self.all_keys)
             .without_keys(self.without_keys)
@@ -146,9 +147,6 @@ impl Args {
         }
         if let Some(margin) = self.key_margin {
             options = options.key_margin(margin);
-        }
-        if self.yes {
-            options = options.max_jump(u64::MAX);
         }
         if let Some(margin) = self.margin {
             options = options.margin(margin);

@@ -1,6 +1,7 @@
 //! Evidence from outside the store: backups, saved lists, migration plans, key lists and
 //! application data.
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -75,7 +76,7 @@ pub(super) struct Inputs<'a> {
     pub(super) connection: &'a Connection,
     pub(super) printer: Printer,
     /// The problem with a key list that has ended the run.
-    pub(super) error: Option<anyhow::Error>,
+    pub(super) error: Cell<Option<anyhow::Error>>,
 }
 
 impl<'a> Inputs<'a> {
@@ -165,7 +166,7 @@ impl Input for Inputs<'_> {
         }
         if let Err(error) = self.read_key_lists(name, values) {
             let message = error.to_string();
-            self.error = Some(error);
+            self.error.set(Some(error));
             return Err(Error::InvalidOption(message));
         }
         let mut failed = Vec::new();

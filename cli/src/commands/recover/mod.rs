@@ -33,14 +33,14 @@ impl Args {
         let connection = &context.connect_existing()?;
         let catalog = connection.client().catalog();
         let inputs =
-            Inputs { args: &self, files, connection, printer: context.printer, error: None };
+            Inputs { args: &self, files, connection, printer: context.printer, error: None.into() };
         let mut recovery = Recovery::with_input(&catalog, options, inputs).only(names.clone());
         let result = match (self.publish, self.execute) {
             (true, _) => connection.wait(recovery.publish()),
             (_, true) => connection.wait(recovery.execute()),
             _ => connection.wait(recovery.plan()),
         };
-        match recovery.input_mut().error.take() {
+        match recovery.input().error.take() {
             Some(error) if error.is::<Failure>() => return Err(error),
             Some(error) => {
                 return Err(Failure::refused("nothing was recovered").source(error).into());
@@ -76,7 +76,7 @@ impl Run<'_> {
                     failures += 1;
                     exit = self.outage(error).unwrap_or(exit);
                     let error = explain(name, error).context(format!("cannot recover `{name}`"));
-                    report::report_as(&error, self.context, |_| exit);
+                    report::report(&error, self.context, |_| exit);
                 }
             }
         }

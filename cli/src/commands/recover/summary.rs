@@ -30,13 +30,11 @@ impl Run<'_> {
         }
         if !args.publish {
             self.list_hosts()?;
-        }
-        if recovery.is_unanswered() && args.execute {
-            let message = "the store has lost writes, and the evidence may be incomplete";
-            let hint = format!("no sequence was advanced; {QUESTION}");
-            return Err(Failure::refused(message).hint(hint).into());
-        }
-        if !args.publish {
+            if recovery.is_unanswered() && args.execute {
+                let message = "the store has lost writes, and the evidence may be incomplete";
+                let hint = format!("no sequence was advanced; {QUESTION}");
+                return Err(Failure::refused(message).hint(hint).into());
+            }
             self.advise(failures);
         }
         if failures > 0 {

@@ -29,12 +29,10 @@ impl KeyTable {
     }
 
     pub(crate) fn count_lacking(&self) -> Result<(u64, u64), Error> {
-        Ok(lock(&self.0).values().fold((0, 0), |(supplied, independent), entry| {
-            (
-                supplied + u64::from(!entry.is_supplied),
-                independent + u64::from(!entry.is_independent),
-            )
-        }))
+        let entries = lock(&self.0);
+        let lacking =
+            |has: fn(&Entry) -> bool| entries.values().filter(|it| !has(it)).count() as u64;
+        Ok((lacking(|entry| entry.is_supplied), lacking(|entry| entry.is_independent)))
     }
 
     pub(crate) fn remove(&self, key: &Key) -> Result<(), Error> {

@@ -95,9 +95,10 @@ async fn run(scenario: &Scenario, command: Command, host: Option<&Location>) -> 
     if let Command::Execute(Some((key, id))) = &command {
         values.add(key, *id)?;
     }
-    let recovery = catalog.plan_key_recovery(super::SEQUENCE, &options, values, |_, _| ()).await?;
+    let mut recovery =
+        catalog.plan_key_recovery(super::SEQUENCE, &options, values, |_, _| ()).await?;
     match command {
-        Command::Publish => recovery.publish(|_, _| ()).await.map(drop),
+        Command::Publish => recovery.publish(&mut |_, _| ()).await,
         Command::Execute(_) => {
             scenario.monitor.recovery_started();
             recovery.execute(|_, _| ()).await.map(drop)
