@@ -10,7 +10,7 @@ use anyhow::Context as _;
 use crate::{cargo, exec, paths};
 
 /// The commit of the last release.
-const LAST_RELEASE: &str = "5983d948";
+const LAST_RELEASE: &str = "11581910";
 
 #[derive(clap::Subcommand)]
 pub(crate) enum Check {
