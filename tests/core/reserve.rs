@@ -38,6 +38,7 @@ async fn load(sequences: &[(Sequence, u64)], seconds: u32) {
 
 /// The outage begins just after a start, or just before the reserve would be filled again.
 #[tokio::test(start_paused = true)]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 async fn sequences_at_any_rate_outlast_55_minutes_without_either_database() {
     for (store, independent, uptime) in
         [(Down, Up, 35), (Up, Frozen, 35), (Frozen, Frozen, 35), (Frozen, Down, 1795)]

@@ -2,6 +2,17 @@
 
 use lamport_seq::testing::simulation::{keys, rollbacks, run};
 
+/// Runs each scenario with debug assertions, which the optimized tests lack.
+#[test]
+fn the_first_seeds_find_no_violations() {
+    for seed in 0..8 {
+        let (sequence, rollback, key) = (run(seed), rollbacks::run(seed), keys::run(seed));
+        assert!(sequence.is_clean(), "{sequence}");
+        assert!(rollback.is_clean(), "{rollback}");
+        assert!(key.is_clean(), "{key}");
+    }
+}
+
 #[test]
 #[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 fn the_same_seed_produces_an_identical_history() {
@@ -13,6 +24,7 @@ fn the_same_seed_produces_an_identical_history() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 fn s17_s18_s19_rollback_simulations_are_deterministic_and_find_no_violations() {
     let mut happened = std::collections::BTreeSet::new();
     for seed in 1_000_000..1_000_030 {
@@ -34,6 +46,7 @@ fn s17_s18_s19_rollback_simulations_are_deterministic_and_find_no_violations() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 fn s21_s22_s23_per_key_simulations_are_deterministic_and_find_no_violations() {
     let mut happened = std::collections::BTreeSet::new();
     for seed in 0..60 {

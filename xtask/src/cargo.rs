@@ -52,7 +52,8 @@ pub(crate) fn build_optimized(name: &str) -> anyhow::Result<PathBuf> {
     exec::run(&mut optimized_build(), BUILD_TIMEOUT).map(|()| program(OPTIMIZED, name))
 }
 
-fn optimized_build() -> Command {
+/// Returns the command of [`build_optimized`].
+pub(crate) fn optimized_build() -> Command {
     let mut build = command(&["build", "--bin=lseq", "--bin=lamport-seq-simulate"]);
     build.args(OPTIMIZED_BUILD);
     build

@@ -1,5 +1,6 @@
 //! `cargo xtask test`: every check that plain `cargo test` does not run.
 
+mod code_size;
 mod lints;
 mod live;
 
@@ -62,8 +63,12 @@ enum Suite {
     Optimized,
     /// All workspace tests on optimized code, which needs another build of everything
     OptimizedAll,
+    /// A limit on the size of the generated code
+    CodeSize,
     /// The model checker, and deterministic simulation with fixed and new seeds, on optimized code
     Simulation,
+    /// The random operator, with enough seeds to meet every kind of incident
+    Operator,
     /// Tests that need programs such as psql and redis-cli
     Tools,
     /// Tests that need root
@@ -123,6 +128,7 @@ impl Suite {
         match self {
             _ if options.no_cluster && self >= Self::Sources => Some("--no-cluster"),
             _ if options.is_short() && LONG.contains(&self) => Some("needs --long"),
+            Self::CodeSize if !code_size::IS_SUPPORTED => Some("needs Linux on x86-64"),
             Self::Privileged if !rustix::process::geteuid().is_root() => Some("needs root"),
             _ if (Self::Secured..=Self::Soak).contains(&self) => {
                 cluster::external().map(|_| "external cluster")
@@ -184,6 +190,8 @@ fn run_suite(
         Suite::OptimizedAll => {
             step::run_tests(cargo::test().args(["--tests", "--profile", cargo::OPTIMIZED]))
         }
+        Suite::CodeSize => code_size::run(),
+        Suite::Operator => step::run_tests(&mut cargo::ignored_tests("::operator_meets_every", 1)),
         Suite::Simulation => simulate(),
         Suite::Tools => {
             tools::require(&[

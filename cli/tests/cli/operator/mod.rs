@@ -34,6 +34,7 @@ mod runbook;
 mod scenario;
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
 use std::thread;
@@ -44,11 +45,13 @@ use self::oracle::Excuse;
 use self::scenario::Operator;
 use crate::seeds::{report, seeds};
 
-const DEFAULT_SEEDS: u64 = 24;
+const DEFAULT_SEEDS: u64 = 2;
+/// The number of seeds in which every required [`Event`] occurs.
+const COVERING_SEEDS: u64 = 24;
 /// A seed spends most of its time waiting for servers to poll the store.
 const PARALLEL_SEEDS: usize = 96;
 
-/// Something that the default seeds must exercise.
+/// Something that the seeds must exercise.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Event {
     CommandRefused,
@@ -114,7 +117,16 @@ fn run(seed: u64, results: &Mutex<Results>) {
 
 #[test]
 fn operator_who_follows_the_advice_never_duplicates_ids() {
-    let seeds = seeds(DEFAULT_SEEDS);
+    run_all(seeds(DEFAULT_SEEDS));
+}
+
+#[test]
+#[ignore = "slow: `cargo xtask test operator` runs it"]
+fn operator_meets_every_required_event() {
+    run_all(0..COVERING_SEEDS);
+}
+
+fn run_all(seeds: Range<u64>) {
     let total = seeds.end - seeds.start;
     let (pending, results) = (Mutex::new(seeds), Mutex::default());
     let next = || pending.lock().unwrap().next();
@@ -132,5 +144,5 @@ fn operator_who_follows_the_advice_never_duplicates_ids() {
         panic!("LSEQ_TEST_SEED={seed} has the shortest transcript:\n{transcript}");
     }
     let occurred = events.range(..Event::RecoveryKilled).count();
-    assert!(total < DEFAULT_SEEDS || occurred == REQUIRED_EVENTS, "an event never occurred");
+    assert!(total < COVERING_SEEDS || occurred == REQUIRED_EVENTS, "an event never occurred");
 }

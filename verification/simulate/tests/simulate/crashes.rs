@@ -20,18 +20,32 @@ fn assert_clean(deployment: Deployment, seeds: u64, events: &[&str]) {
     }
 }
 
+/// Runs each deployment with debug assertions, which the optimized tests lack.
 #[test]
+fn the_first_seed_finds_no_violations() {
+    use Deployment::{Declared, Independent, Synced, Undamaged, Unsynced};
+
+    for deployment in [Undamaged, Synced, Unsynced, Declared, Independent] {
+        let run = run_on(deployment, 0);
+        assert!(run.is_clean(), "{run}");
+    }
+}
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 fn s24_faults_that_lose_no_write_cause_no_skip() {
     let events = ["rolling restart", "one node lost", "cut off", "server replaced"];
     assert_clean(Deployment::Undamaged, 12, &events);
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 fn s24_a_cluster_that_syncs_every_write_never_skips() {
     assert_clean(Deployment::Synced, 6, &["power loss", "server replaced"]);
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 fn s25_power_losses_cause_no_duplicate_and_no_lasting_stop() {
     let events = [
         "power loss",
@@ -46,6 +60,7 @@ fn s25_power_losses_cause_no_duplicate_and_no_lasting_stop() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 fn s33_commands_and_large_ranges_survive_power_losses_in_a_declared_store() {
     let events = [
         "power loss",
@@ -58,6 +73,7 @@ fn s33_commands_and_large_ranges_survive_power_losses_in_a_declared_store() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 fn s26_sequences_and_keys_continue_from_an_independent_store() {
     let events = ["power loss", "drop", "recovered automatically", "resumed after a stop"];
     assert_clean(Deployment::Independent, 10, &events);
