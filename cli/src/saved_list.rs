@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use anyhow::{Context as _, anyhow, bail};
+use anyhow::{Context as _, anyhow, bail, ensure};
 use lamport_seq::__private::text::line_at;
 use lamport_seq::recovery::SavedSequence;
 use lamport_seq::store::{StoreError, StoreErrorKind};
@@ -30,7 +30,8 @@ pub(crate) fn parse(text: &str) -> anyhow::Result<Vec<Entry>> {
             entries.extend(entry(object).map_err(locate)?);
         }
     }
-    if entries.is_empty() { bail!("the list contains no sequences") } else { Ok(entries) }
+    ensure!(!entries.is_empty(), "the list contains no sequences");
+    Ok(entries)
 }
 
 /// Removes and returns the keys in a list from a release without per-key sequences, which shows

@@ -60,7 +60,7 @@ impl Protocol {
         verify: Verify,
     ) -> Self {
         let (state, records) = store.track(name);
-        Self { records, verify, ..Self::with_state(store, state, rng) }
+        Self { verify, records, ..Self::with_state(store, state, rng) }
     }
 
     /// Creates a protocol that confirms every write and keeps no reservation records.

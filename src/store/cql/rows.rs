@@ -231,7 +231,7 @@ impl<'frame, 'metadata> DeserializeRow<'frame, 'metadata> for LwtResult {
             let (spec, cell) = (column.spec, column.slice);
             match (spec.name(), spec.typ()) {
                 ("[applied]", column_type) => {
-                    result.applied = Option::deserialize(column_type, cell)?
+                    result.applied = Option::deserialize(column_type, cell)?;
                 }
                 // The type is matched because `lseq_meta` has a text column of the same name.
                 ("value", bigint @ ColumnType::Native(NativeType::BigInt)) => {

@@ -14,8 +14,8 @@ pub(crate) trait ChanceExt {
 
 impl ChanceExt for Chance {
     fn choose<'a, T>(&self, list: &'a [T]) -> Option<&'a T> {
-        let last = list.len().checked_sub(1)?;
-        list.get(usize::try_from(self.number(0..=last as u64)).ok()?)
+        let end = list.len().checked_sub(1)?;
+        list.get(usize::try_from(self.number(0..=end as u64)).ok()?)
     }
 
     fn millis(&self, range: RangeInclusive<u64>) -> Duration {

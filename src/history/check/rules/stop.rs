@@ -15,9 +15,9 @@ pub(super) struct Stops {
 impl Checker for Stops {
     fn step(&mut self, ledger: &Ledger, step: &Step, findings: &mut Findings) {
         match *step {
-            Step::Stop(stop) => {
-                let register = ledger.generators[stop.generator as usize].register;
-                self.stopped.at(register).get_or_insert(stop);
+            Step::Stop(stopped) => {
+                let register = ledger.generators[stopped.generator as usize].register;
+                self.stopped.at(register).get_or_insert(stopped);
             }
             Step::Close { generator, at } => {
                 self.closed.at(generator).get_or_insert(at);
