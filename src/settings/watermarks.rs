@@ -122,8 +122,8 @@ impl Independent {
             password.text = super::password_variable(name)?;
         }
         let hint = "use postgres://USER@HOST/DATABASE or mysql://USER@HOST/DATABASE";
-        let database =
-            SqlWatermarks::new(url).map_err(|why| invalid_setting(why.to_string(), Some(hint)))?;
+        let database = SqlWatermarks::new(url)
+            .map_err(|why| invalid_setting(why.to_string(), why.hint().or(Some(hint))))?;
         let database = password.text.into_iter().fold(database, SqlWatermarks::password);
         Ok(Self::Sql(password.file.into_iter().fold(database, SqlWatermarks::password_file).into()))
     }

@@ -42,13 +42,9 @@ impl Server {
             #[cfg(feature = "mysql")]
             Dialect::MySql => server_url::mysql(url).map(Self::MySql),
             #[cfg(not(feature = "postgres"))]
-            Dialect::Postgres => {
-                return Err(failure::invalid_url("it needs the Cargo feature `postgres`"));
-            }
+            Dialect::Postgres => return Err(failure::no_driver("postgres")),
             #[cfg(not(feature = "mysql"))]
-            Dialect::MySql => {
-                return Err(failure::invalid_url("it needs the Cargo feature `mysql`"));
-            }
+            Dialect::MySql => return Err(failure::no_driver("mysql")),
         };
         match server {
             #[cfg(feature = "mysql")]

@@ -46,6 +46,12 @@ pub(super) fn invalid_url(why: impl std::fmt::Display) -> StoreError {
     refused(format!("invalid watermark store: {why}"))
 }
 
+#[cfg(not(all(feature = "mysql", feature = "postgres")))]
+pub(super) fn no_driver(feature: &str) -> StoreError {
+    refused("this build has no driver for the database of the watermark store")
+        .with_hint(format!("enable the Cargo feature `{feature}`"))
+}
+
 /// Returns a transient error. A raise may have been committed, and is safe to repeat.
 pub(super) fn unavailable(why: impl std::fmt::Display) -> StoreError {
     StoreError::new(StoreErrorKind::Unknown, format!("the watermark store is unavailable: {why}"))
