@@ -81,13 +81,22 @@ public final class Databases implements BeforeAllCallback {
         var query = SimpleStatement.newInstance("SELECT * FROM system_schema." + rows, values);
         Instant deadline = Instant.now().plusSeconds(120);
         for (Node node : session.getMetadata().getNodes().values()) {
-            while (session.execute(query.setNode(node)).one() == null) {
+            while (session.execute(query.setNode(node)).one() == null || !hasOneSchemaVersion()) {
                 if (Instant.now().isAfter(deadline)) {
-                    throw new IllegalStateException(node + " has no row in " + rows);
+                    throw new IllegalStateException(node + " has not loaded " + rows);
                 }
                 LockSupport.parkNanos(50_000_000);
             }
         }
+    }
+
+    /** A node stores a schema row before it can use it, and changes its own version afterward. */
+    private static boolean hasOneSchemaVersion() {
+        var query = SimpleStatement.newInstance("SELECT schema_version FROM system.local");
+        return session.getMetadata().getNodes().values().stream()
+                .map(node -> session.execute(query.setNode(node)).one().getUuid(0))
+                .distinct()
+                .count() == 1;
     }
 
     private static void driver(String option, String value) {
