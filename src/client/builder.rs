@@ -4,6 +4,7 @@ use std::fmt;
 use std::future::IntoFuture;
 use std::path::Path;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::runtime::Handle;
@@ -12,7 +13,7 @@ use super::Client;
 use crate::error::{Error, invalid_setting};
 use crate::handle::StoreHandle;
 use crate::runtime::concurrent::spawn_blocking;
-use crate::runtime::{self, TIMEOUT};
+use crate::runtime::{self, OsEntropy, TIMEOUT};
 use crate::sequence::{MIN_LOOKAHEAD, check_ahead};
 use crate::settings::{Config, Settings, URL_HINT, Watermarks};
 
@@ -84,7 +85,7 @@ impl Client {
     /// ```
     #[cfg(feature = "cassandra")]
     pub fn from_session(
-        session: std::sync::Arc<scylla::client::session::Session>,
+        session: Arc<scylla::client::session::Session>,
         keyspace: &str,
     ) -> ClientBuilder {
         let store = crate::store::cql::CqlStore::from_session(session, keyspace);
@@ -183,7 +184,7 @@ impl ClientBuilder {
     async fn connect(self) -> Result<Client, Error> {
         let Self { origin, mut config, creates, auto_recover, ahead } = self;
         check_ahead(ahead)?;
-        let origin = origin?;
+        let (origin, entropy) = (origin?, Arc::new(OsEntropy));
         if let Origin::Handle(store) = origin {
             if let Some(key) = config.given.keys().next() {
                 let message = format!("`{key}` cannot be set for an existing store handle");
@@ -192,7 +193,7 @@ impl ClientBuilder {
             let timeout = config.given_timeout.unwrap_or(TIMEOUT);
             return Ok(Client {
                 ahead,
-                ..Client::start(store, timeout, auto_recover, None).await?
+                ..Client::start(store, timeout, auto_recover, None, entropy).await?
             });
         }
         let connect = async move {
@@ -206,7 +207,7 @@ impl ClientBuilder {
                 Some(store) => settings.watermarks.add_to(&store, timeout).await?,
                 None => Settings { creates, ..settings }.connect(timeout).await?,
             };
-            Client::start(store, timeout, auto_recover, Some(Handle::current())).await
+            Client::start(store, timeout, auto_recover, Some(Handle::current()), entropy).await
         };
         Ok(Client { ahead, ..runtime::in_background(Box::pin(connect)).await? })
     }

@@ -17,7 +17,7 @@ use crate::evidence::Declaration;
 use crate::handle::StoreHandle;
 use crate::protocol::Follower;
 use crate::recovery::automatic::recover_if_declared;
-use crate::runtime::{self, ClientRng, OsEntropy};
+use crate::runtime::{self, ClientRng, Entropy};
 use crate::sequence::{
     MIN_LOOKAHEAD, PerKeySequenceBuilder, Sequence, SequenceBuilder, Supervisor,
 };
@@ -150,17 +150,18 @@ impl Client {
 
     /// Checks that this client can take part in the store's protection, and starts the background
     /// work on the current runtime. Reservations run on `runtime`, or else on their caller's.
-    async fn start(
+    pub(crate) async fn start(
         store: StoreHandle,
         timeout: Duration,
         auto_recover: bool,
         runtime: Option<Handle>,
+        entropy: Arc<dyn Entropy>,
     ) -> Result<Self, Error> {
-        let (rng, deadline) = (ClientRng::draw(Arc::new(OsEntropy))?, runtime::deadline(timeout)?);
+        let (rng, deadline) = (ClientRng::draw(entropy.clone())?, runtime::deadline(timeout)?);
         store.check(&rng, deadline).await?;
         let check = || Box::pin(check_protection(&store, auto_recover, deadline)) as _;
         store.retry_read::<()>(&rng, deadline, check).await?;
-        let follower = Follower::new(&store).await;
+        let follower = Follower::with_entropy(&store, entropy).await;
         let follower =
             if auto_recover { follower.auto_recover() } else { recover_if_declared(follower) };
         let (supervisor, ended) = Supervisor::new(runtime);

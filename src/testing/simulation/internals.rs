@@ -7,14 +7,25 @@ pub use super::connection::{ConnectionOptions, NodeView};
 pub use super::store::Servers;
 pub use super::tasks::{finish, in_virtual_time};
 pub use super::watermarks::watermark_location;
+use crate::client::Client;
+use crate::error::Error;
 use crate::handle::StoreHandle;
 use crate::protocol::Follower;
-use crate::runtime::Tag;
+use crate::runtime::{TIMEOUT, Tag};
 use crate::store::Row;
 
 /// Returns a follower that draws its retry delays from `rng`.
 pub async fn seeded_follower(store: &StoreHandle, rng: &Chance) -> Follower {
     Follower::with_entropy(store, Arc::new(rng.clone())).await
+}
+
+/// Starts a client whose background work draws its random numbers from `rng`.
+pub async fn seeded_client(
+    store: &StoreHandle,
+    rng: &Chance,
+    auto_recover: bool,
+) -> Result<Client, Error> {
+    Client::start(store.clone(), TIMEOUT, auto_recover, None, Arc::new(rng.clone())).await
 }
 
 /// Returns whether an automatic recovery wrote `row`.

@@ -6,13 +6,15 @@
 //! - no sequence stops, and every client gets IDs after the faults, without reopening anything.
 //!   Only a server of release 0.1.4 may need a restart;
 //! - keys have no gaps, unless a fault overlaps a call;
+//! - a `Client` issues its reserve throughout an outage, and follows a drop and a revival;
 //! - a client that lacks the independent store is refused;
 //! - a sequence stops for all clients once a host shows that both databases have lost data.
 
-mod client;
+mod continuity;
 mod database;
 mod monitor;
 mod nemesis;
+mod process;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,9 +28,9 @@ use lamport_seq::testing::simulation::Chance;
 use lamport_seq::{Catalog, Definition, Error, SequenceName};
 use tokio::time::{Instant, sleep, timeout};
 
-use self::client::{Client, Role};
 use self::database::Database;
 use self::monitor::Monitor;
+use self::process::{Process, Role};
 use crate::Run;
 use crate::cluster::Cluster;
 use crate::rng::ChanceExt as _;
@@ -110,7 +112,7 @@ impl Scenario {
 
     /// Returns the catalog of an operator who has no host directory.
     fn catalog(&self) -> Catalog {
-        Catalog::new(&client::connect(self, Role::Command, None))
+        Catalog::new(&process::connect(self, Role::Command, None))
             .entropy(Arc::new(self.rng.clone()))
     }
 
@@ -128,7 +130,10 @@ impl Scenario {
                 ])
             }),
         };
-        let mut clients = roles.map(|role| Client::start(self, role));
+        let mut clients = roles.map(|role| Process::start(self, role));
+        for process in &mut clients {
+            process.client().await?;
+        }
         let (first, mut used) = (self.rng.number(0..=1), Vec::new());
         for round in first..first + self.rng.number(2..=3) {
             // The other counters stay idle, so that only a reconciliation repairs them.
@@ -141,7 +146,7 @@ impl Scenario {
         // This client has no evidence of its own. Without a follower, only a new process can
         // continue after release 0.1.4 has stopped a sequence.
         let role = if self.losses == Losses::Crashes { Role::Command } else { Role::Library };
-        Client::start_on(self, role, None).await_service(&COUNTERS).await;
+        Process::start_on(self, role, None).await_service(&COUNTERS).await;
         for client in &mut clients {
             client.await_service(&used).await;
         }
@@ -154,13 +159,16 @@ impl Scenario {
         } else if self.losses == Losses::InTurn && self.rng.happens(250) {
             drop(clients);
             self.lose_drop_in_turn().await?;
+        } else if self.losses == Losses::Independent && self.rng.happens(500) {
+            drop(clients);
+            self.check_continuity().await?;
         }
         Ok(())
     }
 
     /// Creates the sequences, and declares the protection while a client without it is running.
     async fn set_up(&self) -> Result<(), Error> {
-        let handle = client::connect(self, Role::Unconfigured, None);
+        let handle = process::connect(self, Role::Unconfigured, None);
         let catalog = Catalog::new(&handle).entropy(Arc::new(self.rng.clone()));
         for counter in [BUFFERED, STRICT, DROPPED] {
             let definition = Definition::builder().increment_by(self.pick(&[1, 1, 3, -1, -2]));
@@ -169,14 +177,15 @@ impl Scenario {
         }
         catalog.create_per_key(PER_KEY, Definition::default()).await?;
         self.store.back_up();
-        let (mut client, counter) = (Client::start(self, Role::Unconfigured), self.pick(&COUNTERS));
+        let (mut client, counter) =
+            (Process::start(self, Role::Unconfigured), self.pick(&COUNTERS));
         client.call(counter, true).await?;
         admin::declare(&self.catalog(), Declaration::Independent).await?;
         admin::reconcile(&self.catalog(), &mut |_| ()).await?;
         self.independent.back_up();
         // S34: the callers of a running client may retry, because a restarted one can serve them.
         let running = client.call(counter, true).await;
-        let started = Client::start(self, Role::Unconfigured).call(counter, true).await;
+        let started = Process::start(self, Role::Unconfigured).call(counter, true).await;
         if !running.is_err_and(|it| it.is_retryable())
             || !matches!(started, Err(Error::Refused { .. }))
         {
@@ -219,7 +228,7 @@ impl Scenario {
             }
             self.store.servers().restore(&backup);
         };
-        drop(join(Client::start(self, Role::Library).call(STRICT, false), crash).await);
+        drop(join(Process::start(self, Role::Library).call(STRICT, false), crash).await);
     }
 
     /// Replaces the store with empty tables, and later lets the independent store lose a drop.
@@ -236,7 +245,7 @@ impl Scenario {
         self.store.change_instance();
         admin::reconcile(&self.catalog(), &mut |_| ()).await?;
         self.independent.restore_first();
-        if Client::start(self, Role::Command).call(DROPPED, true).await.is_ok() {
+        if Process::start(self, Role::Command).call(DROPPED, true).await.is_ok() {
             self.monitor.report("a dropped sequence is in service again".to_owned());
         }
         Ok(())
@@ -245,7 +254,7 @@ impl Scenario {
     /// Makes both databases lose an ID that a host remembers.
     async fn lose_both(&self) -> Result<(), Error> {
         let counter = self.pick(&[BUFFERED, STRICT, (PER_KEY, Some("a"))]);
-        let mut witness = Client::start_on(
+        let mut witness = Process::start_on(
             self,
             self.pick(&[Role::Library, Role::Command]),
             Some(MemoryStore::new()),
@@ -254,7 +263,7 @@ impl Scenario {
         self.count("double loss");
         self.store.restore_first();
         self.independent.restore_first();
-        for mut client in [witness, Client::start(self, Role::Command)] {
+        for mut client in [witness, Process::start(self, Role::Command)] {
             let result = client.call(counter, true).await;
             if !matches!(result, Err(Error::Stopped(_))) {
                 self.monitor

@@ -28,6 +28,9 @@ fn s29_s30_s31_s32_claim_simulations_are_deterministic_and_find_no_violations() 
         "ID from release 0.1.4",
         "keys checked for gaps",
         "double loss",
+        "reserve",
+        "revival",
+        "outage",
     ] {
         assert!(happened.contains(event), "{event} is missing from {happened:?}");
     }

@@ -2,17 +2,18 @@
 
 use std::collections::BTreeMap;
 use std::mem::take;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
 use lamport_seq::__private::simulation::{
-    ConnectionOptions, NodeView, seeded_follower, watermark_location,
+    ConnectionOptions, NodeView, seeded_client, watermark_location,
 };
+use lamport_seq::__private::without_background_work;
 use lamport_seq::store::{Upkeep, WatermarkOptions};
 use lamport_seq::testing::simulation::SimulatedStore;
 use lamport_seq::testing::{MemoryStore, SimulatedClock};
-use lamport_seq::{Error, PerKeySequence, Sequence, StoreHandle};
-use tokio::task::JoinSet;
+use lamport_seq::{Client, Error, PerKeySequence, Sequence, StoreHandle};
 use tokio::time::{Instant, sleep};
 
 use super::{Counter, DROPPED, Losses, STRICT, Scenario};
@@ -20,10 +21,15 @@ use crate::rng::ChanceExt as _;
 
 /// How long a client may go without an ID once the faults have ended.
 const RECOVERY_TIME: Duration = Duration::from_secs(60);
+/// The default timeout of a call.
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// Just long enough for a generator to keep a reserve.
+pub(super) const AHEAD: Duration = Duration::from_secs(61);
+pub(super) const BLOCK_SIZES: RangeInclusive<u64> = 1..=200;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Role {
-    /// Has a follower, and keeps the databases reconciled.
+    /// Has a follower and a supervisor, may keep reserves, and keeps the databases reconciled.
     Server,
     /// Keeps its generators, and has no follower.
     Library,
@@ -35,15 +41,15 @@ pub(super) enum Role {
     Unconfigured,
 }
 
-pub(super) struct Client<'a> {
+pub(super) struct Process<'a> {
     scenario: &'a Scenario,
     role: Role,
     /// Without a directory, every process is on a fresh host.
     host: Option<MemoryStore>,
     handle: StoreHandle,
+    client: Option<Client>,
     sequences: BTreeMap<&'static str, Sequence>,
     keys: Option<PerKeySequence>,
-    _tasks: JoinSet<()>,
 }
 
 pub(super) fn connect(scenario: &Scenario, role: Role, host: Option<&MemoryStore>) -> StoreHandle {
@@ -74,20 +80,26 @@ pub(super) fn connect(scenario: &Scenario, role: Role, host: Option<&MemoryStore
     StoreHandle::with_clock(store, Arc::new(SimulatedClock::new())).with_watermarks(options)
 }
 
-impl<'a> Client<'a> {
+impl<'a> Process<'a> {
     pub(super) fn start(scenario: &'a Scenario, role: Role) -> Self {
         Self::start_on(scenario, role, scenario.rng.happens(400).then(MemoryStore::new))
     }
 
     pub(super) fn start_on(scenario: &'a Scenario, role: Role, host: Option<MemoryStore>) -> Self {
-        let (handle, mut tasks) = (connect(scenario, role, host.as_ref()), JoinSet::new());
-        let (store, rng) = (handle.clone(), scenario.rng.clone());
-        if matches!(role, Role::Server | Role::Legacy) {
-            tasks.spawn(async move {
-                seeded_follower(&store, &rng).await.auto_recover().run().await;
-            });
-        }
-        Self { scenario, role, host, handle, sequences: BTreeMap::new(), keys: None, _tasks: tasks }
+        let handle = connect(scenario, role, host.as_ref());
+        Self { scenario, role, host, handle, client: None, sequences: BTreeMap::new(), keys: None }
+    }
+
+    /// Returns the process's client. The first call starts the background work of a server.
+    pub(super) async fn client(&mut self) -> Result<&Client, Error> {
+        let client = match (self.client.take(), self.role) {
+            (Some(client), _) => client,
+            (None, Role::Server | Role::Legacy) => {
+                seeded_client(&self.handle, &self.scenario.rng, self.role == Role::Legacy).await?
+            }
+            (None, _) => without_background_work(self.handle.clone(), TIMEOUT),
+        };
+        Ok(self.client.insert(client))
     }
 
     /// Makes the calls of one round.
@@ -115,7 +127,8 @@ impl<'a> Client<'a> {
                 && counter != DROPPED
             {
                 // Release 0.1.4 leaves a sequence stopped if the independent store lacks a burned
-                // range of it (S26), even after a newer client has repaired the row.
+                // range of it (S26), even after a newer client has repaired the row. Released
+                // code cannot be fixed, so `docs/guides/upgrading.md` tells operators to restart it.
                 if Instant::now() > end && error.stop().is_some() && take(&mut may_restart) {
                     self.scenario.count("release 0.1.4 restarted");
                     *self = Self::start_on(self.scenario, self.role, self.host.clone());
@@ -155,10 +168,13 @@ impl<'a> Client<'a> {
     }
 
     async fn open(&mut self, name: &'static str) -> Result<&Sequence, Error> {
-        let Scenario { rng, losses, .. } = self.scenario;
-        if self.sequences.get(name).is_none_or(|it| *losses == Losses::Crashes && it.can_reopen()) {
-            let mut builder = Sequence::open(&self.handle, name).entropy(Arc::new(rng.clone()));
-            if name != STRICT.0 {
+        let rng = &self.scenario.rng;
+        if !self.sequences.contains_key(name) {
+            let mut builder = self.client().await?.sequence(name).entropy(Arc::new(rng.clone()));
+            if name != STRICT.0 && self.role == Role::Server && rng.happens(500) {
+                self.scenario.count("reserve");
+                builder = builder.block_sizes(BLOCK_SIZES).ahead(AHEAD);
+            } else if name != STRICT.0 {
                 builder = builder.block_size(rng.number(1..=3));
             }
             self.sequences.insert(name, builder.await?);
@@ -170,7 +186,7 @@ impl<'a> Client<'a> {
         let entropy = Arc::new(self.scenario.rng.clone());
         let keys = match self.keys.take() {
             Some(keys) => keys,
-            None => PerKeySequence::open(&self.handle, name).entropy(entropy).await?,
+            None => self.client().await?.per_key(name).entropy(entropy).await?,
         };
         Ok(self.keys.insert(keys))
     }
