@@ -320,7 +320,8 @@ impl Migration<'_> {
             }
         });
         let is_skipped = reply.is_success && only.is_some() && reply.objects().count() != 1;
-        // A named counter that was reset looks like hi/lo, so `extend` asks the operator to check it.
+        // A named counter that was reset looks like hi/lo in the database. Advancing a hi/lo counter
+        // would carry its IDs past the new range, so the only safe result is to ask the operator.
         let is_question = |problem: &&str| {
             problem.contains("may not have moved there, because its IDs have reached")
         };
