@@ -29,7 +29,7 @@
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <!-- The oldest supported version. The example also tests this JAR with Spring Boot 4. -->
-    <boot.version>3.5.16</boot.version>
+    <boot.version>3.4.13</boot.version>
   </properties>
 
   <dependencyManagement>

@@ -125,6 +125,11 @@ class CassandraIT extends WithServer {
             var refusal = assertThrows(IllegalStateException.class, insert::block);
             assertTrue(refusal.getMessage().contains("it issued 2"), refusal::toString);
         });
+        // The check takes 3, and the insert skips 4.
+        session.execute("INSERT INTO letters (id) VALUES (4)");
+        application.run(context -> assertEquals(
+                new Letter(5L),
+                context.getBean(ReactiveCassandraTemplate.class).insert(new Letter(null)).block()));
     }
 
     @Test

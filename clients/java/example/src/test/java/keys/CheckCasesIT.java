@@ -16,6 +16,7 @@ import java.util.List;
 import java.util.Set;
 import java.util.stream.Stream;
 import org.hibernate.annotations.Generated;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
@@ -63,6 +64,9 @@ class CheckCasesIT extends WithMigration {
         @OneToMany @OrderBy("id desc") List<Declared> notes;
     }
 
+    private static final Set<String> FAILURES =
+            Set.of("missing", "behind", "two-sequences", "undeclared", "open-counter");
+
     static Stream<Arguments> cases() throws IOException {
         return Files.readAllLines(Path.of(TestStore.variable("LSEQ_CHECK_CASES"))).stream()
                 .skip(1)
@@ -74,11 +78,12 @@ class CheckCasesIT extends WithMigration {
     void theCheckFindsExactlyTheRule(String name, String rule) throws IOException {
         createSource("POSTGRES", "CREATE TABLE note (id serial PRIMARY KEY)");
         prepare(name);
-        String verb = Set.of("order", "narrow", "unseen").contains(rule) ? "warns " : "fails ";
+        String verb = FAILURES.contains(rule) ? "fails " : "warns ";
         assertFinds(rule.isEmpty() ? "" : verb + rule, entities(name).toArray(Class<?>[]::new));
     }
 
     @Test
+    @Tag("mapping")
     void anotherColumnCallsAMariaDbSequence() throws IOException {
         createSource("MARIADB", "CREATE SEQUENCE ref_no", "CREATE TABLE note (id bigint"
                 + " AUTO_INCREMENT PRIMARY KEY, ref bigint DEFAULT nextval(ref_no))");
@@ -96,8 +101,7 @@ class CheckCasesIT extends WithMigration {
         }
         return switch (name) {
             case "second table of a sequence is ahead" -> List.of(Declared.class, Memo.class);
-            case "table of another tenant is ahead", "tenants have separate entries" ->
-                    List.of(OfEachTenant.class);
+            case "tenants have separate entries" -> List.of(OfEachTenant.class);
             case "sequence was created beside the entry",
                     "entry was renamed and another sequence has its name" -> List.of(Draft.class);
             case "other column is supplied" -> List.of(SuppliedRef.class);
@@ -166,9 +170,17 @@ class CheckCasesIT extends WithMigration {
                 source.execute("CREATE TABLE memo AS SELECT 1000000000 AS id");
             }
             case "table of another tenant is ahead" -> {
+                migrate("fence");
                 source.execute(
-                        "CREATE SCHEMA acme CREATE TABLE note (id serial PRIMARY KEY)",
-                        "INSERT INTO acme.note SELECT FROM generate_series(1, 5000)");
+                        "CREATE SCHEMA acme", "CREATE TABLE acme.note AS SELECT 1000000000 AS id");
+            }
+            case "audit table has the same name" -> {
+                migrate("fence");
+                source.execute("CREATE SCHEMA audit",
+                        "CREATE TABLE audit.note (id serial PRIMARY KEY, note_id int)");
+            }
+            case "unmapped table is fenced" -> {
+                source.execute("CREATE TABLE jobs (id serial PRIMARY KEY)");
                 migrate("fence");
             }
             case "declared table has lost its fence" -> {

@@ -24,6 +24,7 @@ import jakarta.persistence.MapsId;
 import jakarta.persistence.OneToMany;
 import jakarta.persistence.OneToOne;
 import jakarta.persistence.OrderBy;
+import jakarta.persistence.PrimaryKeyJoinColumn;
 import jakarta.persistence.Table;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -44,6 +45,8 @@ import org.hibernate.envers.RevisionTimestamp;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.beans.factory.support.BeanDefinitionRegistry;
 import org.springframework.boot.autoconfigure.AutoConfigurationPackages;
 import org.springframework.boot.test.context.FilteredClassLoader;
@@ -76,6 +79,7 @@ class JpaIT extends WithServer {
     static class Animal extends Row {}
 
     @Entity(name = "dog")
+    @PrimaryKeyJoinColumn(name = "animal_id")
     static class Dog extends Animal {}
 
     @Entity(name = "payment")
@@ -157,6 +161,14 @@ class JpaIT extends WithServer {
 
     @Entity(name = "receipt")
     static class Receipt extends Row {}
+
+    @Entity(name = "tag")
+    static class Tag extends Row {
+        String name;
+    }
+
+    @Entity(name = "country")
+    static class Country extends Row {}
 
     /** A client whose servers describe their sequences, but have used up their blocks. */
     record WithoutIds(IdClient servers) implements IdClient {
@@ -251,6 +263,44 @@ class JpaIT extends WithServer {
     }
 
     @Test
+    void theFakeFillsAJoinedSubclass() {
+        applicationWith(Dog.class, Animal.class).withPropertyValues("lseq.fake=true").run(context ->
+                assertEquals(1L, persist(context.getBean(EntityManagerFactory.class), new Dog())));
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void eachRowOfAnHqlInsertGetsAnId(boolean fake) throws IOException {
+        if (!fake) {
+            store.run("create", "tag");
+        }
+        applicationWith(Tag.class).withPropertyValues("lseq.fake=" + fake).run(context -> {
+            var sessions = context.getBean(EntityManagerFactory.class).unwrap(SessionFactory.class);
+            sessions.inTransaction(session -> session
+                    .createMutationQuery("insert into tag (name) values ('new'), ('old')")
+                    .executeUpdate());
+        });
+        assertThat(sql.queryForList("SELECT id FROM tag", Long.class)).containsOnly(1L, 2L);
+    }
+
+    @Test
+    void fixedKeysInsideTheServersBlockAreSkipped(CapturedOutput output) throws IOException {
+        store.run("create", "country");
+        var application = applicationWith(Country.class).withPropertyValues("lseq.buffering=false");
+        application.run(context ->
+                persist(context.getBean(EntityManagerFactory.class), new Country()));
+        sql.update("INSERT INTO country VALUES (4), (5), (7)");
+        application.run(context -> assertEquals(
+                List.of(3L, 6L, 8L),
+                Stream.generate(Country::new).limit(3)
+                        .map(row -> persist(context.getBean(EntityManagerFactory.class), row))
+                        .toList()));
+        assertThat(output).contains("skipped ID 4");
+        sql.update("INSERT INTO country VALUES (9), (10)");
+        assertRefused(application, "`lseq advance --above=10 -- 'country'`");
+    }
+
+    @Test
     void aPartOfACompositeKeyIsFilledAndChecked() throws IOException {
         store.run("create", "line", "--start", "41");
         var application = applicationWith(Line.class);
@@ -290,9 +340,10 @@ class JpaIT extends WithServer {
     }
 
     @Test
-    void revisionsNeedAStrictSequenceWhichIsNotBuffered() throws IOException {
+    void revisionsNeedAStrictSequenceWhichIsNotBuffered(CapturedOutput output) throws IOException {
         store.run("create", "buffered_revision");
-        assertRefused(applicationWith(BufferedRevision.class), "[order] Envers needs");
+        applicationWith(BufferedRevision.class)
+                .run(context -> assertNull(context.getStartupFailure()));
         store.run("create", "strict_revision", "--strict");
         applicationWith(StrictRevision.class).run(context -> {
             var factory = context.getBean(EntityManagerFactory.class);
@@ -300,12 +351,14 @@ class JpaIT extends WithServer {
             store.run("alloc", "strict_revision");
             assertEquals(3L, persist(factory, new StrictRevision()));
         });
+        assertThat(output).contains("BufferedRevision, sorts").doesNotContain("StrictRevision,");
     }
 
     @Test
-    void sortingByTheKeyIsReported(CapturedOutput output) throws IOException {
-        store.run("create", "post");
-        applicationWith(Post.class, Blog.class)
+    void sortingByTheKeyIsReportedBeforeTheSequenceExists(CapturedOutput output) {
+        assertRefused(applicationWith(Post.class, Blog.class), "[missing]");
+        applicationWith(Post.class)
+                .withPropertyValues("lseq.fake=true")
                 .withBean(Posts.class, () -> Post::new)
                 .run(context -> assertNull(context.getStartupFailure()));
         assertThat(output).contains(
@@ -313,22 +366,23 @@ class JpaIT extends WithServer {
     }
 
     @Test
-    void anEntityOfSpringDataJdbcIsReportedWithTheOtherFailures() {
+    void anEntityOfSpringDataJdbcIsReported(CapturedOutput output) {
         var jdbc = new RelationalMappingContext();
         jdbc.setInitialEntitySet(Set.of(Plain.class));
-        applicationWith(Label.class).withBean(RelationalMappingContext.class, () -> jdbc).run(
-                context -> assertThat(context).getFailure().hasMessageContainingAll(
-                        "no effect on keys.JpaIT$Plain.id", "declare it as Long or Integer"));
+        application().withBean(RelationalMappingContext.class, () -> jdbc)
+                .run(context -> assertNull(context.getStartupFailure()));
+        assertThat(output).contains("no effect on keys.JpaIT$Plain.id");
     }
 
     @Test
-    void anAnnotationInAClassThatNothingMapsPreventsStartup() {
+    void anAnnotationInAClassThatNothingMapsIsReported(CapturedOutput output) {
         var application = application()
                 .withClassLoader(new FilteredClassLoader("org.springframework.data"))
                 .withInitializer(context ->
                         AutoConfigurationPackages.register(
                                 (BeanDefinitionRegistry) context, "keys"));
-        assertRefused(application, "no effect on keys.JpaIT$Plain.id");
+        application.run(context -> assertNull(context.getStartupFailure()));
+        assertThat(output).contains("no effect on keys.JpaIT$Plain.id");
     }
 
     @Test

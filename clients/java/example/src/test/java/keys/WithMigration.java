@@ -19,6 +19,7 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
 import org.springframework.boot.autoconfigure.AutoConfigurations;
@@ -26,7 +27,11 @@ import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.boot.test.system.CapturedOutput;
 import org.springframework.boot.test.system.OutputCaptureExtension;
 
-/** The base of tests that run the deployment check between the steps of a real migration. */
+/**
+ * The base of tests that run the deployment check between the steps of a real migration. Those with
+ * the tag {@code mapping} depend on Hibernate's version, so they also run with the oldest one.
+ */
+@Tag("migration")
 @ExtendWith(OutputCaptureExtension.class)
 abstract class WithMigration {
     @Entity(name = "note")

@@ -6,7 +6,7 @@ import io.github.lamportseq.annotation.LseqId;
 import java.text.Normalizer;
 
 /** The key column of a table, and the sequence that fills it. */
-public record Key(String table, String sequence, Class<?> type) {
+public record Key(String table, String sequence, Class<?> type, StoredKeys stored) {
     /** Describes a key. The table's name is unqualified, and spelled as in the catalog. */
     public static Key of(LseqId annotation, String table, Class<?> type) {
         if (type != Long.class && type != Integer.class) {
@@ -16,12 +16,12 @@ public record Key(String table, String sequence, Class<?> type) {
         String sequence = annotation.value().isEmpty()
                 ? Normalizer.normalize(table.strip(), Normalizer.Form.NFC)
                 : annotation.value();
-        return new Key(table, sequence, type);
+        return new Key(table, sequence, type, new StoredKeys(table));
     }
 
     /** Issues an ID of the key's type. */
     public Object next(IdClient ids) {
-        long id = ids.bufferedSequence(sequence).nextId();
+        long id = stored.nextUnused(ids.bufferedSequence(sequence));
         if (type == Long.class) {
             return id;
         } else if (id != (int) id) {

@@ -25,9 +25,11 @@ public record KeyColumn(
     public static List<KeyColumn> of(EntityPersister entity) {
         List<KeyColumn> columns = new ArrayList<>();
         Generator generator = entity.getGenerator();
-        if (entity.getIdentifierMapping() instanceof BasicValuedModelPart id) {
+        // A joined subclass only copies the root's key, perhaps into columns with other names.
+        var key = entity.getRootEntityDescriptor().getIdentifierMapping();
+        if (key instanceof BasicValuedModelPart id) {
             columns.add(new KeyColumn(entity, entity.getIdentifierPropertyName(), id, generator));
-        } else if (entity.getIdentifierMapping() instanceof CompositeIdentifierMapping id
+        } else if (key instanceof CompositeIdentifierMapping id
                 && generator instanceof CompositeNestedGeneratedValueGenerator composite) {
             String[] properties = ((CompositeType) entity.getIdentifierType()).getPropertyNames();
             var type = CompositeNestedGeneratedValueGenerator.class;
@@ -64,6 +66,12 @@ public record KeyColumn(
         return part.getJavaType().getJavaTypeClass();
     }
 
+    /** Returns whether the entity's inserts take the key from a counter in the database. */
+    public boolean usesCounter() {
+        return entity.isMutable()
+                && (counter().isPresent() || generator != null && generator.generatedOnExecution());
+    }
+
     /** Returns the name in SQL of the sequence or counter table that Hibernate calls. */
     public Optional<String> counter() {
         QualifiedName name = null;
@@ -79,7 +87,7 @@ public record KeyColumn(
     /** Returns the entity's key columns, and the columns for which its inserts have a value. */
     public Set<String> suppliedColumns() {
         Set<String> names = new TreeSet<>(String.CASE_INSENSITIVE_ORDER);
-        entity.getIdentifierMapping().forEachSelectable((index, column) ->
+        entity.getRootEntityDescriptor().getIdentifierMapping().forEachSelectable((index, column) ->
                 names.add(SqlName.parse(column.getSelectionExpression(), false).name()));
         entity.forEachAttributeMapping(attribute -> attribute.forEachSelectable((index, column) -> {
             boolean isGenerated = attribute.getGenerator() instanceof OnExecutionGenerator source

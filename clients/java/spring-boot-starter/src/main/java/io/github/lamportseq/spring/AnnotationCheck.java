@@ -25,7 +25,7 @@ record AnnotationCheck(ApplicationContext context, Declarations declarations, Re
             for (String property : Members.annotated(type, LseqId.class.getName())) {
                 if (!declarations.isFilled(type, property)
                         && !mayBeFilledElsewhere(type, property, unsupported)) {
-                    report.fail("no-effect", "@LseqId has no effect on " + type.getName() + "."
+                    report.warn("no-effect", "@LseqId has no effect on " + type.getName() + "."
                             + property + ", because it fills only JPA keys and Spring Data"
                             + " Cassandra columns; in JPA, put it beside @Id, or else remove it and"
                             + " assign the value from IdClient");

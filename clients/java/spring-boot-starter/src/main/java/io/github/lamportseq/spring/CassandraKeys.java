@@ -111,7 +111,7 @@ final class CassandraKeys implements BeforeConvertCallback<Object>, DeploymentCh
                     Key key = Key.of(annotation, table, property.getType());
                     found.add(new Column(new CassandraRows(keyspace, entity, property), path, key));
                 } catch (IllegalStateException wrongType) {
-                    report.fail("no-effect", wrongType.getMessage());
+                    report.fail("key-type", wrongType.getMessage());
                 }
             }
         }
@@ -132,7 +132,8 @@ final class CassandraKeys implements BeforeConvertCallback<Object>, DeploymentCh
     private void checkRows(Column column, Report report) {
         Key key = column.key();
         new SequenceCheck(ids.getObject(), report)
-                .check(key.table(), key.sequence(), column.rows());
+                .check(key.table(), key.sequence(), column.rows())
+                .ifPresent(state -> key.stored().add(state.storedAhead()));
     }
 
     private static boolean isAnnotated(CassandraPersistentProperty property) {

@@ -35,8 +35,16 @@ record CassandraRows(
     }
 
     @Override
-    public boolean contains(long id) {
-        return (isKey() ? lookUp(LongStream.of(id)) : firstRows()).anyMatch(stored -> stored == id);
+    public long[] from(long id, boolean ascending) {
+        LongStream equal = isKey() ? lookUp(LongStream.of(id)) : LongStream.empty();
+        return LongStream.concat(equal, firstRows())
+                .filter(stored -> ascending ? stored >= id : stored <= id)
+                .toArray();
+    }
+
+    @Override
+    public boolean samplesFurthest() {
+        return false;
     }
 
     private boolean isKey() {

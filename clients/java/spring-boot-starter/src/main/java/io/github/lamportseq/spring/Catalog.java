@@ -22,6 +22,8 @@ abstract class Catalog {
         BOUNDED,
         /** The table rejects rows without an ID. */
         CLOSED,
+        /** A fence is marked, but its bound was removed. */
+        LOST,
         /** The user is not allowed to see whether there is a fence. */
         UNSEEN
     }
@@ -37,6 +39,10 @@ abstract class Catalog {
      */
     record Counter(SqlName name, long min, long max, Long last, boolean pooled, Fence fence,
             Long boundary, boolean hasHeadroom) {
+        boolean isFencedOrClosed() {
+            return fence == Fence.BOUNDED || fence == Fence.CLOSED;
+        }
+
         /** Returns whether the counter is fenced, or ends before its type does. */
         boolean isBounded() {
             return fence == Fence.BOUNDED || boundary != null;
@@ -88,7 +94,8 @@ abstract class Catalog {
     }
 
     /** Returns the tables in other schemas that have this name and column. */
-    List<SqlName> tenants(SqlName table, String column, boolean multiTenant) throws SQLException {
+    List<SqlName> inOtherSchemas(SqlName table, String column, boolean multiTenant)
+            throws SQLException {
         return List.of();
     }
 
@@ -110,6 +117,29 @@ abstract class Catalog {
 
     /** Returns the sequence or counter table with this name. */
     abstract Optional<Counter> counter(SqlName name) throws SQLException;
+
+    /** Returns the sequences and tables that may have a fenced or closed counter. */
+    List<SqlName> possiblyFenced() throws SQLException {
+        return List.of();
+    }
+
+    /** Returns the table that a counter belongs to, or else the counter itself. */
+    SqlName owner(SqlName counter) throws SQLException {
+        return counter;
+    }
+
+    /** Returns whether a table has the columns of the original, or the original does not exist. */
+    final boolean isCopy(SqlName table, SqlName original) throws SQLException {
+        List<String> expected = columnNames(original);
+        return expected.isEmpty() || expected.equals(columnNames(table));
+    }
+
+    private List<String> columnNames(SqlName table) throws SQLException {
+        return sql.query("""
+                SELECT column_name FROM information_schema.columns
+                WHERE table_schema = ? AND table_name = ? ORDER BY column_name
+                """, row -> row.getString(1), table.schema(), table.name());
+    }
 
     /** Returns whether the table rejects every ID beyond a boundary. */
     final boolean rejectsTargetIds(SqlName table) throws SQLException {

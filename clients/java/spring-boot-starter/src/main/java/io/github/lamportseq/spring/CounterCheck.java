@@ -2,6 +2,7 @@ package io.github.lamportseq.spring;
 
 import io.github.lamportseq.IdClient;
 import io.github.lamportseq.IdException;
+import io.github.lamportseq.internal.HibernateGenerator;
 import io.github.lamportseq.internal.KeyColumn;
 import io.github.lamportseq.internal.SqlName;
 import io.github.lamportseq.spring.Catalog.Counter;
@@ -14,23 +15,41 @@ import java.util.stream.Stream;
 
 /** Compares the mapping of a key with the counters and fences of one SQL table. */
 record CounterCheck(IdClient ids, Catalog catalog, Report report, KeyColumn column, String table) {
-    /** Checks that no counter can issue the IDs of the table's sequence. */
-    void declared(String sequence, State state, EntryCheck entries) throws SQLException {
+    /**
+     * Checks that no counter can issue the IDs of the table's sequence.
+     *
+     * @param isCounterUsed whether another entity fills the same table from a counter
+     * @return the table's counters that cannot collide with the sequence at present
+     */
+    List<Counter> declared(String sequence, State state, boolean isCounterUsed)
+            throws SQLException {
         SqlName name = catalog.resolve(table);
-        for (Counter counter : ownCounters(name, sequence)) {
+        List<Counter> harmless = new ArrayList<>();
+        for (Counter counter : ownCounters(name)) {
+            String overlap = "table `" + name + "` takes IDs from `" + sequence + "`, but the"
+                    + " counter of `" + counter.name() + "` can issue the same ones";
             if (!mayCollide(counter, sequence, state)) {
-                entries.add(catalog, name, counter);
+                harmless.add(counter);
             } else if (counter.fence() == Fence.UNSEEN) {
                 unseen();
             } else if (counter.fence() == Fence.BOUNDED) {
                 report.fail("behind", "`" + sequence + "` is behind the counter of table `" + name
                         + "`; if the table's plan entry has another sequence, follow "
                         + EntryCheck.PAGE + "; otherwise follow " + Report.GUIDES + "recovery.md");
+            } else if (counter.fence() == Fence.LOST) {
+                report.fail("open-counter", overlap + ", because its fence was removed; run `lseq"
+                        + " migrate verify` on the plan, and follow its advice");
+            } else if (isCounterUsed) {
+                report.fail("open-counter", overlap + ", and another entity of that table uses"
+                        + " it; replace that entity's @GeneratedValue with @LseqId");
+            } else if (counter.last() != null && isBehind(sequence, state, counter.last())) {
+                report.fail("behind", overlap + ", and has already issued " + counter.last()
+                        + "; stop whatever uses the counter, and use `lseq advance` to move the"
+                        + " sequence beyond every ID ever issued");
             } else {
-                report.fail("open-counter", "table `" + name + "` takes IDs from `" + sequence
-                        + "`, but the counter of `" + counter.name() + "` can issue the same ones;"
-                        + " if the table is in a plan, finish `lseq migrate fence`; otherwise"
-                        + " remove the counter: " + Report.GUIDES + "java.md#new-tables");
+                report.warn("own-counter", overlap + " to any writer that still uses it; if the"
+                        + " table is in a plan for this database, finish `lseq migrate fence`;"
+                        + " otherwise see " + Report.GUIDES + "java.md#new-tables");
             }
         }
         if (catalog.rejectsTargetIds(name)) {
@@ -38,6 +57,7 @@ record CounterCheck(IdClient ids, Catalog catalog, Report report, KeyColumn colu
                     + sequence + "`, so inserts will fail; if its rows stay, cut over before this"
                     + " release writes: " + Report.GUIDES + "migration.md#hibernate");
         }
+        return harmless;
     }
 
     /**
@@ -50,7 +70,7 @@ record CounterCheck(IdClient ids, Catalog catalog, Report report, KeyColumn colu
         for (Counter counter : usedCounters(name)) {
             if (counter.fence() == Fence.UNSEEN) {
                 unseen();
-            } else if (counter.fence() != Fence.NONE || endsAtBoundary(counter, name.name())) {
+            } else if (counter.isFencedOrClosed() || endsAtBoundary(counter, name.name())) {
                 String message = "the counter of table `" + name + "` is fenced or closed, but "
                         + column.entity().getEntityName() + " still uses it, which fails after"
                         + " cutover; replace @GeneratedValue with @LseqId, or roll back the table's"
@@ -74,10 +94,8 @@ record CounterCheck(IdClient ids, Catalog catalog, Report report, KeyColumn colu
         List<String> omitted = new ArrayList<>(catalog.counterColumns(name));
         omitted.removeIf(column.suppliedColumns()::contains);
         for (String other : omitted) {
-            boolean isFenced = catalog
-                    .columnCounters(table, catalog.quote(new SqlName(null, other))).stream()
-                    .anyMatch(each -> each.fence() == Fence.BOUNDED || each.fence() == Fence.CLOSED
-                            || endsAtBoundary(each, name + "." + other));
+            boolean isFenced = countersOf(other).stream().anyMatch(
+                    each -> each.isFencedOrClosed() || endsAtBoundary(each, name + "." + other));
             if (isFenced && (rowsStay || !catalog.rejectsTargetIds(name))) {
                 report.fail("undeclared", "inserts into table `" + name + "` leave the column `"
                         + other + "` to a counter that is fenced or closed, so they fail after"
@@ -87,17 +105,51 @@ record CounterCheck(IdClient ids, Catalog catalog, Report report, KeyColumn colu
         }
     }
 
-    /** Nothing but their names links Hibernate's counters to a table that no longer uses them. */
-    private List<Counter> ownCounters(SqlName name, String sequence) throws SQLException {
+    /** Returns whether a counter of the key is fenced or closed. */
+    boolean isFenced() throws SQLException {
+        SqlName name = catalog.resolve(table);
+        List<Counter> counters = column.usesCounter() ? usedCounters(name) : ownCounters(name);
+        return counters.stream().anyMatch(Counter::isFencedOrClosed);
+    }
+
+    /** Returns the names of the table, and of the counters that may belong to its columns. */
+    List<SqlName> names() throws SQLException {
+        SqlName name = catalog.resolve(table);
+        List<SqlName> names = new ArrayList<>(usualCounterNames(name));
+        names.add(name);
+        usedCounters(name).forEach(counter -> names.add(counter.name()));
+        for (String other : catalog.counterColumns(name)) {
+            countersOf(other).forEach(counter -> names.add(counter.name()));
+        }
+        return names;
+    }
+
+    private List<Counter> countersOf(String columnName) throws SQLException {
+        return catalog.columnCounters(table, catalog.quote(new SqlName(null, columnName)));
+    }
+
+    private List<Counter> ownCounters(SqlName name) throws SQLException {
         List<Counter> counters = new ArrayList<>(catalog.columnCounters(table, column.name()));
         if (counters.isEmpty()) {
-            for (String usual : List.of(name.name() + "_seq", name.name() + "_SEQ", sequence)) {
-                catalog.counter(new SqlName(name.schema(), usual))
-                        .filter(counter -> counter.pooled() || usual.equals("hibernate_sequence"))
+            for (SqlName usual : usualCounterNames(name)) {
+                catalog.counter(usual)
+                        .filter(each -> each.pooled() || usual.name().equals("hibernate_sequence"))
                         .ifPresent(counters::add);
             }
         }
         return counters;
+    }
+
+    /** Nothing but their names links Hibernate's counters to a table that no longer uses them. */
+    private List<SqlName> usualCounterNames(SqlName name) {
+        if (!(column.generator() instanceof HibernateGenerator generator)) {
+            return List.of();
+        }
+        String sequence = generator.key(column).sequence();
+        String prefix = name.name();
+        return Stream.of(prefix + "_seq", prefix + "_SEQ", prefix + "_id_seq", sequence)
+                .map(usual -> new SqlName(name.schema(), usual))
+                .toList();
     }
 
     private List<Counter> usedCounters(SqlName name) throws SQLException {
@@ -133,11 +185,15 @@ record CounterCheck(IdClient ids, Catalog catalog, Report report, KeyColumn colu
             return true;
         } else if (counter.fence() == Fence.CLOSED || state.hasPassed(end)) {
             return false;
-        } else if (!counter.isBounded()) {
-            return true;
         }
+        return !counter.isBounded() || isBehind(sequence, state, end);
+    }
+
+    private boolean isBehind(String sequence, State state, long id) {
         try {
-            ids.check(sequence, end);
+            if (!state.hasPassed(id)) {
+                ids.check(sequence, id);
+            }
             return false;
         } catch (IdException failure) {
             // During an outage, a server may not know the range that `extend` has reserved.

@@ -46,7 +46,7 @@ final class EntryCheck {
                 .map(Counter::name)
                 .toList();
         if (open.size() > 1) {
-            fail("`" + open.get(0) + "` and `" + open.get(1) + "` have separate plan entries");
+            warn("`" + open.get(0) + "` and `" + open.get(1) + "` have separate plan entries");
             return;
         }
         for (Use use : uses.values()) {
@@ -58,7 +58,7 @@ final class EntryCheck {
                         .distinct()
                         .filter(name -> !name.equals(sequence) && isTarget(name, use.counter))
                         .findFirst()
-                        .ifPresent(name -> fail("the fence of table `" + use.table
+                        .ifPresent(name -> warn("the fence of table `" + use.table
                                 + "` belongs to the sequence `" + name + "`"));
             }
         }
@@ -77,9 +77,9 @@ final class EntryCheck {
         }
     }
 
-    private void fail(String problem) {
-        report.fail("open-counter", "a counter can later issue the same IDs as `" + sequence + "`: "
-                + problem + "; do not extend or roll back yet; name the sequence of each table's"
-                + " own plan entry, or let the tables share one counter: " + PAGE);
+    private void warn(String problem) {
+        report.warn("separate-entries", "a counter can later issue the same IDs as `" + sequence
+                + "`: " + problem + "; do not extend or roll back yet; name the sequence of each"
+                + " table's own plan entry, or let the tables share one counter: " + PAGE);
     }
 }

@@ -8,13 +8,13 @@ import io.github.lamportseq.internal.Key;
 import io.github.lamportseq.internal.KeyColumn;
 import io.github.lamportseq.internal.Sql;
 import io.github.lamportseq.internal.SqlName;
+import io.github.lamportseq.spring.Report.Finding;
 import io.github.lamportseq.spring.SequenceCheck.State;
 import jakarta.persistence.EntityManager;
 import jakarta.persistence.EntityManagerFactory;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.util.ArrayList;
-import java.util.Collections;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -22,22 +22,27 @@ import java.util.Optional;
 import java.util.regex.Pattern;
 import org.hibernate.Session;
 import org.hibernate.engine.spi.SessionFactoryImplementor;
-import org.hibernate.jdbc.Work;
+import org.hibernate.jdbc.ReturningWork;
 import org.hibernate.persister.entity.EntityPersister;
 import org.springframework.context.ApplicationContext;
 
 /** Checks the entities of one persistence unit. */
 final class JpaCheck {
-    private record StoredIds(Sql sql, String table, String column) implements SequenceCheck.Rows {
-        @Override
-        public long[] sample(long lastReserved) throws SQLException {
-            return sql.extremes(table, column);
+    /**
+     * A table that an entity may write to.
+     *
+     * @param sql its name in SQL
+     * @param isGuess whether only its name suggests that it belongs to the entity
+     * @param report receives the findings about it
+     */
+    private record Table(KeyColumn column, String sql, boolean isGuess, Report report) {
+        CounterCheck counters(IdClient ids, Catalog catalog) {
+            return new CounterCheck(ids, catalog, report, column, sql);
         }
+    }
 
-        @Override
-        public boolean contains(long id) throws SQLException {
-            return sql.exists("select 1 from " + table + " t where " + column + " = ?", id);
-        }
+    private interface Reader {
+        void read(Catalog catalog) throws SQLException;
     }
 
     private static final Pattern IN_MEMORY =
@@ -66,7 +71,7 @@ final class JpaCheck {
         this.report = report;
     }
 
-    void run() {
+    void run(UnreplacedCheck unreplaced) {
         EntityManagerFactory managers = factory;
         managers.getMetamodel().getEmbeddables()
                 .forEach(type -> declarations.addMapped(type.getJavaType()));
@@ -74,24 +79,29 @@ final class JpaCheck {
             declarations.addMapped(entity.getMappedClass());
             columns.addAll(KeyColumn.of(entity));
         });
+        Map<KeyColumn, Key> keys = new LinkedHashMap<>();
+        columns.forEach(column -> declare(column).ifPresent(key -> keys.put(column, key)));
         Object client = factory.getProperties().get(HibernateGenerator.CLIENT);
-        for (KeyColumn column : columns) {
-            declare(column).ifPresent(key -> {
-                if (settings.needsInMemoryDatabase(client)) {
-                    withConnection(connection -> {
-                        if (!isInMemory(connection)) {
-                            throw key.fakeRefused();
-                        }
-                    });
-                }
-                if (settings.check() && client instanceof IdClient ids) {
-                    checkDeclared(ids, column, key);
-                }
-            });
+        if (!keys.isEmpty() && settings.needsInMemoryDatabase(client)
+                && !withConnection(JpaCheck::isInMemory)) {
+            throw keys.values().iterator().next().fakeRefused();
         }
-        if (settings.check() && client instanceof IdClient ids && !(ids instanceof FakeIdClient)) {
-            entries.values().forEach(EntryCheck::run);
-            checkUndeclared(ids);
+        if (!settings.check() || !(client instanceof IdClient ids)) {
+            return;
+        }
+        keys.forEach((column, key) -> checkDeclared(ids, column, key));
+        if (ids instanceof FakeIdClient) {
+            return;
+        }
+        entries.values().forEach(EntryCheck::run);
+        // If the database is down, wait for it only once.
+        if (readCatalog(report, catalog -> {})) {
+            for (KeyColumn column : columns) {
+                readCatalog(report, catalog -> checkUndeclared(ids, catalog, column, unreplaced));
+            }
+        }
+        if (!keys.isEmpty()) {
+            readCatalog(report, unreplaced::addFenced);
         }
     }
 
@@ -111,7 +121,7 @@ final class JpaCheck {
         try {
             return Optional.of(generator.key(column));
         } catch (IllegalStateException wrongType) {
-            report.fail("no-effect", wrongType.getMessage());
+            report.fail("key-type", wrongType.getMessage());
             return Optional.empty();
         }
     }
@@ -124,121 +134,166 @@ final class JpaCheck {
             // Only its subclasses have tables.
             return;
         }
-        try {
-            withConnection(connection -> {
-                Catalog catalog = Catalog.of(connection);
-                for (String table : tables(catalog, column)) {
-                    checkTable(ids, catalog, column, table, key.sequence());
-                }
-            });
-        } catch (RuntimeException unreadable) {
-            if (!(ids instanceof FakeIdClient)) {
-                report.fail("unreadable", "table `" + key.table() + "` cannot be checked; fix the"
-                        + " cause, or check it yourself and set lseq.check=false", unreadable);
+        Optional<State> state = checkTable(ids, ownTable(column), key);
+        // Strictness is chosen before the sequence exists, so the fake and a missing one warn too.
+        if (state.filter(known -> known.definition().strict()).isEmpty()) {
+            new OrderCheck(context, report, column, key.sequence()).run();
+        }
+        List<Table> others = new ArrayList<>();
+        if (state.isPresent()) {
+            readCatalog(report, catalog -> others.addAll(otherTables(ids, catalog, column)));
+        }
+        for (Table other : others) {
+            if (!other.isGuess || !report.hasOutage()) {
+                checkTable(ids, other, key);
             }
         }
     }
 
-    private void checkTable(
-            IdClient ids, Catalog catalog, KeyColumn column, String table, String sequence)
+    private Optional<State> checkTable(IdClient ids, Table table, Key key) {
+        Optional<State> state = checkRows(ids, table, key.sequence());
+        state.ifPresent(known -> {
+            if (!table.isGuess) {
+                key.stored().add(known.storedAhead());
+            }
+            readCatalog(table.report,
+                    catalog -> checkColumn(ids, catalog, table, key.sequence(), known));
+        });
+        return state;
+    }
+
+    private Optional<State> checkRows(IdClient ids, Table table, String sequence) {
+        String name = SqlName.parse(table.sql, false).toString();
+        try {
+            return withConnection(connection -> {
+                var rows = new SqlRows(new Sql(connection), table.sql, table.column.name());
+                return new SequenceCheck(ids, table.report).check(name, sequence, rows);
+            });
+        } catch (RuntimeException unreadable) {
+            if (!(ids instanceof FakeIdClient)) {
+                table.report.fail("unreadable", "table `" + name + "` cannot be checked; fix the"
+                        + " cause, or check it yourself and set lseq.check=false", unreadable);
+            }
+            return Optional.empty();
+        }
+    }
+
+    private void checkColumn(
+            IdClient ids, Catalog catalog, Table table, String sequence, State state)
             throws SQLException {
-        SqlName name = catalog.resolve(table);
-        var rows = new StoredIds(catalog.sql, table, column.name());
-        Optional<State> state =
-                new SequenceCheck(ids, report).check(name.toString(), sequence, rows);
-        if (state.isEmpty()) {
-            return;
-        }
-        Definition definition = state.get().definition();
-        if (!definition.strict() && table.equals(column.table())) {
-            new OrderCheck(context, report, column, sequence).run();
-        }
-        boolean endsWithInt = state.get().ascends()
+        KeyColumn column = table.column;
+        SqlName name = catalog.resolve(table.sql);
+        Definition definition = state.definition();
+        boolean endsWithInt = state.ascends()
                 ? definition.max() == Integer.MAX_VALUE
                 : definition.min() == Integer.MIN_VALUE;
-        if (endsWithInt && column.type() == Long.class && catalog.isBigint(table, column.name())) {
-            report.warn("narrow", "table `" + name + "` has a 64-bit key, but `" + sequence + "`"
-                    + " has only 32-bit IDs; when every column that stores them is a bigint, run"
-                    + " `lseq alter --type bigint -- '" + sequence.replace("'", "'\\''") + "'`");
+        if (endsWithInt && column.type() == Long.class
+                && catalog.isBigint(table.sql, column.name())) {
+            table.report.warn("narrow", "table `" + name + "` has a 64-bit key, but `" + sequence
+                    + "` has only 32-bit IDs; when every column that stores them is a bigint, run"
+                    + " `lseq alter --type bigint -- " + Report.shellQuoted(sequence) + "`");
         }
         // A database in memory cannot be fenced, and keeps no rows.
-        if (!isInMemory(catalog.sql.connection()) && isWritten(catalog, name)) {
+        if (isInMemory(catalog.sql.connection()) || !isWritten(catalog, name)) {
+            return;
+        }
+        boolean isCounterUsed = columns.stream()
+                .anyMatch(each -> each.table().equals(column.table()) && each.usesCounter());
+        var counters = table.counters(ids, catalog).declared(sequence, state, isCounterUsed);
+        if (!table.isGuess) {
             entries.putIfAbsent(sequence, new EntryCheck(ids, report, sequence, definition));
-            new CounterCheck(ids, catalog, report, column, table)
-                    .declared(sequence, state.get(), entries.get(sequence));
+            counters.forEach(counter -> entries.get(sequence).add(catalog, name, counter));
             rowsStay |= catalog.rejectsTargetIds(name);
         }
     }
 
     /** Assigned keys and custom generators may take their IDs from a sequence, so they pass. */
-    private void checkUndeclared(IdClient ids) {
-        try {
-            for (KeyColumn column : columns) {
-                if (column.entity().isMutable()) {
-                    withConnection(
-                            connection -> checkUndeclared(ids, Catalog.of(connection), column));
-                }
-            }
-        } catch (RuntimeException unreadable) {
-            String message = "the tables without @LseqId cannot be checked for fences; fix the"
-                    + " cause before cutover: " + unreadable;
-            // An application may start without a database that is no part of the migration.
-            if (columns.stream().anyMatch(each -> each.generator() instanceof HibernateGenerator)) {
-                report.fail("unreadable", message, unreadable);
-            } else {
-                report.warn("unseen", message);
-            }
-        }
-    }
-
-    private void checkUndeclared(IdClient ids, Catalog catalog, KeyColumn column)
+    private void checkUndeclared(
+            IdClient ids, Catalog catalog, KeyColumn column, UnreplacedCheck unreplaced)
             throws SQLException {
-        if (catalog instanceof JdbcCatalog) {
+        // The table of an entity with @Subselect is a query.
+        if (catalog instanceof JdbcCatalog || column.table().startsWith("(")) {
             return;
         }
-        boolean usesCounter = column.counter().isPresent()
-                || column.generator() != null && column.generator().generatedOnExecution();
-        for (String table : tables(catalog, column)) {
-            if (isWritten(catalog, catalog.resolve(table))) {
-                var check = new CounterCheck(ids, catalog, report, column, table);
-                if (usesCounter) {
-                    check.undeclared(rowsStay);
+        List<Table> tables = new ArrayList<>(List.of(ownTable(column)));
+        tables.addAll(otherTables(ids, catalog, column));
+        tables.removeIf(Table::isGuess);
+        for (Table table : tables) {
+            CounterCheck counters = table.counters(ids, catalog);
+            if (column.entity().isMutable() && isWritten(catalog, catalog.resolve(table.sql))) {
+                if (column.usesCounter()) {
+                    counters.undeclared(rowsStay);
                 }
                 if (!column.entity().isAbstract()) {
-                    check.defaults(rowsStay);
+                    counters.defaults(rowsStay);
                 }
             }
+            unreplaced.addMapped(counters.names());
         }
     }
 
-    /** Returns the names in SQL of the column's table and of the same table of other tenants. */
-    private List<String> tables(Catalog catalog, KeyColumn column) throws SQLException {
-        List<String> tables = new ArrayList<>(List.of(column.table()));
-        if (SqlName.parse(column.table(), false).schema() == null) {
-            boolean multiTenant = factory.getSessionFactoryOptions().isMultiTenancyEnabled();
-            SqlName own = catalog.resolve(column.table());
-            for (SqlName other : catalog.tenants(own, column.name(), multiTenant)) {
-                boolean hasOwnEntity = columns.stream()
-                        .anyMatch(each -> SqlName.parse(each.table(), true).equals(other));
-                if (!hasOwnEntity && isWritten(catalog, other)) {
-                    tables.add(catalog.quote(other));
-                }
+    private Table ownTable(KeyColumn column) {
+        return new Table(column, column.table(), false, report);
+    }
+
+    /** Returns the tables of the same name in other schemas, which may belong to tenants. */
+    private List<Table> otherTables(IdClient ids, Catalog catalog, KeyColumn column)
+            throws SQLException {
+        if (SqlName.parse(column.table(), false).schema() != null) {
+            return List.of();
+        }
+        List<Table> tables = new ArrayList<>();
+        boolean multiTenant = factory.getSessionFactoryOptions().isMultiTenancyEnabled();
+        SqlName own = catalog.resolve(column.table());
+        for (SqlName other : catalog.inOtherSchemas(own, column.name(), multiTenant)) {
+            boolean hasOwnEntity = columns.stream()
+                    .anyMatch(each -> SqlName.parse(each.table(), true).equals(other));
+            if (!hasOwnEntity && isWritten(catalog, other)) {
+                String sql = catalog.quote(other);
+                var counters = new CounterCheck(ids, catalog, report, column, sql);
+                boolean isTenant =
+                        (multiTenant || counters.isFenced()) && catalog.isCopy(other, own);
+                Report findings = report.converting(found -> inOtherSchema(found, other, isTenant));
+                tables.add(new Table(column, sql, !isTenant, findings));
             }
         }
         return tables;
     }
 
+    private static Finding inOtherSchema(Finding found, SqlName table, boolean isTenant) {
+        String exemption = "; if no entity writes to `" + table + "`, leave that table as it is,"
+                + " and add it to lseq.read-only-tables";
+        return isTenant
+                ? new Finding(found.isFailure(), found.rule(), found.message() + exemption)
+                : new Finding(false, "other-schema", "table `" + table + "` has the name of an"
+                        + " entity's table, but may not be safe to fill from its sequence; if it"
+                        + " belongs to a tenant, follow " + Report.GUIDES + "java.md#tenants"
+                        + exemption);
+    }
+
     private boolean isWritten(Catalog catalog, SqlName table) throws SQLException {
-        var spellings = List.of(table.name(), table.toString(), table.schema() + ".*");
-        return Collections.disjoint(spellings, settings.readOnlyTables())
-                && catalog.isWritable(table);
+        return !settings.isReadOnly(table) && catalog.isWritable(table);
+    }
+
+    /** Returns whether the reader succeeded. An error is no evidence against the application. */
+    private boolean readCatalog(Report findings, Reader reader) {
+        try {
+            return withConnection(connection -> {
+                reader.read(Catalog.of(connection));
+                return true;
+            });
+        } catch (RuntimeException unreadable) {
+            findings.warn("unseen", "the catalog cannot be read, so some counters were not checked;"
+                    + " fix the cause before cutover: " + unreadable);
+            return false;
+        }
     }
 
     /** Each use has its own session, because an error aborts a PostgreSQL transaction. */
-    private void withConnection(Work work) {
+    private <T> T withConnection(ReturningWork<T> work) {
         EntityManagerFactory managers = factory;
         try (EntityManager entities = managers.createEntityManager()) {
-            entities.unwrap(Session.class).doWork(work);
+            return entities.unwrap(Session.class).doReturningWork(work);
         }
     }
 

@@ -37,7 +37,12 @@ final class JpaConfiguration {
             ApplicationContext context,
             Declarations declarations,
             LseqProperties properties) {
-        return report -> factories.forEach(
-                factory -> new JpaCheck(context, declarations, properties, factory, report).run());
+        return report -> {
+            var unreplaced = new UnreplacedCheck(properties);
+            for (EntityManagerFactory factory : factories) {
+                new JpaCheck(context, declarations, properties, factory, report).run(unreplaced);
+            }
+            unreplaced.run(report);
+        };
     }
 }

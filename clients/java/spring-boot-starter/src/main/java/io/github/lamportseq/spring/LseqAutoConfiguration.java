@@ -2,9 +2,10 @@ package io.github.lamportseq.spring;
 
 import io.github.lamportseq.FakeIdClient;
 import io.github.lamportseq.IdClient;
+import org.springframework.boot.SpringBootVersion;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
-import org.springframework.boot.autoconfigure.condition.ConditionalOnBooleanProperty;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnProperty;
 import org.springframework.boot.context.properties.EnableConfigurationProperties;
 import org.springframework.context.ApplicationContext;
 import org.springframework.context.annotation.Bean;
@@ -25,7 +26,13 @@ import org.springframework.util.ClassUtils;
     HealthIndicators.Boot4.class
 })
 public final class LseqAutoConfiguration {
-    LseqAutoConfiguration() {}
+    LseqAutoConfiguration() {
+        String boot = SpringBootVersion.getVersion();
+        if (boot.matches("(2|3\\.[0-3])\\..*")) {
+            throw new IllegalStateException("lamport-seq-spring-boot-starter does not support"
+                    + " Spring Boot " + boot + "; upgrade to 3.4 or later, or use IdClient alone");
+        }
+    }
 
     @Bean
     Declarations lseqDeclarations() {
@@ -40,7 +47,7 @@ public final class LseqAutoConfiguration {
 
     @Bean
     @ConditionalOnMissingBean(IdClient.class)
-    @ConditionalOnBooleanProperty("lseq.fake")
+    @ConditionalOnProperty(name = "lseq.fake", havingValue = "true")
     FakeIdClient lseqFakeClient(ApplicationContext context) {
         String marker = "org.springframework.test.context.TestContext";
         if (!ClassUtils.isPresent(marker, context.getClassLoader())) {
@@ -52,7 +59,7 @@ public final class LseqAutoConfiguration {
 
     @Bean
     @ConditionalOnMissingBean
-    @ConditionalOnBooleanProperty(name = "lseq.fake", havingValue = false, matchIfMissing = true)
+    @ConditionalOnProperty(name = "lseq.fake", havingValue = "false", matchIfMissing = true)
     IdClient lseqClient(LseqProperties properties) {
         return properties.client();
     }

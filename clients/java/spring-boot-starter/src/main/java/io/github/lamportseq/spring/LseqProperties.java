@@ -2,10 +2,12 @@ package io.github.lamportseq.spring;
 
 import io.github.lamportseq.FakeIdClient;
 import io.github.lamportseq.IdClient;
+import io.github.lamportseq.internal.SqlName;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import java.util.stream.Stream;
 import org.springframework.boot.context.properties.ConfigurationProperties;
 import org.springframework.boot.context.properties.bind.DefaultValue;
 
@@ -21,8 +23,8 @@ import org.springframework.boot.context.properties.bind.DefaultValue;
  * @param maxConnections Limit on the connections to each URL.
  * @param buffering Whether IDs may be kept in memory.
  * @param check Whether to run the deployment check at startup.
- * @param readOnlyTables Tables that the application never inserts into, as TABLE, SCHEMA.TABLE or
- *     SCHEMA.*.
+ * @param readOnlyTables Tables that the application never inserts into, and counters that it never
+ *     calls, as NAME, SCHEMA.NAME or SCHEMA.*.
  * @param fake Whether to issue IDs without a server. Allowed only in tests.
  * @param disposableDatabase Whether the fake may fill a database that is not in memory.
  */
@@ -44,6 +46,11 @@ record LseqProperties(
     /** Returns whether the client may fill only in-memory databases. */
     boolean needsInMemoryDatabase(Object client) {
         return client instanceof FakeIdClient && !disposableDatabase;
+    }
+
+    boolean isReadOnly(SqlName name) {
+        return Stream.of(name.name(), name.toString(), name.schema() + ".*")
+                .anyMatch(readOnlyTables::contains);
     }
 
     IdClient client() {

@@ -26,7 +26,8 @@ final class MySqlCatalog extends Catalog {
 
     /** A server's other databases usually belong to other applications. */
     @Override
-    List<SqlName> tenants(SqlName table, String column, boolean multiTenant) throws SQLException {
+    List<SqlName> inOtherSchemas(SqlName table, String column, boolean multiTenant)
+            throws SQLException {
         return !multiTenant ? List.of() : sql.query("""
                 SELECT TABLE_SCHEMA FROM information_schema.COLUMNS
                 WHERE NOT TABLE_SCHEMA <=> ? AND TABLE_NAME = ? AND COLUMN_NAME = ?
@@ -92,6 +93,19 @@ final class MySqlCatalog extends Catalog {
                 name, row.getLong(1), row.getLong(2), null, row.getLong(3) > 1, Fence.NONE,
                 boundary(row.getLong(1), row.getLong(2), row.getLong(3)), false);
         return sql.query(query + quote(name), sequence).stream().findAny();
+    }
+
+    /** Cutover also closes the tables that a counter fills, which need not have one themselves. */
+    @Override
+    List<SqlName> possiblyFenced() throws SQLException {
+        return sql.query("""
+                SELECT EVENT_OBJECT_SCHEMA, EVENT_OBJECT_TABLE FROM information_schema.TRIGGERS
+                WHERE EVENT_OBJECT_SCHEMA = DATABASE() AND TRIGGER_NAME LIKE 'lseq_fence_%'
+                UNION SELECT TABLE_SCHEMA, TABLE_NAME FROM information_schema.COLUMNS
+                WHERE TABLE_SCHEMA = DATABASE() AND EXTRA LIKE '%auto_increment%'
+                UNION SELECT TABLE_SCHEMA, TABLE_NAME FROM information_schema.TABLES
+                WHERE TABLE_SCHEMA = DATABASE() AND TABLE_TYPE = 'SEQUENCE'
+                """, row -> new SqlName(row.getString(1), row.getString(2)));
     }
 
     /** Without the TRIGGER privilege, the catalog omits a table's triggers silently. */

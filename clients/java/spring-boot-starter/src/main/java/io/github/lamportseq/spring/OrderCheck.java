@@ -15,7 +15,7 @@ import org.springframework.data.repository.Repository;
 import org.springframework.util.ClassUtils;
 import org.springframework.util.StringUtils;
 
-/** Finds code that relies on the order of a key whose sequence is not strict. */
+/** Finds code that relies on the order of a key whose sequence is not known to be strict. */
 record OrderCheck(ApplicationContext context, Report report, KeyColumn column, String sequence) {
     private static final String GUIDE = Report.GUIDES + "java.md#order";
 
@@ -23,10 +23,7 @@ record OrderCheck(ApplicationContext context, Report report, KeyColumn column, S
         Class<?> entity = column.entity().getMappedClass();
         if (Members.annotated(entity, "org.hibernate.envers.RevisionNumber")
                 .contains(column.property())) {
-            report.fail("order", "Envers needs increasing revision numbers, but " + entity.getName()
-                    + " takes them from the sequence `" + sequence + "`, which is not strict; roll"
-                    + " back its plan entry, then either keep @GeneratedValue or plan it again"
-                    + " under another name with `discover --strict`: " + GUIDE);
+            warn("Envers, through " + entity.getName() + ",");
         }
         column.entity().getFactory().getMappingMetamodel().forEachCollectionDescriptor(collection ->
                 checkCollection(collection.getRole(), collection.getAttributeMapping()));
@@ -70,8 +67,9 @@ record OrderCheck(ApplicationContext context, Report report, KeyColumn column, S
     }
 
     private void warn(String place) {
-        report.warn("order", place + " sorts by a key from `" + sequence + "`, which is not strict,"
-                + " so a newer row can have a smaller ID; if you need the order of creation, sort"
-                + " by a timestamp or use a strict sequence: " + GUIDE);
+        report.warn("order", place + " sorts by a key from `" + sequence + "`, but a newer row can"
+                + " have a smaller ID unless that sequence is strict; if you need the order of"
+                + " creation, sort by a timestamp, or pass the table to `lseq migrate discover"
+                + " --strict` before `seed`: " + GUIDE);
     }
 }

@@ -40,7 +40,8 @@ final class PostgresCatalog extends Catalog {
 
     /** A data source can select the schema without Hibernate's knowledge, so all schemas count. */
     @Override
-    List<SqlName> tenants(SqlName table, String column, boolean multiTenant) throws SQLException {
+    List<SqlName> inOtherSchemas(SqlName table, String column, boolean multiTenant)
+            throws SQLException {
         return sql.query(NAMES + """
                 JOIN pg_attribute ON attrelid = c.oid
                 WHERE nspname <> ? AND relname = ? AND attname = ? AND relkind IN ('r', 'p')
@@ -102,6 +103,28 @@ final class PostgresCatalog extends Catalog {
                 .findAny();
     }
 
+    /** A counter table has its fence on a column other than the key. */
+    @Override
+    List<SqlName> possiblyFenced() throws SQLException {
+        return sql.query(NAMES + """
+                WHERE has_schema_privilege(n.oid, 'USAGE') AND c.oid IN (
+                    SELECT objoid FROM pg_description WHERE description LIKE '%[lseq: %'
+                    UNION
+                    SELECT conrelid FROM pg_constraint f WHERE conname ~ '^lseq_fence_'
+                    AND NOT EXISTS (SELECT FROM pg_constraint
+                        WHERE conrelid = f.conrelid AND contype = 'p' AND conkey && f.conkey))
+                ORDER BY nspname, relname
+                """, PostgresCatalog::name);
+    }
+
+    @Override
+    SqlName owner(SqlName counter) throws SQLException {
+        return sql.query(NAMES + """
+                JOIN pg_depend ON refclassid = 'pg_class'::regclass AND refobjid = c.oid
+                WHERE classid = refclassid AND objid = to_regclass(?) AND deptype IN ('a', 'i')
+                """, PostgresCatalog::name, quote(counter)).stream().findAny().orElse(counter);
+    }
+
     private static SqlName name(ResultSet row) throws SQLException {
         return new SqlName(row.getString(1), row.getString(2));
     }
@@ -113,12 +136,14 @@ final class PostgresCatalog extends Catalog {
         String comment = row.getString(6);
         Long last = row.getObject(8, Long.class);
         Long boundary = boundary(min, max, increment);
-        // The comment outlasts an ALTER SEQUENCE that removes the bound.
-        boolean isFenced = boundary != null && comment.contains("[lseq: ");
+        Fence fence = Fence.NONE;
+        if (comment.contains("[lseq: ")) {
+            // The comment outlasts an ALTER SEQUENCE that removes the bound.
+            fence = boundary == null ? Fence.LOST : Fence.BOUNDED;
+        }
         boolean isClosed = comment.contains("[lseq: closed");
         boolean hasValues = row.getBoolean(7) && (last == null || last <= max - increment);
-        return new Counter(name(row), min, max, last, increment > 1,
-                isFenced ? Fence.BOUNDED : Fence.NONE, isClosed ? null : boundary,
-                isFenced && !isClosed && hasValues);
+        return new Counter(name(row), min, max, last, increment > 1, fence,
+                isClosed ? null : boundary, fence == Fence.BOUNDED && !isClosed && hasValues);
     }
 }

@@ -7,6 +7,7 @@ import io.github.lamportseq.IdException;
 import java.sql.SQLException;
 import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.stream.LongStream;
 
 /** Compares sequences with the IDs that their tables store. */
 final class SequenceCheck {
@@ -15,11 +16,20 @@ final class SequenceCheck {
         /** Returns stored IDs, preferably the furthest, given the last reserved ID. */
         long[] sample(long lastReserved) throws SQLException;
 
-        boolean contains(long id) throws SQLException;
+        /** Returns whether a sample always has the furthest ID. */
+        boolean samplesFurthest();
+
+        /** Returns a limited number of stored IDs that are at or beyond this one. */
+        long[] from(long id, boolean ascending) throws SQLException;
     }
 
-    /** A usable sequence, and the ID that the check has taken from it, if any. */
-    record State(Definition definition, long lastReserved, OptionalLong taken) {
+    /**
+     * A usable sequence.
+     *
+     * @param taken the ID that the check has taken from it, if any
+     * @param storedAhead stored IDs beyond that one, which a server may still issue
+     */
+    record State(Definition definition, long lastReserved, OptionalLong taken, long[] storedAhead) {
         boolean ascends() {
             return definition.increment() > 0;
         }
@@ -47,18 +57,19 @@ final class SequenceCheck {
         }
         String refusal = "table `" + table + "` cannot take IDs from `" + sequence + "`: ";
         Optional<State> state = Optional.empty();
+        long[] stored = {};
         try {
             OptionalLong last = ids.check(sequence);
             if (last.isEmpty()) {
                 return state;
             }
-            state = ids.definition(sequence)
-                    .map(found -> new State(found, last.getAsLong(), OptionalLong.empty()));
-            long[] stored = rows.sample(last.getAsLong());
+            state = ids.definition(sequence).map(
+                    found -> new State(found, last.getAsLong(), OptionalLong.empty(), new long[0]));
+            stored = rows.sample(last.getAsLong());
             // This call sees every reservation that was made while the table was read.
             ids.check(sequence, stored);
             if (stored.length > 0 && state.isPresent()) {
-                return Optional.of(checkBlock(sequence, state.get(), rows, refusal));
+                return Optional.of(checkBlock(sequence, state.get(), rows));
             }
         } catch (IdException.Unavailable outage) {
             report.addOutage();
@@ -68,12 +79,17 @@ final class SequenceCheck {
             report.fail("missing", refusal + "the sequence does not exist or is not served; if the"
                     + " rows come from another table, name that table's sequence in @LseqId; if the"
                     + " table has ever had rows, follow " + Report.GUIDES + "migration.md; only for"
-                    + " a new table, follow " + Report.GUIDES + "java.md#new-tables");
+                    + " a new table, follow " + Report.GUIDES + "java.md#new-tables; outside"
+                    + " production, follow " + Report.GUIDES + "migration.md#staging-and-ci");
         } catch (IdException.Stopped | IdException.InvalidRequest unusable) {
             report.fail("missing", refusal + unusable.getMessage(), unusable);
         } catch (IdException failure) {
-            boolean behind = state.isPresent() && failure.getClass() == IdException.class;
-            report.fail(behind ? "behind" : "unreadable", refusal + failure.getMessage(), failure);
+            if (state.isPresent() && failure.getClass() == IdException.class) {
+                String hint = rows.samplesFurthest() ? advance(sequence, state.get(), stored) : "";
+                report.fail("behind", refusal + failure.getMessage() + hint, failure);
+            } else {
+                report.fail("unreadable", refusal + failure.getMessage(), failure);
+            }
         } catch (SQLException | RuntimeException unreadable) {
             // A test need not create every table.
             if (!(ids instanceof FakeIdClient)) {
@@ -85,8 +101,7 @@ final class SequenceCheck {
     }
 
     /** A server may hold a block of IDs that are in the table. Only taking one can show that. */
-    private State checkBlock(String sequence, State state, Rows rows, String refusal)
-            throws SQLException {
+    private State checkBlock(String sequence, State state, Rows rows) throws SQLException {
         Definition definition = state.definition();
         if (definition.strict() || !state.hasPassed(definition.start()) || report.hasOutage()) {
             return state;
@@ -100,11 +115,24 @@ final class SequenceCheck {
         } catch (IdException.Exhausted noBlock) {
             return state;
         }
-        if (rows.contains(id)) {
-            report.fail("behind", refusal + "it issued " + id + ", which is in the table; stop"
-                    + " whatever else generates these IDs, use `lseq advance` to move the sequence"
-                    + " beyond every ID ever issued, and restart the servers and their clients");
+        long[] ahead = rows.from(id, state.ascends());
+        if (LongStream.of(ahead).anyMatch(stored -> stored == id)) {
+            throw new IdException("it issued " + id + ", which is in the table; stop whatever else"
+                    + " generates these IDs, use `lseq advance` to move the sequence beyond every"
+                    + " ID ever issued, and restart its clients");
         }
-        return new State(definition, state.lastReserved(), OptionalLong.of(id));
+        return new State(definition, state.lastReserved(), OptionalLong.of(id), ahead);
+    }
+
+    /** Suggests the command that moves a sequence beyond the stored IDs, if there are any. */
+    private static String advance(String sequence, State state, long[] stored) {
+        OptionalLong furthest =
+                state.ascends() ? LongStream.of(stored).max() : LongStream.of(stored).min();
+        if (furthest.isEmpty()) {
+            return "";
+        }
+        return "; if the only cause is fixed keys from a fixture or data migration, run `lseq"
+                + " advance --above=" + furthest.getAsLong() + " -- " + Report.shellQuoted(sequence)
+                + "` and wait 5 seconds";
     }
 }

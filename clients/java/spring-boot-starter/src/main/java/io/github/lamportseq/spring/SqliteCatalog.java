@@ -32,6 +32,14 @@ final class SqliteCatalog extends Catalog {
     }
 
     @Override
+    List<SqlName> possiblyFenced() throws SQLException {
+        return sql.query("""
+                SELECT DISTINCT tbl_name FROM sqlite_master
+                WHERE type = 'trigger' AND name LIKE 'lseq%'
+                """, row -> new SqlName(null, row.getString(1)));
+    }
+
+    @Override
     Optional<Counter> counter(SqlName name) throws SQLException {
         return sql.exists("SELECT 1 FROM pragma_table_info(?)", name.name())
                 ? Optional.of(tableCounter(name, Fence.NONE))
