@@ -2,6 +2,7 @@ package shop;
 
 import jakarta.persistence.EntityManager;
 import java.util.Scanner;
+import org.springframework.batch.core.job.JobExecutionException;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.transaction.support.TransactionTemplate;
@@ -24,10 +25,13 @@ public class Shop {
             TransactionTemplate transaction = context.getBean(TransactionTemplate.class);
             Thread input = new Thread(() -> new Scanner(System.in).hasNext());
             input.start();
-            while (input.isAlive()) {
+            for (int sale = 0; input.isAlive(); sale++) {
                 try {
+                    if (sale % 10 == 0) {
+                        context.getBean(Reports.class).run();
+                    }
                     System.out.println(transaction.<String>execute(status -> sell(entities)));
-                } catch (RuntimeException error) {
+                } catch (JobExecutionException | RuntimeException error) {
                     report(error);
                 }
                 input.join(20);
@@ -37,7 +41,7 @@ public class Shop {
         }
     }
 
-    private static void report(RuntimeException error) {
+    private static void report(Exception error) {
         System.out.println("error " + error.toString().replace('\n', ' '));
     }
 }
