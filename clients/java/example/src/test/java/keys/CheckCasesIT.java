@@ -246,7 +246,7 @@ class CheckCasesIT extends WithMigration {
     private void fenceOtherColumn(String rows) throws IOException {
         source.execute("CREATE SEQUENCE ref_no",
                 "ALTER TABLE note ADD ref text DEFAULT 'EV-' || nextval('ref_no')");
-        seed("--rows " + rows);
+        seed("--independent ref_no --rows " + rows);
         steps("fence");
     }
 
