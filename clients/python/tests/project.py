@@ -13,6 +13,7 @@ from urllib.parse import urlsplit
 
 import psycopg
 import pymysql
+import pytest
 
 from servers import PATIENT, Store
 
@@ -30,6 +31,12 @@ TAG = """
 class Tag(models.Model):
     orders = models.ManyToManyField(Order)
 """
+RAW_INSERT = "INSERT INTO shop_order (n) VALUES (1)"
+NEW_ID = "print(Order.objects.create().pk)"
+
+
+def on(*databases: str) -> pytest.MarkDecorator:
+    return pytest.mark.parametrize("project", databases, indirect=True)
 
 
 def execute(url: str, *statements: str) -> list[tuple[object, ...]]:
@@ -128,11 +135,12 @@ class Project:
             f"    operations = [{operations}]\n"
         )
 
-    def check(self) -> list[str]:
+    def check(self, *databases: str) -> list[str]:
         """Returns the codes of the deployment check's messages, and keeps them in `report`."""
         self.report = self.python(
             "from django.core.checks import run_checks\n"
-            "for each in run_checks(tags=['lseq'], include_deployment_checks=True): print(each)"
+            f"options = dict(include_deployment_checks=True, databases={databases or None})\n"
+            "for each in run_checks(tags=['lseq'], **options): print(each)"
         )
         return re.findall(r"\(lseq\.(\w+)\)", self.report)
 

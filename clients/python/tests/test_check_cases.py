@@ -88,6 +88,12 @@ def arrange(project: Project, case: str) -> None:
         case "table of another tenant is ahead":
             project.fence()
             sql("CREATE SCHEMA big", "CREATE TABLE big.shop_order AS SELECT 1000000 AS id")
+        case "audit table has the same name":
+            project.fence()
+            sql("CREATE SCHEMA audit CREATE TABLE shop_order (id serial PRIMARY KEY, order_id int)")
+        case "unmapped table is fenced":
+            sql("CREATE TABLE jobs (id serial PRIMARY KEY)")
+            project.fence()
         case "field has two sequences":
             project.fence()
             project.models = "@lseq_id\n@lseq_id('orders')" + ORDER
@@ -99,7 +105,7 @@ def arrange(project: Project, case: str) -> None:
             project.fence()
             sql("ALTER SEQUENCE shop_order_id_seq NO MAXVALUE")
         case "tenants have separate entries":
-            sql("CREATE SCHEMA acme CREATE TABLE shop_order (id serial PRIMARY KEY)")
+            sql("CREATE SCHEMA acme CREATE TABLE shop_order (id serial PRIMARY KEY, n int)")
             project.fence()
             project.models = "@lseq_id('public.shop_order')" + ORDER
         case "other entry is fenced":
@@ -148,7 +154,7 @@ def arrange(project: Project, case: str) -> None:
 def fence_other_column(project: Project, rows: str = "stay") -> None:
     project.sql("CREATE SEQUENCE ref_no")
     project.sql("ALTER TABLE shop_order ADD ref text DEFAULT 'EV-' || nextval('ref_no')")
-    project.discover(rows=rows)
+    project.discover("--independent=ref_no", rows=rows)
     project.fence()
 
 

@@ -4,20 +4,15 @@ import re
 import sqlite3
 from secrets import token_hex
 
+import django
 import psycopg
 import pymysql
 import pytest
 
 from guide import TESTS, blocks
-from project import DATABASES, ORDER, TAG, Project
+from project import DATABASES, IMPORTS, NEW_ID, ORDER, RAW_INSERT, TAG, Project, on
 
-RAW_INSERT = "INSERT INTO shop_order (n) VALUES (1)"
-NEW_ID = "print(Order.objects.create().pk)"
 BIG = "django.db.models.BigAutoField"
-
-
-def on(*databases: str) -> pytest.MarkDecorator:
-    return pytest.mark.parametrize("project", databases, indirect=True)
 
 
 def assert_no_counter(project: Project, insert: str = RAW_INSERT) -> None:
@@ -27,7 +22,7 @@ def assert_no_counter(project: Project, insert: str = RAW_INSERT) -> None:
 
 
 @on(*DATABASES)
-def test_a_new_table_never_has_a_counter(project: Project) -> None:
+def test_a_new_table_is_left_without_a_counter(project: Project) -> None:
     project.models += TAG
     project.declare()
     assert project.check() == ["E002"] * 3
@@ -67,7 +62,7 @@ def test_the_hint_removes_an_open_counter(project: Project) -> None:
     project.store.lseq("create", "shop_order")
     assert project.check() == ["E003"], "only the counter remembers the deleted row"
     project.store.lseq("advance", "shop_order", "--above=1")
-    assert project.check() == ["E007"]
+    assert project.check() == ["W004"]
     project.sql(*project.report.split("\n\t\t")[1:])
     assert_no_counter(project)
     assert project.check() == []
@@ -161,7 +156,7 @@ def test_a_counter_of_another_entry_must_be_closed(project: Project) -> None:
     project.migrate()
     project.fence()
     project.models = project.models.replace("class", "@lseq_id('shop_order')\nclass")
-    assert project.check() == ["E007"]
+    assert project.check() == ["W005"]
     project.cut_over()
     assert project.check() == []
 
@@ -190,7 +185,8 @@ def test_tenants_can_share_a_counter(project: Project) -> None:
     project.declare()
     assert project.check() == []
     project.sql("CREATE SCHEMA other", "CREATE TABLE other.shop_order (id serial)")
-    assert project.check() == ["E007"]
+    assert project.check() == ["W006"]
+    assert "DROP" not in project.report
     project.lseq["READ_ONLY_TABLES"] = ["other.shop_order"]
     assert project.check() == []
 
@@ -228,7 +224,7 @@ def test_historical_models_use_the_sequences_of_today(project: Project, is_new: 
     project.models += "@lseq_id('orders')\nclass Order(models.Model): pass\n"
     through = 'lseq_id("shop_tag_orders")(Tag.sales.through)'
     if not is_new:
-        assert project.check() == ["E005", "E005"]
+        assert project.check() == ["E005", "E005", "W008"]
         assert through in project.report
     project.models = f"@lseq_id('shop_order'){project.models}{through}"
     project.python("call_command('migrate')")
@@ -240,7 +236,7 @@ def test_historical_models_use_the_sequences_of_today(project: Project, is_new: 
 
 
 @on("postgres", "mysql", "sqlite")
-def test_resets_leave_declared_tables_alone(project: Project) -> None:
+def test_resets_never_set_a_counter_back(project: Project) -> None:
     project.models += TAG
     project.migrate()
     project.python("Order.objects.create().delete(); Tag.objects.create()")
@@ -272,7 +268,7 @@ def test_a_strict_sequence_keeps_its_order(project: Project) -> None:
 @on("sqlite")
 def test_a_misspelled_setting_is_reported(project: Project) -> None:
     project.lseq |= {"APPS": ["shops"], "EXCLUDED_TABLES": ["shop.Order"]}
-    assert project.check() == ["E008", "E008"]
+    assert project.check() == ["W007", "W007"]
     project.lseq["APP"] = "*"
     assert "unknown key 'APP'" in project.python("", status=1)
 
@@ -288,7 +284,7 @@ def test_development_needs_no_server(project: Project) -> None:
     project.settings["DEBUG"] = False
     assert "DEBUG is off" in project.python(NEW_ID, status=1)
     project.settings["LSEQ"] = project.lseq
-    assert "E001" in project.check()
+    assert "W004" in project.check()
 
 
 def test_development_refuses_other_databases(project: Project) -> None:
@@ -302,7 +298,7 @@ def test_development_refuses_other_databases(project: Project) -> None:
     assert project.python(NEW_ID) == "1"
 
 
-@pytest.mark.parametrize("project", ["mariadb"], indirect=True)
+@on("mariadb")
 def test_another_column_that_calls_a_mariadb_sequence(project: Project) -> None:
     project.sql(
         "CREATE SEQUENCE a",
@@ -314,3 +310,114 @@ def test_another_column_that_calls_a_mariadb_sequence(project: Project) -> None:
     assert project.check() == ["E006"], project.report
     project.cut_over()
     assert project.check() == ["E006"], project.report
+
+
+def tracking_trigger(project: Project) -> list[str]:
+    """Returns the statements after which each order also inserts an event."""
+    trigger = "CREATE TRIGGER track AFTER INSERT ON shop_order FOR EACH ROW"
+    body = "BEGIN INSERT INTO shop_event (n) VALUES (NEW.n);"
+    if not project.url.startswith("postgres"):
+        return [f"{trigger} {body} END"]
+    return [
+        f"CREATE FUNCTION track() RETURNS trigger LANGUAGE plpgsql AS '{body} RETURN NULL; END'",
+        f"{trigger} EXECUTE FUNCTION track()",
+    ]
+
+
+def declare_events(project: Project) -> None:
+    project.models += ORDER.replace("Order", "Event")
+    project.declare()
+    for name in ("shop_order", "shop_event"):
+        project.store.lseq("create", name)
+
+
+@on("postgres", "mysql", "sqlite")
+def test_a_new_table_that_a_trigger_fills_keeps_its_counter(project: Project) -> None:
+    declare_events(project)
+    project.python("call_command('makemigrations')")
+    project.add_migration(f"migrations.RunSQL({tracking_trigger(project)})")
+    assert "shop_event keeps its own counter" in project.python(
+        f"call_command('migrate'); {NEW_ID}"
+    )
+    assert project.sql("SELECT id FROM shop_event") == [(1,)]
+    assert_no_counter(project)
+    assert project.check() == ["E007"]
+    project.lseq["EXCLUDED_TABLES"] = ["shop_event"]
+    assert project.check() == []
+
+
+def test_a_trigger_that_needs_a_missing_counter_is_reported(project: Project) -> None:
+    declare_events(project)
+    project.migrate()
+    function, trigger = tracking_trigger(project)
+    project.sql(function, trigger)
+    assert project.check() == ["E008"]
+    harmless = "audit.shop_event (n) VALUES (1); /* INSERT INTO shop_event (n) */"
+    harmless += "INSERT INTO shop_event (id, n) VALUES (NEW.id, "
+    function = function.replace("shop_event (n) VALUES (", harmless)
+    project.sql(function.replace("CREATE", "CREATE OR REPLACE"))
+    assert project.check() == []
+
+
+@on("postgres", "mysql", "sqlite")
+def test_every_fenced_counter_needs_a_replacement(project: Project) -> None:
+    project.models += "class Job(models.Model): pass"
+    project.migrate()
+    project.fence()
+    project.declare()
+    project.models = f"{ORDER}    class Meta: managed = False"
+    assert project.check() == ["E006", "W008"]
+    project.models = "@lseq_id" + project.models
+    project.lseq["READ_ONLY_TABLES"] = ["shop_job"]
+    assert project.check() == []
+
+
+@on("sqlite")
+def test_the_order_warning_needs_no_sequence(project: Project) -> None:
+    project.models += "    class Meta: ordering = ['-pk']"
+    project.declare()
+    assert project.check() == ["E002", "W001"]
+    assert "`--strict shop_order`" in project.report
+
+
+@on("sqlite")
+def test_a_second_database_fails_the_check_only_if_it_is_named(project: Project) -> None:
+    project.settings["DATABASES"]["reports"] = project.database | {"NAME": "reports.db"}
+    project.migrate()
+    project.python(
+        "call_command('migrate', database='reports'); Order.objects.using('reports').create(id=500)"
+    )
+    project.fence()
+    project.declare()
+    assert project.check() == ([] if django.VERSION < (6, 1) else ["W006"])
+    assert project.check("reports") == ["E003"]
+    assert "in the database 'reports'" in project.report
+
+
+@on("sqlite")
+@pytest.mark.parametrize("after", ["0001_initial", "0002_next"])
+def test_a_model_that_moves_to_another_app_keeps_its_sequence(project: Project, after: str) -> None:
+    project.store.lseq("create", "shop_order")
+    project.declare()
+    project.migrate()
+    project.add_migration(
+        "migrations.SeparateDatabaseAndState([], [migrations.DeleteModel('Order')])"
+    )
+    directory = project.store.directory / "sales/migrations"
+    directory.mkdir(parents=True)
+    (directory / "__init__.py").touch()
+    (directory / "0001_move.py").write_text(f"""{IMPORTS}
+fields = [("id", models.AutoField(primary_key=True)), ("n", models.IntegerField(default=0))]
+create = migrations.CreateModel("Order", fields, dict(db_table="shop_order"))
+
+class Migration(migrations.Migration):
+    dependencies = [("shop", "{after}")]
+    operations = [
+        migrations.SeparateDatabaseAndState([], [create]),
+        migrations.AlterModelTable("Order", None),
+    ]""")
+    project.settings["INSTALLED_APPS"] += ["sales"]
+    project.lseq["APPS"] = "*"
+    project.models += "    class Meta: app_label = 'sales'"
+    assert project.check() == ["E005"]
+    assert '`@lseq_id("shop_order")`' in project.report

@@ -5,6 +5,8 @@ import os
 import threading
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from math import ceil
 from time import monotonic
 from typing import NoReturn, Self, TypeVar
 
@@ -16,6 +18,9 @@ from ._protocol import Key, State, spell
 from ._transport import MAX_REQUESTS, HttpTransport, Transport
 
 _T = TypeVar("_T")
+
+# How many new connections to one URL should reach all servers behind a load balancer.
+_PROBES = 16
 
 
 class _Session:
@@ -199,6 +204,20 @@ class Sequence:
             ids += batch.ids
             limit = batch.max_count
         return ids
+
+    def _burn_through(self, last: int, state: State) -> None:
+        """Burns the IDs up to the reserved ID `last` that the servers or this process hold."""
+        servers, timeout = self._client._servers, self._client._timeout
+        count = 1
+        while count > 0:
+            batches = []
+            for probe in range(_PROBES * len(servers)):
+                with closing(HttpTransport(servers, timeout, probe % len(servers))) as transport:
+                    batches.append(transport.fetch(self._name, count, None, self._deadline()))
+            left = max((last - each.ids[-1]) // state.increment for each in batches)
+            count = min(ceil(left / _PROBES), *(each.max_count for each in batches))
+        while self._buffered and state.is_beyond(last, self.next_id()):
+            pass
 
     def _state(self, key: Key | None = None, *, stored: int | None = None) -> State:
         """Reads the stored state of the sequence or of a key, without taking an ID.

@@ -64,9 +64,13 @@ class State:
     stale: bool
     maximum: int
 
+    def is_beyond(self, value: int, other: int) -> bool:
+        """Returns whether `value` comes after `other` in the sequence's direction."""
+        return (value - other) * self.increment > 0
+
     def covers(self, value: int) -> bool:
         """Returns whether `value` precedes every ID that has not been reserved."""
-        return (value - self.last_reserved - self.increment) * self.increment < 0
+        return self.is_beyond(self.last_reserved + self.increment, value)
 
 
 @dataclass(frozen=True)

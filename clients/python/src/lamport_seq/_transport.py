@@ -42,10 +42,10 @@ class Transport(Protocol):
 class HttpTransport:
     """One process's connections to the servers. Safe to share between threads."""
 
-    def __init__(self, servers: list[Server], timeout: float) -> None:
+    def __init__(self, servers: list[Server], timeout: float, first: int | None = None) -> None:
         self._pools = [Pool(server, is_only=len(servers) == 1) for server in servers]
         self._attempt_timeout = timeout / len(servers)
-        self._preferred = randbelow(len(servers))
+        self._preferred = randbelow(len(servers)) if first is None else first
         self._turns = threading.Semaphore(MAX_REQUESTS)
         self._last_report = ("", 0.0)
 

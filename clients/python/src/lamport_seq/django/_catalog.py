@@ -57,6 +57,9 @@ class Table:
     has_table_fence: bool = False
     # Whether the counter is a sequence that the column's default calls.
     has_default: bool = False
+    # Only in PostgreSQL: whether a fence's comment has outlasted its bound, and all column names.
+    has_lost_fence: bool = False
+    columns: frozenset[str] = frozenset()
 
     @property
     def limit(self) -> int:
@@ -106,6 +109,37 @@ def own_table(connection: BaseDatabaseWrapper, field: AnyField) -> Table | None:
     return next((each for each in tables(connection, field) if each.is_default), None)
 
 
+def fenced_tables(connection: BaseDatabaseWrapper) -> list[Table]:
+    """Returns all tables with a fenced or closed counter, and such counters without a table."""
+    if connection.vendor == "postgresql":
+        return [
+            Table(name, quoted, schema=schema, is_default=is_visible, has_table_fence=has_check)
+            for schema, name, quoted, is_visible, has_check in query(connection, _POSTGRES_FENCED)
+        ]
+    sql = "SELECT name, tbl_name FROM sqlite_master WHERE type = 'trigger'"
+    if connection.vendor == "mysql":
+        sql = """SELECT trigger_name, event_object_table FROM information_schema.triggers
+            WHERE event_object_schema = DATABASE()"""
+    names = {table for trigger, table in query(connection, sql) if _FENCE.match(trigger)}
+    return [Table(name, connection.ops.quote_name(name)) for name in sorted(names)]
+
+
+def furthest_value(
+    connection: BaseDatabaseWrapper,
+    table: Table,
+    field: AnyField,
+    increment: int,
+    end: int | None = None,
+) -> int | None:
+    """Returns a column's last value in the direction of `increment`, ignoring any beyond `end`."""
+    column = connection.ops.quote_name(str(field.column))
+    furthest, within = ("MAX", "<=") if increment > 0 else ("MIN", ">=")
+    condition = "" if end is None else f"WHERE {column} {within} {end:d}"
+    sql = f"SELECT {furthest}({column}) FROM {table.quoted} {condition}"
+    value: int | None = query(connection, sql)[0][0]
+    return value
+
+
 def remove_counter_sql(connection: BaseDatabaseWrapper, table: Table, field: AnyField) -> str:
     """Returns the statement after which a table rejects rows without a key."""
     column = connection.ops.quote_name(str(field.column))
@@ -125,10 +159,10 @@ def remove_counter_sql(connection: BaseDatabaseWrapper, table: Table, field: Any
 
 
 def query(connection: BaseDatabaseWrapper, sql: str, parameters: Any = None) -> list[Any]:
-    """Returns all rows of a query."""
+    """Returns all rows of a statement."""
     with connection.cursor() as cursor:
         cursor.execute(sql, parameters)
-        return list(cursor.fetchall())
+        return list(cursor.fetchall()) if cursor.description else []
 
 
 def sqlite_triggers(connection: BaseDatabaseWrapper, table: str) -> list[tuple[str, str]]:
@@ -139,7 +173,8 @@ def sqlite_triggers(connection: BaseDatabaseWrapper, table: str) -> list[tuple[s
 
 
 _POSTGRES_TABLES = """
-SELECT c.oid, a.attnum, n.nspname, c.relname, c.oid IS NOT DISTINCT FROM to_regclass(%(table)s),
+SELECT ARRAY(SELECT attname::text FROM pg_attribute WHERE attrelid = c.oid AND NOT attisdropped),
+    c.oid, a.attnum, n.nspname, c.relname, c.oid IS NOT DISTINCT FROM to_regclass(%(table)s),
     quote_ident(n.nspname) || '.' || quote_ident(c.relname), a.atttypid::regtype::text, a.atthasdef,
     c.relkind NOT IN ('r', 'p')
         OR EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid AND NOT tgisinternal),
@@ -169,14 +204,33 @@ WHERE seqrelid IN (
         AND adrelid = %(table)s::oid AND adnum = %(column)s)
 """
 
+_POSTGRES_FENCED = """
+SELECT DISTINCT nspname, c.relname, quote_ident(nspname) || '.' || quote_ident(c.relname),
+    pg_table_is_visible(c.oid),
+    EXISTS (SELECT FROM pg_constraint WHERE conrelid = c.oid AND conname ~ '^lseq_(fence|closed)_')
+FROM pg_sequence
+LEFT JOIN (
+    SELECT objid, refobjid FROM pg_depend
+    WHERE classid = 'pg_class'::regclass AND refclassid = classid
+    UNION
+    SELECT refobjid, adrelid FROM pg_attrdef d JOIN pg_depend ON objid = d.oid
+    WHERE classid = 'pg_attrdef'::regclass AND refclassid = 'pg_class'::regclass
+) uses (counter, used_by) ON counter = seqrelid
+JOIN pg_class c ON c.oid = coalesce(used_by, seqrelid) AND NOT c.relispartition
+JOIN pg_namespace n ON n.oid = c.relnamespace
+WHERE strpos(obj_description(seqrelid, 'pg_class'), '[lseq: ') > 0
+ORDER BY 1, 2
+"""
+
 
 def _postgres(connection: BaseDatabaseWrapper, mapped: Table, column: str) -> Iterator[Table]:
     names = {"table": mapped.quoted, "name": mapped.quoted[1:-1], "column": column.strip('"')}
-    for row in query(connection, _POSTGRES_TABLES, names):
+    for columns, *row in query(connection, _POSTGRES_TABLES, names):
         oid, number, schema, name, is_default, quoted, kind, has_default, has_code, checks = row
         counter = Counter.UNKNOWN if has_default or has_code else Counter.NONE
         table = Table(name, quoted, counter, schema, is_default, kind, has_default=has_default)
         table = replace(table, has_table_fence=any(map(_FENCE.match, checks)))
+        table = replace(table, columns=frozenset(columns))
         for sequence in query(connection, _POSTGRES_COUNTER, {"table": oid, "column": number}):
             table = _with_sequence(table, sequence)
         yield table
@@ -189,11 +243,8 @@ def _with_sequence(table: Table, row: tuple[Any, ...]) -> Table:
     table = replace(table, counter_name=(schema, name), is_marked_closed="[lseq: closed" in comment)
     # The comment outlasts an `ALTER SEQUENCE` that removes the bound.
     if not (table.has_table_fence or ("[lseq: " in comment and table.is_bounded)):
-        counter = Counter.OPEN
-    elif is_exhausted or table.is_marked_closed:
-        counter = Counter.CLOSED
-    else:
-        counter = Counter.FENCED
+        return replace(table, counter=Counter.OPEN, has_lost_fence="[lseq: " in comment)
+    counter = Counter.CLOSED if is_exhausted or table.is_marked_closed else Counter.FENCED
     return replace(table, counter=counter, has_headroom=is_readable and counter is Counter.FENCED)
 
 

@@ -23,19 +23,26 @@ def successor(field: AnyField, migrations: list[ops.Migration]) -> "AnyField | N
     if meta.auto_created:
         return _many_to_many_successor(field, migrations)
     model: str | None = meta.model_name
-    name, table = field.name, meta.db_table
-    own = (op for each in migrations if each.app_label == meta.app_label for op in each.operations)
-    for op in _flatten(own):
-        if isinstance(op, ops.RenameModel) and op.old_name.lower() == model:
+    app, name, table = meta.app_label, field.name, meta.db_table
+    for label, op, is_separate in _operations(migrations):
+        if isinstance(op, ops.CreateModel) and (is_separate or model is None):
+            # A model moves to another app when that app takes over its table.
+            if op.options.get("db_table", f"{label}_{op.name.lower()}") == table:
+                app, model = label, op.name.lower()
+        elif label != app:
+            continue
+        elif isinstance(op, ops.RenameModel) and op.old_name.lower() == model:
+            has_default_name = table == f"{app}_{model}"
             model = op.new_name.lower()
+            table = f"{app}_{model}" if has_default_name else table
         elif isinstance(op, ops.RenameField) and op.model_name.lower() == model:
             name = op.new_name if name == op.old_name else name
         elif isinstance(op, ops.AlterModelTable) and op.name.lower() == model:
-            table = op.table or table
+            table = op.table or f"{app}_{model}"
         elif isinstance(op, ops.DeleteModel) and op.name.lower() == model:
             model = None
-    # A model that moves to another app is deleted from this one, but its table remains.
-    today = apps.all_models[meta.app_label].get(model or "") or next(
+    # Another app may have taken over the table before these migrations.
+    today = apps.all_models[app].get(model or "") or next(
         (each for each in concrete_models() if each._meta.db_table == table), None
     )
     fields = [*today._meta.local_fields, *today._meta.local_many_to_many] if today else []
@@ -50,6 +57,14 @@ def _many_to_many_successor(field: AnyField, migrations: list[ops.Migration]) ->
             if isinstance(today, ManyToManyField) and today.remote_field.through:
                 return today.remote_field.through._meta.pk
     return None
+
+
+def _operations(migrations: list[ops.Migration]) -> Iterator[tuple[str, Operation, bool]]:
+    """Yields each operation with its app, and whether it is part of a SeparateDatabaseAndState."""
+    for migration in migrations:
+        for outer in migration.operations:
+            for op in _flatten([outer]):
+                yield migration.app_label, op, op is not outer
 
 
 def _flatten(operations: Iterable[Operation]) -> Iterator[Operation]:

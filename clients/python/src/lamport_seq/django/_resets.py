@@ -1,6 +1,6 @@
-"""Leaves declared tables out of Django's sequence resets.
+"""Makes Django's sequence resets move the generators of declared tables only forward.
 
-A reset would fail at a fence, or set a counter back to IDs that it has issued.
+Django's own SQL would fail at a fence, or set a counter back to IDs that it has issued.
 """
 
 from collections.abc import Iterable
@@ -12,9 +12,12 @@ from django.db import connections
 from django.db.backends.base.operations import BaseDatabaseOperations as Operations
 from django.db.models import Model
 
+from ..testing import FakeClient
 from ._declarations import concrete_models
 from ._historical import columns
-from ._local import uses_own_counter
+from ._local import is_serverless, uses_own_counter
+from ._settings import client
+from ._stored_keys import skip_stored_keys
 
 _wrapped: set[type[Operations]] = set()
 
@@ -43,8 +46,13 @@ def _wrap(backend: Any) -> None:
 
     @wraps(by_model)
     def reset_by_model(operations: Operations, style: Any, model_list: Iterable[Any]) -> Any:
-        others = [each for each in model_list if not _is_exempt(operations, each)]
-        return by_model(operations, style, others)
+        models, connection = list(model_list), operations.connection
+        exempt = [each for each in models if _is_exempt(operations, each)]
+        statements = by_model(operations, style, [each for each in models if each not in exempt])
+        if not exempt or is_serverless(connection.alias) or isinstance(client(), FakeClient):
+            return statements
+        keys = [columns(each, connection.alias)[each._meta.pk.name] for each in exempt]
+        return statements + skip_stored_keys(connection, keys)
 
     @wraps(by_name)
     def reset_by_name(operations: Operations, style: Any, sequences: Iterable[Any]) -> Any:

@@ -14,6 +14,7 @@ from .._client import Client
 APP = "lamport_seq.django"
 DOCS = "https://github.com/lamport-seq/lamport-seq/blob/main/docs"
 MANUAL = f"{DOCS}/guides"
+KEEP_COUNTER = f'Add the table to LSEQ["EXCLUDED_TABLES"], and follow {MANUAL}/python.md#raw-sql'
 
 _CLIENT_KEYS = ("URLS", "PASSWORD", "CA_FILE", "TIMEOUT", "MAX_AGE")
 _LIST_KEYS = ("APPS", "EXCLUDED_TABLES", "READ_ONLY_TABLES")

@@ -4,7 +4,7 @@ from typing import Any
 
 from ..._errors import NotFound, Unavailable
 from ..._protocol import State
-from .._catalog import Counter, Table, query
+from .._catalog import Counter, Table, furthest_value, query
 from .._declarations import Column
 from .._settings import client
 from .database import Database
@@ -16,7 +16,7 @@ def is_fenced(table: Table, state: State) -> bool:
     The fences of the first release and of MariaDB sequences are only such a bound.
     """
     end = _end(table, state)
-    if _is_beyond(state.start, end, state):
+    if state.is_beyond(state.start, end):
         return True
     # After `extend`, the bound lies among the reserved IDs of a seeded sequence.
     return abs(state.start) > 1 and table.is_bounded and (state.stale or state.covers(end))
@@ -26,7 +26,7 @@ def ids_behind(column: Column, table: Table, state: State, database: Database) -
     """Returns the evidence that an ordinary sequence is behind a table, if there is any."""
     connection, sequence = database.connection, client().sequence(column.sequence)
     key = connection.ops.quote_name(str(column.field.column))
-    [(furthest,)] = query(connection, f"SELECT {_furthest(state)}({key}) FROM {table.quoted}")
+    furthest = furthest_value(connection, table, column.field, state.increment)
     # Read the sequence after the rows, because the application may be inserting.
     state = sequence._state(stored=furthest)
     unreserved = state.last_reserved + state.increment
@@ -37,9 +37,7 @@ def ids_behind(column: Column, table: Table, state: State, database: Database) -
         return f"it continues at {unreserved}, but the table's counter reaches {reach}"
 
     # A server may hold a block of IDs that the table uses. Only taking one can show that.
-    may_overlap = (
-        reach is not None and not state.stale and not _is_beyond(state.start, reach, state)
-    )
+    may_overlap = reach is not None and not state.stale and not state.is_beyond(state.start, reach)
     if state.strict or unreserved == state.start or (furthest is None and not may_overlap):
         return None
     taken = sequence.next_id()
@@ -47,8 +45,8 @@ def ids_behind(column: Column, table: Table, state: State, database: Database) -
         return f"it issued {taken}, which is in the table"
     if reach is not None and table.counter is not Counter.OPEN and table.low <= taken <= table.high:
         # After `extend`, a server rightly holds IDs that precede the counter's position.
-        is_ahead = table.position is not None and _is_beyond(taken, table.position, state)
-        ends = {_reach(each, state) for each in database.tables(column.field)} - {None}
+        is_ahead = table.position is not None and state.is_beyond(taken, table.position)
+        ends = {_reach(each, state) for each in database.used_tables(column.field)} - {None}
         if is_ahead or len(ends) > 1:
             return f"it issued {taken}, but the table's counter reaches {reach}"
     return None
@@ -59,7 +57,8 @@ def numbers_behind(column: Column, table: Table, state: State, database: Databas
     connection, sequence = database.connection, client().sequence(column.sequence)
     per: Any = column.model._meta.get_field(column.per or "")
     group, number = (connection.ops.quote_name(str(each.column)) for each in (per, column.field))
-    sql = f"SELECT {group}, {_furthest(state)}({number}) FROM {table.quoted} GROUP BY {group}"
+    last = "MAX" if state.increment > 0 else "MIN"
+    sql = f"SELECT {group}, {last}({number}) FROM {table.quoted} GROUP BY {group}"
     for value, furthest in query(connection, sql):
         if value is None or furthest is None:
             continue
@@ -72,7 +71,7 @@ def numbers_behind(column: Column, table: Table, state: State, database: Databas
                     f"the key {str(key)!r} cannot be read while a database is down; try again"
                 ) from None
             unreserved = state.start
-        if not _is_beyond(unreserved, furthest, state):
+        if not state.is_beyond(unreserved, furthest):
             return f"the key {str(key)!r} continues at {unreserved}, but the table has {furthest}"
     return None
 
@@ -86,11 +85,3 @@ def _reach(table: Table, state: State) -> int | None:
 
 def _end(table: Table, state: State) -> int:
     return table.high if state.increment > 0 else table.low
-
-
-def _is_beyond(value: int, other: int, state: State) -> bool:
-    return (value - other) * state.increment > 0
-
-
-def _furthest(state: State) -> str:
-    return "MAX" if state.increment > 0 else "MIN"

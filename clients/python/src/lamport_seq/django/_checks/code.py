@@ -3,12 +3,13 @@
 from collections.abc import Iterator
 
 from django.apps import apps
+from django.core import checks
 from django.core.checks import CheckMessage, Error
 from django.db import connections, router
 from django.db.models import NOT_PROVIDED
 
 from .._declarations import DECLARED, all_columns, concrete_models
-from .._settings import APP, MANUAL, is_installed, names
+from .._settings import APP, KEEP_COUNTER, is_installed, names
 
 # On PostgreSQL, Wagtail fills its search index with raw SQL, and only logs a failure.
 _RAW_SQL = ("wagtailsearch_indexentry", "modelsearch_indexentry")
@@ -41,9 +42,10 @@ def check_code() -> Iterator[CheckMessage]:
                 "Remove `db_default`.",
             )
         elif table in _RAW_SQL and connections[router.db_for_write(model)].vendor == "postgresql":
-            yield _no_effect(
+            yield Error(
                 f"{table} is declared, but its app inserts rows with raw SQL, which gets no IDs",
-                f'Add it to LSEQ["EXCLUDED_TABLES"], and follow {MANUAL}/python.md#raw-sql',
+                hint=KEEP_COUNTER,
+                id="lseq.E008",
             )
 
 
@@ -65,5 +67,5 @@ def _check_setting() -> Iterator[CheckMessage]:
             )
 
 
-def _no_effect(message: str, hint: str) -> Error:
-    return Error(message, hint=hint, id="lseq.E008")
+def _no_effect(message: str, hint: str) -> checks.Warning:
+    return checks.Warning(message, hint=hint, id="lseq.W007")

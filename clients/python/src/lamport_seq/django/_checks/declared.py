@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from dataclasses import replace
+from functools import partial
 from shlex import quote
 from typing import Any
 
@@ -13,7 +14,7 @@ from ..._errors import NotFound
 from ..._protocol import State
 from .._catalog import BIGINT, INT, SMALLINT, Counter, Table, query, remove_counter_sql
 from .._declarations import Column, all_columns
-from .._settings import MANUAL, client
+from .._settings import KEEP_COUNTER, MANUAL, client
 from .behind import ids_behind, is_fenced, numbers_behind
 from .database import Database, is_read_only
 
@@ -50,14 +51,12 @@ def check_declared(column: Column, database: Database) -> Iterator[checks.CheckM
             id="lseq.E002",
         )
     else:
-        for table in tables:
-            if error := _check_table(stored, table, state, database):
-                error.obj = model
-                yield error
-            elif column.per is None and not is_read_only(table):
-                database.passed.setdefault(name, {})[table] = state
-        if column.per is None:
-            yield from _warnings(column, state, database)
+        check = partial(_check_table, stored, state, database)
+        for message in database.check_tables(stored.field, check):
+            message.obj = model
+            yield message
+        yield from _check_width(column, state, database)
+    yield from _check_order(column, state)
 
 
 def _as_stored(column: Column, database: Database) -> Column:
@@ -71,10 +70,12 @@ def _as_stored(column: Column, database: Database) -> Column:
 
 
 def _check_table(
-    column: Column, table: Table, state: State, database: Database
-) -> checks.Error | None:
+    column: Column, state: State, database: Database, table: Table
+) -> checks.CheckMessage | None:
     name = column.sequence
     tenants = "" if table.is_default else f"Read {MANUAL}/python.md#schemas first. "
+    if column.per is None and (error := _check_triggers(column, table, state, database)):
+        return error
     if evidence := (numbers_behind if column.per else ids_behind)(column, table, state, database):
         page = "import" if column.per else "migration"
         return checks.Error(
@@ -87,11 +88,17 @@ def _check_table(
         )
     if column.per or is_read_only(table):
         return None
-    if table.counter is Counter.OPEN and not is_fenced(table, state):
+    if table.has_lost_fence:
         return checks.Error(
-            f"{table} has its own counter, which can issue the same IDs as the sequence {name!r}",
-            hint=tenants + _how_to_close(column, table, database),
+            f"{table} has lost its fence, so its counter can issue the IDs of {name!r}",
+            hint="Run `lseq migrate fence` with its plan.",
             id="lseq.E007",
+        )
+    if table.counter is Counter.OPEN and not is_fenced(table, state):
+        return checks.Warning(
+            f"{table} has its own counter, which can issue the same IDs as the sequence {name!r}",
+            hint=_how_to_close(column, table, database),
+            id="lseq.W004",
         )
     if table.has_table_fence and database.alias == router.db_for_write(column.model):
         return checks.Error(
@@ -100,20 +107,50 @@ def _check_table(
             f"{MANUAL}/migration.md#the-rows-stay",
             id="lseq.E008",
         )
+    if table in database.used_tables(column.field):
+        database.passed.setdefault(name, {})[table] = state
     return None
 
 
-def _warnings(column: Column, state: State, database: Database) -> Iterator[checks.Warning]:
+def _check_triggers(
+    column: Column, table: Table, state: State, database: Database
+) -> checks.Error | None:
+    key = str(column.field.column)
+    trigger = next((each for each in database.triggers if each.inserts_without(table, key)), None)
+    if trigger is None:
+        return None
+    inserts = f"{trigger} inserts rows without an ID into {table}"
+    if table.counter in (Counter.NONE, Counter.CLOSED):
+        message = f"{inserts}, which has no open counter, so the trigger fails"
+        return checks.Error(message, hint=KEEP_COUNTER, id="lseq.E008")
+    # An auto-increment column follows the rows into the sequence's range.
+    upcoming = table.low if table.position is None else table.position + table.increment
+    overlaps = table.counter_name is None or not state.is_beyond(state.start, upcoming)
+    if table.counter is Counter.OPEN and overlaps and not is_fenced(table, state):
+        message = f"{inserts}, whose counter issues the same IDs as {column.sequence!r}"
+        return checks.Error(message, hint=KEEP_COUNTER, id="lseq.E007")
+    return None
+
+
+def _check_order(column: Column, state: State | None) -> Iterator[checks.Warning]:
+    if column.per or (state and state.strict) or not (model := _sorted_by_key(column)):
+        return
+    remedy = "use a strict sequence"
+    if state is None:
+        table = quote(column.model._meta.db_table)
+        remedy = f"pass `--strict {table}` to `lseq migrate discover`"
+    yield checks.Warning(
+        "the model is sorted by its key, but a newer row can have a smaller ID unless the "
+        f"sequence {column.sequence!r} is strict",
+        hint=f"Sort by a timestamp, or {remedy}: {MANUAL}/python.md#order",
+        obj=model,
+        id="lseq.W001",
+    )
+
+
+def _check_width(column: Column, state: State, database: Database) -> Iterator[checks.Warning]:
     name = column.sequence
-    if not state.strict and (model := _sorted_by_key(column)):
-        yield checks.Warning(
-            f"the model is sorted by its key, but the sequence {name!r} is not strict, so a newer "
-            "row can have a smaller ID",
-            hint=f"Sort by a timestamp, or use a strict sequence: {MANUAL}/python.md#order",
-            obj=model,
-            id="lseq.W001",
-        )
-    if state.increment > 0 and state.maximum in (SMALLINT, INT):
+    if column.per is None and state.increment > 0 and state.maximum in (SMALLINT, INT):
         sharing = [each for each in all_columns() if each.sequence == name]
         stored = [table.limit for each in sharing for table in database.tables(each.field)]
         if stored and (limit := min(*stored, *map(_limit, sharing))) > state.maximum:
@@ -184,6 +221,6 @@ def _how_to_close(column: Column, table: Table, database: Database) -> str:
     return (
         "If the table is in a plan, run `lseq migrate fence` with that plan. Otherwise stop "
         "everything that inserts rows without an ID, and repeat this check. If it then reports "
-        "only this error, restart the servers and the application to discard their blocks, and "
+        "only this warning, restart the servers and the application to discard their blocks, and "
         f"remove the counter in `manage.py dbshell`:\n\t\t{sql};"
     )

@@ -6,7 +6,7 @@
 from collections.abc import Iterator
 from contextlib import suppress
 
-from django.core.checks import Error
+from django.core import checks
 
 from ..._errors import IdError
 from ..._protocol import State
@@ -16,14 +16,14 @@ from .._settings import DOCS, client
 _PAGE = f"{DOCS}/reference/deployment-check.md#separate-entries"
 
 
-def check_entries(sequence: str, tables: dict[Table, State]) -> Iterator[Error]:
+def check_entries(sequence: str, tables: dict[Table, State]) -> Iterator[checks.Warning]:
     """Checks all tables of one database that take their IDs from a sequence."""
     if problem := _problem(sequence, tables):
-        yield Error(
+        yield checks.Warning(
             f"a counter can later issue the same IDs as the sequence {sequence!r}: {problem}",
-            hint="Do not deploy, extend or roll back yet. Name the sequence of each table's own "
+            hint="Do not extend or roll back yet. Name the sequence of each table's own "
             f"plan entry, or let the tables share one counter: {_PAGE}",
-            id="lseq.E007",
+            id="lseq.W005",
         )
 
 
