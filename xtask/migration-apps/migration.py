@@ -57,6 +57,11 @@ class Migration(contextlib.ExitStack):
 
     def new_database(self) -> str:
         """Creates a database with the application's tables, and returns its URL."""
+        self.application.install(url := self.empty_database())
+        return url
+
+    def empty_database(self) -> str:
+        """Creates a database, and returns its URL."""
         name = f"lseq_shop_{secrets.token_hex(4)}"
         if self._postgres is None:
             url = f"sqlite:{self._directory / name}"
@@ -64,7 +69,6 @@ class Migration(contextlib.ExitStack):
             psql(self._postgres, f"CREATE DATABASE {name}")
             self.callback(psql, self._postgres, f"DROP DATABASE {name} WITH (FORCE)")
             url = urlsplit(self._postgres)._replace(path=name).geturl()
-        self.application.install(url)
         return url
 
     def start(self, name: str, database: str | None = None) -> Release:

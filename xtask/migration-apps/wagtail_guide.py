@@ -20,11 +20,10 @@ import tomllib
 from pathlib import Path
 
 from application import TIMEOUT, Application, Failure
-from django_guide import HERE, DjangoMigration, blocks
+from django_guide import CHECK, HERE, DjangoMigration, blocks
 from migration import psql
 
 SEARCH_INDEX = "wagtailsearch_indexentry"
-CHECK = ("check", "--deploy", "--tag", "lseq")
 POSTGRES = """
 import os
 from database import DATABASES
@@ -89,7 +88,7 @@ class WagtailMigration(DjangoMigration):
 
     def run(self) -> None:
         """Migrates the site, and then installs its new release in empty databases."""
-        prepare, check, cut_over, _ = blocks("migration.md", "### Django", "sh")
+        _, prepare, check, cut_over, _ = blocks("migration.md", "### Django", "sh")
         self.edit()
         self.lseq("migrate", "discover", "--rows=stay", "--ignore", SEARCH_INDEX, "-o", "plan.toml")
         self.follow(prepare.partition("\n")[2])

@@ -21,5 +21,5 @@ DATABASES = {
     }
 }
 DEFAULT_AUTO_FIELD = "django.db.models.BigAutoField"
-INSTALLED_APPS = ["django.contrib.contenttypes", "django.contrib.auth", "shop"]
+INSTALLED_APPS = ["django.contrib.contenttypes", "django.contrib.auth", "jobs", "shop"]
 SECRET_KEY = "test"
