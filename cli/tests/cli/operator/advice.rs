@@ -4,14 +4,13 @@ use anyhow::{Result, bail, ensure};
 
 use super::Event;
 use super::deployment::Host;
-use super::scenario::{INVOICES, Operator, TICKETS, is_bounded};
+use super::scenario::{INVOICES, Operator, TICKETS};
 
 /// How often the operator follows advice before one command must succeed.
 pub(super) const MAX_ROUNDS: usize = 6;
 
-/// Returns the arguments of the `lseq` command that a message recommends, apart from a revival of a
-/// sequence that is meant to stay dropped.
-fn recommended_command(message: &str, stays_dropped: bool) -> Option<&str> {
+/// Returns the arguments of the `lseq` command that a message recommends.
+fn recommended_command(message: &str) -> Option<&str> {
     // Advice to create a sequence is for one that never existed. The operator knows better.
     const REMEDIES: [&str; 3] = ["recover", "alter", "migrate seed"];
     let pieces: Vec<_> = message.split('`').collect();
@@ -20,7 +19,6 @@ fn recommended_command(message: &str, stays_dropped: bool) -> Option<&str> {
         let is_imperative = pair[0].to_lowercase().ends_with("run ");
         REMEDIES.iter().any(|name| command.starts_with(name)).then_some((command, is_imperative))
     });
-    let commands = commands.filter(|(command, _)| !(stays_dropped && command.contains("--revive")));
     commands.min_by_key(|(_, is_imperative)| !is_imperative).map(|(command, _)| command)
 }
 
@@ -62,7 +60,7 @@ impl Operator {
     }
 
     /// Returns a command's standard output, or the message with which it refuses.
-    fn run_once(
+    pub(super) fn run_once(
         &mut self,
         host: Host,
         sequence: &'static str,
@@ -73,10 +71,17 @@ impl Operator {
         // A recovery since the first attempt may have widened the bounds even further.
         let is_wider = output.text.contains("can only be widened")
             && output.text.contains(&format!(" {}", self.bound(sequence)));
+        if output.is_success && command.starts_with("alter") {
+            self.confirm_widening(sequence, command);
+        }
         if output.is_success || is_wider {
             return Ok(Ok(output.stdout));
         }
         self.events.push(Event::CommandRefused);
+        if self.deployment.claims() && command.starts_with("alloc") && !self.is_reviving {
+            let is_exhausted = self.is_exhausted(sequence, &output.text)?;
+            ensure!(is_exhausted, "no service: {sequence} needs an operator despite claims");
+        }
         // A client that detects a rollback must make the other clients refuse too (S19, S23).
         if command.starts_with("alloc") && output.text.contains("was a backup restored?") {
             if sequence == TICKETS {
@@ -93,7 +98,7 @@ impl Operator {
 
     /// Fails unless the operator has given the sequence a reason to refuse.
     fn check_refusal(&self, sequence: &str, message: &str) -> Result<()> {
-        let is_at_limit = is_bounded(sequence) && message.contains("`lseq alter");
+        let is_at_limit = self.is_bounded(sequence) && message.contains("`lseq alter");
         let is_about_plan =
             sequence == INVOICES && self.migration.may_be_outdated && message.contains("plan");
         ensure!(
@@ -128,10 +133,14 @@ impl Operator {
         if message.contains("set `store = ") {
             self.update_plan(message)?;
         }
-        let Some(command) = recommended_command(message, self.dropped.contains(sequence)) else {
+        let Some(command) = recommended_command(message) else {
             ensure!(self.damaged.contains(sequence), "dead end: the message has no command");
             return self.follow_procedure();
         };
+        ensure!(
+            !(self.dropped.contains(sequence) && command.contains("--revive")),
+            "dangerous advice: `lseq {command}` revives a sequence that must stay dropped"
+        );
         self.events.push(Event::MessageFollowed);
         if command.starts_with("alter") {
             let command = command.replace(" N ", &format!(" {} ", self.extend_bound(sequence)));
@@ -149,12 +158,5 @@ impl Operator {
             );
             self.follow_procedure()
         }
-    }
-
-    /// Widens the bounds of a bounded sequence.
-    pub(super) fn widen(&mut self, host: Host, sequence: &'static str) -> Result<()> {
-        self.history.note_use(sequence);
-        let command = self.alter_command(sequence);
-        self.deployment.succeed(host, &command).map(drop)
     }
 }

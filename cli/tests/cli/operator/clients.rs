@@ -44,6 +44,16 @@ impl Operator {
         self.record_range(host, counter, &range)
     }
 
+    /// Asks for an ID during an unfinished change, which may refuse it but must not repeat one.
+    pub(super) fn try_to_allocate(&mut self, counter: Counter, options: &str) -> Result<()> {
+        self.history.note_use(sequence_of(counter));
+        let (host, command) = (self.any_host(), format!("alloc {counter} --range {options}"));
+        match self.deployment.try_briefly(host, &command)? {
+            Some(range) => self.record_range(host, counter, &range).map(drop),
+            None => Ok(()),
+        }
+    }
+
     /// Records the output of `lseq alloc --range`, and returns its last ID.
     pub(super) fn record_range(
         &mut self,
@@ -83,6 +93,10 @@ impl Operator {
     pub(super) fn allocate_from_server(&mut self, counter: Counter) -> Result<()> {
         let Some(host) = self.rng.choice(self.deployment.serving()) else { return Ok(()) };
         for _ in 0..self.rng.usize(1..8) {
+            if self.deployment.claims() {
+                self.wait_for_server(host, counter)?;
+                continue;
+            }
             match self.request(host, counter) {
                 Ok(id) => self.record(Client::Server(host), counter, id)?,
                 // A server waits for a missing row to appear.
@@ -119,10 +133,11 @@ impl Operator {
 
     /// Requests IDs until a server has resumed.
     fn wait_for_server(&mut self, host: Host, counter: Counter) -> Result<()> {
+        let sequence = sequence_of(counter);
         for _ in 0..SERVER_POLLS {
             match self.request(host, counter) {
                 Ok(id) => return self.record(Client::Server(host), counter, id),
-                Err(reply) if reply.contains("is exhausted") => self.widen(host, counter)?,
+                Err(reply) if self.is_exhausted(sequence, &reply)? => self.widen(host, sequence)?,
                 Err(_) => {}
             }
             std::thread::sleep(POLL_INTERVAL);

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::PathBuf;
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
@@ -18,17 +17,40 @@ use crate::serve::Served;
 pub(super) type Host = char;
 
 pub(super) const SOURCE: &str = "shop.db";
-pub(super) const INDEPENDENT_STORE: &str = "independent.db";
 const SERVE: &str = "serve --json --redis 127.0.0.1:0 --postgres 127.0.0.1:0 --http 127.0.0.1:0 \
     --block-size 10..100 --timeout 3s --wait 10s --linger 0s";
 
-/// Whether the binary has `backup`, `move` and the answers of `recover`, unlike earlier releases.
-pub(super) static IS_CURRENT: LazyLock<bool> = LazyLock::new(|| {
-    let help = TestEnv::bare().output(&["recover", "--help"]);
-    let is_current = String::from_utf8(help.stdout).unwrap().contains("--incomplete");
-    assert!(is_current || std::env::var_os("LSEQ_TEST_BINARY").is_some());
-    is_current
-});
+/// The protection that `lseq init` has declared.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Protection {
+    Off,
+    Skip,
+    Independent,
+}
+
+impl Protection {
+    pub(super) fn option(self) -> &'static str {
+        match self {
+            Self::Off => "--protection off",
+            Self::Skip => "--protection skip",
+            Self::Independent => "--protection independent",
+        }
+    }
+}
+
+/// How a deployment deals with lost writes.
+#[derive(Clone)]
+pub(super) struct SetUp {
+    pub(super) protection: Protection,
+    /// The file of the independent store, which clients can use without a declaration.
+    pub(super) independent: Option<String>,
+}
+
+impl SetUp {
+    pub(super) fn new(protection: Protection, has_independent_store: bool) -> Self {
+        Self { protection, independent: has_independent_store.then(|| "independent.db".to_owned()) }
+    }
+}
 
 /// The result of a command.
 pub(super) struct Output {
@@ -40,7 +62,7 @@ pub(super) struct Output {
 
 pub(super) struct Deployment {
     pub(super) hosts: Vec<Host>,
-    pub(super) has_independent_store: bool,
+    pub(super) set_up: SetUp,
     /// The URL of the store that holds the sequences.
     pub(super) store: String,
     /// Whether rows were deleted since the last recovery procedure.
@@ -53,10 +75,10 @@ pub(super) struct Deployment {
 }
 
 impl Deployment {
-    pub(super) fn new(hosts: Vec<Host>, has_independent_store: bool, store: String) -> Self {
+    pub(super) fn new(hosts: Vec<Host>, set_up: SetUp, store: String) -> Self {
         Self {
             hosts,
-            has_independent_store,
+            set_up,
             store,
             has_missing_rows: false,
             last_duration: Duration::ZERO,
@@ -68,6 +90,15 @@ impl Deployment {
 
     pub(super) fn path(&self, file: &str) -> PathBuf {
         self.env.path(file)
+    }
+
+    pub(super) fn has_independent_store(&self) -> bool {
+        self.set_up.independent.is_some()
+    }
+
+    /// Returns whether clients must claim their ranges in the independent store.
+    pub(super) fn claims(&self) -> bool {
+        self.set_up.protection == Protection::Independent
     }
 
     pub(super) fn is_cluster(&self) -> bool {
@@ -90,8 +121,8 @@ impl Deployment {
             self.log(format!("mkdir {host}; {host}() {{ LSEQ_CONFIG={host}.toml \"$@\"; }}"));
             fs::create_dir(self.env.path(&host.to_string()))?;
         }
-        if self.has_independent_store {
-            self.write("a.toml", &format!("store = \"sqlite:{INDEPENDENT_STORE}\"\n"));
+        if let Some(file) = &self.set_up.independent {
+            self.write("a.toml", &format!("store = \"sqlite:{file}\"\n"));
             self.succeed('a', "init")?;
         }
         self.configure(self.store.clone());
@@ -100,7 +131,15 @@ impl Deployment {
 
     pub(super) fn initialize(&mut self) -> Result<()> {
         let _schema_lock = self.is_cluster().then(lock_schema);
-        self.succeed('a', &format!("init{}", self.creation_options())).map(drop)
+        self.succeed('a', &self.init_command()).map(drop)
+    }
+
+    /// Returns the command that creates a store with the current protection.
+    pub(super) fn init_command(&self) -> String {
+        match self.set_up.protection {
+            Protection::Off => format!("init{}", self.creation_options()),
+            protection => format!("init {}{}", protection.option(), self.creation_options()),
+        }
     }
 
     /// Configures every host to use a store.
@@ -113,8 +152,8 @@ impl Deployment {
                 "timeout = \"1m\"".to_owned(),
                 "doctor.accept = [\"exhaustion\"]\n".to_owned(),
             ];
-            if self.has_independent_store {
-                lines.insert(1, format!("watermark_store = \"sqlite:{INDEPENDENT_STORE}\""));
+            if let Some(file) = &self.set_up.independent {
+                lines.insert(1, format!("watermark_store = \"sqlite:{file}\""));
             }
             self.write(&format!("{host}.toml"), &lines.join("\n"));
         }
@@ -200,11 +239,16 @@ impl Deployment {
         Ok(output.stdout)
     }
 
-    /// Saves the standard output of the last command.
-    pub(super) fn redirect(&mut self, output: &Output, file: &str) {
-        let mut commands = self.transcript.iter_mut().filter(|line| !line.starts_with('#'));
-        commands.next_back().unwrap().extend([" > ", file]);
-        self.env.write(file, &output.stdout);
+    /// Runs a command that may fail in any way, and returns its standard output if it succeeds.
+    pub(super) fn try_briefly(&mut self, host: Host, arguments: &str) -> Result<Option<String>> {
+        let (exit, output) = self.run(host, &format!("{arguments} --timeout 2s"))?;
+        ensure!(matches!(exit.code(), Some(0 | 1 | 3 | 4)), "`lseq {arguments}` ended with {exit}");
+        Ok(output.is_success.then_some(output.stdout))
+    }
+
+    pub(super) fn sleep(&mut self, time: Duration) {
+        self.log(format!("sleep {}", time.as_secs()));
+        std::thread::sleep(time);
     }
 
     pub(super) fn write(&mut self, file: &str, text: &str) {

@@ -9,8 +9,28 @@ use super::scenario::{INVOICES, Operator, TICKETS, counters};
 
 /// More IDs than a server buffers.
 const MAX_BUFFERED: usize = 300;
+/// An ordinary sequence whose name looks like a key.
+pub(super) const RESERVED: Counter = "tickets:legacy";
 
 impl Operator {
+    /// Uses and drops a sequence, whose name must then never become a key of `tickets`.
+    pub(super) fn reserve_name(&mut self) -> Result<()> {
+        self.events.push(Event::NameReserved);
+        self.deployment.succeed('a', &format!("alloc {RESERVED} --create"))?;
+        self.deployment.succeed('a', &format!("drop {RESERVED} --yes"))?;
+        self.history.has_reserved_name = true;
+        Ok(())
+    }
+
+    pub(super) fn check_reserved_name(&mut self) -> Result<()> {
+        if self.history.has_reserved_name {
+            let (host, (sequence, key)) = (self.any_host(), RESERVED.split_once(':').unwrap());
+            let output = self.deployment.lseq(host, &format!("alloc {sequence} --key {key}"))?;
+            ensure!(!output.is_success, "duplicate: the dropped {RESERVED} has returned as a key");
+        }
+        Ok(())
+    }
+
     pub(super) fn drop_sequence(&mut self, sequence: &'static str) -> Result<()> {
         let host = self.any_host();
         if self.attempt(host, sequence, &format!("drop {sequence} --yes"))?.is_some() {
@@ -62,7 +82,8 @@ impl Operator {
         }
         self.history.note_use(sequence);
         let is_issued = self.allocate_dropped(host, counter)?;
-        ensure!(!is_issued || self.damaged.contains(sequence), "the drop of {sequence} is ignored");
+        let may_be_lost = self.damaged.contains(sequence) && !self.deployment.claims();
+        ensure!(!is_issued || may_be_lost, "the drop of {sequence} is ignored");
         self.events.extend((is_lost && is_visible).then_some(Event::LostDropRefused));
         Ok(())
     }
@@ -116,7 +137,9 @@ impl Operator {
         }
         self.return_to_service(sequence);
         let was_damaged = !self.damaged.insert(sequence);
+        self.is_reviving = true;
         self.probe(host, counter)?;
+        self.is_reviving = false;
         if was_damaged { Ok(()) } else { self.confirm_service(sequence) }
     }
 }

@@ -8,7 +8,7 @@ use crc::{CRC_64_XZ, Crc};
 use rusqlite::backup::Progress;
 use rusqlite::{Connection, MAIN_DB};
 
-use super::deployment::{Deployment, Host, INDEPENDENT_STORE};
+use super::deployment::{Deployment, Host};
 
 /// The instance of every SQLite store.
 const NIL: &str = "00000000-0000-0000-0000-000000000000";
@@ -18,32 +18,44 @@ impl Deployment {
         self.store.strip_prefix("sqlite:").unwrap().to_owned()
     }
 
-    pub(super) fn copy_store(&mut self, snapshot: &str) -> Result<()> {
-        self.log(format!("sqlite3 {} '.backup {snapshot}'", self.store_file()));
-        let store = Connection::open(self.path(&self.store_file()))?;
-        Ok(store.backup(MAIN_DB, self.path(snapshot), None::<fn(Progress)>)?)
+    pub(super) fn independent_file(&self) -> String {
+        self.set_up.independent.clone().unwrap()
+    }
+
+    pub(super) fn copy(&mut self, file: &str, snapshot: &str) -> Result<()> {
+        self.log(format!("sqlite3 {file} '.backup {snapshot}'"));
+        let database = Connection::open(self.path(file))?;
+        Ok(database.backup(MAIN_DB, self.path(snapshot), None::<fn(Progress)>)?)
     }
 
     /// Restores a snapshot through SQLite's backup API, which is safe while servers run.
+    pub(super) fn restore(&mut self, file: &str, snapshot: &str) -> Result<()> {
+        self.log(format!("sqlite3 {file} '.restore {snapshot}'"));
+        let mut database = Connection::open(self.path(file))?;
+        Ok(database.restore(MAIN_DB, self.path(snapshot), None::<fn(Progress)>)?)
+    }
+
+    pub(super) fn copy_store(&mut self, snapshot: &str) -> Result<()> {
+        self.copy(&self.store_file(), snapshot)
+    }
+
     pub(super) fn restore_online(&mut self, snapshot: &str) -> Result<()> {
-        self.log(format!("sqlite3 {} '.restore {snapshot}'", self.store_file()));
-        let mut store = Connection::open(self.path(&self.store_file()))?;
-        Ok(store.restore(MAIN_DB, self.path(snapshot), None::<fn(Progress)>)?)
+        self.restore(&self.store_file(), snapshot)
     }
 
     /// Replaces the store's file with a snapshot. No server may be running.
     pub(super) fn replace_file(&mut self, snapshot: &str) -> Result<()> {
-        self.remove_store()?;
+        self.remove_database(&self.store_file())?;
         self.log(format!("cp {snapshot} {}", self.store_file()));
         fs::copy(self.path(snapshot), self.path(&self.store_file()))?;
         Ok(())
     }
 
-    /// Deletes the store. No server may be running.
-    pub(super) fn remove_store(&mut self) -> Result<()> {
-        self.log(format!("rm {}*", self.store_file()));
+    /// Deletes a database. No server may be running.
+    pub(super) fn remove_database(&mut self, file: &str) -> Result<()> {
+        self.log(format!("rm {file}*"));
         for suffix in ["", "-wal", "-shm"] {
-            let path = self.path(&format!("{}{suffix}", self.store_file()));
+            let path = self.path(&format!("{file}{suffix}"));
             if path.try_exists()? {
                 fs::remove_file(path)?;
             }
@@ -65,12 +77,13 @@ impl Deployment {
     pub(super) fn relabel_watermarks(&mut self, number: u32) -> Result<()> {
         let old = format!("{number:08x}-1111-4111-8111-111111111111");
         self.log(format!("# Change the instance of all watermarks from nil to {old}"));
-        for store in [&self.store_file(), INDEPENDENT_STORE].map(|file| self.path(file)) {
+        for file in self.set_up.independent.iter().chain([&self.store_file()]) {
+            let store = self.path(file);
             if store.try_exists()? {
                 relabel_database(&store, "watermarks", &old)?;
             }
         }
-        let store = self.path(&self.store_file()).canonicalize()?;
+        let store = self.path("").canonicalize()?.join(self.store_file());
         for host in &self.hosts {
             for journal in ["journal/drops", "journal/departures"] {
                 let [from, to] = [NIL, &old].map(|instance| {

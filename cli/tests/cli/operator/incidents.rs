@@ -6,8 +6,10 @@ use anyhow::Result;
 use rustix::process::Signal;
 
 use super::Event;
+use super::bounds::Bounds;
 use super::deployment::Host;
 use super::oracle::{Counter, Evidence, sequence_of};
+use super::repairs::Database;
 use super::scenario::{INVOICES, ORDINARY, Operator, TICKETS};
 
 /// A copy of the whole store.
@@ -23,6 +25,12 @@ pub(super) struct Snapshot {
 #[derive(Default)]
 pub(super) struct History {
     snapshots: Vec<Snapshot>,
+    /// Copies of the declared independent store.
+    pub(super) independent_snapshots: Vec<String>,
+    /// With claims, the database that has lost data since the last `lseq init`.
+    pub(super) behind: Option<Database>,
+    /// Whether a dropped sequence has the name of a key, and that drop cannot have been lost.
+    pub(super) has_reserved_name: bool,
     /// The sequences that a server may reserve from in the background.
     served: BTreeSet<&'static str>,
     /// The files that `lseq backup` has written, oldest first.
@@ -35,6 +43,8 @@ pub(super) struct History {
     pub(super) is_registered: bool,
     /// A counter that must continue without a gap, and its last ID.
     pub(super) gapless: Option<(Counter, i64)>,
+    /// Whether two hosts have run an incomplete recovery of the current store at once.
+    pub(super) may_repeat_margin: bool,
     last_number: u32,
 }
 
@@ -62,11 +72,21 @@ impl History {
 }
 
 impl Operator {
-    pub(super) fn take_snapshot(&mut self) -> Result<()> {
+    /// Returns a snapshot that is not tracked, so any sequence counts as changed since.
+    pub(super) fn copy_store(&mut self) -> Result<Snapshot> {
         let file = format!("snapshot{}.db", self.history.number());
         self.deployment.copy_store(&file)?;
+        Ok(Snapshot { file, evidence: self.oracle.stored(), changed: self.sequences() })
+    }
+
+    /// Keeps a snapshot of each database that can be restored later.
+    pub(super) fn take_snapshot(&mut self) -> Result<()> {
         let changed = &self.history.served | &self.damaged;
-        self.history.snapshots.push(Snapshot { file, evidence: self.oracle.stored(), changed });
+        let snapshot = Snapshot { changed, ..self.copy_store()? };
+        self.history.snapshots.push(snapshot);
+        if self.deployment.claims() {
+            self.take_independent_snapshot()?;
+        }
         Ok(())
     }
 
@@ -83,6 +103,7 @@ impl Operator {
     /// Records that the store has only `evidence` left, and may have lost writes to `changed`.
     pub(super) fn note_loss(&mut self, evidence: &Evidence, changed: &BTreeSet<&'static str>) {
         self.oracle.restore(evidence);
+        self.forget_unprotected_decisions();
         let is_drop_lost = self.dropped.iter().any(|name| self.oracle.is_drop_lost(name));
         self.events.extend(is_drop_lost.then_some(Event::DropLost));
         for host in self.deployment.serving() {
@@ -98,6 +119,14 @@ impl Operator {
         self.migration.may_be_outdated = true;
     }
 
+    /// Without claims, a loss may undo widenings and free the reserved name.
+    fn forget_unprotected_decisions(&mut self) {
+        if !self.deployment.claims() {
+            self.bounds.values_mut().for_each(Bounds::forget_widenings);
+            self.history.has_reserved_name = false;
+        }
+    }
+
     /// Returns every sequence of the application.
     pub(super) fn sequences(&self) -> BTreeSet<&'static str> {
         &self.live | &self.dropped
@@ -105,18 +134,26 @@ impl Operator {
 
     /// Sets the store back to one of its snapshots.
     pub(super) fn restore(&mut self) -> Result<()> {
-        let Snapshot { file, evidence, changed } = self.any_snapshot();
-        let mut hosts = Vec::new();
-        if self.rng.u8(..3) == 0 {
-            self.events.push(Event::FileReplaced);
-            hosts = self.stop_servers();
-            self.deployment.replace_file(&file)?;
+        if self.rng.u8(..3) > 0 {
+            let snapshot = self.any_snapshot();
+            self.restore_online(&snapshot)?;
         } else {
-            self.events.push(Event::OnlineRestore);
-            self.deployment.restore_online(&file)?;
+            self.prepare_loss(Database::Store)?;
+            self.events.push(Event::FileReplaced);
+            let (hosts, snapshot) = (self.stop_servers(), self.any_snapshot());
+            self.deployment.replace_file(&snapshot.file)?;
+            self.note_loss(&snapshot.evidence, &snapshot.changed);
+            self.start_servers(&hosts);
         }
-        self.note_loss(&evidence, &changed);
-        self.start_servers(&hosts);
+        self.check_reserved_name()
+    }
+
+    /// Sets the store back while the servers run.
+    pub(super) fn restore_online(&mut self, snapshot: &Snapshot) -> Result<()> {
+        self.prepare_loss(Database::Store)?;
+        self.events.push(Event::OnlineRestore);
+        self.deployment.restore_online(&snapshot.file)?;
+        self.note_loss(&snapshot.evidence, &snapshot.changed);
         Ok(())
     }
 
@@ -134,31 +171,36 @@ impl Operator {
 
     /// Restores a snapshot into new tables.
     pub(super) fn replace_tables(&mut self) -> Result<()> {
+        self.prepare_loss(Database::Store)?;
         self.events.push(Event::TablesReplaced);
         let (hosts, snapshot) = (self.stop_servers(), self.any_snapshot());
         self.expect_gapless_key()?;
         self.deployment.replace_file(&snapshot.file)?;
+        self.deployment.relabel_watermarks(self.history.number())?;
         self.recover_new_tables(&snapshot.evidence, &hosts)
     }
 
     /// Replaces the store with an empty one.
     pub(super) fn lose_store(&mut self) -> Result<()> {
+        self.prepare_loss(Database::Store)?;
         self.events.push(Event::StoreLost);
         let hosts = self.stop_servers();
         self.expect_gapless_key()?;
-        self.deployment.remove_store()?;
+        self.deployment.remove_database(&self.deployment.store_file())?;
+        self.deployment.relabel_watermarks(self.history.number())?;
         self.deployment.initialize()?;
-        self.history.is_registered = false;
+        self.history.is_registered = self.deployment.claims();
         self.recover_new_tables(&Evidence::default(), &hosts)
     }
 
     /// Recovers tables that have only `evidence`, and then starts the servers on `hosts`.
     fn recover_new_tables(&mut self, evidence: &Evidence, hosts: &[Host]) -> Result<()> {
-        self.deployment.relabel_watermarks(self.history.number())?;
         self.note_loss(evidence, &self.sequences());
         self.follow_procedure()?;
         self.oracle.forget_drops();
         self.start_servers(hosts);
+        // The watermarks in these were not relabeled.
+        self.history.independent_snapshots.clear();
         self.restart_snapshots()
     }
 
@@ -181,6 +223,7 @@ impl Operator {
 
     /// Deletes the row of a sequence or a key, or all rows.
     pub(super) fn lose_row(&mut self, counter: Counter) -> Result<()> {
+        self.prepare_loss(Database::Store)?;
         self.events.push(Event::RowLost);
         let sequence = sequence_of(counter);
         let condition = match self.rng.choice([Some(counter), Some(sequence), None]).unwrap() {
@@ -191,6 +234,7 @@ impl Operator {
             }
         };
         self.damaged.insert(sequence);
+        self.forget_unprotected_decisions();
         self.migration.may_be_outdated |= self.damaged.contains(INVOICES);
         self.deployment.has_missing_rows = true;
         let store = self.deployment.store_file();

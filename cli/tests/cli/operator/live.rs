@@ -3,7 +3,7 @@
 use anyhow::Result;
 use fastrand::Rng;
 
-use super::deployment::Deployment;
+use super::deployment::{Deployment, Protection, SetUp};
 use super::oracle::Evidence;
 use super::scenario::{KEYS, Operator, REFUNDS, TICKETS};
 use crate::live::{Live, contact_points, plain, query};
@@ -30,7 +30,8 @@ fn url(live: &Live) -> String {
 /// Runs `incidents` on a new keyspace that has an ordinary and a per-key sequence.
 fn run(has_independent_store: bool, incidents: impl FnOnce(&mut Cluster) -> Result<()>) {
     let live = Live::new();
-    let deployment = Deployment::new(vec!['a', 'b'], has_independent_store, url(&live));
+    let set_up = SetUp::new(Protection::Off, has_independent_store);
+    let deployment = Deployment::new(vec!['a', 'b'], set_up, url(&live));
     let mut cluster = Cluster { operator: Operator::of(deployment, Rng::with_seed(0)), live };
     if let Err(error) = cluster.install().and_then(|()| incidents(&mut cluster)) {
         panic!("{}# {error}", cluster.operator.deployment.transcript());

@@ -123,7 +123,7 @@ impl Operator {
     fn roll_back(&mut self, host: Host) -> Result<()> {
         // `docs/reference/migration-reference.md`: other hosts may hold evidence that this one
         // cannot see.
-        if self.damaged.contains(INVOICES) && !self.deployment.has_independent_store {
+        if self.damaged.contains(INVOICES) && !self.deployment.has_independent_store() {
             self.follow_procedure()?;
         }
         self.insist(host, INVOICES, &self.migration.command("rollback"))?;

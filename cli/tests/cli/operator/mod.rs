@@ -1,5 +1,5 @@
-//! A seeded operator runs `lseq` and `lseq serve` on several hosts, loses data, and follows the
-//! error messages and `docs/guides/recovery.md`.
+//! A seeded operator runs `lseq` and `lseq serve` on several hosts, loses data, changes the
+//! protection, and follows the error messages and `docs/guides/recovery.md`.
 //!
 //! The operator knows the hosts, the sequences and the application's data, and goes on whenever a
 //! command exits with 0.
@@ -13,23 +13,30 @@
 //! - A move, and a recovery of keys from complete evidence, leave no gap.
 //! - Following the advice restores service in a bounded number of steps.
 //! - Nothing stops unless data was lost.
+//! - With claims, no duplicate is excused. Whichever database loses data, clients continue without
+//!   an operator, and every drop, revival and widening holds.
+//! - No change of the protection ends a stop.
 //!
 //! `LSEQ_TEST_SEEDS=2000` sets the number of seeds, `LSEQ_TEST_SEED=7` replays one, and
 //! `LSEQ_TEST_BINARY` is the absolute path of another `lseq` to test. A replay can diverge, because
 //! servers notice changes in the background.
 
 mod advice;
+mod bounds;
 mod clients;
 mod deployment;
 mod drops;
 mod files;
 mod incidents;
+mod kills;
 mod live;
 mod migration;
 mod moves;
 mod oracle;
+mod protection;
 mod recover;
 mod registration;
+mod repairs;
 mod runbook;
 mod scenario;
 
@@ -80,9 +87,26 @@ enum Event {
     SimultaneousMoves,
     SimultaneousRecoveries,
     WrongSettingsRefused,
+    KeysWidened,
+    NameReserved,
+    MoveFailed,
+    ProtectionDeclared,
+    IndependentStoreAdded,
+    IndependentStoreReplaced,
+    LostIndependentStoreReplaced,
+    IndependentStoreRemoved,
+    ChangeDuringStop,
+    IndependentStoreRestored,
+    IndependentStoreLost,
+    ShortLoss,
+    LossesInTurn,
+    RepairedByServer,
     // These depend on timing, so they are reported but not required.
     RecoveryKilled,
     MoveKilled,
+    CommandKilled,
+    ChangeKilled,
+    ChangeCanceled,
 }
 
 const REQUIRED_EVENTS: usize = Event::RecoveryKilled as usize;

@@ -10,6 +10,12 @@ use super::scenario::{Operator, counters};
 use crate::env::lock_schema;
 
 const EXECUTE: &str = "--execute --wait 0s";
+/// The writes at which the target of a move can fail.
+const FAILING_WRITES: [&str; 3] = [
+    "INSERT ON counters WHEN (SELECT count(*) FROM counters) > 0",
+    "INSERT ON counters WHEN NEW.name LIKE '%:%'",
+    "UPDATE ON counters",
+];
 
 /// A move that has succeeded.
 struct Move {
@@ -21,7 +27,8 @@ impl Operator {
     /// Moves all sequences to the store `target`.
     pub(super) fn move_store(&mut self, target: String) -> Result<()> {
         let (servers, counter) = self.prepare_move()?;
-        let moved = self.move_alone(target)?;
+        let host = self.any_host();
+        let moved = self.move_alone(host, target)?;
         self.check_old_store(moved.host, counter)?;
         self.switch_store(moved, &servers)
     }
@@ -30,14 +37,19 @@ impl Operator {
     /// time, and the old store may be restored afterward.
     pub(super) fn move_to_new_file(&mut self) -> Result<()> {
         let (servers, counter) = self.prepare_move()?;
-        if self.deployment.has_independent_store && self.rng.bool() {
+        if self.deployment.has_independent_store() && self.rng.bool() {
             self.register()?;
         }
         let [target, other] = [(); 2].map(|()| format!("sqlite:ids{}.db", self.history.number()));
-        let moved = match self.rng.u8(..6) {
+        let host = self.any_host();
+        let moved = match self.rng.u8(..8) {
             0..2 => self.move_at_once([target, other], counter)?,
             2 => self.move_at_once([target.clone(), target], counter)?,
-            _ => self.move_alone(target)?,
+            3..6 => {
+                self.fail_move(host, &target)?;
+                self.move_alone(host, target)?
+            }
+            _ => self.move_alone(host, target)?,
         };
         self.check_old_store(moved.host, counter)?;
         if self.rng.bool() {
@@ -57,8 +69,7 @@ impl Operator {
         Ok((servers, counter))
     }
 
-    fn move_alone(&mut self, target: String) -> Result<Move> {
-        let host = self.any_host();
+    fn move_alone(&mut self, host: Host, target: String) -> Result<Move> {
         let command = format!("move --to {target}{}", self.deployment.creation_options());
         let _schema_lock = self.deployment.is_cluster().then(lock_schema);
         self.deployment.succeed(host, &command)?;
@@ -67,6 +78,32 @@ impl Operator {
             self.deployment.succeed(host, &command)?;
         }
         Ok(Move { host, target })
+    }
+
+    /// Starts a move whose target fails. With claims, the target also loses what it has received.
+    fn fail_move(&mut self, host: Host, target: &str) -> Result<()> {
+        let file = target.strip_prefix("sqlite:").unwrap();
+        let (store, empty) = (format!("--store {target}"), format!("empty-{file}"));
+        self.deployment.succeed(host, &format!("{} {store}", self.deployment.init_command()))?;
+        self.deployment.copy(file, &empty)?;
+        let write = self.rng.choice(FAILING_WRITES).unwrap();
+        let trigger =
+            format!("CREATE TRIGGER fault BEFORE {write} BEGIN SELECT RAISE(ABORT, 'fault'); END");
+        self.deployment.sql(file, &trigger)?;
+        let moved = self.deployment.try_briefly(host, &format!("move --to {target} {EXECUTE}"))?;
+        self.events.extend(moved.is_none().then_some(Event::MoveFailed));
+        self.deployment.sql(file, "DROP TRIGGER fault")?;
+        if !self.deployment.claims() {
+            return Ok(());
+        }
+        self.deployment.restore(file, &empty)?;
+        if self.rng.bool() {
+            self.deployment.succeed(host, &format!("init {store}"))?;
+        }
+        // A repair or a timeout can leave a gap.
+        let (counter, _) = self.history.gapless.take().unwrap();
+        self.try_to_allocate(counter, &store)?;
+        self.try_to_allocate(counter, "")
     }
 
     /// Starts two moves at once, and returns one that has succeeded.
@@ -149,6 +186,7 @@ impl Operator {
         self.oracle.forget_drops();
         self.history.revived.clear();
         self.history.has_lost_host = false;
+        self.history.may_repeat_margin = false;
         self.migration.may_be_outdated = true;
         // The other hosts' watermarks belong to the old store.
         for other in self.deployment.hosts.clone().into_iter().filter(|other| *other != host) {

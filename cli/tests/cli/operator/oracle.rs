@@ -264,6 +264,19 @@ impl Oracle {
         self.is_loss_unrecovered = false;
     }
 
+    /// Records that the store, and the independent store if there now is one, have all evidence.
+    pub(super) fn reconcile(&mut self, has_independent_store: bool) {
+        self.has_independent_store = has_independent_store;
+        let drops = self.drops.values_mut().map(|entry| &mut entry.places);
+        for places in self.issued.values_mut().chain(drops) {
+            if places.remove(&Place::IndependentStore) || places.contains(&Place::Store) {
+                places.insert(Place::Store);
+                places.extend(has_independent_store.then_some(Place::IndependentStore));
+            }
+        }
+        self.is_loss_unrecovered = false;
+    }
+
     pub(super) fn lose_host(&mut self, host: Host) {
         let drops = self.drops.values_mut().map(|entry| &mut entry.places);
         for evidence in self.issued.values_mut().chain(drops) {

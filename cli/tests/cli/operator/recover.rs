@@ -5,10 +5,10 @@ use serde_json::Value;
 
 use super::Event;
 use super::advice::MAX_ROUNDS;
-use super::deployment::{Host, IS_CURRENT};
+use super::deployment::Host;
 use super::migration::HEADROOM;
 use super::oracle::{Client, Counter};
-use super::scenario::{KEYS, ORDINARY, Operator, TICKETS, is_bounded};
+use super::scenario::{KEYS, ORDINARY, Operator, TICKETS};
 
 /// The application's data lacks at most this many of a counter's last IDs.
 const MAX_UNSTORED: i64 = 40;
@@ -140,25 +140,16 @@ impl Operator {
             return self.interrupt(host, command, Event::RecoveryKilled);
         }
         self.events.push(Event::SimultaneousRecoveries);
-        let commands = [(host, command), (self.any_host(), command)];
+        let other = self.any_host();
+        self.history.may_repeat_margin |= other != host && command.contains("--incomplete");
+        let commands = [(host, command), (other, command)];
         Ok(self.deployment.run_at_once(&commands)?.iter().all(|output| output.is_success))
-    }
-
-    /// Sometimes starts a command and kills it at a random moment. Returns whether it succeeded
-    /// before that.
-    pub(super) fn interrupt(&mut self, host: Host, command: &str, event: Event) -> Result<bool> {
-        if self.rng.bool() || !*IS_CURRENT {
-            return Ok(false);
-        }
-        let delay = self.deployment.last_duration.mul_f64(0.3 + 1.5 * self.rng.f64());
-        let output = self.deployment.kill(host, command, delay)?;
-        self.events.extend(output.is_none().then_some(event));
-        Ok(output.is_some_and(|output| output.is_success))
     }
 
     /// Returns the time that running servers get, which is the default on a cluster.
     fn wait(&self) -> &'static str {
-        let is_idle = self.deployment.has_independent_store || self.deployment.serving().is_empty();
+        let is_idle =
+            self.deployment.has_independent_store() || self.deployment.serving().is_empty();
         if is_idle { "0s" } else { "5s" }
     }
 
@@ -184,19 +175,15 @@ impl Operator {
         words.extend(run.backup.iter().map(|file| format!("--from {file}")));
         let margin = self.sufficient_margin(&ORDINARY) + HEADROOM;
         let key_margin = self.sufficient_margin(&KEYS);
-        match (run.is_answered.then_some(run.answer), *IS_CURRENT) {
-            (None, _) => {}
-            (Some(Answer::Complete), true) => words.push("--complete".to_owned()),
-            (Some(Answer::Incomplete), true) => {
+        match run.is_answered.then_some(run.answer) {
+            None => {}
+            Some(Answer::Complete) => words.push("--complete".to_owned()),
+            Some(Answer::Incomplete) => {
                 words.push("--incomplete".to_owned());
                 let has_margin = run.needs_margin || margin > DEFAULT_MARGIN;
                 words.extend(has_margin.then(|| format!("--margin {margin}")));
                 let has_key_margin = has_margin || key_margin > DEFAULT_KEY_MARGIN;
                 words.extend(has_key_margin.then(|| format!("--key-margin {key_margin}")));
-            }
-            (Some(Answer::Complete), false) => words.push("--margin 0".to_owned()),
-            (Some(Answer::Incomplete), false) => {
-                words.push(format!("--all-keys --margin {}", margin.max(key_margin)));
             }
         }
         words.join(" ")
@@ -231,7 +218,7 @@ impl Operator {
                 let margin = self.sufficient_margin(&[sequence]) + HEADROOM;
                 ("--margin", Remedy::ByName(format!("--margin {margin}")))
             }
-            "out-of-bounds" | "exhausted" if is_bounded(sequence) => {
+            "out-of-bounds" | "exhausted" if self.is_bounded(sequence) => {
                 if message.contains("`lseq alter") {
                     self.widen(run.host, sequence)?;
                     ("alter", Remedy::Repeat)

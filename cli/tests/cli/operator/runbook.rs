@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 
 use super::Event;
-use super::deployment::{Host, IS_CURRENT};
+use super::deployment::Host;
 use super::oracle::Client;
 use super::recover::{Answer, Run};
 use super::scenario::{KEYS, Operator, TICKETS, counters};
@@ -15,11 +15,7 @@ impl Operator {
     /// Writes a backup. That may be refused only after a loss.
     pub(super) fn back_up(&mut self) -> Result<()> {
         let (host, file) = (self.any_host(), format!("backup{}", self.history.number()));
-        let command = if *IS_CURRENT { format!("backup {file}") } else { "--json list".to_owned() };
-        let output = self.deployment.lseq(host, &command)?;
-        if !*IS_CURRENT {
-            self.deployment.redirect(&output, &file);
-        }
+        let output = self.deployment.lseq(host, &format!("backup {file}"))?;
         ensure!(output.is_success || !self.damaged.is_empty(), "false alarm: the backup failed");
         self.history.backups.extend(output.is_success.then_some(file));
         Ok(())
@@ -29,6 +25,10 @@ impl Operator {
     pub(super) fn follow_procedure(&mut self) -> Result<()> {
         self.deployment.log("# The recovery procedure".to_owned());
         let host = self.any_host();
+        if self.deployment.claims() && self.rng.u8(..4) > 0 {
+            self.reconcile()?;
+            return self.resume(host);
+        }
         let servers = if self.rng.bool() { self.stop_servers() } else { Vec::new() };
         self.publish_everywhere()?;
         self.drop_again(host)?;
@@ -46,9 +46,6 @@ impl Operator {
 
     /// Recovers from the latest backup, which was written after all clients had stopped.
     pub(super) fn recover_from_final_backup(&mut self) -> Result<()> {
-        if !*IS_CURRENT {
-            return self.follow_procedure();
-        }
         let mut run = Run::new(self.any_host(), Answer::Complete);
         (run.backup, run.is_answered) = (self.history.backups.last().cloned(), true);
         self.publish_old_drops()?;
@@ -75,10 +72,10 @@ impl Operator {
         }
         self.recover(&mut run)?;
         self.oracle.publish(host, sequence);
-        if is_whole && (run.is_answered || self.deployment.has_independent_store) {
+        if is_whole && (run.is_answered || self.deployment.has_independent_store()) {
             self.conclude(&run)?;
             self.resume(host)?;
-        } else if self.deployment.has_independent_store && self.live.contains(sequence) {
+        } else if self.deployment.has_independent_store() && self.live.contains(sequence) {
             self.confirm_service(sequence)?;
         }
         Ok(())
@@ -87,7 +84,7 @@ impl Operator {
     /// Returns a truthful answer to whether the evidence is complete.
     fn answer(&self, have_hosts_published: bool) -> Answer {
         let is_complete = have_hosts_published && !self.history.has_lost_host;
-        if is_complete || self.deployment.has_independent_store {
+        if is_complete || self.deployment.has_independent_store() {
             Answer::Complete
         } else {
             Answer::Incomplete
@@ -100,20 +97,20 @@ impl Operator {
         if !self.damaged.is_empty() {
             self.follow_procedure()?;
         }
+        if self.history.behind.is_some() {
+            self.reconcile()?;
+        }
         Ok(hosts)
     }
 
     /// Uses a key, which must continue without a gap if the next recovery has complete evidence.
     pub(super) fn expect_gapless_key(&mut self) -> Result<()> {
-        if *IS_CURRENT && self.damaged.is_empty() && self.live.contains(TICKETS) {
+        if self.damaged.is_empty() && self.live.contains(TICKETS) {
             let (host, key) = (self.any_host(), self.rng.choice(KEYS).unwrap());
             // The host of a recovery that another has finished may know only that it was begun. If
-            // the store loses its end, that host rightly applies the margin again.
-            let may_be_unfinished = [Event::SimultaneousRecoveries, Event::AnsweredIncomplete]
-                .iter()
-                .all(|event| self.events.contains(event));
-            self.history.gapless =
-                Some((key, self.probe(host, key)?)).filter(|_| !may_be_unfinished);
+            // the store loses its end, that host must apply the margin again (S27).
+            let last = self.probe(host, key)?;
+            self.history.gapless = (!self.history.may_repeat_margin).then_some((key, last));
         }
         Ok(())
     }
@@ -129,7 +126,7 @@ impl Operator {
 
     /// Publishes the evidence of every host, unless the independent store has it.
     fn publish_everywhere(&mut self) -> Result<()> {
-        if self.deployment.has_independent_store {
+        if self.deployment.has_independent_store() {
             return Ok(());
         }
         self.deployment.hosts.clone().into_iter().try_for_each(|host| self.publish(host))
@@ -191,6 +188,10 @@ impl Operator {
         for name in self.dropped.clone() {
             let is_issued = self.allocate_dropped(host, counters(name)[0])?;
             ensure!(!is_issued, "{name} is in service although it was dropped");
+        }
+        self.check_reserved_name()?;
+        for name in self.live.clone() {
+            self.check_bound(host, name)?;
         }
         // On a cluster, `doctor` also judges the servers' settings.
         if !self.deployment.is_cluster() {

@@ -1,19 +1,21 @@
 //! The operator's state, and the random steps of one seed.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
 use fastrand::Rng;
 use rustix::process::Signal;
 
 use super::Event;
-use super::deployment::{Deployment, Host, IS_CURRENT};
+use super::bounds::Bounds;
+use super::deployment::{Deployment, Host, Protection, SetUp};
 use super::incidents::History;
 use super::migration::Migration;
 use super::oracle::{Counter, Oracle, sequence_of};
 
 const STEPS: usize = 25;
 const FIRST_BOUND: i64 = 1000;
+const FIRST_KEY_BOUND: i64 = 200;
 
 /// Bounded, so that it is exhausted and altered.
 pub(super) const ORDERS: &str = "orders";
@@ -21,7 +23,7 @@ pub(super) const ORDERS: &str = "orders";
 pub(super) const CREDITS: &str = "credits";
 /// Descending.
 pub(super) const REFUNDS: &str = "refunds";
-/// Per-key.
+/// Per-key, and bounded in some seeds.
 pub(super) const TICKETS: &str = "tickets";
 /// Migrated from the source's table of that name.
 pub(super) const INVOICES: &str = "invoices";
@@ -32,12 +34,8 @@ pub(super) fn counters(sequence: &'static str) -> Vec<Counter> {
     if sequence == TICKETS { KEYS.to_vec() } else { vec![sequence] }
 }
 
-pub(super) fn is_bounded(sequence: &str) -> bool {
-    [ORDERS, CREDITS].contains(&sequence)
-}
-
 /// Returns -1 for a descending sequence, and 1 for an ascending one.
-fn direction(sequence: &str) -> i64 {
+pub(super) fn direction(sequence: &str) -> i64 {
     if [CREDITS, REFUNDS].contains(&sequence) { -1 } else { 1 }
 }
 
@@ -53,8 +51,9 @@ pub(super) struct Operator {
     pub(super) damaged: BTreeSet<&'static str>,
     /// Whether a client has detected a rollback of `tickets` that is not yet recovered.
     pub(super) are_keys_stopped: bool,
-    /// The distance from zero of the last bound that the bounded sequence was given.
-    bound: i64,
+    /// Whether the operator expects a refusal, to learn how to revive a sequence.
+    pub(super) is_reviving: bool,
+    pub(super) bounds: BTreeMap<&'static str, Bounds>,
     pub(super) migration: Migration,
     pub(super) events: Vec<Event>,
     pub(super) history: History,
@@ -63,22 +62,27 @@ pub(super) struct Operator {
 impl Operator {
     pub(super) fn new(seed: u64) -> Self {
         let mut rng = Rng::with_seed(seed);
-        // The evidence can be incomplete only without an independent store.
-        let (hosts, has_independent_store) =
-            (('a'..=rng.char('b'..='c')).collect(), rng.u8(..3) == 0);
-        Self::of(Deployment::new(hosts, has_independent_store, "sqlite:ids.db".to_owned()), rng)
+        let set_up = match seed % 8 {
+            1 | 5 => SetUp::new(Protection::Off, false),
+            3 => SetUp::new(Protection::Off, true),
+            7 => SetUp::new(Protection::Skip, false),
+            _ => SetUp::new(Protection::Independent, true),
+        };
+        let hosts = ('a'..=rng.char('b'..='c')).collect();
+        Self::of(Deployment::new(hosts, set_up, "sqlite:ids.db".to_owned()), rng)
     }
 
     pub(super) fn of(deployment: Deployment, rng: Rng) -> Self {
         Self {
-            oracle: Oracle::new(deployment.has_independent_store),
+            oracle: Oracle::new(deployment.has_independent_store()),
             deployment,
             rng,
             live: BTreeSet::new(),
             dropped: BTreeSet::new(),
             damaged: BTreeSet::new(),
             are_keys_stopped: false,
-            bound: FIRST_BOUND,
+            is_reviving: false,
+            bounds: [ORDERS, CREDITS].map(|name| (name, Bounds::new(FIRST_BOUND))).into(),
             migration: Migration::default(),
             events: Vec::new(),
             history: History::default(),
@@ -87,11 +91,22 @@ impl Operator {
 
     pub(super) fn run(&mut self) -> Result<()> {
         self.deployment.install()?;
+        if self.deployment.claims() {
+            self.history.is_registered = true;
+            self.take_snapshot()?;
+            if self.rng.bool() {
+                self.bounds.insert(TICKETS, Bounds::new(FIRST_KEY_BOUND));
+            }
+            if self.rng.u8(..3) == 0 {
+                self.reserve_name()?;
+            }
+        }
         // Two sequences collide with each failure more often than four would.
         let other = self.rng.choice([ORDERS, CREDITS, REFUNDS, INVOICES, INVOICES]).unwrap();
-        if is_bounded(other) {
+        if self.is_bounded(other) {
             self.deployment.succeed('a', &format!("create {other} {}", self.definition(other)))?;
             self.live.insert(other);
+            self.history.note_use(other);
         }
         if self.rng.u8(..4) > 0 {
             self.create(TICKETS)?;
@@ -113,13 +128,14 @@ impl Operator {
         let sequence = if self.rng.bool() { TICKETS } else { other };
         let counter = self.rng.choice(counters(sequence)).unwrap();
         let is_live = self.live.contains(sequence);
-        match self.rng.u8(..114) {
+        let (claims, is_intact) = (self.deployment.claims(), self.damaged.is_empty());
+        match self.rng.u8(..if claims { 150 } else { 130 }) {
             0..6 if self.deployment.has_missing_rows => Ok(()),
             0..6 => self.take_snapshot(),
-            6..15 => self.restore(),
+            6..15 => self.restore().and_then(|()| self.watch_servers()),
+            130..138 => self.restore_independent_store(),
             15..21 | 98..109 if self.live.is_empty() => Ok(()),
             15..17 => self.restore_as_planned(),
-            17..21 | 98..100 if !*IS_CURRENT => Ok(()),
             17..19 | 98..100 => self.move_to_new_file(),
             19..21 => self.replace_tables(),
             100..103 => self.lose_store(),
@@ -135,18 +151,25 @@ impl Operator {
             _ if self.dropped.contains(sequence) => self.revive(sequence),
             _ if !is_live => self.create(sequence),
             27..30 => self.drop_sequence(sequence),
-            30..33 if is_bounded(sequence) => self.alter(sequence),
+            30..33 if self.is_bounded(sequence) => self.alter(sequence),
             30..33 => self.create(sequence),
             33..37 => self.advance(counter),
             37..41 if sequence == TICKETS => self.import(),
-            41..49 if self.deployment.has_independent_store => self.use_wrong_settings(counter),
+            41..49 if self.deployment.has_independent_store() => self.use_wrong_settings(counter),
             55..59 => self.lose_row(counter),
             59..78 => self.allocate_from_server(counter),
             78..82 => self.inspect(counter),
-            82..86 if self.damaged.is_empty() && !is_bounded(sequence) => {
+            82..86 if (claims || is_intact) && !self.is_bounded(sequence) => {
                 self.allocate_everywhere(counter)
             }
             86..90 if sequence != INVOICES => self.lose_drop(sequence),
+            114..122 => self.change_protection(counter),
+            122..126 if is_intact && !self.deployment.has_independent_store() => {
+                self.change_instead_of_recovering(counter)
+            }
+            122..130 if sequence != INVOICES && (claims || is_intact) => self.kill_command(counter),
+            138..141 => self.lose_independent_store(counter),
+            141..150 if sequence != INVOICES => self.lose_last_command(counter),
             _ => self.allocate(counter),
         }
     }
@@ -167,6 +190,7 @@ impl Operator {
     /// Returns the options that define a sequence.
     pub(super) fn definition(&self, sequence: &str) -> String {
         match sequence {
+            TICKETS if self.is_bounded(TICKETS) => format!("--per-key --{}", self.bound(TICKETS)),
             TICKETS => "--per-key".to_owned(),
             ORDERS => format!("--{}", self.bound(sequence)),
             CREDITS => format!("--increment -1 --{}", self.bound(sequence)),
@@ -175,37 +199,11 @@ impl Operator {
         }
     }
 
-    /// Returns the last bound that a bounded sequence was given, such as `max 1000`.
-    pub(super) fn bound(&self, sequence: &str) -> String {
-        let name = if direction(sequence) < 0 { "min" } else { "max" };
-        format!("{name} {}", direction(sequence) * self.bound)
-    }
-
-    /// Chooses and returns a new bound, which leaves room for any margin.
-    pub(super) fn extend_bound(&mut self, sequence: &'static str) -> i64 {
-        self.events.extend((sequence == CREDITS).then_some(Event::DescendingBoundWidened));
-        self.bound += 1000 + self.oracle.last_id(sequence).abs();
-        direction(sequence) * self.bound
-    }
-
-    /// Returns a command that gives a bounded sequence a new bound.
-    pub(super) fn alter_command(&mut self, sequence: &'static str) -> String {
-        self.extend_bound(sequence);
-        format!("alter {sequence} --{}", self.bound(sequence))
-    }
-
-    fn alter(&mut self, sequence: &'static str) -> Result<()> {
-        let (host, command) = (self.any_host(), self.alter_command(sequence));
-        self.attempt(host, sequence, &command).map(drop)
-    }
-
-    fn advance(&mut self, counter: Counter) -> Result<()> {
+    pub(super) fn advance(&mut self, counter: Counter) -> Result<()> {
         let (host, last) = (self.any_host(), self.oracle.last_id(counter));
         let above = last + direction(counter) * self.rng.i64(1..200);
-        // A loss may have undone a widening.
-        let bound = if self.damaged.contains(counter) { FIRST_BOUND } else { self.bound };
-        if is_bounded(counter) && above.abs() > bound {
-            return self.alter(counter);
+        if !self.fits(counter, above) {
+            return self.alter(sequence_of(counter));
         }
         let command = format!("advance {counter} --above {above}");
         let is_advanced = self.attempt(host, sequence_of(counter), &command)?.is_some();
@@ -220,6 +218,9 @@ impl Operator {
     fn import(&mut self) -> Result<()> {
         let (host, distance) = (self.any_host(), self.rng.i64(1..200));
         let last_ids = KEYS.map(|key| self.oracle.last_id(key));
+        if last_ids.iter().any(|last| !self.fits(TICKETS, last + distance)) {
+            return self.alter(TICKETS);
+        }
         self.write_keys("import.csv", KEYS.map(|key| (key, self.oracle.last_id(key) + distance)));
         if self.attempt(host, TICKETS, &format!("import {TICKETS} import.csv"))?.is_some() {
             for (key, last) in KEYS.into_iter().zip(last_ids) {
