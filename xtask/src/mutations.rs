@@ -38,7 +38,7 @@ enum CaughtBy {
 }
 
 /// Each mutation is the patch `xtask/mutations/NAME.patch`.
-const MUTATIONS: [(&str, CaughtBy); 99] = [
+const MUTATIONS: [(&str, CaughtBy); 103] = [
     ("advance-moves-backward", CaughtBy::Simulation),
     ("canceled-block-reused", CaughtBy::Simulation),
     ("claim-drop-ignored", CaughtBy::ClaimSimulation),
@@ -131,10 +131,14 @@ const MUTATIONS: [(&str, CaughtBy); 99] = [
     ("repair-omitted", CaughtBy::ClaimSimulation),
     ("repair-overtakes", CaughtBy::ClaimSimulation),
     ("repair-skips-key", CaughtBy::ClaimSimulation),
+    ("reserve-filled-once", CaughtBy::ClaimSimulation),
+    ("reserve-ignores-idle", CaughtBy::ClaimSimulation),
     ("rollback-unpublished", CaughtBy::RollbackSimulation),
     ("scope-unchecked", CaughtBy::RuleTests),
     ("stop-keeps-buffer", CaughtBy::Simulation),
     ("strict-buffered", CaughtBy::Simulation),
+    ("supervisor-forgets-floor", CaughtBy::ClaimSimulation),
+    ("supervisor-never-resumes", CaughtBy::ClaimSimulation),
     ("unknown-claimed", CaughtBy::Simulation),
     ("uuid-shared", CaughtBy::Simulation),
     ("watermark-on-arrival", CaughtBy::Simulation),
