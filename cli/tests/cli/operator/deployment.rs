@@ -170,7 +170,9 @@ impl Deployment {
     /// Runs `lseq` on a host. Fails unless it succeeds or refuses.
     pub(super) fn lseq(&mut self, host: Host, arguments: &str) -> Result<Output> {
         // Most commands wait half of the timeout for a missing row to appear.
-        let is_hurried = self.has_missing_rows && !arguments.contains("recover");
+        let is_hurried = self.has_missing_rows
+            && !arguments.starts_with("init")
+            && !arguments.contains("recover");
         let timeout = if is_hurried { " --timeout 3s" } else { "" };
         let (mut exit, mut output) = self.run(host, &format!("{arguments}{timeout}"))?;
         // The machine is busy, and the hint says to retry with a longer timeout.

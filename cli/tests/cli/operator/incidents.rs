@@ -93,6 +93,7 @@ impl Operator {
     /// Discards the snapshots of the previous store or tables, and takes a new one.
     pub(super) fn restart_snapshots(&mut self) -> Result<()> {
         self.history.snapshots.clear();
+        self.history.independent_snapshots.clear();
         self.take_snapshot()
     }
 
@@ -196,11 +197,13 @@ impl Operator {
     /// Recovers tables that have only `evidence`, and then starts the servers on `hosts`.
     fn recover_new_tables(&mut self, evidence: &Evidence, hosts: &[Host]) -> Result<()> {
         self.note_loss(evidence, &self.sequences());
+        if self.deployment.claims() {
+            // The guarantee requires this command after a dropped keyspace.
+            self.reconcile()?;
+        }
         self.follow_procedure()?;
         self.oracle.forget_drops();
         self.start_servers(hosts);
-        // The watermarks in these were not relabeled.
-        self.history.independent_snapshots.clear();
         self.restart_snapshots()
     }
 

@@ -55,8 +55,9 @@ use crate::seeds::{report, seeds};
 const DEFAULT_SEEDS: u64 = 2;
 /// The number of seeds in which every required [`Event`] occurs.
 const COVERING_SEEDS: u64 = 24;
-/// A seed spends most of its time waiting for servers to poll the store.
-const PARALLEL_SEEDS: usize = 96;
+/// A seed spends most of its time waiting for servers to poll the store. With more seeds at once,
+/// that polling would take most of the CPU time.
+const SEEDS_PER_CORE: usize = 24;
 
 /// Something that the seeds must exercise.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -155,7 +156,7 @@ fn run_all(seeds: Range<u64>) {
     let (pending, results) = (Mutex::new(seeds), Mutex::default());
     let next = || pending.lock().unwrap().next();
     thread::scope(|scope| {
-        for _ in 0..PARALLEL_SEEDS {
+        for _ in 0..SEEDS_PER_CORE * thread::available_parallelism().unwrap().get() {
             scope.spawn(|| std::iter::from_fn(next).for_each(|seed| run(seed, &results)));
         }
     });
