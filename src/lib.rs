@@ -34,6 +34,7 @@
 //! | Handle a failure | [`Error::is_retryable`], [`Error::is_unknown`] and [`Error::hint`] |
 //! | Shut down | [`Client::shutdown`] |
 //! | Create, inspect or drop sequences | [`Client::catalog`] |
+//! | Protect a store against lost writes | [`recovery::declare`] |
 //! | Continue an autoincrement column | The `lamport-seq-migrate` crate |
 //! | Run a job on one host at a time | [`Lease`] |
 //!
@@ -136,7 +137,6 @@ pub mod __private {
     pub use crate::store::watermark::{Claim, Claimed, Claims};
     /// The operations on a [`Catalog`](crate::Catalog) that only the commands and the server use.
     pub mod admin {
-        pub use crate::catalog::declare::declare;
         pub use crate::catalog::inventory::{
             known_names, list_lost, list_omitted, restore_creations, sequences,
         };
@@ -145,7 +145,7 @@ pub mod __private {
         pub use crate::catalog::read::{inspect, inspect_key, last_known};
         pub use crate::catalog::skipping::{await_skip, await_skip_of};
         pub use crate::recovery::automatic::recover_if_declared;
-        pub use crate::recovery::handover::hand_over;
+        pub use crate::recovery::change::{Former, change_protection, declare};
         pub use crate::recovery::keys::compare_keys;
         pub use crate::recovery::reconcile::{reconcile, unrecorded};
     }

@@ -4,7 +4,6 @@
 //! functions, like those of `recovery`, reach the store through `requests.rs`.
 
 mod change;
-pub(crate) mod declare;
 pub(crate) mod dropping;
 mod explain;
 mod info;
@@ -25,7 +24,6 @@ use std::time::Duration;
 pub(crate) use self::dropping::{MOVED, MOVING};
 pub use self::explain::{Explained, IdStatus, RecordAuthor};
 pub use self::info::{Advance, Advanced, CorruptSequence, SequenceInfo};
-pub(crate) use self::inventory::PAGE_SIZE;
 pub use self::keys::{KeyCatalog, KeyScan};
 pub(crate) use self::operation::{Operation, blocked, changed};
 use crate::error::Error;

@@ -4,20 +4,20 @@ use std::time::Duration;
 
 use futures_util::future::try_join;
 use tokio::time::Instant;
-use uuid::Uuid;
 
-use super::journal::{Choice, DeclarationEntry, Entry, Journal, Kind, name_of};
+use super::journal::{Choice, DeclarationEntry, Declarations, Journal, Kind};
 use super::locations::Locations;
-use super::registration::{read_registration, wrong_store};
+use super::registration::read_registration;
+use crate::error::Suggestion;
 use crate::runtime::{boxed, lock};
-use crate::store::watermark::crc;
 use crate::store::{StoreError, StoreErrorKind};
 
 /// No range is issued under a declaration that was read longer ago.
 pub(crate) const DECLARATION_LIFETIME: Duration = Duration::from_secs(2);
 
-/// How a store is protected against lost writes.
+/// How a store is protected against lost writes. `docs/guarantee.md` compares the choices.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Declaration {
     /// No operator has chosen, so each client follows its own settings.
     #[default]
@@ -65,6 +65,20 @@ impl Declared {
         is_due
     }
 
+    /// Returns the entry that counts, and keeps it. Fails if the two databases disagree.
+    fn remember(&mut self, found: Declarations) -> Result<Option<DeclarationEntry>, StoreError> {
+        let found = Declarations { remembered: self.entry, ..found };
+        if let Some(recorded) = found.disputed() {
+            self.expire();
+            // A removal may have ended between the two reads, and a running client can wait.
+            let may_retry = recorded.is_suspended || self.accepted.is_some();
+            let kind = if may_retry { StoreErrorKind::NotApplied } else { StoreErrorKind::Refused };
+            return Err(disputed(kind));
+        }
+        self.entry = found.current();
+        Ok(self.entry)
+    }
+
     /// Ends a check with `error`. If only a later declaration has made the settings wrong, callers
     /// may retry, because a restarted client can serve them.
     fn fail(&mut self, error: StoreError, required: Option<DeclarationEntry>) -> StoreError {
@@ -106,19 +120,6 @@ impl Locations {
     pub(crate) fn claims(&self) -> bool {
         self.declaration() == Declaration::Independent
     }
-
-    /// Returns whether this client's independent store decides what follows `entry`.
-    pub(crate) fn decides(&self, entry: DeclarationEntry) -> bool {
-        entry.choice.is_independent() && self.independent().is_some()
-    }
-
-    /// Keeps `found` unless a later entry is known, and returns the entry that counts.
-    fn remember(&self, found: Option<DeclarationEntry>) -> Option<DeclarationEntry> {
-        let known = &mut lock(&self.declared).entry;
-        let entries = known.iter().copied().chain(found);
-        *known = entries.max_by_key(|entry| (entry.time, entry.choice != Choice::None));
-        *known
-    }
 }
 
 impl<'a> Journal<'a> {
@@ -141,9 +142,8 @@ impl<'a> Journal<'a> {
         let is_first = checked != Some(access);
         let registration =
             async { if is_first { read_registration(*self).await } else { Ok(None) } };
-        let (found, registration) =
-            try_join(self.find(Kind::Protection, name), registration).await?;
-        let entry = self.locations.remember(found.map(|it| DeclarationEntry::decode(it.entry)));
+        let (found, registration) = try_join(self.read_declarations(), registration).await?;
+        let entry = lock(declared).remember(found)?;
         let claimed = entry.filter(|entry| entry.choice.is_independent());
         if let Some(required) =
             claimed.or(registration.map(|it| DeclarationEntry::decode(it.entry)))
@@ -154,21 +154,28 @@ impl<'a> Journal<'a> {
         if access == Access::Reserve {
             // This client is protected even if it cannot write every location.
             drop(self.publish(Kind::Registration, name, registration).await);
-            if let Some(entry) = entry
-                && found.is_none_or(|it| it.entry != entry.encode() || !it.is_everywhere)
-            {
-                drop(self.write_declaration(entry).await);
+            match entry {
+                // The suspension may be that of a clone, which must not reach the original.
+                Some(entry) if entry.is_suspended => {
+                    drop(
+                        self.write_unless_later(self.locations.own(), entry.time - 1, entry).await,
+                    );
+                }
+                Some(entry) if found.common_time < Some(entry.time) => {
+                    drop(self.write_declaration(entry).await);
+                }
+                _ => {}
             }
         }
         let (mut declared, entry) = (lock(declared), entry.unwrap_or_default());
         if entry.is_suspended {
-            return Err(declared.fail(suspended(StoreErrorKind::NotApplied), None));
+            return Err(declared.fail(suspended(), None));
         }
         (declared.passed, declared.accepted) = (Some((began, access)), Some(entry.choice));
         Ok(())
     }
 
-    pub(crate) async fn write_declaration(self, entry: DeclarationEntry) -> Result<(), StoreError> {
+    pub(super) async fn write_declaration(self, entry: DeclarationEntry) -> Result<(), StoreError> {
         let name = &Kind::Protection.name();
         if entry.choice.is_independent() && !entry.is_suspended {
             // Release 0.1.4 reads only this entry.
@@ -176,89 +183,20 @@ impl<'a> Journal<'a> {
         }
         self.write(Kind::Protection, name, entry.encode()).await
     }
-
-    /// Declares the store's protection, and returns whether that has changed it.
-    pub(crate) async fn declare(
-        self,
-        wanted: Declaration,
-        random: Uuid,
-    ) -> Result<bool, StoreError> {
-        let name = &Kind::Protection.name();
-        let (declared, registered) =
-            try_join(self.read(Kind::Protection, name), self.read(Kind::Registration, name))
-                .await?;
-        let latest = declared.max(registered);
-        let [declared, registered] =
-            [declared, registered].map(|it| it.map(DeclarationEntry::decode));
-        if declared.is_some_and(|it| it.is_suspended) {
-            return Err(suspended(StoreErrorKind::Refused));
-        }
-        let mut choices = declared.iter().chain(&registered).map(|entry| entry.choice);
-        let required = choices.find(|choice| choice.is_independent());
-        let choice = match wanted {
-            Declaration::Independent => self.choose_independent(required, random).await?,
-            Declaration::Skip { .. } if required.is_some() => {
-                return Err(refused(
-                    "the store requires an independent store, so its protection was not changed",
-                    "to give that up, add `--watermark-store off`",
-                ));
-            }
-            Declaration::Skip { allows_keys } => Choice::Skip { allows_keys },
-            Declaration::None => Choice::None,
-        };
-        let kept = declared.filter(|entry| entry.choice == choice);
-        let time = Entry::time_after(latest);
-        let entry = kept.unwrap_or(DeclarationEntry { time, choice, is_suspended: false });
-        self.write_declaration(entry).await?;
-        lock(&self.locations.declared).expire();
-        self.check_settings(Access::Read).await?;
-        if self.locations.declaration() != wanted {
-            return Err(conflict());
-        }
-        Ok(declared.unwrap_or_default().choice != choice)
-    }
-
-    /// Returns the choice that declares this client's independent store.
-    pub(crate) async fn choose_independent(
-        self,
-        required: Option<Choice>,
-        random: Uuid,
-    ) -> Result<Choice, StoreError> {
-        let independent = self.locations.independent();
-        let Some(independent) = independent.filter(|it| it.store.claims().is_some()) else {
-            return Err(refused(
-                "this protection needs an independent store in PostgreSQL, MySQL, MariaDB or SQLite",
-                "set LSEQ_WATERMARK_STORE to the URL of one",
-            ));
-        };
-        let url = &independent.origin.location;
-        if let Some(required) = required {
-            let has_same_url = required.is_at(url);
-            if self.read(Kind::Registered, &name_of(required.tag())).await?.is_some() {
-                self.check_registered(&required, Access::Read).await?;
-                if has_same_url {
-                    return Ok(required);
-                }
-            } else if !has_same_url {
-                return Err(wrong_store());
-            }
-        }
-        // In this order, an interruption cannot lock out the clients.
-        let choice = Choice::Independent { url_checksum: crc(url), id: random.as_u64_pair().1 };
-        let tag = choice.tag();
-        self.set(Kind::Registered, &name_of(tag), true, tag).await.map(|_| choice)
-    }
 }
 
-pub(super) fn conflict() -> StoreError {
-    refused(
-        "another operator has chosen a different protection at the same time",
-        "agree on one, and run the command again",
-    )
+pub(crate) fn disputed(kind: StoreErrorKind) -> StoreError {
+    let message = "the store has given up its independent store, but that database has no record \
+                   of the change, so the store may lack IDs that were issued";
+    StoreError::new(kind, message).with_hint(format!(
+        "if the store was recreated, repair it by running {} with these settings; for a clone or \
+         a deliberate removal, see docs/reference/lost-writes.md",
+        Suggestion::Init
+    ))
 }
 
-pub(super) fn suspended(kind: StoreErrorKind) -> StoreError {
-    StoreError::new(kind, "an operator is changing the store's protection")
+fn suspended() -> StoreError {
+    StoreError::new(StoreErrorKind::NotApplied, "an operator is changing the store's protection")
         .with_hint("wait for that `init` command or, if it was interrupted, run it again")
 }
 

@@ -26,13 +26,16 @@ pub(crate) use self::checkpoint::MARGIN_IDS;
 pub(crate) use self::claims::CLAIM_WAIT;
 pub(crate) use self::decisions::Decisions;
 pub use self::declaration::Declaration;
-pub(crate) use self::declaration::{Access, DECLARATION_LIFETIME, refused};
+pub(crate) use self::declaration::{Access, DECLARATION_LIFETIME, disputed, refused};
 pub(crate) use self::guard::{Guard, Losses, MIN_RESTART, Method, TICK, Ticket};
 pub(crate) use self::inspect::KeySource;
 pub(crate) use self::instances::Instances;
-pub(crate) use self::journal::{Choice, Entry, Journal, Kind, name_of};
+pub(crate) use self::journal::{
+    Choice, DeclarationEntry, Declarations, Entry, Journal, Kind, name_of,
+};
 pub(crate) use self::locations::{Locations, Urgency};
 pub use self::options::WatermarkOptions;
+pub(crate) use self::registration::wrong_store;
 pub use self::report::{
     FoundWatermark, WatermarkFailure, WatermarkKind, WatermarkOrigin, WatermarkReport,
 };

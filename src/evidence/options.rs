@@ -79,6 +79,11 @@ impl WatermarkOptions {
         Self { assumed: Some(declaration), ..self }
     }
 
+    pub(crate) fn replace_independent(mut self, location: Option<Arc<dyn WatermarkStore>>) -> Self {
+        self.locations.retain(|it| it.origin.kind != WatermarkKind::Independent);
+        location.into_iter().fold(self, Self::independent)
+    }
+
     fn with(mut self, location: Location) -> Self {
         self.locations.push(Arc::new(location));
         self

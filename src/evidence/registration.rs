@@ -7,12 +7,12 @@
 
 use uuid::Uuid;
 
-use super::declaration::{Access, refused, suspended};
+use super::declaration::{Access, refused};
 use super::journal::{Choice, Entry, Found, Journal, Kind, name_of};
 use crate::error::Suggestion;
 use crate::runtime::{boxed, lock};
 use crate::store::watermark::crc;
-use crate::store::{StoreError, StoreErrorKind};
+use crate::store::StoreError;
 use crate::values::SequenceName;
 
 impl<'a> Journal<'a> {
@@ -43,21 +43,9 @@ impl<'a> Journal<'a> {
         Ok(())
     }
 
-    /// Returns whether `choice` is this client's independent store, at its present URL.
-    pub(crate) async fn holds(self, choice: Choice) -> Result<bool, StoreError> {
-        Ok(self.locations.independent().is_some_and(|it| choice.is_at(&it.origin.location))
-            && self.read(Kind::Registered, &name_of(choice.tag())).await?.is_some())
-    }
-
     /// Registers the independent store under `tag` with this client's scope, unless it is
     /// registered. Fails if another is.
     pub(crate) async fn register_with_scope(self, tag: Uuid) -> Result<(), StoreError> {
-        self.register(tag).await?;
-        self.check_settings(Access::Reserve).await
-    }
-
-    /// Registers the independent store under `tag`, unless it is registered. Fails if another is.
-    pub(crate) async fn register(self, tag: Uuid) -> Result<(), StoreError> {
         // The next reservation checks the outcome, even if this call fails.
         lock(&self.locations.declared).expire();
         if read_registration(self).await?.is_none() {
@@ -66,21 +54,7 @@ impl<'a> Journal<'a> {
             self.set(Kind::Registration, &Kind::Registration.name(), true, tag).await?;
         }
         lock(&self.locations.declared).expire();
-        self.check_settings(Access::Read).await
-    }
-
-    /// Lets clients use any independent store, or none. The entries are written even if this client
-    /// finds no registration, because other hosts may have one that the store has lost.
-    pub(crate) async fn unregister(self) -> Result<(), StoreError> {
-        let name = &Kind::Registration.name();
-        let declared = self.read_declaration().await?.unwrap_or_default();
-        if declared.is_suspended {
-            return Err(suspended(StoreErrorKind::Refused));
-        }
-        if !matches!(declared.choice, Choice::Skip { .. }) {
-            self.set(Kind::Protection, name, false, Uuid::nil()).await?;
-        }
-        self.set(Kind::Registration, name, false, Uuid::nil()).await.map(drop)
+        self.check_settings(Access::Reserve).await
     }
 
     /// Returns whether `registration` has a scope, and fails if it is not this client's.
@@ -114,7 +88,7 @@ pub(super) async fn read_registration(journal: Journal<'_>) -> Result<Option<Fou
     Ok(found.filter(|found| found.entry.is_open))
 }
 
-pub(super) fn wrong_store() -> StoreError {
+pub(crate) fn wrong_store() -> StoreError {
     refused(
         "the store requires an independent store that this client does not use, so a crash could \
          cause duplicates",

@@ -1,8 +1,10 @@
-//! Suspends a store's declaration, and chooses its successor (S34).
+//! The writes that replace a store's declaration, of which only one operator's succeed (S34).
 
-use super::declaration::{conflict, refused};
+use super::declaration::{Access, refused};
 use super::journal::Choice::Independent;
 use super::journal::{Choice, DeclarationEntry, Entry, Journal, Kind};
+use super::location::Location;
+use crate::runtime::lock;
 use crate::store::StoreError;
 
 impl Journal<'_> {
@@ -11,7 +13,7 @@ impl Journal<'_> {
         self,
         entry: DeclarationEntry,
     ) -> Result<DeclarationEntry, StoreError> {
-        let latest = self.read_declaration().await?;
+        let latest = self.read_declarations().await?.current();
         let entry = match latest.filter(|it| it.time > entry.time) {
             Some(it) if !it.is_suspended || it.choice != entry.choice => return Err(conflict()),
             latest => latest.unwrap_or(entry),
@@ -22,36 +24,74 @@ impl Journal<'_> {
             self.write_declaration(entry).await?;
             // Without the independent store, hosts may have later entries than the store has.
             let now = Entry::time_after(Some(entry.encode()));
-            suspended.time = if self.locations.decides(entry) { entry.time + 1 } else { now };
+            suspended.time =
+                if self.locations.independent().is_some() { entry.time + 1 } else { now };
         }
         self.write_declaration(suspended).await.map(|()| suspended)
     }
 
-    /// Ends a suspension in one location, and returns the entry for the others. All operators write
-    /// the same time, so the first entry stays.
+    /// Replaces `entry` in the independent store, or else in the store, and returns the entry for
+    /// the other locations. All operators end a suspension with the same time, so the first stays.
     pub(crate) async fn choose_successor(
         self,
-        suspended: DeclarationEntry,
+        entry: DeclarationEntry,
         choice: Choice,
     ) -> Result<DeclarationEntry, StoreError> {
-        let Self { locations, deadline, .. } = self;
-        let (kind, identity) = (Kind::Protection, locations.identity(deadline).await?);
-        let location =
-            if locations.decides(suspended) { locations.independent() } else { locations.own() };
-        let scope = location.and_then(|it| kind.scope(it.origin.kind, &identity));
-        let Some((location, scope)) = location.zip(scope) else {
-            return Err(refused("this store keeps no watermarks", "choose another store"));
-        };
-        let own = DeclarationEntry { time: suspended.time + 1, choice, is_suspended: false };
-        location.raise(&scope, &kind.name(), own.encode().encode(kind), deadline).await?;
-        let found = location.read(&scope, &kind.name(), deadline).await?;
+        let now = Entry::time_after(Some(entry.encode()));
+        let time = if entry.is_suspended { entry.time + 1 } else { now };
+        let own = DeclarationEntry { time, choice, is_suspended: false };
+        let location = self.locations.independent().or(self.locations.own());
+        let found = self.write_unless_later(location, entry.time, own).await?;
         let agrees = |found| match (found, choice) {
             // Operators who choose the same database draw different IDs for it.
             (Independent { url_checksum: a, .. }, Independent { url_checksum: b, .. }) => a == b,
             _ => found == choice,
         };
-        let found = found.iter().map(|it| Entry::decode(kind, it)).max();
-        let found = found.map(DeclarationEntry::decode);
         found.filter(|it| !it.is_suspended && agrees(it.choice)).ok_or_else(conflict)
     }
+
+    /// Writes `entry` to every location, and fails unless this client then obeys it.
+    pub(crate) async fn spread_declaration(
+        self,
+        entry: DeclarationEntry,
+    ) -> Result<(), StoreError> {
+        self.write_declaration(entry).await?;
+        lock(&self.locations.declared).expire();
+        self.check_settings(Access::Read).await?;
+        let is_obeyed = self.locations.declaration() == entry.choice.declaration();
+        if is_obeyed { Ok(()) } else { Err(conflict()) }
+    }
+
+    /// Writes `entry` to one location unless its own is later than `time`, and returns what it has.
+    pub(super) async fn write_unless_later(
+        self,
+        location: Option<&Location>,
+        time: i64,
+        entry: DeclarationEntry,
+    ) -> Result<Option<DeclarationEntry>, StoreError> {
+        let (kind, name, deadline) = (Kind::Protection, &Kind::Protection.name(), self.deadline);
+        let identity = self.locations.identity(deadline).await?;
+        let scope = location.and_then(|it| kind.scope(it.origin.kind, &identity));
+        let Some((location, scope)) = location.zip(scope.as_ref()) else {
+            return Err(refused("this store keeps no watermarks", "choose another store"));
+        };
+        let read = || async move {
+            let found = location.read(scope, name, deadline).await?;
+            Ok(found.iter().map(|it| Entry::decode(kind, it)).max().map(DeclarationEntry::decode))
+        };
+        if read().await?.is_none_or(|found| found.time <= time) {
+            location
+                .store
+                .raise_watermark(scope, name, entry.encode().encode(kind), deadline)
+                .await?;
+        }
+        read().await
+    }
+}
+
+fn conflict() -> StoreError {
+    refused(
+        "another operator has chosen a different protection at the same time",
+        "agree on one, and run the command again",
+    )
 }

@@ -202,16 +202,13 @@ impl StoreHandle {
     }
 
     /// Makes clients that start from now on use this handle's independent store, and fails if the
-    /// store requires another. If the handle has none, lifts the requirement.
+    /// store requires another.
     #[doc(hidden)]
     pub async fn register_independent_store(&self, timeout: Duration) -> Result<(), Error> {
         let (rng, deadline) = self.begin(timeout).await?;
         let journal = self.0.locations.journal(deadline);
-        if !self.has_independent_store() {
-            return self.retry_read(&rng, deadline, || Box::pin(journal.unregister())).await;
-        }
         let tag = rng.attempt()?;
-        self.retry_read(&rng, deadline, || Box::pin(journal.register(tag))).await
+        self.retry_read(&rng, deadline, || Box::pin(journal.register_with_scope(tag))).await
     }
 
     /// Returns whether the [declaration](Self::declaration) names an independent store at `url`.

@@ -2,14 +2,15 @@
 //!
 //! A `Recovery` compares every row with the surviving evidence of reserved IDs, and moves the rows
 //! past that evidence. See `docs/guides/recovery.md` for the procedures.
+//!
+//! [`declare`] chooses a protection, with which clients recover by themselves.
 
-mod addition;
 mod apply;
 pub(crate) mod automatic;
+pub(crate) mod change;
 mod concern;
 mod dropped;
 mod evidence;
-pub(crate) mod handover;
 mod heartbeat;
 mod inventory;
 mod key_report;
@@ -25,6 +26,7 @@ mod run;
 mod source;
 mod transfer;
 
+pub use self::change::{declare, declare_replacing};
 pub use self::concern::Concern;
 pub use self::evidence::Evidence;
 #[doc(hidden)]
@@ -39,3 +41,4 @@ pub use self::run::{Host, Input};
 pub use self::source::{Observation, Source, Unreadable};
 #[doc(hidden)]
 pub use self::transfer::{Transfer, Transferred};
+pub use crate::evidence::Declaration;

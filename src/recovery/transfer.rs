@@ -15,7 +15,7 @@ use uuid::Uuid;
 use super::keys::read_key_watermarks;
 use super::{Input, KeyAdvance, KeyValues, Plan, Recovery, RecoveryOptions, dropped, move_lock};
 use crate::catalog::{
-    Advance, Catalog, Operation, blocked, changed, declare, dropping, inventory, moves, skipping,
+    Advance, Catalog, Operation, blocked, changed, dropping, inventory, moves, skipping,
 };
 use crate::error::Error;
 use crate::evidence::{Access, Declaration, Entry, Kind, WatermarkKind, refused};
@@ -87,7 +87,7 @@ impl<I: Input> Transfer<I> {
         let pending = sequences.iter().filter(|it| !it.is_done);
         let declaration = self.source.store.declaration();
         if declaration != Declaration::None && !target.store.locations().claims() {
-            declare::declare(target, declaration).await?;
+            super::declare(target, declaration).await?;
         }
         if self.needs_independent_store().await? {
             let id = target.begin().await?.0.attempt()?;

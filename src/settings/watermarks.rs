@@ -85,11 +85,7 @@ impl Watermarks {
         let options = self.options.clone();
         Ok(store.with_watermarks(match &self.independent {
             None => options,
-            #[cfg(any(feature = "mysql", feature = "postgres"))]
-            Some(Independent::Sql(database)) => options.independent(database.clone()),
-            Some(Independent::Store(other)) => {
-                options.independent(connect_beside(store, other, timeout).await?)
-            }
+            Some(other) => options.independent(other.connect(store, timeout).await?),
         }))
     }
 }
@@ -113,6 +109,20 @@ impl Independent {
             return Err(password_in_url("watermark"));
         }
         Self::sql(&url, fallback, config).map(Some)
+    }
+
+    /// Returns this database as a location for the watermarks of `store`.
+    #[boxed]
+    pub async fn connect(
+        &self,
+        store: &StoreHandle,
+        timeout: Duration,
+    ) -> Result<Arc<dyn WatermarkStore>, Error> {
+        match self {
+            Self::Store(other) => connect_beside(store, other, timeout).await,
+            #[cfg(any(feature = "mysql", feature = "postgres"))]
+            Self::Sql(database) => Ok(database.clone() as _),
+        }
     }
 
     #[cfg(any(feature = "mysql", feature = "postgres"))]

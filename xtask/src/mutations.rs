@@ -29,6 +29,8 @@ enum CaughtBy {
     LeaseSimulation,
     /// The safety rule tests on an in-memory store.
     RuleTests,
+    /// The invariants of the state machine that changes a store's protection.
+    ChangeTests,
     /// The CQL store's unit tests, because the simulation does not use CQL.
     StatementTests,
     /// The unit tests of the trigger and routine analysis.
@@ -38,9 +40,13 @@ enum CaughtBy {
 }
 
 /// Each mutation is the patch `xtask/mutations/NAME.patch`.
-const MUTATIONS: [(&str, CaughtBy); 103] = [
+const MUTATIONS: [(&str, CaughtBy); 108] = [
     ("advance-moves-backward", CaughtBy::Simulation),
     ("canceled-block-reused", CaughtBy::Simulation),
+    ("change-draws-new-tag", CaughtBy::ChangeTests),
+    ("change-ends-stop", CaughtBy::ChangeTests),
+    ("change-old-store-untold", CaughtBy::ChangeTests),
+    ("change-unrepaired", CaughtBy::ChangeTests),
     ("claim-drop-ignored", CaughtBy::ClaimSimulation),
     ("claim-lineages-ignored", CaughtBy::ClaimSimulation),
     ("claim-new-instance-ignored", CaughtBy::ClaimSimulation),
@@ -67,6 +73,7 @@ const MUTATIONS: [(&str, CaughtBy); 103] = [
     ("crash-unchecked-after-write", CaughtBy::RuleTests),
     ("crash-unchecked-before-write", CaughtBy::RuleTests),
     ("creation-record-unchecked", CaughtBy::RuleTests),
+    ("declaration-dispute-ignored", CaughtBy::RuleTests),
     ("declaration-read-once", CaughtBy::ClaimSimulation),
     ("driver-retry-policy", CaughtBy::StatementTests),
     ("driver-serial-consistency", CaughtBy::StatementTests),
@@ -248,6 +255,7 @@ impl CaughtBy {
                     "--skip=memory::a_",
                 ],
             ),
+            Self::ChangeTests => test(sources, &["lamport-seq", "--lib", "recovery::change"]),
             Self::StatementTests => test(sources, &["lamport-seq", "--lib", "store::cql"]),
             Self::AnalysisTests => {
                 test(sources, &["lamport-seq-migrate", "--lib", "source::analysis"])

@@ -291,7 +291,7 @@ fn warnings(
     let covered: &[_] = match protection.unwrap_or_default() {
         Declaration::Independent => &["commitlog-periodic", "paxos-v1", "vnode-topology"],
         Declaration::Skip { .. } => &["commitlog-periodic"],
-        Declaration::None => &[],
+        _ => &[],
     };
     let mut warnings: Vec<_> = findings
         .into_iter()

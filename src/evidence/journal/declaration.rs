@@ -1,9 +1,10 @@
-//! The entry that declares a store's protection (S32), and its stored form.
+//! The entry that declares a store's protection (S32), its stored form, and which copy counts.
 
 use uuid::Uuid;
 
-use super::Entry;
-use crate::evidence::Declaration;
+use super::{Entry, Journal, Kind};
+use crate::evidence::{Declaration, WatermarkKind};
+use crate::store::StoreError;
 use crate::store::watermark::crc;
 
 /// Marks the tag of a suspended declaration. The variant of a UUID leaves this bit clear.
@@ -25,6 +26,11 @@ pub(crate) enum Choice {
 }
 
 impl Choice {
+    /// Returns a new tag for the independent store at `url`.
+    pub(crate) fn independent(url: &str, random: Uuid) -> Self {
+        Self::Independent { url_checksum: crc(url), id: random.as_u64_pair().1 }
+    }
+
     pub(crate) fn declaration(self) -> Declaration {
         match self {
             Self::None => Declaration::None,
@@ -37,13 +43,17 @@ impl Choice {
         matches!(self, Self::Independent { .. })
     }
 
+    pub(crate) fn is_skip(self) -> bool {
+        matches!(self, Self::Skip { .. })
+    }
+
     /// Returns whether this is an independent store that was declared at `url`.
-    pub(in crate::evidence) fn is_at(self, url: &str) -> bool {
+    pub(crate) fn is_at(self, url: &str) -> bool {
         matches!(self, Self::Independent { url_checksum, .. } if url_checksum == crc(url))
     }
 
     /// Returns the stored form, under which an independent store is also registered.
-    pub(in crate::evidence) fn tag(self) -> Uuid {
+    pub(crate) fn tag(self) -> Uuid {
         match self {
             Self::None => Uuid::nil(),
             Self::Skip { allows_keys } => Uuid::from_u128(1 + u128::from(allows_keys)),
@@ -75,6 +85,60 @@ impl DeclarationEntry {
     pub(in crate::evidence) fn encode(self) -> Entry {
         let tag = self.choice.tag().as_u128() | if self.is_suspended { SUSPENDED } else { 0 };
         Entry { time: self.time, is_open: self.choice != Choice::None, tag: Uuid::from_u128(tag) }
+    }
+}
+
+/// The entry that each kind of location has.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Declarations {
+    pub(crate) store: Option<DeclarationEntry>,
+    pub(crate) independent: Option<DeclarationEntry>,
+    pub(crate) host: Option<DeclarationEntry>,
+    /// The entry that a running client has obeyed so far. It counts even if all locations lose it.
+    pub(crate) remembered: Option<DeclarationEntry>,
+    /// The time that every location has reached.
+    pub(crate) common_time: Option<i64>,
+}
+
+impl Declarations {
+    /// Returns the entry that counts. The store wins a tie, so that all of its clients agree.
+    pub(crate) fn current(&self) -> Option<DeclarationEntry> {
+        let shared = later(self.remembered, later(self.independent, self.store));
+        let claims = shared.is_some_and(|it| it.choice.is_independent());
+        // A host may have its entry from a clone, so that entry never ends the claims.
+        let host =
+            self.host.filter(|it| !claims || (it.choice.is_independent() && !it.is_suspended));
+        later(host, shared)
+    }
+
+    /// Returns the entry of an independent store that the [current](Self::current) one has left
+    /// without telling it. That entry may come from recreated tables, which lack the claimed IDs.
+    pub(crate) fn disputed(&self) -> Option<DeclarationEntry> {
+        let recorded = later(self.remembered, Some(self.independent?))?;
+        let has_left = !self.current()?.choice.is_independent();
+        (has_left && recorded.choice.is_independent()).then_some(recorded)
+    }
+}
+
+/// Returns the entry with the higher stored value, or else the second.
+fn later(a: Option<DeclarationEntry>, b: Option<DeclarationEntry>) -> Option<DeclarationEntry> {
+    a.into_iter().chain(b).max_by_key(|entry| (entry.time, entry.choice != Choice::None))
+}
+
+impl Journal<'_> {
+    pub(crate) async fn read_declarations(self) -> Result<Declarations, StoreError> {
+        let (_, stored) = self.fetch(Kind::Protection, &Kind::Protection.name()).await?;
+        let entry_in = |kind| {
+            let entries = stored.iter().filter(|it| it.location == kind).filter_map(|it| it.entry);
+            entries.max().map(DeclarationEntry::decode)
+        };
+        Ok(Declarations {
+            store: entry_in(WatermarkKind::Store),
+            independent: entry_in(WatermarkKind::Independent),
+            host: entry_in(WatermarkKind::Host),
+            remembered: None,
+            common_time: stored.iter().map(|it| it.entry.map(|entry| entry.time)).min().flatten(),
+        })
     }
 }
 

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-pub(crate) use self::declaration::{Choice, DeclarationEntry};
+pub(crate) use self::declaration::{Choice, DeclarationEntry, Declarations};
 pub(super) use self::entry::Checkpoint;
 pub(crate) use self::entry::{Entry, Kind, name_of};
 use super::location::Location;
@@ -94,10 +94,8 @@ impl<'a> Journal<'a> {
         let latest = |is_clone| {
             let group = stored.iter().filter(|it| instances.may_be_clone(it.instance) == is_clone);
             // Clients with different independent stores must agree on which one is required.
-            let wins_tie = |it: &Stored| {
-                it.location == WatermarkKind::Store
-                    && matches!(kind, Kind::Registration | Kind::Protection)
-            };
+            let wins_tie =
+                |it: &Stored| it.location == WatermarkKind::Store && kind == Kind::Registration;
             let ranked = group.filter_map(|it| {
                 it.entry.map(|entry| (entry.time, entry.is_open, wins_tie(it), entry))
             });
@@ -118,13 +116,6 @@ impl<'a> Journal<'a> {
             is_in_store: lacking.clone().all(|it| it.location != WatermarkKind::Store),
             is_everywhere: lacking.next().is_none(),
         }))
-    }
-
-    pub(crate) async fn read_declaration(self) -> Result<Option<DeclarationEntry>, StoreError> {
-        Ok(self
-            .read(Kind::Protection, &Kind::Protection.name())
-            .await?
-            .map(DeclarationEntry::decode))
     }
 
     /// Returns the nodes among `ids` that have an entry, as of their latest start that needs no skip.

@@ -212,8 +212,9 @@ fn is_for_administrators(reason: &str) -> bool {
 fn hint_for(error: &DbError, reason: &str) -> Option<&'static str> {
     static MISSING_TABLE_HINT: LazyLock<String> = LazyLock::new(|| {
         format!(
-            "{} creates empty tables; if the tables held sequences, restore them first or IDs will \
-             be reissued",
+            "{} creates the tables and, with the clients' settings, restores their sequences from a \
+             declared independent store. If the tables held sequences and there is no such store, \
+             follow docs/guides/recovery.md instead, or IDs will be reissued",
             Suggestion::Init
         )
     });

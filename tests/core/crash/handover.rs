@@ -2,29 +2,32 @@
 
 use lamport_seq::__private::admin;
 use lamport_seq::Error;
+use lamport_seq::recovery::declare_replacing;
 use lamport_seq::store::{Change, Swapped};
 use tempfile::TempDir;
 
 use super::*;
 
-async fn independent() -> (TempDir, WatermarkOptions) {
+/// Returns an independent store, and the directory of its file.
+async fn independent() -> (TempDir, Arc<dyn WatermarkStore>) {
     let directory = tempfile::tempdir().unwrap();
     let url = format!("sqlite:{}", directory.path().join("independent.db").display());
     let file = StoreHandle::connect(&url).create(true).await.unwrap();
-    (directory, WatermarkOptions::default().independent(file.store().watermarks().unwrap()))
+    (directory, file.store().watermarks().unwrap())
 }
 
-async fn add(site: &Arc<Site>, options: &WatermarkOptions) -> Result<StoreHandle, Error> {
-    let store = connect(site).with_watermarks(options.clone());
-    admin::hand_over(&Catalog::new(&store), None, Declaration::Independent).await?;
+fn with(database: &Arc<dyn WatermarkStore>) -> WatermarkOptions {
+    WatermarkOptions::default().independent(database.clone())
+}
+
+async fn add(site: &Arc<Site>, database: &Arc<dyn WatermarkStore>) -> Result<StoreHandle, Error> {
+    let store = connect(site).with_watermarks(with(database));
     admin::declare(&Catalog::new(&store), Declaration::Independent).await?;
     Ok(store)
 }
 
-async fn remove(site: &Arc<Site>, old: &StoreHandle) -> Result<(), Error> {
-    let store = connect(site);
-    admin::hand_over(&Catalog::new(&store), Some(&Catalog::new(&old.fresh())), SKIP).await?;
-    store.register_independent_store(MINUTE).await
+async fn remove(site: &Arc<Site>, old: &Arc<dyn WatermarkStore>) -> Result<(), Error> {
+    declare_replacing(&Catalog::new(&connect(site)), SKIP, Some(old.clone())).await
 }
 
 async fn crash_soon(site: &Site, old: Row) {
@@ -35,18 +38,18 @@ async fn crash_soon(site: &Site, old: Row) {
 
 #[tokio::test(start_paused = true)]
 async fn s34_a_crash_during_an_addition_is_skipped() {
-    let (site, (_directory, options)) = (declared().await, independent().await);
+    let (site, (_directory, database)) = (declared().await, independent().await);
     let old = site.row().await;
     alloc(&site, 1000).await;
-    let (added, ()) = tokio::join!(add(&site, &options), crash_soon(&site, old));
+    let (added, ()) = tokio::join!(add(&site, &database), crash_soon(&site, old));
     assert!(added.unwrap_err().is_unknown());
-    let store = add(&site, &options).await.unwrap();
+    let store = add(&site, &database).await.unwrap();
     assert!(Sequence::open(&store, orders()).await.unwrap().next_id().await.unwrap() > 1_000_000);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_restore_during_an_addition_stops_the_sequences_until_they_get_a_margin() {
-    let (site, (_directory, options)) = (declared().await, independent().await);
+    let (site, (_directory, database)) = (declared().await, independent().await);
     let old = site.row().await;
     alloc(&site, 1000).await;
     let restore = async {
@@ -54,9 +57,9 @@ async fn a_restore_during_an_addition_stops_the_sequences_until_they_get_a_margi
         site.set_back(old);
         site.table.clear_watermarks();
     };
-    let (added, ()) = tokio::join!(add(&site, &options), restore);
+    let (added, ()) = tokio::join!(add(&site, &database), restore);
     assert!(matches!(added, Err(Error::Refused { .. })), "{added:?}");
-    let store = connect(&site).with_watermarks(options);
+    let store = connect(&site).with_watermarks(with(&database));
     assert!(Sequence::open(&store.fresh(), orders()).await.unwrap_err().stop().is_some());
     Recovery::new(&Catalog::new(&store), RecoveryOptions::default()).execute().await.unwrap();
     let sequence = Sequence::open(&store.fresh(), orders()).await.unwrap();
@@ -64,34 +67,50 @@ async fn a_restore_during_an_addition_stops_the_sequences_until_they_get_a_margi
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_addition_is_refused_while_a_sequence_needs_a_recovery() {
-    let (site, (_directory, options)) = (declared().await, independent().await);
-    let old = site.row().await;
-    alloc(&site, 1000).await;
+async fn s34_an_addition_is_refused_while_a_sequence_needs_a_recovery() {
+    for site in [declared().await, undeclared().await] {
+        let (old, (_directory, database)) = (site.row().await, independent().await);
+        alloc(&site, 1000).await;
+        site.set_back(old);
+        let error = add(&site, &database).await.unwrap_err();
+        assert!(format!("{error:?}").contains("`orders`: it has lost writes"), "{error:?}");
+        assert!(Sequence::open(&connect(&site), orders()).await.unwrap_err().stop().is_some());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn s32_a_running_client_waits_while_recreated_tables_declare_skipping() {
+    let (site, (_directory, database)) = (undeclared().await, independent().await);
+    let (store, old) = (add(&site, &database).await.unwrap(), site.row().await);
+    let sequence = Sequence::open(&store, orders()).await.unwrap();
+    sequence.reserve(1000).await.unwrap();
     site.set_back(old);
-    let error = add(&site, &options).await.unwrap_err();
-    assert!(format!("{error:?}").contains("`orders` has lost writes"), "{error:?}");
-    assert!(Sequence::open(&connect(&site), orders()).await.unwrap_err().stop().is_some());
+    site.table.clear_watermarks();
+    admin::declare(&Catalog::new(&connect(&site)), SKIP).await.unwrap();
+    let error = sequence.reserve(1).await.unwrap_err();
+    assert!(error.is_retryable() && format!("{error:?}").contains("no record"), "{error:?}");
+    add(&site, &database).await.unwrap();
+    assert!(sequence.reserve(1).await.unwrap().first() > 1000);
 }
 
 #[tokio::test(start_paused = true)]
 async fn s34_a_crash_during_a_removal_keeps_the_independent_store() {
-    let (site, (_directory, options)) = (undeclared().await, independent().await);
-    let (store, old) = (add(&site, &options).await.unwrap(), site.row().await);
+    let (site, (_directory, database)) = (undeclared().await, independent().await);
+    let (store, old) = (add(&site, &database).await.unwrap(), site.row().await);
     Sequence::open(&store, orders()).await.unwrap().reserve(5_000_000).await.unwrap();
-    let (removed, ()) = tokio::join!(remove(&site, &store), crash_soon(&site, old));
+    let (removed, ()) = tokio::join!(remove(&site, &database), crash_soon(&site, old));
     assert!(removed.unwrap_err().is_unknown());
     Sequence::open(&connect(&site), orders()).await.unwrap_err();
-    remove(&site, &store).await.unwrap();
+    remove(&site, &database).await.unwrap();
     assert!(alloc(&site, 1).await.0 > 5_000_000);
 }
 
 #[tokio::test(start_paused = true)]
 async fn s34_only_a_restart_after_the_removal_causes_a_skip() {
-    let (site, (_directory, options)) = (declared().await, independent().await);
-    let store = add(&site, &options).await.unwrap();
+    let (site, (_directory, database)) = (declared().await, independent().await);
+    add(&site, &database).await.unwrap();
     site.restart();
-    remove(&site, &store).await.unwrap();
+    remove(&site, &database).await.unwrap();
     assert_eq!(alloc(&site, 1).await, (1, 0));
     site.restart();
     assert_eq!(alloc(&site, 1).await, (1_000_002, 1));
@@ -99,10 +118,10 @@ async fn s34_only_a_restart_after_the_removal_causes_a_skip() {
 
 #[tokio::test(start_paused = true)]
 async fn s34_a_removal_that_would_refuse_keys_changes_nothing() {
-    let (site, (_directory, options)) = (undeclared().await, independent().await);
-    let store = add(&site, &options).await.unwrap();
+    let (site, (_directory, database)) = (undeclared().await, independent().await);
+    let store = add(&site, &database).await.unwrap();
     Catalog::new(&store).create_per_key("tickets", Definition::default()).await.unwrap();
-    let error = remove(&site, &store).await.unwrap_err();
+    let error = remove(&site, &database).await.unwrap_err();
     assert!(format!("{:?}", error.hint()).contains("--allow-unsafe-keys"), "{error:?}");
     let tickets = PerKeySequence::open(&store.fresh(), "tickets").await.unwrap();
     assert_eq!(tickets.next_id("a").await.unwrap(), 1);
@@ -141,11 +160,11 @@ impl Interceptor for Degraded {
 #[tokio::test(start_paused = true)]
 async fn s34_a_claim_in_a_replaced_store_is_not_issued() {
     let (site, old, new) = (undeclared().await, independent().await, independent().await);
-    let former = Catalog::new(&add(&site, &old.1).await.unwrap());
-    let slow = StoreHandle::new(Intercepted(Degraded(site.clone()))).with_watermarks(old.1);
+    add(&site, &old.1).await.unwrap();
+    let slow = StoreHandle::new(Intercepted(Degraded(site.clone()))).with_watermarks(with(&old.1));
     let sequence = Sequence::open(&slow, orders()).timeout(MINUTE).await.unwrap();
-    let catalog = Catalog::new(&connect(&site).with_watermarks(new.1));
-    let replace = admin::hand_over(&catalog, Some(&former), Declaration::Independent);
+    let catalog = Catalog::new(&connect(&site).with_watermarks(with(&new.1)));
+    let replace = declare_replacing(&catalog, Declaration::Independent, Some(old.1));
     let (reserved, replaced) = tokio::join!(sequence.reserve(1), replace);
     replaced.unwrap();
     assert!(reserved.unwrap_err().is_unknown());
@@ -154,20 +173,21 @@ async fn s34_a_claim_in_a_replaced_store_is_not_issued() {
 
 #[tokio::test(start_paused = true)]
 async fn s6_only_claims_allow_a_creation_without_every_replica() {
-    let (site, (_directory, options)) = (Arc::<Site>::default(), independent().await);
+    let (site, (_directory, database)) = (Arc::<Site>::default(), independent().await);
     let store = StoreHandle::new(Intercepted(Degraded(site.clone())));
-    let catalog = Catalog::new(&store.with_watermarks(options.clone()));
+    let catalog = Catalog::new(&store.with_watermarks(with(&database)));
     catalog.create(orders(), Definition::default()).await.unwrap_err();
-    add(&site, &options).await.unwrap();
+    add(&site, &database).await.unwrap();
     sleep(MINUTE).await;
     catalog.create(orders(), Definition::default()).await.unwrap();
 }
 
 #[tokio::test(start_paused = true)]
 async fn s31_a_refill_does_not_overtake_a_claim() {
-    let (site, (_directory, options)) = (undeclared().await, independent().await);
-    let catalog = Catalog::new(&add(&site, &options).await.unwrap());
-    let slow = StoreHandle::new(Intercepted(Degraded(site.clone()))).with_watermarks(options);
+    let (site, (_directory, database)) = (undeclared().await, independent().await);
+    let catalog = Catalog::new(&add(&site, &database).await.unwrap());
+    let slow =
+        StoreHandle::new(Intercepted(Degraded(site.clone()))).with_watermarks(with(&database));
     let sequence = Sequence::open(&slow, orders()).timeout(MINUTE).await.unwrap();
     let refill = async {
         sleep(Duration::from_millis(9500)).await;

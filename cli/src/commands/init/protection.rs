@@ -1,12 +1,14 @@
 //! Declares how a store is protected against lost writes, and fills its independent store.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
+use lamport_seq::__private::admin::{self, Former};
 use lamport_seq::__private::settings::{Config, Independent, Settings, read_password};
 use lamport_seq::__private::text;
-use lamport_seq::__private::{Declaration, admin};
 use lamport_seq::Error;
-use lamport_seq::store::StoreErrorKind;
+use lamport_seq::recovery::Declaration;
+use lamport_seq::store::WatermarkStore;
 use lamport_seq::store::cql::CqlOptions;
 use tokio::time::Instant;
 
@@ -120,162 +122,88 @@ pub(super) fn apply(
     settings: &Settings,
     request: Request,
 ) -> anyhow::Result<()> {
-    let Request { mut wanted, independent, is_removal, is_replacement, former } = request;
-    if is_removal {
-        remove_independent(context, settings, former.clone(), wanted.unwrap_or_default())?;
-    }
+    let Request { wanted, independent, is_removal, is_replacement, former } = request;
+    let (printer, gives_up) = (context.printer, is_removal || is_replacement);
+    let (mut has_work, mut created) = (wanted.is_some() || gives_up, None);
     if let Some(Independent::Store(file)) = &independent
         && let Some(path) = file.file()
+        && wanted.is_none_or(|wanted| wanted == Declaration::Independent)
     {
-        if wanted.is_none() {
-            // Either database may have lost the declaration.
-            let mut store = context.connect_with(settings.clone(), false)?;
-            if Path::new(path).exists() {
-                let file = context.connect_with(Settings::clone(file), false)?;
-                if file.store.location() != store.store.location() {
-                    store = connect(context, settings, independent.clone())?;
-                }
-            }
-            wanted = claims(&store)?.then_some(Declaration::Independent);
-        }
-        if wanted.is_none() && !Path::new(path).exists() {
-            context.printer.note(&format!(
-                "created {path}, which holds no evidence yet; to fill it and make every client use \
-                 it, add `--protection independent`"
-            ));
-        }
-        if wanted.is_none_or(|wanted| wanted == Declaration::Independent) {
-            context.connect_with(Settings::clone(file), true)?;
-        }
+        created = (!Path::new(path).exists()).then_some(path);
+        // The file may be declared already, unless it is the store that this command initializes.
+        let file = context.connect_with(Settings::clone(file), true)?;
+        let store = context.connect_with(settings.clone(), false)?;
+        has_work |= file.store.location() != store.store.location();
     }
-    let Some(wanted) = wanted else { return Ok(()) };
+    if !has_work {
+        return Ok(());
+    }
+    let mut settings = settings.clone();
+    settings.watermarks.independent.clone_from(&independent);
     let timeout = settings.timeout.unwrap_or(super::TIMEOUT);
-    let connection = connect(context, settings, independent)?;
-    let catalog = connection.catalog().timeout(timeout);
-    if matches!(wanted, Declaration::Skip { .. }) {
-        context.printer.note("waiting until the protection is on disk");
-    }
-    let former =
-        is_replacement.then(|| connect_to_replaced(context, settings, former)).transpose()?;
-    let old = former.as_ref().map(|it| it.catalog().timeout(timeout));
-    connection.wait(admin::hand_over(&catalog, old.as_ref(), wanted)).map_err(unfinished)?;
-    connection.wait(admin::declare(&catalog, wanted)).map_err(unfinished)?;
-    if wanted == Declaration::Independent {
-        let mut progress = Progress::new(context.printer, "{spinner} {human_pos} {msg}, {per_sec}");
-        let mut update = |rows| progress.update(rows, rows, "rows compared");
-        let filled =
-            connection.wait(admin::reconcile(&catalog, &mut update)).map_err(unfinished)?;
-        drop(progress);
-        if !filled.is_empty() {
-            let sequences = counted(filled.len() as u64, "sequence");
-            context.printer.note(&format!("copied {sequences} to the independent store"));
+    let connection = context.connect_with(settings, false)?;
+    let former = match former {
+        Some(former) => Former::Given(connect_to_former(&connection, &former)?),
+        None if gives_up => {
+            printer.warning(UNREAD);
+            Former::Lost
         }
-    }
-    context.printer.note(match wanted {
-        Declaration::Independent => "every client must claim its IDs in the independent store",
-        Declaration::Skip { .. } => "every client must skip ahead after a crash",
-        Declaration::None => "each client follows its own settings after lost writes",
-    });
-    if is_removal || is_replacement {
-        context.printer.note("restart the clients one at a time with the new settings");
-    }
-    Ok(())
-}
-
-/// Lets clients go without the independent store, after taking from it what the store has lost.
-fn remove_independent(
-    context: &Context,
-    settings: &Settings,
-    former: Option<Independent>,
-    wanted: Declaration,
-) -> anyhow::Result<()> {
-    let has_url = former.is_some();
-    let connection = context.connect_with(settings.clone(), false)?;
-    let is_declared = claims(&connection)?;
-    // The store may have lost the declaration too, so any independent store is asked.
-    let former = connect(context, settings, former).and_then(|former| {
-        let deadline = Instant::now() + former.timeout();
-        match former.wait(former.store.check_independent_store(deadline)) {
-            Err(error) if has_url && !former.store.is_suspended() => Err(error.into()),
-            _ => Ok(former),
-        }
-    });
-    let former = match &former {
-        Err(error) if is_declared => {
-            let message = format!("cannot repair the store from its independent store: {error:#}");
-            let hint = "it is still required; use the clients' watermark settings or, if that \
-                        database is permanently lost, remove its URL from your settings";
-            return Err(Failure::refused(message).hint(hint).into());
-        }
-        former => former.as_ref().ok().filter(|_| has_url),
+        None => Former::Kept,
     };
-    if former.is_none() && (is_declared || has_url) {
-        context.printer.warning(UNREAD);
+    if matches!(wanted, Some(Declaration::Skip { .. })) {
+        printer.note("waiting until the protection is on disk");
     }
-    let timeout = settings.timeout.unwrap_or(super::TIMEOUT);
-    let [old, new] =
-        [former.unwrap_or(&connection), &connection].map(|it| it.catalog().timeout(timeout));
-    connection.wait(admin::hand_over(&new, Some(&old), wanted)).map_err(unfinished)?;
-    connection.wait(connection.store.register_independent_store(connection.timeout()))?;
-    context.printer.note("clients no longer need an independent store");
+
+    let catalog = connection.catalog().timeout(timeout);
+    let mut progress = Progress::new(printer, "{spinner} {human_pos} {msg}, {per_sec}");
+    let mut update = |rows| progress.update(rows, rows, "rows compared");
+    let change = admin::change_protection(&catalog, wanted, former, &mut update);
+    let filled = connection.wait(change).map_err(unfinished)?;
+    drop(progress);
+    if filled > 0 {
+        let sequences = counted(filled as u64, "sequence");
+        printer.note(&format!("copied {sequences} to the independent store"));
+    }
+    match (connection.store.declaration(), created) {
+        (Declaration::Independent, _) => {
+            printer.note("every client must claim its IDs in the independent store");
+        }
+        (Declaration::Skip { .. }, _) => printer.note("every client must skip ahead after a crash"),
+        (_, Some(path)) => printer.note(&format!(
+            "created {path}, which holds no evidence yet; to fill it and make every client use it, \
+             add `--protection independent`"
+        )),
+        _ if wanted.is_none() && !gives_up => {}
+        _ => printer.note("each client follows its own settings after lost writes"),
+    }
+    if gives_up {
+        printer.note("restart the clients one at a time with the new settings");
+    }
     Ok(())
 }
 
-fn connect_to_replaced(
-    context: &Context,
-    settings: &Settings,
-    former: Option<Independent>,
-) -> Result<Connection, Failure> {
-    if former.is_none() {
-        context.printer.warning(UNREAD);
-    }
-    let connection = connect(context, settings, former).and_then(|connection| {
-        // Other errors concern the declaration, which the replacement checks itself.
-        let (_, mut failures) = connection
-            .wait(connection.store.list_watermarks(connection.timeout()))
-            .unwrap_or_default();
-        failures.pop().map_or(Ok(connection), |failure| Err(failure.error.into()))
-    });
-    connection.map_err(|error| {
+/// Connects to the independent store that is given up, and checks that it responds.
+fn connect_to_former(
+    connection: &Connection,
+    former: &Independent,
+) -> Result<Arc<dyn WatermarkStore>, Failure> {
+    let connect = async {
+        let former = former.connect(&connection.store, connection.timeout()).await?;
+        former.list_watermarks("", Instant::now() + connection.timeout()).await?;
+        anyhow::Ok(former)
+    };
+    connection.wait(connect).map_err(|error| {
         let message =
-            format!("cannot read the old independent store, so it was not replaced: {error:#}");
+            format!("cannot read the old independent store, so it was not given up: {error:#}");
         Failure::refused(message).hint(
-            "check its URL and --old-password-file; only if that database is permanently gone, \
-             pass `lost` instead of its URL",
+            "check its URL and password. Only if that database is permanently gone, pass `lost` to \
+             --replace-watermark-store or, for a removal, delete its URL from your settings",
         )
     })
 }
 
-fn connect(
-    context: &Context,
-    settings: &Settings,
-    independent: Option<Independent>,
-) -> anyhow::Result<Connection> {
-    let mut settings = settings.clone();
-    settings.watermarks.independent = independent;
-    context.connect_with(settings, false)
-}
-
-/// Returns whether the store has declared an independent store, even one that `connection` lacks.
-fn claims(connection: &Connection) -> anyhow::Result<bool> {
-    identify(connection)?;
-    match connection
-        .wait(connection.store.check_independent_store(Instant::now() + connection.timeout()))
-    {
-        Err(error)
-            if error.kind() != StoreErrorKind::Refused && !connection.store.is_suspended() =>
-        {
-            let message = "the store is initialized, but its protection cannot be read";
-            Err(Failure::new(Exit::Unknown, message)
-                .source(error)
-                .hint("run the same command again")
-                .into())
-        }
-        _ => Ok(connection.store.declaration() == Declaration::Independent),
-    }
-}
-
 /// Checks the store once. Concurrent reads of its journal would each do so, and contend for a row.
+#[cfg(feature = "sql")]
 pub(super) fn identify(connection: &Connection) -> anyhow::Result<()> {
     connection.wait(admin::store_tag(&connection.client().catalog())).map(drop).map_err(unfinished)
 }

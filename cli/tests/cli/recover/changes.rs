@@ -1,4 +1,4 @@
-//! Replacing and removing the independent store while clients run (S34).
+//! Changing the protection while clients run (S34).
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;
@@ -6,11 +6,14 @@ use std::thread;
 use std::time::Duration;
 
 use super::claims::{EMPTY, REQUIRED, URL, VARIABLE, assert_continues, restore, used};
-use super::journal::serve;
-use crate::env::{TestEnv, finish, wait_until};
+use super::hosts::on;
+use super::journal::{restore_from, serve};
+use crate::env::{TestEnv, finish, ids, wait_until};
 
 const NEW: &str = "sqlite:new.db";
 const TO_NEW: &str = "--watermark-store=sqlite:new.db";
+const DECLARE: [&str; 2] = ["init", "--protection=independent"];
+const DISPUTED: &str = "has no record of the change";
 const REPLACE: [&str; 4] = ["init", TO_NEW, "--replace-watermark-store", URL];
 const REMOVE: [&str; 3] = ["init", "--watermark-store=off", "--protection=skip"];
 
@@ -95,7 +98,7 @@ fn interrupted_removal_can_be_repeated_or_canceled() {
         let env = used();
         restore(&env, "ids");
         interrupt(&env, &REMOVE);
-        env.ok(if is_repeated { &REMOVE } else { &["init", "--protection=independent"] });
+        env.ok(if is_repeated { &REMOVE } else { &DECLARE });
         assert_eq!(env.json(&["recover", "orders"])["may_be_incomplete"], is_repeated);
         assert_continues(&if is_repeated { env.without(VARIABLE) } else { env });
     }
@@ -120,4 +123,122 @@ fn unreadable_store_is_replaced_only_if_it_is_called_lost() {
     env.ok(&["init", "--replace-watermark-store=lost"]);
     restore(&env, "ids");
     assert_continues(&env);
+}
+
+#[test]
+fn canceled_replacement_keeps_backups_valid() {
+    let env = used();
+    interrupt(&env, &REPLACE);
+    env.ok(&DECLARE);
+    restore(&env, "independent");
+    assert_eq!(env.ok(&["alloc", "orders"]), "6\n");
+}
+
+#[test]
+fn addition_waits_for_the_recovery_of_an_unprotected_store() {
+    for counter in ["orders", "tickets --key acme"] {
+        let (env, alloc) = (TestEnv::embedded(), format!("alloc {counter} --create"));
+        env.ok(&on("a", &alloc));
+        env.copy("ids.db", "ids.old");
+        env.ok(&on("a", &alloc));
+        assert_eq!(env.ok(&on("b", &alloc)), "3\n");
+        restore(&env, "ids");
+        env.fails(1, "has stopped", &on("a", &alloc));
+        let env = env.with(VARIABLE, URL);
+        env.fails(1, "it has lost writes", &DECLARE);
+        env.fails(1, "has stopped", &on("c", &alloc));
+        env.ok(&on("b", "recover --execute --complete"));
+        env.ok(&DECLARE);
+        assert!(ids(env.ok(&on("c", &alloc)).as_bytes())[0] > 3);
+    }
+}
+
+#[test]
+fn removal_in_two_steps_keeps_the_evidence() {
+    let (off, remove) = (["init", "--protection=off"], ["init", "--watermark-store=off"]);
+    let env = used();
+    restore(&env, "ids");
+    env.ok(&off);
+    env.copy("ids.db", "repaired.db");
+    assert_continues(&env);
+
+    // Without claims, only a recovery may act on what the database has learned since.
+    restore_from(&env, "repaired.db", "ids.db");
+    env.fails(1, "it has lost writes", &remove);
+    env.ok(&["recover", "--execute", "--complete"]);
+    env.ok(&remove);
+    assert_eq!(env.without(VARIABLE).ok(&["alloc", "tickets:acme"]), "7\n");
+}
+
+#[test]
+fn claims_do_not_end_while_a_sequence_is_stopped() {
+    let env = used();
+    restore(&env, "ids");
+    restore(&env, "independent");
+    env.fails(1, "has stopped", &on("a", "alloc orders"));
+    for command in [&REMOVE[..], &["init", "--protection=off"]] {
+        env.fails(1, "`orders` awaits a recovery", command);
+    }
+}
+
+#[test]
+fn only_a_replacement_switches_to_a_copy() {
+    let env = used();
+    env.copy("independent.db", "new.db");
+    env.run(&["init", TO_NEW]);
+    assert_eq!(env.ok(&["alloc", "orders"]), "6\n");
+    env.ok(&REPLACE);
+    env.fails(1, REQUIRED, &["alloc", "orders"]);
+    assert_eq!(env.ok(&["alloc", "orders", TO_NEW]), "7\n");
+}
+
+#[test]
+fn recreated_store_does_not_override_its_independent_store() {
+    for protection in ["--protection=skip", "--watermark-store=off"] {
+        let env = used().without(VARIABLE);
+        delete(&env, "ids.db");
+        // The second entry is later than the declaration, even within the same second.
+        env.ok(&["init", "--protection=off"]);
+        env.ok(&["init", protection]);
+        let env = env.with(VARIABLE, URL);
+        env.fails(1, DISPUTED, &["alloc", "orders", "--create"]);
+        env.fails(1, DISPUTED, &REMOVE);
+        env.ok(&["init"]);
+        assert_continues(&env);
+    }
+}
+
+#[test]
+fn host_does_not_carry_the_protection_of_a_clone_to_the_original() {
+    let env = TestEnv::embedded().with(VARIABLE, URL).with("LSEQ_WATERMARK_SCOPE", "shared");
+    env.ok(&DECLARE);
+    env.ok(&on("a", "alloc orders --create"));
+    env.copy("ids.db", "clone.db");
+    let env = env.without(VARIABLE);
+    env.ok(&[&REMOVE[..], &["--store=sqlite:clone.db"]].concat());
+    env.ok(&on("a", "alloc trial --create --store=sqlite:clone.db"));
+    env.fails(1, REQUIRED, &on("a", "alloc orders"));
+    let env = env.with(VARIABLE, URL);
+    env.fails(1, DISPUTED, &on("a", "alloc orders --store=sqlite:clone.db"));
+    assert_eq!(env.ok(&on("a", "alloc orders")), "2\n");
+    // Only a store that still claims repairs itself.
+    env.execute(EMPTY);
+    assert_eq!(env.ok(&["alloc", "orders"]), "4\n");
+}
+
+#[test]
+fn simultaneous_commands_declare_and_repair_a_store() {
+    let env = TestEnv::embedded();
+    for name in ["a", "b", "c", "d", "e", "f"] {
+        env.ok(&["alloc", name, "--create"]);
+        env.ok(&["drop", name, "--yes"]);
+    }
+    let env = env.with(VARIABLE, URL);
+    for _ in 0..2 {
+        for output in [(); 4].map(|()| env.spawn(&DECLARE)).map(finish) {
+            assert!(output.status.success(), "{output:?}");
+        }
+        env.fails(1, "it was dropped", &["alloc", "a", "--create"]);
+        env.execute(EMPTY);
+    }
 }

@@ -148,7 +148,11 @@ fn store_is_repaired_before_its_independent_store_is_removed() {
     for is_emptied in [false, true] {
         let env = used();
         restore(&env, "ids");
-        env.fails(1, "still required", &["init", "--watermark-store=off", "--watermark-scope=new"]);
+        env.fails(
+            1,
+            "watermark scope",
+            &["init", "--watermark-store=off", "--watermark-scope=new"],
+        );
         if is_emptied {
             env.execute(EMPTY);
         }

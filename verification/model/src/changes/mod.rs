@@ -17,6 +17,10 @@ pub enum Change {
     Replace,
     /// Skipping takes over.
     Remove,
+    /// Like `Add`, after a restore has stopped the sequence.
+    AddAfterRestore,
+    /// Like `Remove`, but the store may first be recreated with skipping. Both clients have the URL.
+    RemoveOrRecreate,
 }
 
 /// A deviation from S34.
@@ -32,9 +36,21 @@ pub enum Flaw {
     CopiedThroughStore,
     /// The command does not wait for the disk.
     Unsynced,
+    /// Claims end without a repair of the store.
+    Unrepaired,
+    /// Claims begin although the sequence is stopped.
+    StopIgnored,
+    /// A client obeys the latest declaration, whichever database has it.
+    LatestObeyed,
 }
 
-const CHANGES: [Change; 3] = [Change::Add, Change::Replace, Change::Remove];
+const CHANGES: [Change; 5] = [
+    Change::Add,
+    Change::Replace,
+    Change::Remove,
+    Change::AddAfterRestore,
+    Change::RemoveOrRecreate,
+];
 
 /// All checks of changes.
 pub const SUITE: Suite<Change> = Suite {
@@ -43,7 +59,7 @@ pub const SUITE: Suite<Change> = Suite {
     sections: &[("Changes: required rules", &CASES)],
 };
 
-const CASES: [Case<Change>; 6] = [
+const CASES: [Case<Change>; 9] = [
     case(
         "old-store-untold",
         Change::Replace,
@@ -79,6 +95,24 @@ const CASES: [Case<Change>; 6] = [
         Change::Remove,
         Flaw::Unsynced,
         "skipping begins before the claimed IDs are on disk",
+    ),
+    case(
+        "removal-unrepaired",
+        Change::Remove,
+        Flaw::Unrepaired,
+        "claims end without a repair of the store",
+    ),
+    case(
+        "addition-ends-stop",
+        Change::AddAfterRestore,
+        Flaw::StopIgnored,
+        "claims begin although the sequence is stopped",
+    ),
+    case(
+        "latest-declaration-obeyed",
+        Change::RemoveOrRecreate,
+        Flaw::LatestObeyed,
+        "a client leaves an independent store that has not recorded the change",
     ),
 ];
 
@@ -118,6 +152,8 @@ impl fmt::Display for Change {
             Self::Add => "added",
             Self::Replace => "replaced",
             Self::Remove => "removed",
+            Self::AddAfterRestore => "added after a restore",
+            Self::RemoveOrRecreate => "removed, or the store is recreated",
         };
         write!(f, "2 clients, 3 IDs; the independent store is {verb}")
     }

@@ -8,6 +8,9 @@ use crate::checker::trace::{Trace, client_name};
 pub(super) const UNIQUE: &str = "no ID is issued twice";
 const IDS: u8 = 3;
 
+/// The ID that was issued and lost before [`Change::AddAfterRestore`].
+const LOST_ID: u8 = 1;
+
 /// The indexes of the two clients, and of their independent stores.
 const OLD: usize = 0;
 const NEW: usize = 1;
@@ -56,6 +59,8 @@ pub(super) struct State {
     command: Command,
     /// Whether client A can still act on an earlier read of the declaration.
     is_cached: bool,
+    /// Whether lost writes stop the clients that do not claim. The others repair the row.
+    is_stopped: bool,
     /// Ghost state: the last ID that was issued under skipping.
     skipped: u8,
     /// Ghost state: for each client, one bit for each issued ID.
@@ -68,6 +73,7 @@ pub(super) enum Action {
     Client(usize),
     Command,
     Kill,
+    Recreate,
     Lose(Database),
 }
 
@@ -83,22 +89,34 @@ impl ChangeModel {
     }
 
     fn skips(&self, index: usize) -> bool {
-        self.change == [Change::Add, Change::Remove][index]
+        match self.change {
+            Change::Add | Change::AddAfterRestore => index == OLD,
+            Change::Remove | Change::RemoveOrRecreate => index == NEW,
+            Change::Replace => false,
+        }
     }
 
-    fn may_reserve(state: &mut State, index: usize) -> bool {
+    /// Returns whether the store has left an independent store that has no record of that.
+    fn is_disputed(&self, state: &State) -> bool {
+        self.change == Change::RemoveOrRecreate
+            && state.store.declared == Declared::New
+            && state.independents[OLD].declared != Declared::New
+            && !self.has(Flaw::LatestObeyed)
+    }
+
+    fn may_reserve(&self, state: &mut State, index: usize) -> bool {
         let declared = state.store.declared.max(state.independents[index].declared);
         if index == NEW {
-            return declared == Declared::New;
+            return declared == Declared::New && !self.is_disputed(state);
         }
         state.is_cached |= declared == Declared::Old;
-        state.is_cached
+        state.is_cached && !state.is_stopped
     }
 
     fn step_client(&self, state: &mut State, index: usize) -> Option<(Client, String)> {
         let (client, watermark) = (state.clients[index], state.independents[index].value);
         Some(match client {
-            Client::Idle if !Self::may_reserve(state, index) => return None,
+            Client::Idle if !self.may_reserve(state, index) => return None,
             Client::Idle => (Client::Reserving, "reads the declaration".to_owned()),
             Client::Reserving => {
                 let floor = if self.skips(index) { state.skipped } else { watermark };
@@ -113,7 +131,7 @@ impl ChangeModel {
                 (Client::Checking(id), format!("claims ID {id}"))
             }
             Client::Checking(id)
-                if Self::may_reserve(state, index) || self.has(Flaw::LateClaimOwned) =>
+                if self.may_reserve(state, index) || self.has(Flaw::LateClaimOwned) =>
             {
                 state.has_duplicate = (state.issued[OLD] | state.issued[NEW]) & (1 << id) != 0;
                 state.issued[index] |= 1 << id;
@@ -127,9 +145,20 @@ impl ChangeModel {
     }
 
     fn step_command(&self, state: &mut State) -> (Command, &'static str) {
+        let is_disputed = self.is_disputed(state);
         let State { store, independents: [old, new], .. } = state;
         let tells_old = !self.skips(OLD) && !self.has(Flaw::OldStoreUntold);
         match state.command {
+            Command::Suspend if is_disputed => {
+                (store.declared, old.declared) = (Declared::Old, Declared::Old);
+                state.disk = *store;
+                (Command::Suspend, "is refused, and the operator declares claims again")
+            }
+            Command::Suspend if state.is_stopped && !self.has(Flaw::StopIgnored) => {
+                (store.value, state.is_stopped) = (LOST_ID, false);
+                state.disk = *store;
+                (Command::Suspend, "is refused, and the operator recovers the store")
+            }
             Command::Suspend if store.declared.max(old.declared) == Declared::New => {
                 (Command::Declare, "finds the new declaration")
             }
@@ -151,6 +180,7 @@ impl ChangeModel {
                     "waits for the clients",
                 )
             }
+            Command::Transfer if self.has(Flaw::Unrepaired) => (Command::Sync, "omits the repair"),
             Command::Transfer if self.skips(NEW) || self.has(Flaw::CopiedThroughStore) => {
                 store.value = store.value.max(old.value);
                 (Command::Sync, "repairs the store")
@@ -199,6 +229,11 @@ impl ChangeModel {
                 state.command = Command::Suspend;
                 "The command is KILLED.".to_owned()
             }
+            Action::Recreate => {
+                state.store = Database { value: 0, declared: Declared::New };
+                state.disk = state.store;
+                "The store is RECREATED, and declares skipping.".to_owned()
+            }
             Action::Lose(earlier) => {
                 state.store = earlier;
                 // S24: whoever watches the nodes starts over.
@@ -220,12 +255,21 @@ impl Model for ChangeModel {
     type Action = Action;
 
     fn init_states(&self) -> Vec<State> {
-        vec![State::default()]
+        let is_stopped = self.change == Change::AddAfterRestore;
+        let issued = [u8::from(is_stopped) << LOST_ID, 0];
+        vec![State { is_stopped, issued, ..State::default() }]
     }
 
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
         let State { store, disk, has_duplicate: false, .. } = *state else { return };
         actions.extend([Action::Client(OLD), Action::Client(NEW), Action::Command, Action::Kill]);
+        let is_protected = state.independents[OLD].declared != Declared::New;
+        if self.change == Change::RemoveOrRecreate
+            && state.command == Command::Suspend
+            && is_protected
+        {
+            actions.push(Action::Recreate);
+        }
         for declared in [Declared::Old, Declared::Suspended, Declared::New] {
             if (disk.declared..=store.declared).contains(&declared) {
                 let lose = |value| Action::Lose(Database { value, declared });

@@ -1,0 +1,100 @@
+//! The reasons for which a change of protection fails.
+
+use super::plan::Refusal;
+use crate::catalog::{Catalog, inventory};
+use crate::error::{Error, Suggestion};
+use crate::evidence::{Kind, disputed, refused, wrong_store};
+use crate::recovery::{Recovery, RecoveryOptions};
+use crate::runtime::boxed;
+use crate::store::{Listed, Nodes, StoreErrorKind};
+
+const RECOVERY_HINT: &str = "follow docs/guides/recovery.md with the clients' current settings, and \
+    run this command again. If reservations are suspended, first cancel the change as \
+    docs/reference/lost-writes.md describes";
+
+pub(super) fn refusal(catalog: &Catalog, refusal: Refusal) -> Error {
+    catalog.store.refused(match refusal {
+        Refusal::CannotClaim => refused(
+            "this protection needs an independent store in PostgreSQL, MySQL, MariaDB or SQLite",
+            "set LSEQ_WATERMARK_STORE to the URL of one",
+        ),
+        Refusal::WrongStore => wrong_store(),
+        Refusal::WrongFormer => refused(
+            "the store requires an independent store other than the old one that was named, so its \
+             protection was not changed",
+            "use the clients' URL; if that database or its contents are permanently gone, see \
+             docs/reference/lost-writes.md",
+        ),
+        Refusal::StillRequired => refused(
+            "the store requires an independent store, so its protection was not changed",
+            "to give that up, add `--watermark-store off`",
+        ),
+        Refusal::Disputed => disputed(StoreErrorKind::Refused),
+    })
+}
+
+#[boxed]
+pub(super) async fn check_no_loss(catalog: &Catalog) -> Result<(), Error> {
+    let mut recovery = Recovery::new(catalog, RecoveryOptions::default().own_watermarks(true));
+    recovery.plan().await?;
+    // These rows issue no IDs under any protection.
+    let unusable = recovery.plans().filter(|(_, plan)| {
+        matches!(plan, Err(Error::Stopped(_) | Error::NotAdopted { .. } | Error::IsKey { .. }))
+    });
+    let unusable: Vec<_> = unusable.map(|(name, _)| name).collect();
+    recovery.check_healthy(|name| unusable.contains(&name)).map_err(|error| match error {
+        Error::RecoveryBlocked { sequence, reason } => {
+            let message =
+                format!("the protection was not changed because of `{sequence}`: {reason}");
+            catalog.store.refused(refused(message, RECOVERY_HINT))
+        }
+        error => error,
+    })
+}
+
+/// A stopped sequence is not repaired, so its recovery needs the independent store.
+pub(super) async fn check_no_stop(catalog: &Catalog) -> Result<(), Error> {
+    let stops = catalog.list_entries(Kind::Margin).await?;
+    let mut stopped: Vec<_> = stops.into_iter().filter(|it| it.1.is_open).map(|it| it.0).collect();
+    for Listed { name, row } in inventory::rows(catalog).all().await? {
+        match row {
+            Ok(row) if row.retired => stopped.retain(|it| *it != name),
+            Ok(row) if row.is_awaiting_recovery() => stopped.push(name),
+            _ => {}
+        }
+    }
+    // A recovery can leave an entry for a mistyped name.
+    let (known, _) = catalog.store.list_watermarks(catalog.timeout).await?;
+    let Some(name) = stopped.iter().find(|name| known.contains(name)) else { return Ok(()) };
+    let message = format!("`{name}` awaits a recovery, so the protection was not changed");
+    Err(catalog.store.refused(refused(message, RECOVERY_HINT)))
+}
+
+pub(super) async fn check_keys(catalog: &Catalog) -> Result<(), Error> {
+    if poll_nodes(catalog).await?.all.values().flatten().all(|it| it.sync_period.is_zero()) {
+        return Ok(());
+    }
+    let rows = inventory::rows(catalog).all().await?;
+    let has_keys = |it: &&Listed| it.row.as_ref().is_ok_and(|row| row.is_per_key() && !row.retired);
+    let Some(Listed { name, .. }) = rows.iter().find(has_keys) else { return Ok(()) };
+    Err(catalog.store.refused(refused(
+        format!("`{name}` has keys, which cannot skip ahead, so the protection was not changed"),
+        "set `commitlog_sync: batch` on every node, or add --allow-unsafe-keys to accept that a \
+         crash can repeat the numbers of keys",
+    )))
+}
+
+pub(super) async fn poll_nodes(catalog: &Catalog) -> Result<Nodes, Error> {
+    let (unknown, deadline) = (Nodes::default(), catalog.begin().await?.1);
+    let Some(poll) = catalog.store.store().nodes(&unknown, deadline) else {
+        return Ok(Nodes::default());
+    };
+    Ok(poll.await)
+}
+
+pub(super) fn lost_writes(catalog: &Catalog) -> Error {
+    let message = "the independent store was added, but writes were lost in the meantime, so \
+                   every sequence was stopped";
+    let hint = format!("run {} and follow docs/guides/recovery.md", Suggestion::Recover);
+    catalog.store.refused(refused(message, hint))
+}

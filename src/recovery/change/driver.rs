@@ -1,0 +1,228 @@
+//! Reads what the databases have recorded about a store's protection, and takes the planned steps.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use tokio::time::sleep;
+use uuid::Uuid;
+
+use super::checks;
+use super::copy::copy_evidence;
+use super::plan::{Database, Former, Recorded, Side, Step, plan};
+use crate::catalog::skipping::{self, Admission};
+use crate::catalog::{Catalog, inventory};
+use crate::error::Error;
+use crate::evidence::{
+    Access, Choice, DECLARATION_LIFETIME, Declaration, DeclarationEntry, Entry, Journal, Kind,
+    name_of,
+};
+use crate::recovery::apply;
+use crate::recovery::reconcile::reconcile;
+use crate::runtime::boxed;
+use crate::store::WatermarkStore;
+use crate::values::SequenceName;
+
+/// Gives the store the `wanted` protection, or else completes its own. Returns how many sequences
+/// were copied from the store to the independent store. `on_progress` receives the rows done.
+#[boxed]
+pub async fn change_protection(
+    catalog: &Catalog,
+    wanted: Option<Declaration>,
+    former: Former<Arc<dyn WatermarkStore>>,
+    on_progress: &mut (dyn FnMut(u64) + Send),
+) -> Result<usize, Error> {
+    let old = match &former {
+        Former::Given(old) => with_independent(catalog, Some(old.clone())),
+        Former::Kept | Former::Lost => catalog.clone(),
+    };
+    let run = catalog.begin().await?.0.attempt()?;
+    let declarations = old.with_journal(Journal::read_declarations).await?;
+    let registration = old.read_entry(Kind::Registration, &Kind::Registration.name()).await?;
+    let registration = registration.map(DeclarationEntry::decode);
+    let mut recorded = Recorded {
+        declarations,
+        registration: registration.map(|it| it.choice).filter(|it| it.is_independent()),
+        new: None,
+    };
+    recorded.new = examine(catalog, recorded.required(), run).await?;
+    let former = match former {
+        Former::Given(_) => {
+            examine(&old, recorded.required(), run).await?.map_or(Former::Kept, Former::Given)
+        }
+        Former::Kept => Former::Kept,
+        Former::Lost => Former::Lost,
+    };
+    let steps = plan(&recorded, wanted, former).map_err(|it| checks::refusal(catalog, it))?;
+
+    let in_new = catalog.with_journal(Journal::read_declarations).await?.independent;
+    let entries = [declarations.current(), declarations.host, registration, in_new];
+    let mut driver = Driver {
+        alone: with_independent(catalog, None),
+        old,
+        new: catalog.clone(),
+        entry: declarations.current().unwrap_or_default(),
+        latest_time: entries.into_iter().flatten().fold(0, |time, entry| entry.time.max(time)),
+        watch: None,
+        heartbeat: Entry { tag: run, ..Entry::default() },
+        has_lost_writes: false,
+        filled: BTreeSet::new(),
+    };
+    for step in steps {
+        tracing::debug!(?step, "changing the store's protection");
+        driver.take(step, on_progress).await?;
+    }
+    if driver.has_lost_writes { Err(checks::lost_writes(catalog)) } else { Ok(driver.filled.len()) }
+}
+
+/// Compares the catalog's independent store with the `required` one.
+#[boxed]
+async fn examine(
+    catalog: &Catalog,
+    required: Option<Choice>,
+    run: Uuid,
+) -> Result<Option<Database>, Error> {
+    let Some(store) = catalog.store.locations().independent_store() else { return Ok(None) };
+    let (url, required) = (store.watermark_location(), required.unwrap_or_default());
+    Ok(Some(Database {
+        has_tag: catalog.read_entry(Kind::Registered, &name_of(required.tag())).await?.is_some(),
+        has_url: required.is_at(&url),
+        candidate: store.claims().map(|_| Choice::independent(&url, run)),
+    }))
+}
+
+/// The catalog for each [`Side`], and what one step passes to later ones.
+struct Driver {
+    alone: Catalog,
+    old: Catalog,
+    new: Catalog,
+    /// The declaration as of the latest step.
+    entry: DeclarationEntry,
+    /// The time that a new declaration must exceed to count in every location.
+    latest_time: i64,
+    watch: Option<Admission>,
+    heartbeat: Entry,
+    has_lost_writes: bool,
+    filled: BTreeSet<SequenceName>,
+}
+
+impl Driver {
+    fn on(&self, side: Side) -> &Catalog {
+        match side {
+            Side::Neither => &self.alone,
+            Side::Old => &self.old,
+            Side::New => &self.new,
+        }
+    }
+
+    /// Returns a catalog that follows `declaration`, whatever the journal says.
+    fn assuming(&self, side: Side, declaration: Declaration) -> Catalog {
+        let catalog = self.on(side);
+        let options = catalog.store.locations().options().assume(declaration);
+        Catalog { store: catalog.store.with_watermarks(options), ..catalog.clone() }
+    }
+
+    async fn take(
+        &mut self,
+        step: Step,
+        on_progress: &mut (dyn FnMut(u64) + Send),
+    ) -> Result<(), Error> {
+        let (new, entry) = (&self.new, self.entry);
+        match step {
+            Step::CheckSettings(side, choice) => {
+                self.on(side).with_journal(|it| it.check_registered(&choice, Access::Read)).await?;
+            }
+            Step::CheckNodes => new.retry(&|until| Box::pin(new.store.check_nodes(until))).await?,
+            Step::CheckNoLoss(side) => {
+                checks::check_no_loss(&self.assuming(side, entry.choice.declaration())).await?;
+            }
+            Step::Repair(side) => {
+                let catalog = &self.assuming(side, Declaration::Independent);
+                reconcile(catalog, on_progress).await?;
+                checks::check_no_stop(catalog).await?;
+            }
+            Step::CheckKeys => checks::check_keys(new).await?,
+            Step::RecordNodes => self.record_nodes().await?,
+            Step::Watch(declaration) => {
+                let catalog = self.assuming(Side::Neither, declaration);
+                self.watch = Some(skipping::enter(&catalog).await?);
+            }
+            Step::AwaitDisk => {
+                let watch = self.watch.take().expect("every plan watches before it waits");
+                let rows = inventory::rows(new).all().await?;
+                watch.leave(rows.into_iter().map(|listed| listed.name).collect()).await?;
+            }
+            Step::WriteHeartbeat => {
+                let (name, run) = (&name_of(self.heartbeat.tag), self.heartbeat.tag);
+                self.heartbeat =
+                    new.with_journal(|it| it.set(Kind::Heartbeat, name, false, run)).await?;
+            }
+            Step::CheckHeartbeat => self.check_heartbeat().await?,
+            Step::Register(choice) => {
+                new.set_entry(Kind::Registered, &name_of(choice.tag()), true, choice.tag()).await?;
+            }
+            Step::Suspend(side) => {
+                self.entry = self.on(side).with_journal(|it| it.suspend(entry)).await?;
+                sleep(DECLARATION_LIFETIME).await;
+            }
+            Step::Copy(choice) => {
+                copy_evidence(&self.old, new).await?;
+                // The copies protect only the clients that have this scope.
+                new.with_journal(|it| it.check_registered(&choice, Access::Reserve)).await?;
+            }
+            Step::Fill => {
+                let catalog = self.assuming(Side::New, Declaration::Independent);
+                self.filled.extend(reconcile(&catalog, on_progress).await?);
+            }
+            Step::Decide(side, choice) => {
+                self.entry =
+                    self.on(side).with_journal(|it| it.choose_successor(entry, choice)).await?;
+                self.entry.time = self.entry.time.max(self.latest_time + 1);
+            }
+            Step::Unregister => {
+                let name = &Kind::Registration.name();
+                self.old.set_entry(Kind::Registration, name, false, Uuid::nil()).await?;
+            }
+            Step::Spread => new.with_journal(|it| it.spread_declaration(entry)).await?,
+            Step::AwaitClients => {
+                if !new.retry(&|until| new.store.store().list(None, 1, until)).await?.is_empty() {
+                    sleep(DECLARATION_LIFETIME).await;
+                }
+            }
+            Step::Reconcile => self.filled.extend(reconcile(new, on_progress).await?),
+        }
+        Ok(())
+    }
+
+    async fn record_nodes(&self) -> Result<(), Error> {
+        let nodes = checks::poll_nodes(&self.new).await?;
+        // Once another operator has declared skipping, a restart does need a skip.
+        let entry = self.old.with_journal(Journal::read_declarations).await?.current();
+        if entry.is_some_and(|it| it.choice.is_independent()) {
+            for (id, node) in nodes.all {
+                let (name, Some(node)) = (&name_of(id), node) else { continue };
+                self.new
+                    .with_journal(|it| it.write(Kind::Node, name, Entry::of_node(&node)))
+                    .await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The evidence of an independent store counts as complete. If it was filled from rows that have
+    /// lost writes, only a stop makes a later recovery add the margin.
+    async fn check_heartbeat(&mut self) -> Result<(), Error> {
+        let (name, heartbeat) = (&name_of(self.heartbeat.tag), self.heartbeat);
+        if !self.new.with_journal(|it| it.has_kept(Kind::Heartbeat, name, heartbeat)).await? {
+            self.has_lost_writes = true;
+            for name in inventory::created_names(&self.new).await? {
+                apply::stop(&self.new, &name).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn with_independent(catalog: &Catalog, store: Option<Arc<dyn WatermarkStore>>) -> Catalog {
+    let options = catalog.store.locations().options().replace_independent(store);
+    Catalog { store: catalog.store.with_watermarks(options), ..catalog.clone() }
+}
