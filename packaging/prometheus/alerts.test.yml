@@ -131,15 +131,23 @@ tests:
               description: Do not restart the servers. Bring back the database that their logs name.
       - {alertname: LseqReserveLow, eval_time: 51m, exp_alerts: []}
 
-  - name: a short reserve raises no alert while its server can reserve more
+  - name: a short reserve raises only a warning while its server can reserve more
     interval: 1m
     input_series:
-      - {series: 'lamport_seq_degraded{job="lseq", instance="a", sequence="orders"}', values: 0x5}
+      - {series: 'lamport_seq_degraded{job="lseq", instance="a", sequence="orders"}', values: 0x10}
+      - {series: 'lamport_seq_server_ahead_seconds{job="lseq", instance="a"}', values: 3600x10}
       - {series: 'lamport_seq_degraded{job="lseq", instance="b", sequence="orders"}', values: 1x5}
-      - {series: 'lamport_seq_reserve_seconds{job="lseq", instance="a", sequence="orders"}', values: 60x5}
+      - {series: 'lamport_seq_reserve_seconds{job="lseq", instance="a", sequence="orders"}', values: 60x10}
       - {series: 'lamport_seq_reserve_seconds{job="lseq", instance="b", sequence="orders"}', values: 3600x5}
     alert_rule_test:
       - {alertname: LseqReserveLow, eval_time: 5m, exp_alerts: []}
+      - alertname: LseqReserveShort
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: lseq, sequence: orders}
+            exp_annotations:
+              summary: The reserve of orders lasts for only 1m 0s.
+              description: Postpone database maintenance, and see the limits in the production guide.
 
   - name: a sequence is nearly full
     interval: 1m

@@ -40,6 +40,17 @@ groups:
           summary: "A server runs out of IDs in {{ $value | humanizeDuration }}."
           description: Do not restart the servers. Bring back the database that their logs name.
 
+      - alert: LseqReserveShort
+        expr: >-
+          min without (instance)
+          ((lamport_seq_reserve_seconds < ignoring (sequence) group_left lamport_seq_server_ahead_seconds)
+          and lamport_seq_degraded == 0)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The reserve of {{ $labels.sequence }} lasts for only {{ $value | humanizeDuration }}."
+          description: Postpone database maintenance, and see the limits in the production guide.
+
       - alert: LseqSequenceRecovered
         # The second part covers a recovery before the first scrape of the sequence.
         expr: >-

@@ -25,6 +25,8 @@ const MIN_RATE: f64 = 1.0;
 const BURN_PERIOD: Duration = Duration::from_secs(100 * 24 * 3600);
 /// Twice the time for which a default Cassandra node can lose an acknowledged write.
 const LOSS_WINDOW: Duration = Duration::from_secs(30);
+/// How long a reserve may stay too short before each warning.
+const WARNING_INTERVAL: Duration = Duration::from_secs(600);
 /// How many reservation records show the load on other servers.
 const RECENT_RECORDS: u32 = 50;
 
@@ -52,6 +54,8 @@ struct State {
     added: Option<Instant>,
     /// The IDs that writes with an unknown outcome may have burned.
     in_doubt: u64,
+    /// When the reserve last covered its time, or was last reported for not doing so.
+    reviewed: Instant,
 }
 
 impl Reserve {
@@ -64,6 +68,7 @@ impl Reserve {
             searched: None,
             added: None,
             in_doubt: 0,
+            reviewed: opened,
         };
         Self { lasts, sizes, opened, state: Mutex::new(state), task: Arc::default() }
     }
@@ -87,6 +92,26 @@ impl Reserve {
         let (since, before) = state.windows[0];
         state.ids_per_second =
             per_second(issued.saturating_sub(before), since.elapsed().max(BURST_WINDOW));
+    }
+
+    /// Warns if the reserve has been too short for a while.
+    fn review(&self, generator: &Generator) {
+        let (time, sequence) =
+            (self.time_of(generator.statistics().buffered), generator.protocol.name());
+        let reviewed = lock(&self.state).reviewed;
+        if time < self.lasts {
+            if reviewed.elapsed() < WARNING_INTERVAL {
+                return;
+            }
+            tracing::warn!(
+                %sequence,
+                hint = "see the limits under \"Outages\" in docs/guides/production.md",
+                "the reserve covers an outage of only {} s instead of {} s",
+                time.as_secs(),
+                self.lasts.as_secs()
+            );
+        }
+        lock(&self.state).reviewed = Instant::now();
     }
 
     /// Returns the largest reserve that a sequence with `left` IDs can afford.
@@ -142,6 +167,7 @@ impl Generator {
     #[boxed]
     async fn fill_reserve(&self, end: Instant) -> Option<()> {
         let reserve = self.reserve.as_ref()?;
+        reserve.review(self);
         let value = self.protocol.state.furthest_row().map(|row| row.timestamp.value);
         let has_moved = lock(&reserve.state).searched != value;
         if reserve.next_block(self) == 0 && !has_moved {
@@ -192,7 +218,6 @@ impl Generator {
 async fn keep(weak: Weak<Generator>) {
     while let Some(generator) = weak.upgrade().filter(|it| it.lock().is_ok()) {
         let end = Instant::now() + INTERVAL;
-        // Boxed to keep the tasks of idle generators small.
         generator.fill_reserve(end).await;
         drop(generator);
         sleep_until(end).await;

@@ -52,6 +52,8 @@ pub(super) fn render(
     });
     let help = "How long the buffered IDs last at the recent rate.";
     gauge(&mut text, "lamport_seq_reserve_seconds", help, reserves);
+    let help = "How long the buffered IDs should last.";
+    gauge(&mut text, "lamport_seq_server_ahead_seconds", help, [([], ids.ahead.as_secs())]);
     let fullness = full_percent(&opened, stored).into_iter();
     let fullness = fullness.map(|(name, percent)| ([("sequence", name.as_str())], percent / 100.0));
     let help = "The used share of the ID range, including values before the start.";

@@ -53,7 +53,7 @@ pub(crate) struct Ids {
     views: Vec<(View, OnceCell<()>)>,
     limit: u64,
     wait: Duration,
-    ahead: Duration,
+    pub(crate) ahead: Duration,
     history: Option<Recorder>,
     block_sizes: HashMap<Option<SequenceName>, RangeInclusive<u64>>,
     scans: Semaphore,

@@ -23,6 +23,7 @@ async fn start(databases: &Databases) -> TestServer {
     let options = Options { ahead, wait, ..Options::default() };
     let server = TestServer::with_store(databases.handle(), options).await;
     await_metric(&server, r#"reserve_seconds{sequence="orders"} 5400"#).await;
+    await_metric(&server, "server_ahead_seconds 3600").await;
     await_metric(&server, r#"degraded{sequence="invoices"} 0"#).await;
     await_metric(&server, r#"degraded{sequence="tickets"} 0"#).await;
     server
