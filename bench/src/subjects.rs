@@ -1,5 +1,6 @@
 //! The sequences that a benchmark allocates from.
 
+use lamport_seq::__private::concurrent::join_all;
 use lamport_seq::{Catalog, Definition, SequenceName};
 use uuid::Uuid;
 
@@ -96,12 +97,13 @@ impl Subjects {
         self,
         catalog: &Catalog,
     ) -> Vec<(SequenceName, Result<(), lamport_seq::Error>)> {
-        let mut dropped = Vec::new();
-        for Subject { name, .. } in self.all.into_iter().filter(|_| self.is_temporary) {
+        // Each drop may wait for the cluster's disks.
+        let temporary = self.all.into_iter().filter(|_| self.is_temporary);
+        let drops = temporary.map(|Subject { name, .. }| async move {
             let outcome = catalog.drop(&name).await.map(|_| ());
-            dropped.push((name, outcome));
-        }
-        dropped
+            (name, outcome)
+        });
+        join_all(drops).await
     }
 }
 

@@ -78,12 +78,17 @@ pub(super) async fn advance(
             operation.advance(advance).await?
         };
         if !advance.dry_run {
-            owned.notify(&operation.protocol, operation.deadline).await;
+            let floor = (!advance.is_recovery && !advanced.recreated).then_some(advance.above);
+            owned.notify_above(&operation.protocol, floor, operation.deadline).await;
         }
         Ok(advanced)
     });
     let advanced = run.await?;
     if let Some(entered) = entered {
+        if advance.recreate.is_some() && advanced.before.is_some() {
+            // A revival closes the entry of the drop.
+            entered.leave(vec![name.clone()]).await?;
+        }
         entered.cover(name).await?;
     }
     Ok(advanced)

@@ -4,6 +4,7 @@
 //! functions, like those of `recovery`, reach the store through `requests.rs`.
 
 mod change;
+pub(crate) mod disk;
 pub(crate) mod dropping;
 mod explain;
 mod info;
@@ -11,6 +12,7 @@ pub(crate) mod inventory;
 mod keys;
 mod leases;
 pub(crate) mod moves;
+mod notify;
 mod operation;
 pub(crate) mod per_key;
 pub(crate) mod read;

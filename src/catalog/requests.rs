@@ -74,19 +74,6 @@ impl Catalog {
         .await
     }
 
-    /// Tells followers that an operation has changed its sequence (S20).
-    #[boxed]
-    pub(crate) async fn notify(&self, protocol: &Protocol, deadline: Instant) {
-        if self.automatic.is_some() {
-            return;
-        }
-        let (store, name) = (&*protocol.store, protocol.name());
-        let post = || Notice::post(store, NoticeKind::Change, name, deadline);
-        if let Err(error) = self.store.retry_read(&protocol.rng, deadline, post).await {
-            self.notice_error.get_or_init(|| error);
-        }
-    }
-
     /// Posts a notice, which makes followers check a sequence (S20).
     #[boxed]
     pub(crate) async fn post(&self, kind: NoticeKind, name: &SequenceName) -> Result<(), Error> {

@@ -4,17 +4,19 @@ use std::time::Duration;
 
 use tokio::time::{Instant, timeout};
 
+use super::disk::{await_sync, not_on_disk};
 use super::{CONCURRENT_READS, Catalog};
 use crate::error::Error;
 use crate::evidence::{Access, Ticket};
 use crate::runtime::concurrent::try_join_limited;
 use crate::runtime::{self, boxed};
-use crate::store::{Row, StoreError, StoreErrorKind};
+use crate::store::Row;
 use crate::values::SequenceName;
 
 /// Shows that no skip was due when an operation began.
 pub(crate) struct Admission {
     catalog: Catalog,
+    entered: Instant,
     /// `None` unless the store skips.
     pub(crate) ticket: Option<Ticket>,
     /// How long a skip has delayed the operation.
@@ -62,7 +64,7 @@ pub(crate) async fn enter_for(
             Ok(None) => break,
             Ok(ticket) => {
                 let delay = skip_began.map_or(Duration::ZERO, |it| it.elapsed());
-                return Ok(Admission { catalog: catalog.clone(), ticket, delay });
+                return Ok(Admission { ticket, delay, ..Admission::without_ticket(catalog) });
             }
             Err(error) => error,
         };
@@ -95,15 +97,26 @@ pub(crate) async fn enter_if_declared(catalog: &Catalog) -> Result<Admission, Er
 
 impl Admission {
     fn without_ticket(catalog: &Catalog) -> Self {
-        Self { catalog: catalog.clone(), ticket: None, delay: Duration::ZERO }
+        Self {
+            catalog: catalog.clone(),
+            entered: Instant::now(),
+            ticket: None,
+            delay: Duration::ZERO,
+        }
     }
 
-    /// S33: waits until the changes since [`enter`] are on disk, if the store skips.
-    /// The clients of `names` then need not wait again.
+    /// S36: waits until the changes since [`enter`] would survive a crash. If the store skips, the
+    /// clients of `names` then need not wait again (S33).
     pub(crate) async fn leave(&self, names: Vec<SequenceName>) -> Result<(), Error> {
         let ticket = self.ticket.filter(|_| !self.catalog.store.guard().max_wait().is_zero());
-        let Some(ticket) = ticket else { return Ok(()) };
-        await_disk(&self.catalog, ticket, names).await.map_err(Error::after_change)
+        match ticket {
+            Some(ticket) => {
+                await_disk(&self.catalog, ticket, names).await.map_err(Error::after_change)
+            }
+            // The independent store has committed every decision.
+            None if self.catalog.store.locations().claims() => Ok(()),
+            None => await_sync(&self.catalog, self.entered).await,
+        }
     }
 
     /// S33: waits until a skip would find the sequence, and pass the value that it has now.
@@ -153,10 +166,4 @@ pub(crate) async fn await_disk(
     let rows = try_join_limited(CONCURRENT_READS, reads).await?;
     let rows: Vec<_> = rows.into_iter().flatten().collect();
     if guard.await_disk(ticket, &rows).await { Ok(()) } else { Err(not_on_disk(catalog)) }
-}
-
-pub(crate) fn not_on_disk(catalog: &Catalog) -> Error {
-    let reason = "the cluster may have crashed before the change reached its disks";
-    let source = StoreError::new(StoreErrorKind::Unknown, reason);
-    Error::Unknown { location: catalog.store.location_arc().clone(), source }
 }

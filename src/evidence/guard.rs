@@ -22,9 +22,9 @@ use crate::values::SequenceName;
 
 /// S24: no node crashes and serves again within this time, so a view of the nodes lasts that long.
 pub(crate) const MIN_RESTART: Duration = Duration::from_secs(3);
-pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(500);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// A request gets half of this, so a hung node does not make the view of the others too old.
-pub(super) const POLL_TIMEOUT: Duration = Duration::from_secs(2);
+pub(crate) const POLL_TIMEOUT: Duration = Duration::from_secs(2);
 /// The longest pause between two looks at the guard.
 pub(crate) const TICK: Duration = Duration::from_millis(200);
 

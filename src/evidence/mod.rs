@@ -27,7 +27,9 @@ pub(crate) use self::claims::CLAIM_WAIT;
 pub(crate) use self::decisions::Decisions;
 pub use self::declaration::Declaration;
 pub(crate) use self::declaration::{Access, DECLARATION_LIFETIME, disputed, refused};
-pub(crate) use self::guard::{Guard, Losses, MIN_RESTART, Method, TICK, Ticket};
+pub(crate) use self::guard::{
+    Guard, Losses, MIN_RESTART, Method, POLL_INTERVAL, POLL_TIMEOUT, TICK, Ticket,
+};
 pub(crate) use self::inspect::KeySource;
 pub(crate) use self::instances::Instances;
 pub(crate) use self::journal::{

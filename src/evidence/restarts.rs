@@ -102,7 +102,7 @@ mod tests {
         let views = [(100, [1, 1, 1])].into_iter().chain(views.iter().copied());
         let findings = views.map(|(seen, starts)| {
             let status =
-                |started| (started > 0).then_some(NodeStatus { started, seen, sync_period });
+                |started| (started > 0).then_some(NodeStatus::new(started, seen, sync_period));
             let all = (0..).map(Uuid::from_u128).zip(starts.map(status)).collect();
             restarts.observe(
                 &Nodes { replicas, all, ..Nodes::default() },
@@ -119,7 +119,7 @@ mod tests {
     /// Returns a view of four nodes, of which the first two and the last two share rows.
     fn two_pairs(seen: i64, starts: [i64; 4]) -> Nodes {
         let sync_period = NodeStatus::DEFAULT_SYNC_PERIOD;
-        let status = |started| (started > 0).then_some(NodeStatus { started, seen, sync_period });
+        let status = |started| (started > 0).then_some(NodeStatus::new(started, seen, sync_period));
         let all = (0..).map(Uuid::from_u128).zip(starts.map(status)).collect();
         let replica_sets = [[0, 1], [2, 3]].map(|set| set.map(Uuid::from_u128).into()).into();
         Nodes { replicas: 2, all, replica_sets, refusal: None }

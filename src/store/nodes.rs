@@ -35,11 +35,18 @@ pub struct NodeStatus {
     pub started: i64,
     /// When it responded.
     pub seen: i64,
-    /// A write that it has acknowledged reaches its disk within 1.5 of these periods.
+    /// A transaction that it has acknowledged reaches its disk within 1.5 of these periods.
     pub sync_period: Duration,
+    /// The same for other writes, such as watermarks and the journal.
+    pub plain_sync_period: Duration,
 }
 
 impl NodeStatus {
     /// The period of a node whose settings are unknown, which is Cassandra's default.
     pub const DEFAULT_SYNC_PERIOD: Duration = Duration::from_secs(10);
+
+    /// Returns the status of a node that syncs all writes alike.
+    pub fn new(started: i64, seen: i64, sync_period: Duration) -> Self {
+        Self { started, seen, sync_period, plain_sync_period: sync_period }
+    }
 }

@@ -24,8 +24,7 @@ pub trait Notices: Send + Sync {
     fn list_notices(&self, deadline: Instant) -> StoreFuture<'_, Vec<Notice>>;
 }
 
-/// A request to check a sequence again. It carries no state, so nothing is lost when a later notice
-/// replaces it.
+/// A request to check a sequence again. Nothing is lost when a later notice replaces it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct Notice {
@@ -71,6 +70,22 @@ impl Notice {
         Some(Self { kind, sequence: sequence.parse().ok()?, id })
     }
 
+    pub(crate) fn new(kind: NoticeKind, sequence: &SequenceName) -> Result<Self, StoreError> {
+        let mut id = [0; 16];
+        OsEntropy.fill(&mut id).map_err(refused)?;
+        let id = uuid::Builder::from_random_bytes(id).into_uuid();
+        Ok(Self { kind, sequence: sequence.clone(), id })
+    }
+
+    /// Lets followers keep their buffered IDs beyond the sequence's floor in the journal.
+    pub(crate) fn with_floor(self) -> Self {
+        Self { id: Uuid::new_v8(self.id.into_bytes()), ..self }
+    }
+
+    pub(crate) fn has_floor(&self) -> bool {
+        self.id.get_version() == Some(uuid::Version::Custom)
+    }
+
     /// Posts a new notice. Repeating the call is safe.
     #[boxed]
     pub(crate) async fn post(
@@ -79,11 +94,7 @@ impl Notice {
         sequence: &SequenceName,
         deadline: Instant,
     ) -> Result<(), StoreError> {
-        let mut id = [0; 16];
-        OsEntropy.fill(&mut id).map_err(refused)?;
-        let id = uuid::Builder::from_random_bytes(id).into_uuid();
-        let notice = Self { kind, sequence: sequence.clone(), id };
-        notices_of(store)?.post_notice(&notice, deadline).await
+        notices_of(store)?.post_notice(&Self::new(kind, sequence)?, deadline).await
     }
 }
 

@@ -1,5 +1,6 @@
 //! Automatic recovery (S24, S25, S32, S33) at moments that the simulation rarely reaches.
 
+mod disk;
 mod handover;
 
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::Relaxed};
@@ -34,6 +35,7 @@ struct Site {
     epoch: OnceLock<Instant>,
     polls: AtomicI64,
     syncs_every_write: AtomicBool,
+    syncs_transactions: AtomicBool,
     is_proxy: AtomicBool,
     is_slow: AtomicBool,
     restarts_on_read: AtomicBool,
@@ -93,8 +95,10 @@ impl Interceptor for Node {
             site.polls.fetch_add(1, Relaxed);
             let sync_period =
                 Duration::from_secs(if site.syncs_every_write.load(Relaxed) { 0 } else { 10 });
-            let status =
-                NodeStatus { started: site.started.load(Relaxed), seen: site.now(), sync_period };
+            let mut status = NodeStatus::new(site.started.load(Relaxed), site.now(), sync_period);
+            if site.syncs_transactions.load(Relaxed) {
+                status.sync_period = Duration::ZERO;
+            }
             let refusal = site
                 .is_proxy
                 .load(Relaxed)

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use lamport_seq::store::{Notice, Notices as _};
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::{
     Advance, Catalog, Client, Definition, Error, Sequence, SequenceBuilder, State, StoreHandle,
@@ -9,6 +10,7 @@ use lamport_seq::{
 use test_support::outage::Databases;
 use test_support::outage::Link::{Down, Frozen, Up};
 use tokio::time::{Instant, sleep};
+use uuid::Uuid;
 
 const SECOND: Duration = Duration::from_secs(1);
 const HOUR: Duration = Duration::from_secs(3600);
@@ -183,10 +185,49 @@ async fn s20_an_advance_replaces_the_reserve_and_a_drop_ends_it() {
     let client = Client::from_handle(store).ahead(HOUR).await.unwrap();
     let orders = client.sequence("orders").await.unwrap();
     sleep(SECOND).await;
-    operator.advance("orders", Advance::above(1000)).await.unwrap();
+    operator.advance("orders", Advance::above(5400)).await.unwrap();
     sleep(3 * SECOND).await;
     assert_eq!((orders.buffered(), orders.try_next_id().unwrap()), (5400, 5401));
     operator.drop("orders").await.unwrap();
     sleep(3 * SECOND).await;
     assert!(matches!(orders.next_id().await, Err(Error::Stopped(_))));
+}
+
+#[tokio::test(start_paused = true)]
+async fn s20_an_advance_burns_only_the_ids_that_it_excludes() {
+    for sign in [1, -1] {
+        let store = memory();
+        let operator = Catalog::new(&store.fresh());
+        let definition = Definition::builder().increment_by(sign).build().unwrap();
+        operator.create("orders", definition).await.unwrap();
+        let client = Client::from_handle(store).ahead(HOUR).await.unwrap();
+        let orders = client.sequence("orders").await.unwrap();
+        orders.next_ids(10).await.unwrap();
+        sleep(3 * SECOND).await;
+        // The second notice replaces the first before the client has seen it.
+        for (floors, next, burned) in [([5, 7], 11, 0), ([100, 5], 101, 89)] {
+            for floor in floors {
+                operator.advance("orders", Advance::above(sign * floor)).await.unwrap();
+            }
+            sleep(3 * SECOND).await;
+            assert_eq!(orders.try_next_id().unwrap(), sign * next);
+            assert_eq!(orders.statistics().burned, burned);
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn s20_an_advance_does_not_hide_the_notice_of_an_earlier_release() {
+    let memory = MemoryStore::new();
+    let store = StoreHandle::new(memory.clone());
+    let operator = Catalog::new(&store.fresh());
+    operator.create("orders", Definition::default()).await.unwrap();
+    let client = Client::from_handle(store).ahead(HOUR).await.unwrap();
+    let orders = client.sequence("orders").await.unwrap();
+    sleep(SECOND * 3 / 2).await;
+    let notice = Notice::from_columns("change", "orders", Uuid::new_v4()).unwrap();
+    memory.post_notice(&notice, Instant::now() + SECOND).await.unwrap();
+    operator.advance("orders", Advance::above(5)).await.unwrap();
+    sleep(3 * SECOND).await;
+    assert_eq!(orders.try_next_id().unwrap(), 5401);
 }

@@ -81,7 +81,7 @@ enum Suite {
     Stock,
     /// Automatic recovery from a power loss of three such nodes, on optimized code
     PowerLoss,
-    /// Pauses, restarts, crashes and power losses of three such nodes
+    /// A crash after each kind of command, and pauses, restarts and power losses of three such nodes
     Crashes,
     /// Restores and node changes of three such nodes, with an independent store in SQL
     DataLoss,
@@ -217,7 +217,9 @@ fn run_suite(
         Suite::Crashes => {
             tools::require(&[Tool::Nftables])?;
             let filters = ["_s13_quorum_reads", "::stock_files_crash", "::power_loss::"];
-            live::stock(cluster, 3, &filters, &cargo::tested_lseq())
+            let lseq = cargo::tested_lseq();
+            Ok(live::stock(cluster, 1, &["::one_node_"], &lseq)?
+                + live::stock(cluster, 3, &filters, &lseq)?)
         }
         Suite::DataLoss => live::data_loss(cluster),
         Suite::Compat => matrix::single_node(cluster),

@@ -13,7 +13,7 @@ use crate::target::{Target, TargetArgs};
 /// Advance a sequence past a given ID
 ///
 /// Moves the sequence forward only, aligned to its increment, and prints the old and new values.
-/// Running servers discard their buffered IDs within 5 seconds, even if the sequence does not move.
+/// Running servers discard their IDs up to that one within 5 seconds, even if nothing has to move.
 /// Other clients may still issue earlier IDs from their buffers; restart them to prevent that.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"Examples:

@@ -24,6 +24,8 @@ pub(crate) enum Kind {
     Move,
     /// The time of the sequence's latest skip that is on disk.
     Skip,
+    /// The furthest ID that an advance has excluded. See [`Entry::of_floor`].
+    Floor,
     /// A [`Checkpoint`] of the row.
     Checkpoint,
     /// Named after one run of a move. Open if it has locked this store for the target in the tag.
@@ -70,6 +72,7 @@ impl Kind {
             Self::Margin => ("journal/margins", Place::Everywhere),
             Self::Move => ("journal/moves", Place::Store),
             Self::Skip => ("journal/skips", Place::EverywhereByInstance),
+            Self::Floor => ("journal/floors", Place::Store),
             Self::Checkpoint => ("journal/checkpoints", Place::Store),
             Self::MoveLock => ("journal/claims", Place::Store),
             Self::Host => ("journal/hosts", Place::Store),
@@ -152,7 +155,18 @@ impl Entry {
     pub(super) fn to_node(self) -> NodeStatus {
         let sync_period =
             if self.is_open { Duration::ZERO } else { NodeStatus::DEFAULT_SYNC_PERIOD };
-        NodeStatus { started: self.time, seen: self.time, sync_period }
+        NodeStatus::new(self.time, self.time, sync_period)
+    }
+
+    /// Returns the entry for a floor of the sequence with `row`. A further floor is a later entry.
+    pub(crate) fn of_floor(floor: i64, row: &Row) -> Self {
+        let time = if row.definition().increment_by() > 0 { floor } else { !floor };
+        Self { time, ..Self::default() }
+    }
+
+    /// Reverses [`of_floor`](Self::of_floor).
+    pub(crate) fn to_floor(self, row: &Row) -> i64 {
+        Self::of_floor(self.time, row).time
     }
 
     /// Returns the time since the entry last changed.
@@ -163,7 +177,7 @@ impl Entry {
     /// Returns the watermark that stores this entry. Its value only grows, like the entry's time.
     pub(in crate::evidence) fn encode(self, kind: Kind) -> DurableWatermark {
         let value = match kind {
-            Kind::Skip => self.time,
+            Kind::Skip | Kind::Floor => self.time,
             _ => self.time.saturating_mul(2).saturating_add(self.is_open.into()),
         };
         let timestamp = LamportTimestamp::new(value, self.tag);
@@ -174,7 +188,7 @@ impl Entry {
     pub(in crate::evidence) fn decode(kind: Kind, watermark: &DurableWatermark) -> Self {
         let LamportTimestamp { value, node: tag } = watermark.row.timestamp;
         match kind {
-            Kind::Skip => Self { time: value, is_open: false, tag },
+            Kind::Skip | Kind::Floor => Self { time: value, is_open: false, tag },
             _ => Self { time: value / 2, is_open: value % 2 == 1, tag },
         }
     }

@@ -22,7 +22,7 @@ use uuid::Uuid;
 pub use self::task::recover_if_declared;
 pub(crate) use self::task::run;
 use super::{Plan, apply};
-use crate::catalog::{Catalog, dropping, skipping};
+use crate::catalog::{Catalog, disk, dropping, skipping};
 use crate::error::{Error, Suggestion};
 use crate::evidence::{Entry, Guard, Losses, Method, TICK, Verdict};
 use crate::handle::{Recoveries, StoreHandle};
@@ -281,7 +281,7 @@ impl Automatic {
         if self.method == Method::Skip && matches!(outcome, Outcome::Refused(_)) {
             // What a further crash has lost is for the next skip to pass.
             if !self.guard().confirm(losses.ticket).unwrap_or(false) {
-                return Err(skipping::not_on_disk(&self.catalog(0)));
+                return Err(disk::not_on_disk(&self.catalog(0)));
             }
             apply::stop(&self.catalog(0), name).await?;
         }

@@ -1,14 +1,18 @@
 //! Carries out or publishes the plans of a recovery.
 
+use futures_util::future::try_join;
+use tokio::time::Instant;
+
 use super::candidate::Candidate;
 use super::{Input, Proposal, Recovery, Timeouts};
-use crate::catalog::{Catalog, skipping};
+use crate::catalog::{Catalog, disk, skipping};
 use crate::error::Error;
 use crate::recovery::{Action, Concern, Plan, Target, apply, dropped, parent, transfer};
 use crate::store::{NoticeKind, StoreErrorKind};
 
 impl<I: Input> Recovery<I> {
     pub(super) async fn apply(&mut self) -> Result<(), Error> {
+        let began = Instant::now();
         if self.is_unanswered {
             for proposal in self.candidates.iter_mut().flat_map(|it| it.proposal.as_mut()) {
                 proposal.plan_mut().block_on(|concern| matches!(concern, Concern::Unanswered));
@@ -25,7 +29,6 @@ impl<I: Input> Recovery<I> {
             self.wait_for_servers().await;
         }
         self.check_plans()?;
-        self.await_disk().await?;
         let is_outdated = |plan: &&Plan| plan.evidence.was_moved && plan.action == Action::Advance;
         if let Some(plan) = self.plans().flat_map(|(_, plan)| plan).find(is_outdated) {
             return Err(transfer::behind_source(&plan.evidence.name));
@@ -40,12 +43,13 @@ impl<I: Input> Recovery<I> {
             // These hosts must not count in the next recovery.
             self.close_hosts().await?;
         }
-        Ok(())
+        let catalog = self.catalog.clone();
+        try_join(disk::await_sync(&catalog, began), self.await_skip()).await.map(drop)
     }
 
-    /// S33: waits until the recovery is on disk, if the store skips. A skip would hide a restore, so
+    /// S33: waits until a skip would pass the rows, if the store skips. A skip would hide a restore, so
     /// one that is due runs only now, and the rows must then show that no crash has undone the work.
-    async fn await_disk(&mut self) -> Result<(), Error> {
+    async fn await_skip(&mut self) -> Result<(), Error> {
         let catalog = self.catalog.for_recovery();
         let entered = match skipping::enter_if_declared(&catalog).await {
             Err(_) if self.options.ignore_unreadable && !catalog.store.guard().is_declared() => {
@@ -70,7 +74,7 @@ impl<I: Input> Recovery<I> {
                 Err(error) => return Err(error.after_change()),
             };
             if !is_kept {
-                return Err(skipping::not_on_disk(&catalog));
+                return Err(disk::not_on_disk(&catalog));
             }
         }
         Ok(())
@@ -150,7 +154,7 @@ impl<I: Input> Recovery<I> {
     }
 
     pub(super) async fn publish_all(&mut self) -> Result<(), Error> {
-        let mut timeouts = Timeouts::default();
+        let (mut timeouts, began) = (Timeouts::default(), Instant::now());
         for candidate in &mut self.candidates {
             let published = match &mut candidate.proposal {
                 Ok(Proposal::Row(plan)) => apply::publish(&self.catalog, plan).await,
@@ -165,7 +169,8 @@ impl<I: Input> Recovery<I> {
             }
         }
         self.check_plans()?;
-        self.announce_host().await
+        self.announce_host().await?;
+        disk::await_sync(&self.catalog, began).await
     }
 
     fn check_plans(&self) -> Result<(), Error> {

@@ -34,6 +34,7 @@ impl Liveness {
             *pending = Some(Instant::now());
             drop(pending);
             let pending = self.pending.clone();
+            // The cast avoids compiling Tokio's task code for another type.
             runtime.spawn(Box::pin(async move { *lock(&pending) = None }) as BoxFuture<()>);
         }
     }

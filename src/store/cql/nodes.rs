@@ -57,15 +57,15 @@ impl CqlStore {
     ) -> Result<NodeStatus, StoreError> {
         let query = || Query::new(&self.executor, deadline).on_node(node);
         let (started, seen) = times(&query().rows(STATUS).await?)?;
-        let sync_period = match previous.filter(|previous| previous.started == started) {
-            Some(previous) => previous.sync_period,
-            None => match sync_period(query).await {
-                Err(error) if error.is_transient() => return Err(error),
-                // Settings that cannot be read count as the defaults.
-                period => period.ok().flatten().unwrap_or(NodeStatus::DEFAULT_SYNC_PERIOD),
-            },
-        };
-        Ok(NodeStatus { started, seen, sync_period })
+        if let Some(previous) = previous.filter(|previous| previous.started == started) {
+            return Ok(NodeStatus { seen, ..previous });
+        }
+        let mut status = NodeStatus::new(started, seen, NodeStatus::DEFAULT_SYNC_PERIOD);
+        match read_sync_periods(query, &mut status).await {
+            Err(error) if error.is_transient() => Err(error),
+            // Settings that cannot be read count as the defaults.
+            _ => Ok(status),
+        }
     }
 }
 
@@ -85,24 +85,32 @@ fn unwatchable(cause: &StoreError) -> StoreError {
     )
 }
 
-async fn sync_period(query: impl Fn() -> Query) -> Result<Option<Duration>, StoreError> {
+async fn read_sync_periods(
+    query: impl Fn() -> Query,
+    status: &mut NodeStatus,
+) -> Result<(), StoreError> {
     let server = identify::node(query()).await?;
     // ScyllaDB syncs the writes of a transaction in any mode.
-    if server.product == Product::ScyllaDb {
-        return Ok(Some(Duration::ZERO));
+    let syncs_transactions = server.product == Product::ScyllaDb;
+    if syncs_transactions {
+        status.sync_period = Duration::ZERO;
     }
-    let Some(table) = server.settings_table() else { return Ok(None) };
+    let Some(table) = server.settings_table() else { return Ok(()) };
     let names = format!(
         "'{COMMIT_LOG}', '{SYNC_PERIOD}', '{SYNC_PERIOD}_in_ms', '{SYNC_LAG}', '{SYNC_LAG}_in_ms'"
     );
     let cql = format!("SELECT name, value FROM {table} WHERE name IN ({names})");
     let rows: Vec<(String, Option<String>)> = query().rows(&cql).await?;
-    let found: Settings =
-        rows.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
-    if found.contains_key(COMMIT_LOG) && !settings::has_periodic_commit_log(&found) {
-        return Ok(Some(Duration::ZERO));
+    // ScyllaDB shows its settings as JSON.
+    let unquote =
+        |(name, value): (_, Option<String>)| Some((name, value?.trim_matches('"').into()));
+    let found: Settings = rows.into_iter().filter_map(unquote).collect();
+    let syncs_all = found.contains_key(COMMIT_LOG) && !settings::has_periodic_commit_log(&found);
+    status.plain_sync_period = if syncs_all { Duration::ZERO } else { longest_period(&found) };
+    if !syncs_transactions {
+        status.sync_period = status.plain_sync_period;
     }
-    Ok(Some(longest_period(&found)))
+    Ok(())
 }
 
 /// Returns the period of a periodic commit log, lengthened so that 1.5 periods cover its lag.

@@ -110,11 +110,9 @@ impl NodeView for Cluster {
     fn view(&self, is_reachable: bool) -> Nodes {
         let (seen, sync_period) = (unix_time(&self.clock), self.sync_period);
         let statuses = self.state().started.map(|started| {
-            started.filter(|_| is_reachable).map(|started| NodeStatus {
-                started,
-                seen,
-                sync_period,
-            })
+            started
+                .filter(|_| is_reachable)
+                .map(|started| NodeStatus::new(started, seen, sync_period))
         });
         let all = (1..).map(Uuid::from_u128).zip(statuses).collect();
         Nodes { replicas: NODES, all, ..Nodes::default() }

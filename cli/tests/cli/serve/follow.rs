@@ -119,6 +119,23 @@ fn s20_existing_connections_follow_advance_drop_and_recreate() {
 }
 
 #[test]
+fn s20_a_restore_that_loses_a_notice_burns_no_claimed_id() {
+    let env = TestEnv::embedded().with("LSEQ_WATERMARK_STORE", "sqlite:independent.db");
+    env.ok(&["init", "--protection", "independent"]);
+    env.ok(&["create", "orders"]);
+    env.ok(&["advance", "orders", "--above", "100"]);
+    let server = Served::start(&env, &[]);
+    assert_eq!(server.client().id(), 101);
+    execute(&env, "DELETE FROM notices");
+    // The server reads this notice no earlier than it misses the other.
+    env.ok(&["create", "items"]);
+    server.client().request("INCR items");
+    env.ok(&["drop", "items", "--yes"]);
+    wait_for_stopped(&mut Client::connect(server.http), "items", 1);
+    assert_eq!(server.client().id(), 102);
+}
+
+#[test]
 fn s20_idle_server_notices_a_restore_and_resumes_after_recovery() {
     let env = TestEnv::embedded();
     let server = Served::start(&env, &[]);

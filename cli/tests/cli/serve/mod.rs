@@ -16,6 +16,7 @@ mod metrics;
 mod nodes;
 mod options;
 mod power_loss;
+mod recorded;
 mod reload;
 mod rollback;
 mod rotation;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::error::{Error, StopCause};
-use crate::evidence::{Urgency, Verdict, WatermarkReport};
+use crate::evidence::{Kind, Urgency, Verdict, WatermarkReport};
 use crate::handle::StoreHandle;
 use crate::protocol::{Protocol, Retry, Verify};
 use crate::runtime::{ClientRng, Entropy, boxed};
@@ -15,17 +15,35 @@ use crate::values::SequenceName;
 
 const CHECK_TIMEOUT: Duration = Duration::from_secs(4);
 
-/// Why a sequence is checked. Each variant also has the effects of the earlier ones.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// Why a sequence is checked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Reason {
     /// A possibly stale read showed a loss. Stops the sequence if that is confirmed.
     Suspicion,
     /// A loss was reported. Discards buffered IDs, which another client may have reserved
     /// again.
     Loss,
-    /// An operator changed the sequence. Resumes it if it is recovered. Nothing else resumes it,
-    /// because a row that other clients have moved forward again is no proof of recovery.
+    /// An operator advanced the sequence. Discards the buffered IDs up to its floor.
+    Advance,
+    /// An operator changed the sequence in another way. Discards all buffered IDs.
     Change,
+}
+
+impl Reason {
+    /// Returns a reason with the effects of both.
+    pub(super) fn and(self, other: Self) -> Self {
+        match (self, other) {
+            (Self::Suspicion, reason) | (reason, Self::Suspicion) => reason,
+            _ if self == other => self,
+            _ => Self::Change,
+        }
+    }
+
+    /// Returns whether the check may resume the sequence. A row that other clients have moved
+    /// forward again is no proof of recovery.
+    pub(super) fn is_from_operator(self) -> bool {
+        matches!(self, Self::Advance | Self::Change)
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,7 +70,7 @@ pub(super) async fn check(
     let mut protocol = Protocol::new(store, name, rng, Verify::Always);
     let deadline = Instant::now() + CHECK_TIMEOUT;
     let mut result = protocol.refresh(reason, deadline).await;
-    if reason == Reason::Change && matches!(result, Err(Error::Stopped(_))) {
+    if reason.is_from_operator() && matches!(result, Err(Error::Stopped(_))) {
         result = protocol.resume(store, deadline).await;
         // S20: the recovery may have lacked the evidence of this client's host.
         if result.is_ok() && protocol.state.row().is_some_and(|row| row.is_per_key()) {
@@ -82,22 +100,31 @@ impl Protocol {
     /// Checks the row of a running sequence. After a notice, also discards its buffered IDs.
     async fn refresh(&self, reason: Reason, deadline: Instant) -> Result<(), Error> {
         self.state.check()?;
+        let mut floor = None;
+        if reason == Reason::Advance {
+            let journal = self.locations.journal(deadline);
+            floor = journal.read(Kind::Floor, self.name()).await.ok().flatten();
+        }
         let checked = self.find_unpublished(deadline).await;
         // If the read failed, the remembered row still covers every buffered ID.
         if let Some(row) = self.state.row().filter(|_| reason != Reason::Suspicion) {
-            self.discard_through(&row);
+            self.discard(&row, floor.map(|entry| entry.to_floor(&row)));
         }
         // A concurrent reservation may have stopped the sequence.
         self.state.check()?;
         checked.map(drop)
     }
 
-    /// Burns every ID reserved up to `row`, including those of a reservation in flight (S14).
-    fn discard_through(&self, row: &Row) {
+    /// Burns every ID reserved up to `row`, or only up to `floor`, including those of a reservation
+    /// in flight (S14).
+    fn discard(&self, row: &Row, floor: Option<i64>) {
+        let value = row.timestamp.value;
+        let floor =
+            floor.filter(|floor| row.definition().is_beyond(value, *floor)).unwrap_or(value);
         // S15: a strict sequence has no buffer, so a floor could only cause a needless gap.
         if !row.definition().is_strict() {
-            self.state.raise_floor(row.timestamp.value, row);
-            tracing::info!(sequence = %self.name(), "discarded buffered IDs after a notice");
+            self.state.raise_floor(floor, row);
+            tracing::info!(sequence = %self.name(), through = floor, "discarded buffered IDs after a notice");
         }
     }
 

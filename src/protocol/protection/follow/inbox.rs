@@ -59,6 +59,7 @@ impl Inbox {
         }
         let notices = HashSet::from_iter(source.list_notices(Instant::now() + TIMEOUT).await?);
         let posted = notices.difference(&self.notices).map(|notice| match notice.kind {
+            NoticeKind::Change if notice.has_floor() => (notice.sequence.clone(), Reason::Advance),
             NoticeKind::Change => (notice.sequence.clone(), Reason::Change),
             NoticeKind::Rollback => (notice.sequence.clone(), Reason::Loss),
         });
@@ -66,7 +67,9 @@ impl Inbox {
         let keys: HashSet<_> =
             notices.iter().map(|notice| (notice.kind, &notice.sequence)).collect();
         let lost = self.notices.iter().filter(|old| !keys.contains(&(old.kind, &old.sequence)));
-        let changes = posted.chain(lost.map(|old| (old.sequence.clone(), Reason::Loss))).collect();
+        // S29: no other client can reserve a claimed range again.
+        let reason = if store.locations().claims() { Reason::Suspicion } else { Reason::Loss };
+        let changes = posted.chain(lost.map(|old| (old.sequence.clone(), reason))).collect();
         (self.token, self.notices) = (token, notices);
         Ok(changes)
     }

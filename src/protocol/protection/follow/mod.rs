@@ -33,7 +33,7 @@ const CONCURRENCY: usize = 32;
 ///
 /// Without a follower, a generator notices a change only at its next reservation. With one:
 ///
-/// - After an [advance](crate::Catalog::advance), it burns its buffered IDs and continues.
+/// - After an [advance](crate::Catalog::advance), it burns the buffered IDs that are excluded.
 /// - After a [drop](crate::Catalog::drop) or a detected loss, it stops.
 /// - After `lseq recover`, a stopped sequence [can be reopened](crate::Sequence::can_reopen) on the
 ///   same handle.
@@ -106,7 +106,7 @@ impl Follower {
     /// The next round completes any unfinished checks, but does not report the finished ones.
     pub async fn poll(&mut self) -> Vec<SequenceName> {
         for (name, reason) in self.inbox.read(&self.store).await {
-            if reason == Reason::Loss {
+            if !reason.is_from_operator() {
                 self.audit.sweep();
             }
             self.enqueue(name, reason);
@@ -128,7 +128,7 @@ impl Follower {
 
     fn enqueue(&mut self, name: SequenceName, reason: Reason) {
         let queued = self.pending.entry(name).or_insert(reason);
-        *queued = reason.max(*queued);
+        *queued = reason.and(*queued);
     }
 
     async fn check_pending(&mut self) -> Vec<SequenceName> {
@@ -143,7 +143,9 @@ impl Follower {
             if outcome == Outcome::Lost {
                 self.audit.sweep();
             }
-            if outcome != Outcome::Retry && self.pending.remove(&name) == Some(Reason::Change) {
+            if outcome != Outcome::Retry
+                && self.pending.remove(&name).is_some_and(Reason::is_from_operator)
+            {
                 changed.push(name);
             }
         }

@@ -80,6 +80,14 @@ const REQUIRED: [Case<Setup>; 10] = [
         outcome: Outcome::Violates(FOLLOWS),
     },
     Case {
+        name: "floor-unrecorded",
+        rule: "S20",
+        description: "`advance` writes its notice without raising the floor in the journal",
+        rules: Some(Flaw::FloorUnrecorded),
+        setup: ADVANCE,
+        outcome: Outcome::Violates(FOLLOWS),
+    },
+    Case {
         name: "token-before-notice",
         rule: "S20",
         description: "the operator writes the change token before the notice",

@@ -89,7 +89,7 @@ impl RollbackModel {
                 state.watermarks[Location::Cluster] = Watermark(row);
             }
             state.ghost.protected[Location::Cluster] &= ids_through(Watermark(row).value());
-            (state.notice, state.token) = (false, false);
+            (state.floor, state.notice, state.token) = (0, false, false);
             for client in &mut state.clients {
                 client.ghost.lost_cluster_write = matches!(client.phase, Phase::Confirmed(_))
                     && client.unwritten[Location::Cluster].is_none();

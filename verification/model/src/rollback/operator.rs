@@ -16,6 +16,9 @@ impl RollbackModel {
             (Operator::WriteNotice, Operator::WriteToken)
         };
         let after = |write| if write == first { second } else { Operator::Done };
+        let has_floor =
+            self.setup.command == Some(Command::Advance) && !self.has(Flaw::FloorUnrecorded);
+        let notify = if has_floor { Operator::WriteFloor } else { first };
         state.operator = match state.operator {
             Operator::Plan => match self.setup.command? {
                 Command::Advance => Operator::Move(FLOOR),
@@ -30,9 +33,13 @@ impl RollbackModel {
                 Operator::Record(row)
             }
             Operator::Move(_) if self.has(Flaw::NoticeOnlyIfMoved) => Operator::Done,
-            Operator::Move(_) => first,
+            Operator::Move(_) => notify,
             Operator::Record(row) => {
                 self.setup.remote_locations().for_each(|to| state.watermarks[to].raise(Some(row)));
+                notify
+            }
+            Operator::WriteFloor => {
+                state.floor = FLOOR;
                 first
             }
             Operator::WriteNotice => {
@@ -67,7 +74,8 @@ impl RollbackModel {
             return;
         }
         client.memory.raise(state.row);
-        client.floor = client.memory.value();
+        let value = client.memory.value();
+        client.floor = if is_advance { value.min(state.floor) } else { value };
         if is_stopped {
             client.phase = Phase::Idle;
             self.coverage.record(Event::Resumed);

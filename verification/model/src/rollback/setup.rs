@@ -24,6 +24,8 @@ pub enum Flaw {
     Unpublished,
     /// S20: a command that leaves the row unchanged writes no notice.
     NoticeOnlyIfMoved,
+    /// S20: the notice of an advance refers to a floor that has not been raised.
+    FloorUnrecorded,
     /// S20: the change token is written before the notice.
     TokenBeforeNotice,
     /// S20: a stopped follower forgets the rows that it has seen.

@@ -129,6 +129,7 @@ pub(super) enum Operator {
     Plan,
     Move(u8),
     Record(Row),
+    WriteFloor,
     WriteNotice,
     WriteToken,
     Done,
@@ -149,6 +150,8 @@ pub(super) struct State {
     /// Earlier versions of the row, kept until the rollback.
     pub(super) backups: Vec<Row>,
     pub(super) watermarks: PerLocation<Watermark>,
+    /// The floor that `advance` has recorded in the journal.
+    pub(super) floor: u8,
     /// Whether the operator's notice is stored.
     pub(super) notice: bool,
     /// The change token. Two values suffice for one command.

@@ -82,6 +82,7 @@ fn operator_step(before: &State, after: &State) -> &'static str {
         Operator::Move(_) if before.row == after.row => "finds that the row need not move",
         Operator::Move(_) => "advances the row",
         Operator::Record(_) => "raises the watermarks",
+        Operator::WriteFloor => "records the floor",
         Operator::WriteNotice => "writes the notice",
         Operator::WriteToken => "writes a new change token",
         Operator::Done => "has finished",

@@ -1,0 +1,97 @@
+//! Waits until what a command has recorded is on the cluster's disks (S36).
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+use uuid::Uuid;
+
+use super::Catalog;
+use crate::error::Error;
+use crate::evidence::{POLL_INTERVAL, POLL_TIMEOUT};
+use crate::runtime::boxed;
+use crate::store::{NodeStatus, Nodes, StoreError, StoreErrorKind};
+
+/// Returns once the writes since `began` would survive a crash, and fails if one may have lost
+/// them. The wait does not count toward the catalog's timeout.
+#[boxed]
+pub(crate) async fn await_sync(catalog: &Catalog, began: Instant) -> Result<(), Error> {
+    let Some(before) = poll(catalog, &Nodes::default()).await? else { return Ok(()) };
+    let periods = before.all.values().flatten().map(|node| node.plain_sync_period);
+    let time = periods.max().unwrap_or(NodeStatus::DEFAULT_SYNC_PERIOD) * 3 / 2;
+    if time.is_zero() {
+        return Ok(());
+    }
+    tracing::warn!(
+        target: "lamport_seq::watermarks",
+        "waiting {} s until the change is on the cluster's disks", time.as_secs()
+    );
+    sleep(time).await;
+    let elapsed = began.elapsed();
+    let after = poll(catalog, &before).await?.unwrap_or_default();
+    if may_have_crashed(&before, &after, elapsed) { Err(not_on_disk(catalog)) } else { Ok(()) }
+}
+
+/// Asks the nodes until one responds. Returns `None` if the store has no nodes.
+async fn poll(catalog: &Catalog, previous: &Nodes) -> Result<Option<Nodes>, Error> {
+    let (store, end) = (catalog.store.store(), Instant::now() + catalog.timeout);
+    while let Some(request) = store.nodes(previous, Instant::now() + POLL_TIMEOUT) {
+        let nodes = request.await;
+        if nodes.refusal.is_some() || nodes.all.values().any(Option::is_some) {
+            return Ok(Some(nodes));
+        }
+        if Instant::now() >= end {
+            return Err(not_on_disk(catalog));
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+    Ok(None)
+}
+
+/// Returns whether a node has gone down within the last `elapsed`, without all other replicas of
+/// its rows running throughout.
+fn may_have_crashed(before: &Nodes, after: &Nodes, elapsed: Duration) -> bool {
+    let status = |nodes: &Nodes, id: &Uuid| nodes.all.get(id).copied().flatten();
+    // Both of a node's times are rounded down, and no node restarts within a second.
+    let uptime = |node: NodeStatus| u64::try_from(node.seen - node.started + 1).unwrap_or(0);
+    let has_run = |id: &Uuid| status(after, id).is_some_and(|it| uptime(it) >= elapsed.as_secs());
+    let others: Vec<_> = after.all.keys().filter(|id| !has_run(id)).collect();
+    let mut gone_down =
+        others.iter().filter(|id| status(before, id).or(status(after, id)).is_some());
+    gone_down.any(|id| after.replicas < 2 || others.iter().any(|it| after.share_rows(**id, **it)))
+}
+
+pub(crate) fn not_on_disk(catalog: &Catalog) -> Error {
+    let reason = "the cluster may have crashed before the change reached its disks";
+    let source = StoreError::new(StoreErrorKind::Unknown, reason);
+    Error::Unknown { location: catalog.store.location_arc().clone(), source }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns nodes with these start times at the time 100. A node with 0 is silent.
+    fn nodes(started: &[i64]) -> Nodes {
+        let status = |&started| {
+            (started > 0).then(|| NodeStatus::new(started, 100, NodeStatus::DEFAULT_SYNC_PERIOD))
+        };
+        let all = (0..).map(Uuid::from_u128).zip(started.iter().map(status)).collect();
+        Nodes { replicas: started.len(), all, ..Nodes::default() }
+    }
+
+    #[test]
+    fn s36_a_crash_counts_unless_the_other_replicas_kept_running() {
+        for (before, after, expected) in [
+            (&[1][..], &[1][..], false),
+            (&[1], &[90], true),
+            (&[83], &[83], true),
+            (&[1, 1, 1], &[1, 1, 90], false),
+            (&[1, 1, 1], &[1, 0, 90], true),
+            (&[1, 1, 0], &[1, 0, 0], true),
+            (&[1, 1, 1, 0, 0], &[1, 1, 1, 0, 0], false),
+        ] {
+            let found = may_have_crashed(&nodes(before), &nodes(after), Duration::from_secs(20));
+            assert_eq!(found, expected, "{before:?}, {after:?}");
+        }
+    }
+}

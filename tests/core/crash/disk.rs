@@ -1,0 +1,56 @@
+//! A command succeeds only when what it has recorded is on disk (S36).
+
+use lamport_seq::Error;
+
+use super::*;
+
+const COMMANDS: [&str; 5] = ["drop", "revive", "alter", "recover", "publish"];
+
+async fn run(site: &Arc<Site>, command: &str) -> Result<(), Error> {
+    let host = WatermarkOptions::default().host(site.clone());
+    let catalog = Catalog::new(&connect(site).with_watermarks(host));
+    let options = RecoveryOptions::default().complete(true).wait(Duration::ZERO);
+    let revival = Advance::above(9).recreate(Definition::default());
+    match command {
+        "drop" => catalog.drop(orders()).await.map(drop),
+        "revive" => catalog.advance(orders(), revival).await.map(drop),
+        "alter" => catalog.alter(orders(), Some(-5), None).await.map(drop),
+        "recover" => Recovery::new(&catalog, options).execute().await,
+        _ => Recovery::new(&catalog, options).publish().await,
+    }
+}
+
+/// Returns a store without a protection, one that skips, and one that skips on ScyllaDB.
+async fn sites() -> [Arc<Site>; 3] {
+    let scylladb = declared().await;
+    scylladb.syncs_transactions.store(true, Relaxed);
+    [undeclared().await, declared().await, scylladb]
+}
+
+#[tokio::test(start_paused = true)]
+async fn s36_each_command_waits_once_unless_every_write_is_synced() {
+    for site in sites().await {
+        for (is_synced, waits) in [(false, 1), (true, 0)] {
+            site.syncs_every_write.store(is_synced, Relaxed);
+            for command in COMMANDS {
+                let began = Instant::now();
+                run(&site, command).await.unwrap();
+                assert_eq!(began.elapsed().as_secs() / SYNC_TIME.as_secs(), waits, "{command}");
+            }
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn s36_no_command_succeeds_after_a_crash_during_its_wait() {
+    for command in COMMANDS {
+        for site in sites().await {
+            let crash = async {
+                sleep(Duration::from_secs(14)).await;
+                site.restart();
+            };
+            let (result, ()) = tokio::join!(run(&site, command), crash);
+            assert!(result.unwrap_err().is_unknown(), "{command}");
+        }
+    }
+}
