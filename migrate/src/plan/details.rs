@@ -31,6 +31,8 @@ pub(crate) struct Details {
     pub(crate) counter_table: Option<CounterTable>,
     /// Whether the IDs come from a clock, which reaches the boundary even if no row is inserted.
     pub(crate) is_clock: bool,
+    /// The ID up to which rows ahead of the counter have fixed keys, and show no other generator.
+    pub(crate) last_seed_row: Option<i64>,
 }
 
 /// Where one shard was at discovery.
@@ -44,7 +46,8 @@ pub(crate) struct ShardPosition {
     pub(crate) keeps_range: bool,
 }
 
-static NONE: Details = Details { shards: Vec::new(), counter_table: None, is_clock: false };
+static NONE: Details =
+    Details { shards: Vec::new(), counter_table: None, is_clock: false, last_seed_row: None };
 
 impl Plan {
     pub(crate) fn details(&self, planned: &Planned) -> &Details {

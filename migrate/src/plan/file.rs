@@ -65,6 +65,7 @@ struct Entry {
     fence: Fence,
     accepted: Option<String>,
     counter_table: Option<CounterTable>,
+    last_seed_row: Option<i64>,
     #[serde(default)]
     clock: bool,
     #[serde(default)]
@@ -130,7 +131,8 @@ fn planned(name: String, entry: Entry) -> Result<(Planned, Details), ParseError>
             "sequence `{name}`: `accepted` is empty: state a reason or remove the key"
         )));
     }
-    let details = Details { shards, counter_table, is_clock: clock };
+    let details =
+        Details { shards, counter_table, is_clock: clock, last_seed_row: entry.last_seed_row };
     Ok((Planned { name, definition, furthest, supply, fence, accepted }, details))
 }
 
@@ -232,9 +234,12 @@ fn line(planned: &Planned, details: &Details) -> String {
         members.push(format!("counter = {}", value(counter)));
     }
     if let Some(table) = &details.counter_table {
-        let (column, pool) = (value(&table.column), table.pool());
-        members.push(format!("counter_table = {{ column = {column}, pool_size = {pool} }}"));
+        let (column, pool, rows) = (value(&table.column), table.pool(), table.rows);
+        members.push(format!(
+            "counter_table = {{ column = {column}, pool_size = {pool}, rows = {rows} }}"
+        ));
     }
+    members.extend(details.last_seed_row.map(|id| format!("last_seed_row = {id}")));
     if definition.is_strict() {
         members.push("strict = true".to_owned());
     }

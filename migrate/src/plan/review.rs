@@ -9,7 +9,7 @@ pub(crate) struct Review {
     pub(crate) remarks: Vec<Vec<String>>,
     /// Problems that must be resolved before the plan can be verified.
     pub(crate) missing: Vec<String>,
-    /// Keys that need a decision about where their IDs come from.
+    /// The keys and counters that need a decision.
     pub(crate) undecided: Vec<String>,
     /// A line for `[accepted]` for each opaque routine that needs a review.
     pub(crate) routines: Vec<String>,
@@ -47,7 +47,7 @@ impl Review {
             Some(key) => !self.undecided.iter().any(|open| open == key.trim_end()),
             None => {
                 line.starts_with("# Sequences: ")
-                    || (line.starts_with("# MISSING: ") && line.contains("no known counter"))
+                    || (line.starts_with("# MISSING: ") && line.contains("Tell `discover`"))
             }
         };
         plan.split_inclusive('\n').filter(|line| !is_outdated(line)).collect()

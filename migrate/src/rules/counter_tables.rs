@@ -2,9 +2,9 @@
 
 use super::some_of;
 use crate::error::Error;
-use crate::plan::Planned;
-use crate::source::{Database, Survey};
-use crate::supply::{ColumnPath, dotted};
+use crate::plan::{Plan, Planned};
+use crate::source::{Database, Reading, Survey};
+use crate::supply::{ColumnPath, Supply, dotted};
 
 /// What Hibernate, `EclipseLink`, `OpenJPA` and hand-written generators call the column.
 const COLUMNS: [&str; 8] = [
@@ -43,35 +43,55 @@ pub(crate) fn likely(survey: &Survey) -> impl Iterator<Item = ColumnPath> {
 /// an entry's tables.
 fn layout(
     source: &Database,
-    planned: &Planned,
+    supply: &Supply,
     survey: &Survey,
 ) -> Option<(ColumnPath, Vec<String>)> {
-    let (value, _) = source.counter_table(&planned.supply)?;
+    let (value, _) = source.counter_table(supply)?;
     let columns = survey.analysis.tables.get(&value[..2])?.iter();
     let labels: Vec<_> = columns.filter(|column| **column != value[2]).cloned().collect();
-    (!labels.is_empty() && planned.supply.columns.len() > 1).then_some((value, labels))
+    (!labels.is_empty() && supply.columns.len() > 1).then_some((value, labels))
 }
 
-/// Describes a row of a counter table that is behind the table that it is named after.
-pub(super) async fn row_behind(
+/// Returns the reading of a counter that has issued nothing. Hibernate starts a table that stands
+/// in for a sequence at 1.
+pub(super) fn initial_value(source: &Database, supply: &Supply, survey: &Survey) -> i64 {
+    let table = source.counter_table(supply);
+    let columns = table.and_then(|(value, _)| survey.analysis.tables.get(&value[..2]));
+    columns.is_some_and(|columns| columns == &["next_val"]).into()
+}
+
+/// A row of a counter table that is behind the table that it is named after.
+pub(super) struct RowBehind<'s> {
+    pub(super) key: &'s ColumnPath,
+    /// The key's largest ID.
+    pub(super) id: i64,
+    pub(super) value: i64,
+}
+
+/// Compares each row with the IDs of its table up to `boundary`.
+pub(super) async fn rows_behind<'s>(
     source: &mut Database,
-    planned: &Planned,
+    supply: &'s Supply,
     survey: &Survey,
-) -> Result<Option<String>, Error> {
-    let Some((value, labels)) = layout(source, planned, survey) else { return Ok(None) };
-    for key in &planned.supply.columns {
-        let largest = source.largest_ids(key, [1, planned.last_of_source()], 1).await?;
-        let row = source.named_values(&value, &labels, &[&key[1]]).await?;
-        if let (&[id], &[position]) = (&largest[..], &row[..])
-            && id > position
-        {
-            let (table, counter) = (dotted(&key[..2]), dotted(&value[..2]));
-            return Ok(Some(format!(
-                "its IDs have reached {id} in {table}, whose row in {counter} is only at {position}"
-            )));
+    boundary: i64,
+) -> Result<Vec<RowBehind<'s>>, Error> {
+    let mut rows = Vec::new();
+    let Some((column, labels)) = layout(source, supply, survey) else { return Ok(rows) };
+    for key in &supply.columns {
+        let largest = source.largest_ids(key, [1, boundary], 1).await?;
+        let row = source.named_values(&column, &labels, &[&key[1]]).await?;
+        if let (&[id], &[value]) = (&largest[..], &row[..]) {
+            rows.extend((id > value).then_some(RowBehind { key, id, value }));
         }
     }
-    Ok(None)
+    Ok(rows)
+}
+
+/// Describes a counter table that has fewer rows than at discovery.
+pub(super) fn deleted_rows(plan: &Plan, planned: &Planned, reading: Reading) -> Option<String> {
+    let before = plan.details(planned).counter_table.as_ref()?.rows;
+    let (table, now) = (planned.supply.without_columns(), reading.counter_rows());
+    (now < before).then(|| format!("{table} has only {now} of the {before} rows that it had"))
 }
 
 /// Describes the tables of an entry that may have no row in its counter table. An ORM adds such a
@@ -81,7 +101,7 @@ pub(crate) async fn missing_row(
     planned: &Planned,
     survey: &Survey,
 ) -> Result<Option<String>, Error> {
-    let Some((value, labels)) = layout(source, planned, survey) else { return Ok(None) };
+    let Some((value, labels)) = layout(source, &planned.supply, survey) else { return Ok(None) };
     let has_enough_rows = source.counter_rows(&value).await?.len() >= planned.supply.columns.len()
         || !source.named_values(&value, &labels, &SHARED_ROWS).await?.is_empty();
     let mut missing = Vec::new();

@@ -5,13 +5,13 @@ use std::num::NonZeroU32;
 
 use lamport_seq::__private::Suggestion;
 
-use super::{counter_tables, history, some_of, tenants};
+use super::{counter_tables, history, some_of, standalone, tenants};
 use crate::error::{Error, Problem};
 use crate::plan::{Plan, Rows, Sharding};
 use crate::source::{Feed, Found, Survey};
 use crate::supply::{ColumnPath, Fence, Supply, dotted};
 
-/// Stands for every undecided key in the scope that no other answer names.
+/// Stands for every undecided key or counter in the scope that no other answer names.
 const ALL: &str = "*";
 
 /// The operator's answers about keys, each of which is named by its table or column.
@@ -30,7 +30,7 @@ pub struct Decisions {
     /// name stand for those of the key.
     pub counters: Vec<(String, String)>,
     /// Keys whose IDs come from no counter in the database, or that do not share the sequence of
-    /// the same table in another schema.
+    /// the same table in another schema. Also counters without a column that need a sequence.
     pub independent: Vec<String>,
     /// Keys whose IDs come from a clock, each with the last ID that the source may issue.
     pub clocks: Vec<(String, i64)>,
@@ -42,7 +42,7 @@ pub struct Decisions {
     pub rows: Option<Rows>,
     /// How the source's shards divide each ID space.
     pub sharding: Option<Sharding>,
-    /// The most IDs that the application takes from a counter table at once. Required if there is one.
+    /// The most IDs that the application takes from a counter table at once. Defaults to a million.
     pub pool_size: Option<NonZeroU32>,
     /// Keys whose sequences must be strict, because the application sorts by them.
     pub strict: Vec<String>,
@@ -124,8 +124,12 @@ impl Decisions {
                     && !(found.lacks_counter() && self.counters.is_empty())
                     && tenants::shared_entry(plan, &found.supply).is_some()
             };
-            // This answer leaves a tenant's table with the counter that it has.
-            if answer != Answer::Independent || !survey.found.iter().any(is_tenant) {
+            let is_counter = standalone::undecided(plan, survey)
+                .iter()
+                .any(|counter| selects(key, counter) && !plan.scope.ignores(counter));
+            // A tenant's table or a counter only gets an entry, so there is nothing to record.
+            if answer != Answer::Independent || !(is_counter || survey.found.iter().any(is_tenant))
+            {
                 apply_to_named(key, answer, plan, survey)?;
             }
         }
@@ -136,7 +140,28 @@ impl Decisions {
         for (_, answer) in general {
             apply_to_rest(answer, plan, survey)?;
         }
+        self.ignore_counters(plan, survey);
         if settles_rest { Ok(()) } else { self.check_other_tables(plan, survey) }
+    }
+
+    /// Ignores the counters that belong to ignored keys, or with `*`, all that are undecided.
+    fn ignore_counters(&self, plan: &mut Plan, survey: &Survey) {
+        let keys = survey.found.iter().filter(|key| plan.scope.ignores(&key.supply));
+        let keys: Vec<_> = keys.flat_map(|key| &key.supply.columns).collect();
+        let ignores_rest = self.ignored.iter().any(|key| key == ALL);
+        for supply in standalone::undecided(plan, survey) {
+            let Some(counter) = &supply.counter else { continue };
+            let is_kept =
+                ignores_rest || keys.iter().any(|key| standalone::belongs_to(counter, key, survey));
+            if is_kept && plan.scope.covers(supply) && !self.is_independent(supply) {
+                plan.scope.ignored.push(dotted(counter));
+            }
+        }
+    }
+
+    /// Returns whether the operator wants a sequence for a counter that has no column.
+    pub(crate) fn replaces(&self, counter: &Supply) -> bool {
+        self.independent.iter().any(|key| selects(key, counter))
     }
 
     /// Returns whether the operator has named a supply as needing a sequence of its own.

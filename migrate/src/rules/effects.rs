@@ -25,6 +25,14 @@ pub(crate) fn filling_trigger<'s>(planned: &Planned, survey: &'s Survey) -> Opti
     writing.or_else(|| analysis.trigger_using(supply.counter.as_ref()?))
 }
 
+/// Returns a column that the operator has ignored, but that shares the entry's counter.
+pub(crate) fn ignored_column(plan: &Plan, planned: &Planned) -> Option<String> {
+    let columns = planned.supply.columns.iter().map(|column| dotted(column));
+    columns
+        .filter(|_| planned.supply.columns.len() > 1)
+        .find(|own| plan.scope.ignored.contains(own))
+}
+
 /// Returns a trigger that may insert into any table, because it builds its SQL at run time.
 pub(crate) fn dynamic_trigger<'s>(source: &Database, survey: &'s Survey) -> Option<&'s str> {
     // Only PostgreSQL allows dynamic SQL in triggers.
@@ -37,7 +45,7 @@ pub(crate) fn dynamic_trigger<'s>(source: &Database, survey: &'s Survey) -> Opti
 /// Says why advancing the entry's counter does not move the source past the target's IDs.
 ///
 /// This uses only the catalog. [`other_generators`] reports stored code, which is no obstacle.
-pub(crate) fn manual_generator(
+pub(super) fn manual_generator(
     planned: &Planned,
     survey: &Survey,
     reading: Reading,

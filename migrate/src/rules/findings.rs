@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use lamport_seq::__private::Suggestion;
 
 use super::decisions::{is_undecided, question};
-use super::{some_of, tenants};
+use super::{some_of, standalone, tenants};
 use crate::error::Problem;
 use crate::plan::{Plan, Planned, Rows, Sharding, acceptance};
 use crate::source::{Found, Opaque, Survey};
@@ -16,14 +16,11 @@ const UNGROUPED_ROUTINES: usize = 3;
 
 /// Returns the ID columns and counters that the plan omits or does not fence well enough.
 pub(crate) fn findings(plan: &Plan, survey: &Survey) -> Vec<Problem> {
-    let mut problems: Vec<_> = question(plan, survey).into_iter().collect();
     // A counter without columns may turn out to belong to the keys in question.
-    let is_in_question = |found: &&Found| {
-        is_undecided(plan, found) || (!problems.is_empty() && found.supply.columns.is_empty())
-    };
-    let found = survey.found.iter().filter(|found| !is_in_question(found));
-    let found: Vec<_> = found.filter_map(|found| supply_problem(plan, found, survey)).collect();
-    problems.extend(found);
+    let question = question(plan, survey).or_else(|| standalone::question(plan, survey));
+    let mut problems: Vec<_> = question.into_iter().collect();
+    let found = survey.found.iter().filter(|found| !is_undecided(plan, found));
+    problems.extend(found.filter_map(|found| supply_problem(plan, found, survey)));
     for (supply, problem) in &survey.unresolved {
         if plan.entry_of(supply).is_none_or(needs_review) {
             problems.push(Problem::new(supply, problem));
@@ -43,7 +40,15 @@ pub fn assumptions(plan: &Plan) -> Vec<String> {
     let entries = plan.sequences.iter().filter_map(|planned| {
         Some(format!("`{}` is accepted: {}", planned.name, planned.accepted.as_ref()?))
     });
+    let names = |applies: &dyn Fn(&&Planned) -> bool| {
+        plan.sequences.iter().filter(applies).map(|planned| planned.name.to_string()).collect()
+    };
+    let seeded = names(&|planned| plan.details(planned).last_seed_row.is_some());
+    let rejecting =
+        names(&|planned| plan.rows == Some(Rows::Stay) && planned.fence == Fence::Table);
     let lists = [
+        ("no generator made the seed rows of these entries", seeded),
+        ("the tables of these entries get no target IDs, which their fences reject", rejecting),
         ("these routines write no planned IDs", plan.accepted.keys().cloned().collect()),
         ("no counter in the source feeds these keys", plan.independent.clone()),
         ("these keys and counters need no sequence", plan.scope.ignored.clone()),
@@ -84,7 +89,9 @@ pub(crate) fn needs_table_fence(plan: &Plan, found: &Found) -> bool {
 }
 
 fn supply_problem(plan: &Plan, found: &Found, survey: &Survey) -> Option<Problem> {
-    let Some(planned) = plan.entry_of(&found.supply) else { return Some(unplanned(plan, found)) };
+    let Some(planned) = plan.entry_of(&found.supply) else {
+        return (!found.supply.columns.is_empty()).then(|| unplanned(plan, found));
+    };
     // A bypass is reported separately, with the name of the routine.
     if needs_table_fence(plan, found) && needs_review(planned) && bypass(planned, survey).is_none()
     {

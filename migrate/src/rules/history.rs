@@ -25,16 +25,18 @@ const TABLES: [(&str, &str); 15] = [
     ("schema_version", "installed_rank"),
 ];
 
+/// Returns whether a key is that of a history table.
+pub(crate) fn is_history([schema, table, _]: &ColumnPath, survey: &Survey) -> bool {
+    let columns = survey.analysis.tables.get(&[schema.clone(), table.clone()]);
+    let has = |name| columns.into_iter().flatten().any(|own| own.eq_ignore_ascii_case(name));
+    TABLES.iter().any(|(name, column)| table.eq_ignore_ascii_case(name) && has(column))
+}
+
 /// Adds the keys of history tables to `ignored`, unless the operator has asked for them.
 pub(super) fn ignore(plan: &mut Plan, survey: &Survey) {
-    let is_history = |[schema, table, _]: &ColumnPath| {
-        let columns = survey.analysis.tables.get(&[schema.clone(), table.clone()]);
-        let has = |name| columns.into_iter().flatten().any(|own| own.eq_ignore_ascii_case(name));
-        TABLES.iter().any(|(name, column)| table.eq_ignore_ascii_case(name) && has(column))
-    };
     for supply in survey.found.iter().map(|found| &found.supply) {
         if let [key] = &supply.columns[..]
-            && is_history(key)
+            && is_history(key, survey)
             && plan.scope.tables.is_empty()
             && plan.scope.covers(supply)
             && plan.entry_of(supply).is_none()

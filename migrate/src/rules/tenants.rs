@@ -6,7 +6,7 @@
 use super::some_of;
 use crate::error::{EntryError, Problem};
 use crate::plan::{Plan, Planned};
-use crate::source::{Found, Survey};
+use crate::source::{Database, Found, Survey};
 use crate::supply::{ColumnPath, Fence, Supply, dotted};
 
 pub(super) const SECTION: &str = "\"Tenant schemas\" in docs/reference/migration-reference.md";
@@ -49,31 +49,38 @@ fn unplanned<'s>(plan: &Plan, planned: &Planned, survey: &'s Survey) -> Vec<&'s 
     survey.found.iter().filter(is_tenant).collect()
 }
 
-/// Fails if a tenant outside the plan has its own counter, which a rollback would not advance.
-pub(crate) fn check_rollback(
+/// Fails if a tenant outside the plan has IDs from `first` on, which is the target's first ID, and a
+/// counter that a rollback would not advance.
+pub(crate) async fn check_rollback(
+    source: &mut Database,
     plan: &Plan,
     planned: &Planned,
     survey: &Survey,
+    first: i64,
 ) -> Result<(), EntryError> {
-    let keys = unplanned(plan, planned, survey).into_iter().filter(|key| !key.lacks_counter());
-    let keys = some_of(keys.map(|key| &key.supply));
-    if keys.is_empty() {
-        return Ok(());
+    for key in unplanned(plan, planned, survey) {
+        let is_target_id = |id: i64| !planned.direction().is_beyond(first, id);
+        if !key.lacks_counter() && source.read(&key.supply).await?.stored.is_some_and(is_target_id)
+        {
+            return Err(EntryError(format!(
+                "{} has IDs in the range of this sequence, and a counter that a rollback would not \
+                 advance. Let it share the entry's counter (see {SECTION}), or list it in `ignored` \
+                 if it has never used the sequence. Then repeat this step",
+                key.supply
+            )));
+        }
     }
-    Err(EntryError(format!(
-        "{keys} may take IDs from this sequence, but has a counter that a rollback would not \
-         advance. Let it share the entry's counter (see {SECTION}), or list it in `ignored` if it \
-         has never used the sequence. Then repeat this step"
-    )))
+    Ok(())
 }
 
-/// Reports the tenants outside the plan that have no counter.
-pub(crate) fn without_counter(plan: &Plan, planned: &Planned, survey: &Survey) -> Option<Problem> {
-    let keys = unplanned(plan, planned, survey).into_iter().filter(|key| key.lacks_counter());
+/// Reports the tenants outside the plan, unless they are ignored and have a counter.
+pub(crate) fn left_out(plan: &Plan, planned: &Planned, survey: &Survey) -> Option<Problem> {
+    let keys = unplanned(plan, planned, survey).into_iter();
+    let keys = keys.filter(|key| key.lacks_counter() || !plan.scope.ignores(&key.supply));
     let keys = some_of(keys.map(|key| &key.supply));
     let problem = format!(
-        "has no counter: if it takes its IDs from `{}`, inserts fail after a rollback until it \
-         shares that entry's counter; see {SECTION}",
+        "has no counter that a rollback advances: if it takes its IDs from `{}`, let it share that \
+         entry's counter; see {SECTION}",
         planned.name
     );
     (!keys.is_empty()).then(|| Problem::new(&keys, problem))

@@ -1,6 +1,7 @@
 //! The migration target: a plan's sequences in the store.
 
 mod concurrent;
+mod drop;
 mod ownership;
 mod place;
 mod stored;

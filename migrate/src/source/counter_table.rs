@@ -17,6 +17,9 @@ pub(crate) struct CounterTable {
     pub(crate) column: String,
     /// The most IDs that the application takes at once, according to the operator.
     pub(crate) pool_size: Option<std::num::NonZeroU32>,
+    /// The number of rows at discovery, in the shard with the fewest.
+    #[serde(default)]
+    pub(crate) rows: usize,
     /// The estimate of release 0.1.4, which can be too low.
     #[serde(default)]
     pub(crate) block: u32,
@@ -33,6 +36,7 @@ impl CounterTable {
 /// What the maxima in a [`Reading`] hide about a counter table.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct CounterRows {
+    pub(crate) count: usize,
     /// The value of the row that is furthest behind.
     pub(crate) lowest: i64,
     /// The sum of all rows, which grows with each of them.
@@ -68,7 +72,12 @@ impl Database {
         }
         let values = self.counter_rows(column).await?.into_iter();
         let counted = values.clone().map(i128::from).sum();
-        let rows = values.clone().min().map(|lowest| CounterRows { lowest, counted, stored });
+        let rows = values.clone().min().map(|lowest| CounterRows {
+            count: values.len(),
+            lowest,
+            counted,
+            stored,
+        });
         Ok(Reading { rows, ..reading.max(Reading::new(Some(values.max().unwrap_or(0)), None)) })
     }
 

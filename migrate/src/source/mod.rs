@@ -9,6 +9,7 @@ mod fence;
 mod file;
 mod lock;
 mod mysql;
+mod new_counter;
 mod options;
 mod postgres;
 mod query;

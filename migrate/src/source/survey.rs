@@ -23,6 +23,8 @@ pub(crate) struct Survey {
     pub(crate) indirect: BTreeMap<ColumnPath, BTreeSet<CounterPath>>,
     /// The sequences that feed no known column, including those outside the scope.
     pub(crate) standalone: BTreeSet<CounterPath>,
+    /// The column that each PostgreSQL sequence is `OWNED BY`.
+    pub(crate) owners: BTreeMap<CounterPath, ColumnPath>,
     /// Warnings about objects that the database user lacks the privileges to see.
     pub(crate) hidden: Vec<String>,
     pub(crate) analysis: Analysis,
@@ -200,6 +202,11 @@ impl Reading {
     /// Returns the counter, or the row of a counter table that is furthest behind.
     pub(crate) fn nearest_counter(&self) -> Option<i64> {
         self.rows.map(|rows| rows.lowest).or(self.counter)
+    }
+
+    /// Returns the number of rows in a counter table.
+    pub(crate) fn counter_rows(&self) -> usize {
+        self.rows.map_or(0, |rows| rows.count)
     }
 
     /// Returns the high-water mark. Both inputs are needed: only the counter remembers deleted

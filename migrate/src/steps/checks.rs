@@ -7,7 +7,7 @@ use lamport_seq::__private::text::shell_word;
 use lamport_seq::{Error as StoreError, SequenceInfo};
 
 use super::measure::Measured;
-use super::shard::{Shard, measure_entries};
+use super::shard::{Shard, in_all_shards, measure_entries};
 use crate::error::{EntryError, Error, ErrorKind, with_hint};
 use crate::plan::{Plan, Planned, Sharding};
 use crate::rules::limits::tables_hold;
@@ -32,24 +32,26 @@ pub(super) async fn check_entries(
     let mut entries = Vec::new();
     for (entry, (readings, lookup)) in readings.into_iter().zip(lookups).enumerate() {
         let checked = async {
-            let mut all = Vec::new();
-            for (shard, measured) in shards.iter().zip(readings) {
-                let failure =
-                    |error| shard.locate(read_failure(&shard.plan.sequences[entry], error));
-                all.push(measured.map_err(failure)?);
-            }
+            let mut all = in_all_shards(shards.iter().zip(readings).map(|(shard, measured)| {
+                measured.map_err(|error| {
+                    shard.locate(read_failure(&shard.plan.sequences[entry], error))
+                })
+            }))?;
             let target = target(plan, &plan.sequences[entry], lookup, sequences.store.location())?;
             let value = target.timestamp.value;
             let roll_back = Suggestion::RollBack(&plan.file);
+            let mut crossings: Vec<Result<(), _>> = Vec::new();
             for (shard, measured) in shards.iter_mut().zip(&mut all) {
                 let (planned, source) = shard.entry(entry);
                 // The store was read after the source, so `value` covers every target ID in its rows.
                 *measured = measured.without_target_ids(source, planned, value);
                 if let Err(problem) = check_crossing(source, planned, measured).await {
                     let restart = restart_advice(source, planned).await.unwrap_or_default();
-                    return Err(shard.locate(format!("{problem}, after {roll_back}{restart}")));
+                    let problem = shard.locate(format!("{problem}, after {roll_back}{restart}"));
+                    crossings.push(Err(problem));
                 }
             }
+            in_all_shards(crossings)?;
             Ok((target, all))
         };
         entries.push(checked.await);

@@ -3,15 +3,16 @@
 use std::time::Duration;
 
 use lamport_seq::__private::Suggestion;
+use lamport_seq::__private::text::shell_word;
 use lamport_seq::{SequenceName, StoreHandle};
 
 use super::checks::{check_entries, furthest};
-use super::shard::Shard;
+use super::shard::{Shard, in_all_shards};
 use super::{Change, Measured, Report};
 use crate::error::{EntryError, Error, Problem};
 use crate::plan::{Plan, Planned};
 use crate::rules::limits::pending_statements;
-use crate::rules::{dynamic_trigger, filling_trigger};
+use crate::rules::{dynamic_trigger, filling_trigger, ignored_column};
 use crate::sequences::Sequences;
 use crate::source::{Limit, Source};
 
@@ -118,13 +119,12 @@ pub async fn cutover_with(
         // Check every entry before closing any.
         let checked = async {
             let (_, measured) = status?;
-            for shard in &mut shards {
-                let (own, source) = shard.entry(entry);
-                let can_close =
-                    pending_statements(source, own, limit(own, filled_by.is_some())).await;
-                can_close.map_err(|error| shard.locate(error))?;
+            let mut checks = Vec::new();
+            for (shard, measured) in shards.iter_mut().zip(&measured) {
+                let checked = check_shard(shard, entry, measured, filled_by.is_some()).await;
+                checks.push(checked.map_err(|why| shard.locate(why)));
             }
-            Ok::<_, EntryError>(measured)
+            in_all_shards(checks).map(|_| measured)
         };
         let measured = match checked.await {
             Ok(measured) => measured,
@@ -133,11 +133,13 @@ pub async fn cutover_with(
                 continue;
             }
         };
-        let busy = shards.iter().zip(&measured).find(|(_, own)| own.moved > 0 && !may_move);
-        if let Some((shard, Measured { moved, over, .. })) = busy {
+        let idle = shards.iter().zip(&measured).map(|(shard, Measured { moved, over, .. })| {
             let problem = format!("the source issued {moved} more IDs within {over:.0?}{advice}");
+            if *moved == 0 || may_move { Ok(()) } else { Err(shard.locate(problem)) }
+        });
+        if let Err(problem) = in_all_shards(idle) {
             let problems = if only_idle { &mut report.problems } else { &mut blockers };
-            problems.push(Problem::new(&planned.name, shard.locate(problem)));
+            problems.push(Problem::new(&planned.name, problem));
             continue;
         }
         let (sequence, furthest) = (planned.name.clone(), furthest(planned, &measured));
@@ -146,16 +148,16 @@ pub async fn cutover_with(
     if !blockers.is_empty() {
         return Ok(Err(blockers));
     }
-    for (entry, mut closed) in ready {
-        let closed = async {
-            for shard in &mut shards {
-                let own = shard.plan.sequences[entry].clone();
-                let limit = limit(&own, closed.filled_by.is_some());
-                closed.statements.extend(change.set(shard, entry, &own, limit).await?);
-            }
-            Ok(closed)
-        };
-        report.add(&plan.sequences[entry].name, closed.await);
+    for (entry, closed) in ready {
+        let mut changes = Vec::new();
+        for shard in &mut shards {
+            let own = shard.plan.sequences[entry].clone();
+            let limit = limit(&own, closed.filled_by.is_some());
+            changes.push(change.set(shard, entry, &own, limit).await);
+        }
+        let closed =
+            in_all_shards(changes).map(|all| Closed { statements: all.concat(), ..closed });
+        report.add(&plan.sequences[entry].name, closed);
     }
     if let Some(trigger) = dynamic.filter(|_| undecided > 0) {
         let problem = format!(
@@ -167,6 +169,30 @@ pub async fn cutover_with(
         report.problems.push(Problem::new(&format!("trigger {trigger}"), problem));
     }
     Ok(Ok(report))
+}
+
+/// Fails unless closing an entry stops all of its IDs in one database, and no ignored table.
+async fn check_shard(
+    shard: &mut Shard<'_>,
+    entry: usize,
+    measured: &Measured,
+    is_filled: bool,
+) -> Result<(), EntryError> {
+    let planned = &shard.plan.sequences[entry];
+    if pending_statements(shard.source, planned, limit(planned, is_filled)).await?.is_empty()
+        || is_filled
+    {
+        return Ok(());
+    }
+    if let Some(column) = ignored_column(&shard.plan, planned) {
+        return Err(EntryError(format!(
+            "{column} is ignored, but shares this entry's counter. Leave the entry open with \
+             `--except {}`, or remove the column from `ignored` once it takes target IDs",
+            shell_word(planned.name.as_str())
+        )));
+    }
+    let counter = shard.counter(entry, measured.reading).await?;
+    shard.check_bypass(entry, &counter)
 }
 
 /// Returns the limit that closes an entry, or that keeps it fenced if a trigger depends on it.

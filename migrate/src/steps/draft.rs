@@ -10,14 +10,15 @@ use super::checks::read_failure;
 use super::generators;
 use super::measure::{Measured, measure};
 use super::propose::{Wishes, names, propose};
-use super::shard::Shard;
+use super::shard::{Shard, in_all_shards};
 use super::{Discover, Discovery};
+use crate::direction::Direction;
 use crate::error::{EntryError, Error};
 use crate::plan::{Details, Plan, Planned, Review, Rows, ShardPosition, acceptance};
 use crate::rules::shards::{Part, positions};
 use crate::rules::{
-    Decisions, description, findings, is_undecided, needs_table_fence, open_routines, tenants,
-    unplanned,
+    Decisions, description, findings, is_undecided, last_seed_row, needs_table_fence,
+    open_routines, standalone, tenants, unplanned,
 };
 use crate::source::{CounterTable, Database, Found, Source, Survey};
 use crate::supply::{ColumnPath, Fence, Supply, dotted};
@@ -87,10 +88,9 @@ impl<'a> Draft<'a> {
             is_kept
         });
         review.derived = survey.derived.iter().map(ToString::to_string).collect();
-        // A counter without columns waits for the decisions, which may give it some.
-        let has_undecided = survey.found.iter().any(|found| is_undecided(&plan, found));
         let is_ready = |found: &mut Found| {
-            !is_undecided(&plan, found) && (!has_undecided || !found.supply.columns.is_empty())
+            !is_undecided(&plan, found)
+                && (!found.supply.columns.is_empty() || decisions.replaces(&found.supply))
         };
         let mut found = generators::merge_clocks(survey.found.extract_if(.., is_ready));
         let wants_table_fence =
@@ -163,6 +163,11 @@ impl<'a> Draft<'a> {
         }
         let undecided = survey.found.iter().filter(|found| is_undecided(&plan, found));
         review.undecided = undecided.map(|found| found.supply.to_string()).collect();
+        if review.undecided.is_empty() {
+            review
+                .undecided
+                .extend(standalone::undecided(&plan, &survey).iter().map(ToString::to_string));
+        }
         review.lasts = lasts(&plan.sequences, &measurements, over);
         review.missing.extend(findings(&plan, &survey).iter().map(ToString::to_string));
         let routines = open_routines(&plan, &survey).into_iter();
@@ -195,7 +200,7 @@ impl<'a> Draft<'a> {
             let each = self.shards.iter().zip(&by_shard).map(|(shard, measured)| {
                 measured[supply].as_ref().copied().map_err(|error| unreadable(shard, error))
             });
-            each.collect()
+            in_all_shards(each)
         };
         Ok((0..found.len()).map(of_supply).collect())
     }
@@ -209,9 +214,12 @@ impl<'a> Draft<'a> {
     ) -> Result<Proposal, EntryError> {
         let (all, direction) = (all?, found.direction());
         let shards = self.positions(found, &all).await?;
+        let last_seed_row = self.last_seed_row(found, &all).await?;
         let mut advancing = all.iter().enumerate();
         let is_ahead = advancing.any(|(index, own)| {
-            own.reading.is_ahead(direction) && shards.get(index).is_none_or(|own| !own.keeps_range)
+            own.reading.is_ahead(direction)
+                && own.reading.stored > last_seed_row
+                && shards.get(index).is_none_or(|own| !own.keeps_range)
         });
         if !needs_table_fence(&self.plan, found)
             && self.plan.rows == Some(Rows::Stay)
@@ -244,12 +252,32 @@ impl<'a> Draft<'a> {
                 remarks.push(format!("after `extend` or `rollback`, {problem}"));
             }
         }
-        let details = Details {
-            counter_table: generators::counter_table(found, self.decisions.pool_size)?,
-            is_clock: found.clock.is_some(),
-            shards,
-        };
+        let pool_size = self.decisions.pool_size;
+        let rows = all.iter().map(|own| own.reading.counter_rows()).min().unwrap_or(0);
+        let column = found.counter_column.clone();
+        let counter_table = column.map(|column| CounterTable { column, pool_size, rows, block: 0 });
+        let details =
+            Details { shards, counter_table, is_clock: found.clock.is_some(), last_seed_row };
         Ok(Proposal { planned, details, remarks, measured })
+    }
+
+    async fn last_seed_row(
+        &mut self,
+        found: &Found,
+        all: &[Measured],
+    ) -> Result<Option<i64>, Error> {
+        let is_counted =
+            found.supply.counter.is_some() && !found.is_computed && found.clock.is_none();
+        if !is_counted || found.direction() == Direction::Descending {
+            return Ok(None);
+        }
+        let mut last = None;
+        for (index, (shard, own)) in self.shards.iter_mut().zip(all).enumerate() {
+            let supply = self.plan.supply_in(index, &found.supply);
+            last =
+                last.max(last_seed_row(shard.source, &supply, &shard.survey, own.reading).await?);
+        }
+        Ok(last)
     }
 
     async fn positions(
@@ -269,9 +297,10 @@ impl<'a> Draft<'a> {
     /// Reports an entry that cannot be fenced, or not as the situation requires.
     async fn check_fence(&mut self, planned: &Planned, found: &Found) {
         let mut problems = Vec::new();
-        if let Err(error) = self.shards[0].source.check_fence(&planned.supply, planned.fence).await
-        {
-            problems.push(error.in_one_line());
+        for (index, shard) in self.shards.iter_mut().enumerate() {
+            let supply = self.plan.supply_in(index, &planned.supply);
+            let checked = shard.source.check_fence(&supply, planned.fence).await;
+            problems.extend(checked.err().map(|error| shard.locate(error).0));
         }
         if self.plan.rows == Some(Rows::Stay) {
             problems.extend(found.rejections.iter().cloned());
@@ -291,8 +320,10 @@ struct Proposal {
 }
 
 const NO_TARGET_IDS: &str = "its IDs are not a counter's own values, so only a table fence can stop \
-    them, and that also rejects target IDs. Discover again with --ignore for it, or switch it with a \
-    short downtime: see \"Keys that need a table fence\" in docs/reference/migration-reference.md";
+    them, and that also rejects target IDs. If its rows were only loaded with fixed keys, advance \
+    the counter past them and write a new plan. Otherwise discover again with --ignore for it, or \
+    switch it with a short downtime: see \"Keys that need a table fence\" in \
+    docs/reference/migration-reference.md";
 
 fn unreadable(shard: &Shard<'_>, error: &Error) -> EntryError {
     let advice =

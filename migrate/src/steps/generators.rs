@@ -3,12 +3,9 @@
 //! Headroom beyond a key's own largest ID is no use to either, because they move while the key's
 //! table is quiet. `discover` therefore refuses to treat their keys as independent.
 
-use std::num::NonZeroU32;
-
-use crate::error::EntryError;
 use crate::plan::{Plan, Planned};
 use crate::rules::counter_tables;
-use crate::source::{CounterTable, Database, Found, Reading, Survey};
+use crate::source::{Database, Found, Reading, Survey};
 use crate::supply::{ColumnPath, Fence, Supply, dotted};
 
 /// The milliseconds from 1970 to 2001. Counters seldom get this far, and finer clocks have.
@@ -32,23 +29,6 @@ pub(super) fn merge_clocks(all: impl Iterator<Item = Found>) -> Vec<Found> {
 
 pub(super) fn is_independent(found: &Found) -> bool {
     found.lacks_counter() && found.clock.is_none()
-}
-
-/// Describes a supply's counter table. Nothing in the database shows the size of its pools.
-pub(super) fn counter_table(
-    found: &Found,
-    pool_size: Option<NonZeroU32>,
-) -> Result<Option<CounterTable>, EntryError> {
-    let Some(column) = found.counter_column.clone() else { return Ok(None) };
-    if pool_size.is_none() {
-        return Err(EntryError(format!(
-            "how many IDs does the application take from {} at once? Repeat --counter with \
-             `--pool-size N`, where N is the largest allocationSize of any entity, or 1 without \
-             pooling. A larger number is safe, but a smaller one causes duplicates",
-            found.supply.without_columns()
-        )));
-    }
-    Ok(Some(CounterTable { column, pool_size, block: 0 }))
 }
 
 /// Reads the likely counter tables that the operator has said nothing about.

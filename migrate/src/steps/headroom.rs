@@ -9,14 +9,13 @@ use lamport_seq::{Sequence, SequenceName, StoreHandle};
 
 use super::checks::{check_entries, check_sharding};
 use super::propose::default_headroom;
-use super::resumption::why_manual;
-use super::shard::Shard;
+use super::shard::{Shard, in_all_shards};
 use super::watch::is_low;
 use super::{Change, Measured, Report};
 use crate::error::{EntryError, Error, with_hint};
 use crate::plan::{Plan, Planned};
-use crate::rules::end_of_columns;
 use crate::rules::limits::pending_statements;
+use crate::rules::{State, end_of_columns};
 use crate::sequences::Sequences;
 use crate::source::{Limit, Source};
 use crate::supply::Fence;
@@ -78,13 +77,9 @@ pub async fn add_headroom(
             let shards = shards.iter_mut().zip(measured);
             let mut shards: Vec<_> =
                 shards.filter(|(shard, _)| !shard.has_own_range(entry)).collect();
-            let Some(need) = Need::of(plan, entry, &mut shards, options).await? else {
+            let Some(need) = Need::of(plan, entry, value, &mut shards, options).await? else {
                 return Ok(None);
             };
-            for (shard, measured) in &mut shards {
-                let planned = shard.check_move(entry, measured.reading, value).await;
-                planned.map_err(|problem| shard.locate(problem))?;
-            }
             let range = need.reserve(plan, entry, value, &sequences, change).await?;
             need.grant(plan, entry, &mut shards, range, change).await.map(Some)
         };
@@ -108,10 +103,11 @@ struct Need {
 }
 
 impl Need {
-    /// Checks that an entry can be extended. Returns `None` if it does not have to be.
+    /// Checks that an entry can be extended past `value`. Returns `None` if it does not have to be.
     async fn of(
         plan: &Plan,
         entry: usize,
+        value: i64,
         shards: &mut [(&mut Shard<'_>, Measured)],
         options: &Headroom,
     ) -> Result<Option<Self>, EntryError> {
@@ -119,6 +115,7 @@ impl Need {
         let direction = planned.direction();
         let (mut is_needed, mut per_day, mut skipped) = (is_named, 0.0_f64, 0_u64);
         let mut need = Self { ids: 0, fewest: 1, end: direction.after(0, u64::MAX), manual: None };
+        let mut counters = Vec::new();
         for (shard, measured) in shards.iter_mut() {
             let watched = shard.position(entry, *measured).await;
             match (watched.is_closed, is_named) {
@@ -128,11 +125,14 @@ impl Need {
             }
             let is_soon = measured.days(watched.left).is_some_and(|own| own < options.days.into());
             is_needed |= is_soon || is_low(plan, &watched);
-            is_needed |= shard.is_set_back(entry, measured.reading).await;
-            is_needed |= shard.repeats_ids(entry, measured.reading).await?;
             per_day = per_day.max(measured.per_day());
-            let manual = why_manual(shard, entry, measured.reading).await;
-            need.manual = need.manual.or(manual.map_err(|own| shard.locate(own))?);
+            let counter = shard.counter(entry, measured.reading).await;
+            let counter = counter.map_err(|error| shard.locate(error))?;
+            is_needed |= shard.lacks_last_range(entry)
+                || counter.state == State::BeforeRange
+                || (counter.state == State::Repeating && counter.manual.is_none());
+            need.manual = need.manual.or_else(|| counter.manual.clone());
+            counters.push(counter);
             // A SQLite table without `AUTOINCREMENT` continues after its largest row.
             if need.manual.is_none() && measured.reading.counter.is_none() {
                 need.manual = Some("its IDs do not come from a counter".to_owned());
@@ -160,12 +160,17 @@ impl Need {
         if plan.details(planned).is_clock && options.ids.is_none() {
             return Err("its IDs come from a clock: state how far it may go with --headroom".into());
         }
-        for (shard, _) in shards {
+        let mut checks = Vec::new();
+        for ((shard, _), counter) in shards.iter_mut().zip(&counters) {
             let (own, source) = shard.entry(entry);
             let can_fence =
                 pending_statements(source, own, Limit::Fence(own.last_of_source())).await;
-            can_fence.map_err(|error| shard.locate(error))?;
+            checks.push(can_fence.map(drop).map_err(|error| shard.locate(error)));
+            checks.push(
+                shard.check_move(entry, counter, value).await.map_err(|why| shard.locate(why)),
+            );
         }
+        in_all_shards(checks)?;
         let ids = options.ids.unwrap_or_else(|| default_headroom(per_day, need.end));
         let [ids, fewest] =
             [ids.max(need.fewest), need.fewest].map(|own| own.saturating_add(skipped));
@@ -229,7 +234,7 @@ impl Need {
     ) -> Result<Extended, EntryError> {
         let planned = &plan.sequences[entry];
         let before = first.saturating_sub(planned.direction().unit());
-        let (mut statements, mut has_gap) = (Vec::new(), false);
+        let (mut changes, mut has_gap) = (Vec::new(), false);
         for (shard, measured) in shards {
             shard.set_gaps(&plan.gaps(planned, Some(range)), entry);
             shard.plan.seeded.clone_from(&plan.seeded);
@@ -243,13 +248,13 @@ impl Need {
                 own.supply.clone()
             };
             let own = Planned { supply, ..own.clone() };
-            let changed = change
-                .set(shard, entry, &own, Limit::Extend { last: before, boundary: last })
-                .await;
-            statements.extend(changed.map_err(|problem| {
-                format!("{problem}. To finish, run this step again with `--only {}`", planned.name)
-            })?);
+            let limit = Limit::Extend { last: before, boundary: last };
+            changes.push(change.set(shard, entry, &own, limit).await);
         }
+        let unfinished = |problem| {
+            format!("{problem}. To finish, run this step again with `--only {}`", planned.name)
+        };
+        let statements = in_all_shards(changes).map_err(unfinished)?.concat();
         match &self.manual {
             Some(why) if has_gap && !plan.details(planned).is_clock => Err(EntryError(format!(
                 "the fence {} the IDs from {first} to {last}, but the source may not have moved \

@@ -8,6 +8,7 @@ mod draft;
 mod fence;
 mod generators;
 mod headroom;
+mod later_tables;
 mod measure;
 mod position;
 mod propose;

@@ -9,14 +9,13 @@ use lamport_seq::__private::Suggestion;
 
 use super::checks::{check_crossing, read_failure};
 use super::measure::Measured;
-use super::resumption::why_manual;
 use super::shard::Shard;
 use super::watch::Watched;
 use crate::error::EntryError;
 use crate::plan::Planned;
 use crate::rules::limits::{has_fence, is_closed, pending_statements};
-use crate::rules::{check_ids_follow_counter, manual_generator, repeats_ids};
-use crate::source::{Limit, Reading};
+use crate::rules::{Counter, State};
+use crate::source::Limit;
 use crate::supply::{Fence, dotted};
 
 impl Shard<'_> {
@@ -32,44 +31,82 @@ impl Shard<'_> {
         Watched { sequence: planned.name.clone(), left, measured, is_closed }
     }
 
-    /// Like [`check_position`](Self::check_position), but also fails if the IDs may not come from the
-    /// counter, which no step can repair.
+    /// Like [`check_position`](Self::check_position), but also fails for what has happened outside
+    /// the steps: IDs from elsewhere, a deleted counter row or a restore.
     pub(super) async fn audit_position(
         &mut self,
         entry: usize,
         position: &Watched,
     ) -> Result<(), EntryError> {
-        self.check_position(entry, position).await?;
-        // Rows of the later ranges may have moved here.
-        if self.has_own_range(entry) {
-            return Ok(());
+        let Some(counter) = self.open_counter(entry, position).await? else { return Ok(()) };
+        self.check_position(entry, &counter, position.left).await?;
+        self.check_bypass(entry, &counter)?;
+        if let State::Incomplete { evidence } = counter.state {
+            return Err(EntryError(format!(
+                "{evidence}, and the application would start a missing row again at 0. Insert that \
+                 row with a value at least one pool beyond every ID that it has issued. If its entity \
+                 is gone, lower `rows` in the plan entry"
+            )));
         }
-        let (planned, reading) = (&self.plan.sequences[entry], position.measured.reading);
-        check_ids_follow_counter(self.source, planned, &self.survey, reading).await
+        if self.lacks_last_range(entry) {
+            return Err(EntryError(format!(
+                "the source is not in the last range that the plan gives it: it was restored and may \
+                 repeat IDs, or `extend` was interrupted. Run {}",
+                Suggestion::Extend(&self.plan.file)
+            )));
+        }
+        Ok(())
     }
 
-    /// Fails unless the entry is closed, or its next ID is in its range and accepted by its tables.
-    async fn check_position(&mut self, entry: usize, position: &Watched) -> Result<(), EntryError> {
-        let (planned, reading) = (&self.plan.sequences[entry].clone(), position.measured.reading);
-        if position.is_closed || !has_fence(planned, self.source) {
-            return Ok(());
+    /// Classifies an entry's counter, unless it is closed or the source enforces nothing for it.
+    async fn open_counter(
+        &mut self,
+        entry: usize,
+        position: &Watched,
+    ) -> Result<Option<Counter>, EntryError> {
+        if position.is_closed || !has_fence(&self.plan.sequences[entry], self.source) {
+            return Ok(None);
         }
-        let problem = if self.is_set_back(entry, reading).await {
-            match manual_generator(planned, &self.survey, reading) {
-                // `extend` leaves such a counter where it is.
-                Some(_) => "the source has no IDs left, because its counter is before its range",
-                None => {
-                    "its counter was set back, and would reach the target's IDs before its range"
-                }
+        Ok(Some(self.counter(entry, position.measured.reading).await?))
+    }
+
+    /// Fails if the entry relies on the bound of a counter that its IDs are ahead of.
+    pub(super) fn check_bypass(&self, entry: usize, counter: &Counter) -> Result<(), EntryError> {
+        match &counter.state {
+            // Rows of the later ranges may have moved to a shard with its own range.
+            State::Bypassed { evidence, .. } if !self.has_own_range(entry) => {
+                Err(EntryError(format!(
+                    "{evidence}. If the counter was reset, or those rows were loaded with fixed keys, \
+                 advance the counter past them. If they come from another generator, or are computed \
+                 as with hi/lo, bounding the counter does not bound them: set `fence = \"table\"` in \
+                 the plan entry, which also rejects target IDs"
+                )))
             }
-        } else if self.repeats_ids(entry, reading).await? {
-            "its counter was set back or overtaken, and would repeat IDs of the source"
-        } else if position.left > 0 {
-            return self.check_next_id(entry, reading).await;
-        } else if self.is_meant_to_stop(entry) {
-            return Ok(());
-        } else {
-            "the source has no IDs left, so its inserts fail"
+            _ => Ok(()),
+        }
+    }
+
+    /// Fails unless an open counter's next ID is in its range and accepted by its tables.
+    async fn check_position(
+        &mut self,
+        entry: usize,
+        counter: &Counter,
+        left: u64,
+    ) -> Result<(), EntryError> {
+        let problem = match (&counter.state, &counter.manual) {
+            // `extend` leaves such a counter where it is.
+            (State::BeforeRange, Some(_)) => {
+                "the source has no IDs left, because its counter is before its range"
+            }
+            (State::BeforeRange, None) => {
+                "its counter was set back, and would reach the target's IDs before its range"
+            }
+            (State::Repeating, None) if !self.has_own_range(entry) => {
+                "its counter was set back or overtaken, and would repeat IDs of the source"
+            }
+            _ if left > 0 => return self.check_next_id(entry, counter).await,
+            _ if self.is_meant_to_stop(entry) => return Ok(()),
+            _ => "the source has no IDs left, so its inserts fail",
         };
         Err(EntryError(format!(
             "{problem}: cut over, or run {}",
@@ -85,51 +122,18 @@ impl Shard<'_> {
             || self.plan.seed_record(planned).is_some_and(|record| record.start_value.is_some())
     }
 
-    /// Returns whether a counter, or any row of a counter table, is before the range that `extend`
-    /// gave it.
-    pub(super) async fn is_set_back(&mut self, entry: usize, reading: Reading) -> bool {
-        let planned = &self.plan.sequences[entry];
-        let (direction, mut ranges) = (planned.direction(), self.plan.ranges(planned).iter());
-        let range = ranges.find(|[_, last]| *last == planned.last_of_source());
-        let Some((&[first, _], counter)) = range.zip(reading.nearest_counter()) else {
-            return false;
-        };
-        if !direction.is_beyond(first, direction.after(counter, 1)) {
-            return false;
-        }
-        // `extend` leaves a counter behind its old fence if the IDs are computed from it.
-        let counter = planned.supply.without_columns();
-        let is_left_behind = reading.is_ahead(direction)
-            && counter.counter.is_some()
-            && self.source.holds(&counter, planned.fence, Limit::Fence(first)).await;
-        !is_left_behind
-    }
-
-    /// Returns whether a counter that `extend` can move is behind the source's own IDs.
-    pub(super) async fn repeats_ids(
-        &mut self,
-        entry: usize,
-        reading: Reading,
-    ) -> Result<bool, EntryError> {
-        let planned = &self.plan.sequences[entry];
-        Ok(!self.has_own_range(entry)
-            && repeats_ids(self.source, planned, &self.survey, reading).await?
-            && why_manual(self, entry, reading).await?.is_none())
-    }
-
-    async fn check_next_id(&mut self, entry: usize, reading: Reading) -> Result<(), EntryError> {
+    async fn check_next_id(&mut self, entry: usize, counter: &Counter) -> Result<(), EntryError> {
         let before_all = self.plan.sequences[entry].direction().before_all();
-        self.check_move(entry, reading, before_all).await
+        self.check_move(entry, counter, before_all).await
     }
 
     /// Fails if a table would reject the ID that the counter issues once it is past `last`.
     pub(super) async fn check_move(
         &mut self,
         entry: usize,
-        reading: Reading,
+        Counter { reading, manual, .. }: &Counter,
         last: i64,
     ) -> Result<(), EntryError> {
-        let manual = why_manual(self, entry, reading).await?;
         // Only the operator knows the next ID of any other generator.
         let Some(counter) = reading.nearest_counter().filter(|_| manual.is_none()) else {
             return Ok(());
@@ -196,7 +200,8 @@ impl Shard<'_> {
             if source.has_counters() && !source.holds(&planned.supply, planned.fence, limit).await {
                 return Err("the source was changed meanwhile".into());
             }
-            return self.check_next_id(entry, reading).await;
+            let counter = self.counter(entry, reading).await?;
+            return self.check_next_id(entry, &counter).await;
         }
         let measured = Measured::new(reading, reading, Duration::ZERO, planned.direction());
         let position = self.position(entry, measured).await;
@@ -206,6 +211,7 @@ impl Shard<'_> {
         if matches!(limit, Limit::Close(_)) && !position.is_closed && has_fence(planned, source) {
             return Err("the source is still open: run this step again".into());
         }
-        self.check_position(entry, &position).await
+        let Some(counter) = self.open_counter(entry, &position).await? else { return Ok(()) };
+        self.check_position(entry, &counter, position.left).await
     }
 }

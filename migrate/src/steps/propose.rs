@@ -98,24 +98,17 @@ pub(super) fn default_headroom(per_day: f64, end: i64) -> u64 {
 /// Returns the review notes that follow from measuring a supply.
 fn remarks(found: &Found, measured: &Measured, end: i64, left: u64) -> Vec<String> {
     let mut remarks = Vec::new();
-    let Supply { counter, columns } = &found.supply;
     let is_soon = measured.days(left).is_some_and(|days| days < NEARLY_FULL_DAYS);
     if is_soon || left < end.unsigned_abs() / 100 * NEARLY_FULL_PERCENT {
         let lasts = measured.lasts(left);
         remarks.push(format!("its column ends at {end}: {left} IDs remain, {lasts}"));
     }
-    if columns.is_empty() {
-        remarks.push(
-            "no known column uses this counter: add the columns that store its IDs, with `fence = \
-             \"table\"`, or list it in `ignored`"
-                .to_owned(),
-        );
-    }
     if let (Some(counted), Some(stored)) = (measured.reading.counter, measured.reading.stored)
         && found.direction().is_beyond(stored, counted)
         && found.fence == Fence::Counter
     {
-        let what = if counter.is_some() { "its counter" } else { "the table's counter" };
+        let what =
+            if found.supply.counter.is_some() { "its counter" } else { "the table's counter" };
         remarks.push(format!(
             "rows are inserted with explicit IDs, which a counter fence does not stop: {stored} \
              exists, but {what} is at {counted}. If the application chooses IDs, set `fence = \

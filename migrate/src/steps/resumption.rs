@@ -6,11 +6,11 @@ use super::Change;
 use super::checks::read_failure;
 use super::shard::Shard;
 use crate::direction::Direction;
-use crate::error::{EntryError, Error};
+use crate::error::EntryError;
 use crate::plan::Planned;
 use crate::rules::counter_tables::missing_row;
 use crate::rules::limits::{has_fenced_table, pending_statements};
-use crate::rules::{end_of_columns, ids_ahead_of_counter, manual_generator, may_be_reset, tenants};
+use crate::rules::{end_of_columns, tenants};
 use crate::sequences::is_unused;
 use crate::source::{Database, Limit, Reading};
 use crate::supply::Fence;
@@ -59,22 +59,21 @@ impl Resumption {
             return Ok(None);
         }
         if !is_unused(info) {
-            tenants::check_rollback(&shard.plan, planned, &shard.survey)?;
+            let first = info.definition.start_value();
+            tenants::check_rollback(shard.source, &shard.plan, planned, &shard.survey, first)
+                .await?;
         }
-        if may_be_reset(shard.source, planned, &shard.survey, reading).await? {
+        let counter = shard.counter(entry, reading).await?;
+        if counter.is_behind() {
             let direction = planned.direction();
             resumption.ahead =
                 Some(direction.furthest(planned.furthest, reading.furthest(direction)));
         }
-        if resumption.manual.is_none() {
-            resumption.manual = why_manual(shard, entry, reading).await?;
-        }
-        if resumption.manual.is_none() {
-            resumption.manual = missing_row(shard.source, planned, &shard.survey).await?;
-        }
+        let missing = missing_row(shard.source, planned, &shard.survey).await?;
+        resumption.manual = resumption.manual.or(missing).or_else(|| counter.manual.clone());
         let limit = resumption.limit(planned, info)?;
         if let Some(last) = resumption.last(info) {
-            shard.check_move(entry, reading, last).await?;
+            shard.check_move(entry, &counter, last).await?;
         }
         let batches = pending_statements(shard.source, planned, limit).await?;
         if change.execute && !info.retired {
@@ -127,7 +126,8 @@ impl Resumption {
             Some(why) if !planned.accepted.as_ref().is_some_and(confirms_last_id) => {
                 Err(EntryError(format!(
                     "cannot advance the source past {last} because {why}: stop the target's clients, \
-                 make sure that the source's next ID will be beyond that number, then confirm it \
+                 make sure that the source's next ID will be beyond that number once this step has \
+                 advanced the entry's counter, if it can. Then confirm it \
                  in the plan entry, including the number: `accepted = \"... {last} ...\"`"
                 )))
             }
@@ -172,21 +172,3 @@ fn explicit_id(planned: &Planned, reading: Reading) -> Option<i64> {
 const LEFT_RANGE: &str = "it stores target IDs, which have moved its counter out of its range. The \
     shard with the last range resumes right after this number, so this one needs a new range beyond \
     all that the other will issue";
-
-/// Says why moving an entry's counter does not move its IDs, if that is so.
-pub(super) async fn why_manual(
-    shard: &mut Shard<'_>,
-    entry: usize,
-    reading: Reading,
-) -> Result<Option<String>, Error> {
-    if !shard.source.has_counters() {
-        return Ok(Some("it is a CSV source".to_owned()));
-    }
-    let is_set_back = shard.is_set_back(entry, reading).await;
-    let planned = &shard.plan.sequences[entry];
-    if reading.rows.is_none() && shard.source.counter_table(&planned.supply).is_some() {
-        return Ok(Some("its counter table may have no row".to_owned()));
-    }
-    let ahead = ids_ahead_of_counter(shard.source, planned, &shard.survey, reading).await?;
-    Ok(manual_generator(planned, &shard.survey, reading).or(ahead.filter(|_| !is_set_back)))
-}

@@ -1,15 +1,16 @@
 //! The `rollback` step: returns ID allocation to the source.
 
+use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::time::Duration;
 
-use lamport_seq::__private::{Declaration, Suggestion};
+use lamport_seq::__private::Suggestion;
 use lamport_seq::recovery::Observation;
-use lamport_seq::{Error as StoreError, SequenceInfo, SequenceName, StopCause, StoreHandle};
+use lamport_seq::{Error as StoreError, SequenceInfo, SequenceName, StoreHandle};
 
 use super::checks::{check_ranges, check_sharding};
 use super::resumption::Resumption;
-use super::shard::Shard;
+use super::shard::{Shard, in_all_shards};
 use super::{Change, Report};
 use crate::error::{EntryError, Error, Problem};
 use crate::plan::{Plan, Planned};
@@ -32,7 +33,7 @@ pub struct Returned {
 /// Makes the source resume after every ID that the target has reserved. `only` selects sequences;
 /// empty means all.
 ///
-/// Each sequence is dropped first, to prevent further reservations. The source counter is then
+/// The sequences are dropped first, to prevent further reservations. Each source counter is then
 /// advanced and its fence removed. A new plan can recreate the sequences later.
 ///
 /// A sequence whose row is missing or behind any evidence is refused until it is
@@ -51,25 +52,53 @@ pub async fn rollback(
     change: Change,
     only: &[SequenceName],
 ) -> Result<Report<Returned>, Error> {
-    let chosen = plan.chosen(only)?;
+    let chosen: BTreeSet<_> = plan.chosen(only)?.into_iter().collect();
     let mut shards = Shard::locked(plan, source, change, Duration::ZERO).await?;
     let sequences = Sequences::checked(store, &shards[0].source.options).await?;
     let mut report = Report::new();
-    let waiting = |entry: usize| dependents(&plan.sequences[entry], plan, &shards[0].survey);
-    let mut chosen: Vec<_> = chosen.into_iter().map(|entry| (entry, waiting(entry))).collect();
-    chosen.sort_by_key(|(_, waiting)| !waiting.is_empty());
-    for (entry, waiting) in chosen {
-        if let Some(other) = first_active(plan, &waiting, &report.done, &sequences).await {
-            let problem = format!(
-                "its counter may feed `{other}`, which has no other fence: roll that back first, \
-                 or list its key in `independent` under [scope] if no counter feeds it"
-            );
-            report.problems.push(Problem::new(&plan.sequences[entry].name, problem));
-            continue;
-        }
-        match roll_back_entry(plan, entry, &mut shards, &sequences, change).await {
-            Ok(returned) => report.done.extend(returned),
+    let mut stages = [Vec::new(), Vec::new()];
+    let mut finished = vec![Ok(()); chosen.len()];
+    if change.execute {
+        let names = chosen.iter().map(|entry| plan.sequences[*entry].name.clone());
+        finished = sequences.finish_drops(names.collect()).await;
+    }
+    for (entry, finished) in chosen.into_iter().zip(finished) {
+        // A counter returns only after the entries that rely on its fence.
+        let waiting = dependents(&plan.sequences[entry], plan, &shards[0].survey);
+        match finished {
+            Ok(()) => stages[usize::from(!waiting.is_empty())].push((entry, waiting)),
             Err(problem) => report.problems.push(problem),
+        }
+    }
+    for stage in stages {
+        let mut ready = Vec::new();
+        for (entry, waiting) in stage {
+            if let Some(other) = first_active(plan, &waiting, &report.done, &sequences).await {
+                let problem = format!(
+                    "its counter may feed `{other}`, which has no other fence: roll that back \
+                     first, or list its key in `independent` under [scope] if no counter feeds it"
+                );
+                report.problems.push(Problem::new(&plan.sequences[entry].name, problem));
+                continue;
+            }
+            match prepare(plan, entry, &mut shards, &sequences, change).await {
+                Ok(prepared) => ready.extend(prepared),
+                Err(problem) => report.problems.push(problem),
+            }
+        }
+        let infos = ready.iter().map(|ready| ready.info.clone());
+        let infos = if change.execute {
+            sequences.drop_all(infos.collect()).await
+        } else {
+            infos.map(Ok).collect()
+        };
+        for (ready, info) in ready.into_iter().zip(infos) {
+            let resumed =
+                async { resume(plan, Ready { info: info?, ..ready }, &mut shards, change).await };
+            match resumed.await {
+                Ok(returned) => report.done.push(returned),
+                Err(problem) => report.problems.push(problem),
+            }
         }
     }
     report.problems.extend(sequences.orphaned(plan).await);
@@ -95,22 +124,26 @@ async fn first_active<'p>(
     None
 }
 
-async fn roll_back_entry(
+/// An entry that every shard can resume.
+struct Ready {
+    entry: usize,
+    info: SequenceInfo,
+    /// One for each shard, or `None` for a shard that has resumed.
+    resumptions: Vec<Option<Resumption>>,
+}
+
+/// Checks that an entry can be rolled back. Returns `None` if it has no sequence.
+async fn prepare(
     plan: &Plan,
     entry: usize,
     shards: &mut [Shard<'_>],
     sequences: &Sequences,
     change: Change,
-) -> Result<Option<Returned>, Problem> {
+) -> Result<Option<Ready>, Problem> {
     let planned = &plan.sequences[entry];
-    if change.execute {
-        finish_drop(&planned.name, sequences).await?;
-    }
     let Some(stored) = seeded_sequence(plan, planned, sequences).await? else { return Ok(None) };
     let name = &planned.name;
     check_evidence(plan, planned, &stored.info, sequences).await?;
-    let refused =
-        |shard: &Shard<'_>, problem: EntryError| Problem::new(name, shard.locate(problem));
     // Do not drop the sequence unless every shard can resume.
     if !is_unused(&stored.info) {
         check_sharding(shards, entry).await.map_err(|problem| Problem::new(name, problem))?;
@@ -118,8 +151,9 @@ async fn roll_back_entry(
     let mut resumptions = Vec::new();
     for shard in shards.iter_mut() {
         let resumption = Resumption::prepare(shard, entry, &stored.info, change).await;
-        resumptions.push(resumption.map_err(|problem| refused(shard, problem))?);
+        resumptions.push(resumption.map_err(|problem| shard.locate(problem)));
     }
+    let resumptions = in_all_shards(resumptions).map_err(|problem| Problem::new(name, problem))?;
     let ahead = resumptions.iter().flatten().filter_map(|resumption| resumption.ahead);
     // A table fence has admitted no explicit ID.
     if planned.fence == Fence::Counter
@@ -127,17 +161,21 @@ async fn roll_back_entry(
     {
         check_reserved(plan, planned, id, sequences).await?;
     }
-    let info = if change.execute && !stored.info.retired {
-        let dropped = sequences.catalog().drop(name).await;
-        let dropped = dropped.map_err(|error| Problem::from_store(name, &error))?;
-        // The store may have lost writes since the last check, and a drop succeeds regardless.
-        if let Some(cause) = &dropped.rollback {
-            return Err(needs_recovery(plan, name, cause));
-        }
-        dropped
-    } else {
-        stored.info
-    };
+    Ok(Some(Ready { entry, info: stored.info, resumptions }))
+}
+
+/// Resumes every shard after the sequence, which is dropped unless this is a dry run.
+async fn resume(
+    plan: &Plan,
+    Ready { entry, info, resumptions }: Ready,
+    shards: &mut [Shard<'_>],
+    change: Change,
+) -> Result<Returned, Problem> {
+    let (name, direction) = (&info.name, plan.sequences[entry].direction());
+    // The store may have lost writes since the last check, and a drop succeeds regardless.
+    if let Some(cause) = &info.rollback {
+        return Err(needs_recovery(plan, name, cause));
+    }
     let unfinished = |problem: EntryError| {
         if !info.retired {
             return Problem::new(name, problem);
@@ -149,40 +187,22 @@ async fn roll_back_entry(
         );
         Problem::new(name, problem)
     };
-    let (mut statements, mut reserved) = (Vec::new(), planned.direction().before_all());
+    let (mut statements, mut last_ids) = (Vec::new(), Vec::new());
     for (shard, resumption) in shards.iter_mut().zip(resumptions) {
         let own = shard.plan.sequences[entry].clone();
-        if let Some(resumption) = resumption {
-            // The sequence may have reserved more IDs before it was dropped.
-            let limit =
-                resumption.limit(&own, &info).map_err(|why| unfinished(shard.locate(why)))?;
-            statements.extend(change.set(shard, entry, &own, limit).await.map_err(unfinished)?);
-        }
-        let last = last_used_id(&own, shard.source, &info).await;
-        let last = last.map_err(|error| refused(shard, error.into()))?;
-        reserved = planned.direction().furthest(reserved, last);
+        let resumed = async {
+            if let Some(resumption) = resumption {
+                // The sequence may have reserved more IDs before it was dropped.
+                let limit = resumption.limit(&own, &info).map_err(|why| shard.locate(why))?;
+                statements.extend(change.set(shard, entry, &own, limit).await?);
+            }
+            last_used_id(&own, shard.source, &info).await.map_err(|error| shard.locate(error))
+        };
+        last_ids.push(resumed.await);
     }
-    Ok(Some(Returned { sequence: name.clone(), reserved, statements }))
-}
-
-/// Completes the drop of an interrupted run.
-async fn finish_drop(name: &SequenceName, sequences: &Sequences) -> Result<(), Problem> {
-    let catalog = sequences.catalog();
-    match catalog.get(name).await {
-        Err(StoreError::Stopped(stop)) if stop.cause == StopCause::Retired => {
-            catalog.drop(name).await.map(drop).map_err(|error| Problem::from_store(name, &error))
-        }
-        // S33: a repeated drop fails only once the first one is on disk.
-        Ok(info)
-            if info.retired
-                && matches!(sequences.store.declaration(), Declaration::Skip { .. }) =>
-        {
-            let error = catalog.drop(name).await.err().filter(|error| error.stop().is_none());
-            error.map_or(Ok(()), |error| Err(Problem::from_store(name, &error)))
-        }
-        // The next read reports any other error.
-        _ => Ok(()),
-    }
+    let last_ids = in_all_shards(last_ids).map_err(unfinished)?.into_iter();
+    let reserved = last_ids.fold(direction.before_all(), |a, b| direction.furthest(a, b));
+    Ok(Returned { sequence: name.clone(), reserved, statements })
 }
 
 /// Fails if any evidence is beyond the row. Unlike a lookup, this also reads the reservation

@@ -6,7 +6,7 @@ use lamport_seq::__private::Suggestion;
 use lamport_seq::{Error as StoreError, SequenceName, StoreHandle};
 
 use super::checks::{check_bounds, check_crossing, check_ranges};
-use super::shard::{Shard, measure_entries};
+use super::shard::{Shard, in_all_shards, measure_entries};
 use super::{Measured, Report};
 use crate::error::{EntryError, Error, Problem, with_hint};
 use crate::plan::{Plan, Planned};
@@ -136,10 +136,13 @@ async fn ready<'b>(
     for (entry, (readings, lookup)) in readings.into_iter().zip(before).enumerate() {
         let planned = &plan.sequences[entry];
         let checked = async {
-            let (mut furthest, mut left) = (planned.direction().before_all(), u64::MAX);
+            let mut marks = Vec::new();
             for (shard, measured) in shards.iter_mut().zip(readings) {
                 let own = check_shard(plan, shard, entry, measured, lookup, adopt).await;
-                let own = own.map_err(|problem| shard.locate(problem))?;
+                marks.push(own.map_err(|problem| shard.locate(problem)));
+            }
+            let (mut furthest, mut left) = (planned.direction().before_all(), u64::MAX);
+            for (shard, own) in shards.iter().zip(in_all_shards(marks)?) {
                 furthest = planned.direction().furthest(furthest, own);
                 left = left.min(shard.plan.sequences[entry].left(own));
             }

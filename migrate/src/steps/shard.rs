@@ -3,14 +3,15 @@
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
+use lamport_seq::__private::BoxFuture;
 
 use super::Change;
 use super::measure::{Measured, measure};
 use crate::error::{EntryError, Error, Problem};
 use crate::plan::{Plan, Planned};
-use crate::rules::findings;
 use crate::rules::limits::pending_statements;
-use crate::source::{Database, Gap, Limit, Lock, Source, Survey};
+use crate::rules::{Counter, findings};
+use crate::source::{Database, Gap, Limit, Lock, Reading, Source, Survey};
 use crate::supply::Fence;
 
 pub(super) struct Shard<'s> {
@@ -138,6 +139,23 @@ impl<'s> Shard<'s> {
         position.is_some_and(|position| position.keeps_range)
     }
 
+    /// Returns whether the plan has a later range for an entry than the one that this database is in.
+    pub(super) fn lacks_last_range(&self, entry: usize) -> bool {
+        let planned = &self.plan.sequences[entry];
+        let last = self.plan.ranges(planned).last().filter(|_| !self.has_own_range(entry));
+        last.is_some_and(|[_, last]| *last != planned.last_of_source())
+    }
+
+    /// Classifies an entry's counter.
+    pub(super) fn counter(
+        &mut self,
+        entry: usize,
+        reading: Reading,
+    ) -> BoxFuture<'_, Result<Counter, Error>> {
+        let Self { plan, source, survey, .. } = self;
+        Box::pin(Counter::classify(source, plan, &plan.sequences[entry], survey, reading))
+    }
+
     /// Returns how many IDs one value of an entry's counter covers.
     pub(super) fn increment(&self, entry: usize) -> u64 {
         let found = self.survey.overlapping(&self.plan.sequences[entry].supply);
@@ -176,6 +194,20 @@ impl<'s> Shard<'s> {
         let problems = findings(&self.plan, &self.survey).into_iter().chain(hidden);
         problems.map(|problem| self.locate_problem(problem)).collect()
     }
+}
+
+/// Returns the result of each shard, or the problems of all that have one.
+pub(super) fn in_all_shards<T>(
+    results: impl IntoIterator<Item = Result<T, EntryError>>,
+) -> Result<Vec<T>, EntryError> {
+    let (mut values, mut problems) = (Vec::new(), Vec::new());
+    for result in results {
+        match result {
+            Ok(value) => values.push(value),
+            Err(EntryError(problem)) => problems.push(problem),
+        }
+    }
+    if problems.is_empty() { Ok(values) } else { Err(EntryError(problems.join(". Also "))) }
 }
 
 /// Measures every entry in all shards at once. Returns the results by entry, then by shard.

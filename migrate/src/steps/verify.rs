@@ -5,7 +5,7 @@ use std::time::Duration;
 use lamport_seq::{SequenceInfo, SequenceName, StoreHandle};
 
 use super::checks::{check_entries, check_sharding, furthest};
-use super::shard::Shard;
+use super::shard::{Shard, in_all_shards};
 use super::{Measured, Report};
 use crate::error::{EntryError, Error};
 use crate::plan::{Plan, Rows};
@@ -45,24 +45,24 @@ pub async fn verify(
     let problems = shards.iter().flat_map(Shard::coverage_problems).collect();
     let mut report = Report { done: Vec::new(), problems };
     // Check the fences first, so that the readings include every ID issued before they existed.
-    let mut fences = vec![Ok(()); plan.sequences.len()];
+    let mut fences = vec![Vec::new(); plan.sequences.len()];
     for shard in &mut shards {
-        for (entry, fence) in fences.iter_mut().enumerate().filter(|(_, fence)| fence.is_ok()) {
-            *fence = shard.check_fence(entry).await.map_err(|why| shard.locate(why));
+        for (entry, fences) in fences.iter_mut().enumerate() {
+            fences.push(shard.check_fence(entry).await);
         }
     }
     report.problems.extend(sequences.orphaned(plan).await);
     let checked = check_entries(&mut shards, plan, &sequences, Duration::ZERO).await?;
-    for (entry, (checked, fence)) in checked.into_iter().zip(fences).enumerate() {
+    for (entry, (checked, fences)) in checked.into_iter().zip(fences).enumerate() {
         let planned = &plan.sequences[entry];
         let verified = async {
             let (target, measured) = checked?;
-            fence?;
-            for (shard, measured) in shards.iter_mut().zip(&measured) {
-                check_shard(shard, entry, *measured, &target)
-                    .await
-                    .map_err(|why| shard.locate(why))?;
+            let mut checks = Vec::new();
+            for ((shard, measured), fence) in shards.iter_mut().zip(&measured).zip(fences) {
+                let checked = fence.and(check_shard(shard, entry, *measured, &target).await);
+                checks.push(checked.map_err(|why| shard.locate(why)));
             }
+            in_all_shards(checks)?;
             check_sharding(&mut shards, entry).await?;
             let (value, furthest) = (target.timestamp.value, furthest(planned, &measured));
             Ok::<_, EntryError>(Verified { sequence: planned.name.clone(), value, furthest })

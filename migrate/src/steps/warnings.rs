@@ -1,11 +1,13 @@
 //! Lists what `extend` and `rollback` leave for the operator to do.
 
-use lamport_seq::SequenceName;
+use lamport_seq::{SequenceName, StoreHandle};
 
+use super::later_tables;
 use super::shard::Shard;
 use crate::error::{Error, Problem};
 use crate::plan::Plan;
 use crate::rules::{other_generators, tenants};
+use crate::sequences::Sequences;
 use crate::source::Source;
 use crate::supply::{ColumnPath, Fence, Supply, dotted};
 
@@ -17,14 +19,19 @@ use crate::supply::{ColumnPath, Fence, Supply, dotted};
 pub async fn rollback_warnings(
     plan: &Plan,
     source: &mut Source,
+    store: &StoreHandle,
     only: &[SequenceName],
 ) -> Result<Vec<Problem>, Error> {
     let (chosen, mut warnings) = (plan.chosen(only)?, Vec::new());
+    let sequences = Sequences::new(store, source.options());
     for mut shard in Shard::unscoped(plan, source).await? {
+        let mut found = Vec::new();
+        if only.is_empty() && shard.source.has_counters() {
+            found = later_tables::warnings(&mut shard, &sequences).await;
+        }
         let Shard { plan: own, survey, .. } = &mut shard;
-        let stranded =
-            |entry: &usize| tenants::without_counter(own, &own.sequences[*entry], survey);
-        let mut found: Vec<_> = chosen.iter().filter_map(stranded).collect();
+        let stranded = |entry: &usize| tenants::left_out(own, &own.sequences[*entry], survey);
+        found.extend(chosen.iter().filter_map(stranded));
         survey.keep(own);
         found.extend(other_generators(own, survey));
         for &entry in &chosen {

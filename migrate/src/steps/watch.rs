@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use lamport_seq::SequenceName;
 
-use super::shard::{Shard, measure_entries};
+use super::shard::{Shard, in_all_shards, measure_entries};
 use super::{Measured, Problem, Report};
 use crate::error::Error;
 use crate::plan::Plan;
@@ -38,9 +38,11 @@ pub async fn watch(
     let mut report = Report::new();
     for (entry, readings) in measure_entries(&mut shards, over).await?.into_iter().enumerate() {
         let watched = async {
+            let readings = shards.iter().zip(readings);
+            let readings =
+                in_all_shards(readings.map(|(shard, own)| own.map_err(|why| shard.locate(why))))?;
             let mut all = Vec::new();
             for (shard, measured) in shards.iter_mut().zip(readings) {
-                let measured = measured.map_err(|error| shard.locate(error))?;
                 let position = shard.position(entry, measured).await;
                 // The result itself shows an exhausted source.
                 if position.left > 0

@@ -25,9 +25,12 @@ use crate::printer::Printer;
 ///
 /// A key that no known counter feeds needs a decision: --counter, --clock, --independent or --ignore.
 /// KEYS is a comma-separated list of [SCHEMA.]TABLE[.COLUMN], or '*' for all remaining undecided keys.
+///
+/// A counter that feeds no known column needs one too: --ignore leaves it alone, and --independent
+/// gives it a sequence.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-Exits with 1 if a column cannot be read or migrated, or a key or routine needs a decision. The plan is
+Exits with 1 if a column cannot be read or migrated, or a key, counter or routine needs a decision. The plan is
 still written, with those problems marked MISSING.
 With --json, prints one object per sequence, and writes the plan only if -o is given:
 {\"sequence\":..,\"source\":..,\"furthest\":..,\"start_value\":..,\"remarks\":[..]}")]
@@ -57,9 +60,10 @@ pub(crate) struct Args {
     /// {table} and {column} in COUNTER stand for the names of each key, as in '*={table}_seq'.
     #[arg(long = "counter", value_name = "KEYS=COUNTER", value_parser = parse_counter)]
     counters: Vec<(String, String)>,
-    /// The most IDs that the application takes from a counter table at once; required with one
+    /// The most IDs that the application takes from a counter table at once [default: one million]
     ///
-    /// In JPA, this is the largest allocation size of any entity. A larger number is safe.
+    /// In JPA, this is the largest allocation size of any entity. A larger number is safe, but
+    /// `extend` and `rollback` skip that many IDs.
     #[arg(long, value_name = "N")]
     pool_size: Option<NonZeroU32>,
     /// Give these keys strict sequences, whose IDs follow the order of requests (repeatable)
@@ -167,7 +171,7 @@ impl Args {
         };
         let (has_table_fence, headroom) = (self.fence == "table", self.head_room);
         format!(
-            "resolve the errors above in the plan or the source; to decide about keys, add the \
+            "resolve the errors above in the plan or the source; to decide about keys or counters, add the \
              options to {}",
             Suggestion::AddToPlan { plan: file, has_table_fence, headroom }
         )

@@ -32,7 +32,8 @@ impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let execute = self.change.execute;
         let (plan, mut source, connection) = self.plan.open_both(context)?;
-        for warning in connection.wait(rollback_warnings(&plan, &mut source, &self.only))? {
+        let warnings = rollback_warnings(&plan, &mut source, &connection.store, &self.only);
+        for warning in connection.wait(warnings)? {
             context.printer.warning(&warning.to_string());
         }
         let rollback =

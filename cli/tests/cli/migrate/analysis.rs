@@ -81,7 +81,7 @@ fn sources_a_key_and_the_sequence_in_its_trigger_share_one_entry() {
         );
         let env = &database.env;
         // Without the trigger, the plan has the two entries that earlier releases proposed with it.
-        env.plan_with("500", &["--independent", "orders"]);
+        env.plan_with("500", &["--independent", "orders,s"]);
         env.seed_and_fence();
         database.run(&postgres_trigger("BEFORE INSERT ON orders", body));
         env.fails(1, problem, &VERIFY);

@@ -18,14 +18,13 @@ on_every_engine!(
     busy_lower_row_blocks_the_cutover,
     rollback_needs_a_row_for_each_table,
     reset_of_a_lower_row_is_reported,
+    deleted_row_is_reported,
     rollback_advances_a_row_that_was_reset
 );
 
 fn unused(engine: Engine) -> Shop {
     let shop = Shop::new(engine, SCHEMA);
-    let discover = ["migrate", "discover", "--rows=stay", "--counter=*=ids", "--headroom=10000"];
-    shop.env().fails(1, "--pool-size N", &[&discover[..], &["-o", "plan.toml"]].concat());
-    shop.env().ok(&[&discover[..], &["--add-to=plan.toml", "--pool-size=2000"]].concat());
+    shop.env().plan_with("10000", &["--rows=stay", "--counter=*=ids", "--pool-size=2000"]);
     shop.env().seed_and_fence();
     shop
 }
@@ -84,6 +83,26 @@ fn reset_of_a_lower_row_is_reported(engine: Engine) {
     }
     assert!(set(&mut shop, 4000));
     shop.env().ok(&VERIFY);
+}
+
+fn deleted_row_is_reported(engine: Engine) {
+    let mut shop = fenced(engine);
+    shop.session.run("DELETE FROM ids WHERE name = 'events'").unwrap();
+    for step in [&VERIFY[..], &WATCH, &EXTEND] {
+        shop.env().fails(1, "has only 1 of the 2 rows", step);
+    }
+    shop.session.run("INSERT INTO ids VALUES ('events', 6000)").unwrap();
+    shop.env().ok(&VERIFY);
+}
+
+#[test]
+fn unstated_pool_size_is_a_million() {
+    let mut shop = Shop::new(Engine::Sqlite, SCHEMA);
+    shop.env().plan_with("10000", &["--rows=stay", "--counter=*=ids"]);
+    shop.env().seed_and_fence();
+    let last = shop.alloc("ids", 1)[0];
+    shop.verify_and_roll_back();
+    assert_eq!(shop.values("ids", "next_val")[0], last + 1_000_000);
 }
 
 fn rollback_advances_a_row_that_was_reset(engine: Engine) {

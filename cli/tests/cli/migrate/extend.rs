@@ -98,6 +98,22 @@ fn counter_that_was_set_back_is_reported(engine: Engine) {
 }
 
 #[test]
+fn restored_source_is_reported() {
+    let env = super::shop("CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT)");
+    env.plan_and_fence("10");
+    let backup = std::fs::read(env.path("shop.db")).unwrap();
+    env.ok(&super::EXTEND_ORDERS);
+    std::fs::write(env.path("shop.db"), backup).unwrap();
+    for step in [&VERIFY[..], &WATCH] {
+        env.fails(1, "it was restored", step);
+    }
+    env.ok(&EXTEND);
+    env.ok(&VERIFY);
+    let source = super::change(&env, "INSERT INTO orders DEFAULT VALUES");
+    assert_eq!(source.last_insert_rowid(), 1011);
+}
+
+#[test]
 fn store_that_lost_the_range_is_reported() {
     let shop = exhausted(Engine::Sqlite, "move");
     shop.env().edit_plan("last_of_source = 11", "last_of_source = 11, ranges = [[17, 36]]");

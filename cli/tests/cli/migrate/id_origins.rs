@@ -177,7 +177,8 @@ fn sources_no_id_origin_causes_duplicates() {
         ["--independent", "tabled"],
         ["--clock", &timed],
     ];
-    let discover = [&["migrate", "discover", "--headroom", HEADROOM], decisions.as_flattened()];
+    let discover =
+        [&["migrate", "discover", "--headroom", HEADROOM], decisions.as_flattened(), &INDEPENDENT];
     database.env.fails(1, "public.s10 may feed public.ruled.id", &discover.concat());
     // These sequences feed columns that already have a counter, so the target does not need them.
     let ignored = [decisions.as_flattened(), &["--ignore", "s4,s10,s11"]];

@@ -104,8 +104,8 @@ fn assert_cutover_resumes(server: &Server) {
     assert_eq!(server.open_tables(), [""; 0]);
 }
 
-/// `rehearses` is true if the source supports a trial rollback, which blocks before `t2` is
-/// dropped.
+/// `rehearses` is true if the source supports a trial rollback, which would wait for `t2` before
+/// anything is changed, unless its sequence is already dropped.
 fn assert_rollback_resumes(server: &Server, rehearses: bool) {
     let env = &server.database.env;
     let issued = |table: &&str| ids(&env.output(&["alloc", table, "--count", "50"]).stdout);
@@ -114,14 +114,13 @@ fn assert_rollback_resumes(server: &Server, rehearses: bool) {
     env.ok(&CUTOVER);
     assert_eq!(server.open_tables(), [""; 0]);
     let mut session = server.database.session();
-    server.kill_halfway(&ROLLBACK, || {
-        session.run("INSERT INTO t1 (what) VALUES (1)").is_ok() && (rehearses || !is_active(&"t2"))
-    });
+    if rehearses {
+        env.ok(&["drop", "t2", "--yes"]);
+    }
+    server.kill_halfway(&ROLLBACK, || session.run("INSERT INTO t1 (what) VALUES (1)").is_ok());
     assert_eq!(server.open_tables(), ["t0", "t1"]);
-    let left = if rehearses { &TABLES[2..] } else { &TABLES[3..] };
-    assert_eq!(TABLES.into_iter().filter(is_active).collect::<Vec<_>>(), left);
-    let dropped = if rehearses { "t1" } else { "t2" };
-    env.fails(1, &format!("error: {dropped}: it was dropped"), &VERIFY);
+    assert_eq!(TABLES.into_iter().filter(is_active).collect::<Vec<_>>(), [""; 0]);
+    env.fails(1, "error: t3: it was dropped", &VERIFY);
 
     let rollback = objects(&env.ok(&ROLLBACK), "sequence");
     assert_eq!(TABLES.into_iter().filter(is_active).collect::<Vec<_>>(), [""; 0]);

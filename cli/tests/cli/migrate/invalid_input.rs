@@ -84,7 +84,7 @@ fn invalid_plan_is_rejected() {
     env.write("plan.toml", &good.replace("start_value", "start"));
     assert_snapshot!(env.run(&["migrate", "seed", "plan.toml"]), @"
     --- exit 2
-    error: plan.toml: line 17: unknown field `start`, expected one of `name`, `start_value`, `increment_by`, `min_value`, `max_value`, `furthest`, `counter`, `columns`, `fence`, `accepted`, `counter_table`, `clock`, `strict`, `shards`
+    error: plan.toml: line 17: unknown field `start`, expected one of `name`, `start_value`, `increment_by`, `min_value`, `max_value`, `furthest`, `counter`, `columns`, `fence`, `accepted`, `counter_table`, `last_seed_row`, `clock`, `strict`, `shards`
 
     hint: nothing was changed: fix the plan, or create a new one with `lseq migrate discover -o FILE`
     ");

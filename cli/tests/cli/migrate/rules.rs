@@ -31,7 +31,7 @@ fn fill_from(sequence: &str, table: &str) -> String {
 
 /// Replaces the entries of a new plan, as if an earlier release had proposed them.
 fn write_entries(env: &TestEnv, entries: &str) {
-    env.plan_with("100", &["--ignore", "*"]);
+    env.plan_with("100", &INDEPENDENT);
     let plan = env.plan();
     let (header, _) = plan.split_once("[scope]").unwrap();
     env.write("plan.toml", &format!("{header}[sequences]\n{entries}"));
@@ -163,7 +163,8 @@ fn sources_closed_mariadb_sequence_resumes_where_it_was() {
              INSERT INTO people VALUES (), (); INSERT INTO firms VALUES (NULL)",
         )
         .unwrap();
-    env.plan_and_fence("100");
+    env.plan_with("100", &["--independent", "unused"]);
+    env.seed_and_fence();
     assert_eq!(env.ok(&["list", "--json"]).lines().count(), 2);
     env.ok(&CUTOVER);
     for sequence in ["ids", "unused"] {

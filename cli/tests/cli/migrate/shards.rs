@@ -257,3 +257,24 @@ fn sources_plan_lists_the_routines_of_every_shard() {
     env.write("plan.toml", &format!("{plan}\n[accepted]\n{accepted}\n"));
     shards.ok(&[&SEED, &FENCE, &VERIFY]);
 }
+
+#[test]
+fn every_step_reports_all_shards() {
+    let mut shards = Shards::new(Engine::Sqlite, [ORDERS; 2]);
+    let assert_reported = |shards: &Shards, step: &[&str], problem: &str| {
+        let output = shards.with(step, |shop, arguments| shop.env().run(arguments));
+        assert_contains!(output, "--- exit 1");
+        assert_eq!(output.matches(problem).count(), 2, "{output}");
+    };
+    shards.0[1].skip_to(1000);
+    shards.ok(&[&discover("move", "ranges"), &SEED]);
+    assert_reported(&shards, &VERIFY, "the source is not fenced");
+    shards.0.iter_mut().for_each(|shop| shop.skip_to(5001));
+    for step in [&SEED[..], &FENCE, &VERIFY, &EXTEND, &CUTOVER] {
+        assert_reported(&shards, step, "the source has reached 5000");
+    }
+    shards.0.iter_mut().for_each(|shop| shop.session.run("DROP TABLE orders").unwrap());
+    for step in [&VERIFY[..], &super::WATCH, &ROLLBACK] {
+        assert_reported(&shards, step, "in shard ");
+    }
+}

@@ -88,7 +88,7 @@ fn sources_rows_stay_without_an_edit_of_the_plan() {
 fn sources_rows_cannot_stay_in_a_table_that_rejects_target_ids() {
     let shop = Shop::new(
         Engine::Postgres,
-        "CREATE SEQUENCE hi; CREATE TABLE hilo (id bigint PRIMARY KEY); INSERT INTO hilo VALUES (50);
+        "CREATE SEQUENCE hi; CREATE TABLE hilo (id bigint PRIMARY KEY); INSERT INTO hilo VALUES (nextval('hi') * 50);
          CREATE TABLE strict (id int GENERATED ALWAYS AS IDENTITY)",
     );
     let discover = ["migrate", "discover", "--counter", "hilo=hi", "--headroom", "9", "--rows"];

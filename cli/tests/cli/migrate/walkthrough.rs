@@ -1,6 +1,7 @@
 //! Runs the walkthrough in docs/guides/migration.md and compares its output.
 
 use super::server::Database;
+use crate::env::{TestEnv, ids};
 
 const MANUAL: &str = include_str!("../../../../docs/guides/migration.md");
 
@@ -39,4 +40,32 @@ fn sources_documented_walkthrough_works() {
         }
     }
     assert!(runs >= 5, "{runs}");
+}
+
+#[test]
+fn documented_staging_store_leaves_production_alone() {
+    let (_, section) = MANUAL.split_once("## Staging and CI").unwrap();
+    let run = |env: &TestEnv, block: usize| {
+        let commands = section.split("```").nth(2 * block + 1).unwrap().lines();
+        for arguments in commands.filter_map(|line| line.trim().strip_prefix("lseq ")) {
+            env.ok(&arguments.split_whitespace().collect::<Vec<_>>());
+        }
+    };
+    let production = super::shop("CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT)");
+    production.plan_with("10", &["--rows=stay", "--strict=orders"]);
+    production.seed_and_fence();
+    production.ok(&["create", "refunds"]);
+    let staging = TestEnv::embedded();
+    // The second round refreshes the environment.
+    for last in [15, 20] {
+        production.ok(&["alloc", "orders", "--count=5"]);
+        let before = production.ok(&["list", "--json"]);
+        run(&production, 0);
+        std::fs::rename(production.path("ids.jsonl"), staging.path("ids.jsonl")).unwrap();
+        run(&staging, 1);
+        assert!(ids(staging.ok(&["alloc", "orders"]).as_bytes())[0] > last);
+        staging.ok(&["alloc", "refunds"]);
+        assert_eq!(production.ok(&["list", "--json"]), before);
+    }
+    test_support::assert_contains!(staging.ok(&["--json", "status", "orders"]), "\"strict\":true");
 }

@@ -119,6 +119,12 @@ fn sources_later_tenant_shares_the_sequence() {
 
     let late = table.replace("orders", "late.orders");
     shop.session.run(&format!("CREATE SCHEMA late; {late}")).unwrap();
+    assert_contains!(
+        shop.env().run(&ROLLBACK[..3]),
+        "--- exit 0",
+        "late.orders.id: has no counter"
+    );
+    assert!(shop.accepts("late.orders", 21));
     for step in [&VERIFY[..], &ROLLBACK[..3]] {
         shop.env().fails(1, "Tenant schemas", step);
     }

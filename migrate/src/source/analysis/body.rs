@@ -211,6 +211,11 @@ impl Effects {
                 rest = skip(rest, 1);
                 self.calls.push(Call { name, arguments: names_in(rest), is_procedure: true });
             }
+            ("return", Engine::Postgres)
+                if keyword(rest, 0) == "query" && may_write(skip(rest, 1)) =>
+            {
+                return self.query(skip(rest, 1));
+            }
             ("return", _) => self.returns_other_row |= !is_same_row(rest),
             // Inside a trigger, MySQL's DO discards errors from the functions it calls.
             ("do", Engine::MySql) => self.catches_errors = true,
@@ -300,8 +305,7 @@ impl Effects {
                 _ => {}
             }
             let inner = node.children();
-            let may_write = matches!(keyword(inner, 0), "with" | "insert" | "update" | "merge");
-            if !may_write || self.engine != Engine::Postgres {
+            if !may_write(inner) || self.engine != Engine::Postgres {
                 self.expression(inner, false);
             } else if self.query(inner).is_none() {
                 self.reject(inner);
@@ -328,6 +332,11 @@ impl Effects {
             is_procedure: false,
         });
     }
+}
+
+/// Returns whether a PostgreSQL query may modify rows.
+fn may_write(query: &[Node]) -> bool {
+    matches!(keyword(query, 0), "with" | "insert" | "update" | "merge")
 }
 
 /// Returns whether the arguments of `nextval` name a serial column of the trigger's table, whose

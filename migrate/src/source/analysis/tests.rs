@@ -50,6 +50,7 @@ fn statements_that_compute_ids_are_detected() {
             "UPDATE orders SET x = (SELECT 1 FROM log WHERE x = 1), id = id + 4",
             "UPDATE orders SET x = 1 IS DISTINCT FROM 2, id = 4",
             "INSERT INTO orders VALUES (NULL, 7)",
+            "RETURN QUERY INSERT INTO orders VALUES (NULL, 7) RETURNING id",
             "EXECUTE 'INSERT INTO orders ' || $$VALUES (NULL, 7)$$",
             "CREATE TEMP TABLE orders (x int, id int); INSERT INTO orders VALUES (NULL, 7)",
             "CREATE TEMP TABLE t AS WITH w AS (UPDATE orders SET id = 7 RETURNING x) TABLE w",

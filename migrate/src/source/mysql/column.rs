@@ -1,10 +1,12 @@
 //! Classifies a MySQL or MariaDB column by how its IDs are generated.
 
 use super::dialect::quoted;
-use crate::error::EntryError;
+use super::{MySql, literal};
+use crate::error::{EntryError, Error};
+use crate::source::connection::get;
 use crate::source::survey::Generator;
 use crate::source::{Feed, Found};
-use crate::supply::{CounterPath, Supply};
+use crate::supply::{ColumnPath, CounterPath, Supply};
 
 pub(super) struct Column {
     pub(super) table: String,
@@ -94,6 +96,21 @@ impl Column {
             ));
         }
         Ok(found)
+    }
+}
+
+impl MySql {
+    /// Returns the type of a column, as `ALTER TABLE` needs it.
+    pub(in crate::source) async fn column_type(
+        &mut self,
+        path: &ColumnPath,
+    ) -> Result<String, Error> {
+        let [database, table, column] = path.each_ref().map(|name| literal(name));
+        let sql = format!(
+            "SELECT CAST(COLUMN_TYPE AS CHAR) FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = \
+             {database} AND TABLE_NAME = {table} AND COLUMN_NAME = {column}"
+        );
+        get(&self.row(&sql).await?, 0)
     }
 }
 

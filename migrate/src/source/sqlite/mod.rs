@@ -69,6 +69,15 @@ impl Sqlite {
         Ok(Some(self.connection.query_row(sql, [table], |row| row.get(0)).optional()?.unwrap_or(0)))
     }
 
+    /// Returns the statements that drop the triggers with which our Django integration disables the
+    /// counter of a new table.
+    pub(super) fn enable_counter(&self, table: &str) -> Result<Vec<String>, Error> {
+        let sql = "SELECT format('DROP TRIGGER \"%w\"', name) FROM sqlite_schema WHERE type = \
+                   'trigger' AND tbl_name = ?1 AND name GLOB 'lseq_no_counter_*'";
+        let mut query = self.connection.prepare(sql).map_err(failure)?;
+        query.query_map([table], |row| row.get(0)).and_then(Iterator::collect).map_err(failure)
+    }
+
     /// Returns the keys that hold IDs from `table`, directly or transitively.
     fn derived_keys<'b>(&'b self, table: &'b str) -> Vec<&'b ColumnPath> {
         let mut found: Vec<&ColumnPath> = Vec::new();

@@ -299,6 +299,8 @@ pub(super) struct Table {
     pub(super) has_indirect_default: bool,
     /// Whether its partitions end at [`PARTITION_END`].
     pub(super) is_bounded: bool,
+    /// Whether it belongs to a job library, which cannot take IDs from the target.
+    pub(super) is_ignored: bool,
     /// The name of the code that restores deleted rows with their old IDs.
     pub(super) undelete: Option<String>,
 }
@@ -323,6 +325,8 @@ pub(super) enum Insert {
     Explicit,
     /// It does not: the table is an audit log.
     Never,
+    /// It does not: the table has seed rows, and its counter is unused.
+    Seeded,
 }
 
 /// A trigger that adds a row to an audit log.

@@ -40,6 +40,12 @@ pub(super) fn generate(engine: Engine, rng: &mut Rng) -> Application {
     for table in 0..generator.application.tables.len() {
         generator.add_stored_code(table);
     }
+    if layout == Layout::Unsharded && generator.one_in(4) {
+        generator.add_lookup_table();
+    }
+    if engine.has_sequences() && generator.one_in(4) {
+        generator.add_job_table();
+    }
     generator.application
 }
 
@@ -100,6 +106,7 @@ impl Generator<'_> {
             has_hidden_origin: false,
             has_indirect_default: false,
             is_bounded: shape == Shape::Bounded,
+            is_ignored: false,
             undelete: None,
         };
         let path = table.path();
@@ -341,6 +348,33 @@ impl Generator<'_> {
         for _ in 0..tables {
             self.explicit_table(space, Shape::PrimaryKey);
         }
+    }
+
+    fn add_job_table(&mut self) {
+        let space = self.sequence(Allocation::Single);
+        self.explicit_table(space, Shape::PrimaryKey);
+        self.application.tables.last_mut().unwrap().is_ignored = true;
+    }
+
+    /// Adds a table with seed rows, and the counter that an ORM has created for it.
+    fn add_lookup_table(&mut self) {
+        let (name, allocation) = ("lookup_ids".to_owned(), Allocation::Single);
+        let space = if self.engine.has_sequences() {
+            self.define(format!("CREATE SEQUENCE {name} CACHE 1"));
+            self.space(Space::Sequence { name, allocation, is_cached: false })
+        } else {
+            self.define(format!("CREATE TABLE {name} (next_val bigint)"));
+            self.define(format!("INSERT INTO {name} VALUES (1)"));
+            self.space(Space::CounterTable {
+                table: name,
+                row: "true".to_owned(),
+                allocation,
+                pool: 1,
+            })
+        };
+        let table = self.table(space, "bigint", Shape::PrimaryKey);
+        self.application.tables[table].insert = Insert::Seeded;
+        self.define(format!("INSERT INTO {} (id) VALUES (1), (2), (30)", self.path(table)));
     }
 
     fn add_scaled_default(&mut self) {

@@ -19,7 +19,7 @@ enum Origin {
     /// A clock, and the last ID that it may issue.
     Clock(i64),
     Independent,
-    Natural,
+    Ignored,
 }
 
 impl Origin {
@@ -29,7 +29,7 @@ impl Origin {
             Self::Counter(counter) => format!("--counter {keys}={counter}"),
             Self::Clock(last) => format!("--clock {keys}={last}"),
             Self::Independent => format!("--independent {keys}"),
-            Self::Natural => format!("--ignore {keys}"),
+            Self::Ignored => format!("--ignore {keys}"),
         }
     }
 }
@@ -91,6 +91,9 @@ impl<'a> Operator<'a> {
     /// Writes a plan and answers its decisions. `verify` will tell whether any are left.
     pub(super) fn plan(&mut self, headroom: i64) -> Result<(), String> {
         let mut discover = format!("discover --headroom {headroom}");
+        if self.terminal.offers("discover", "--pool-size") {
+            discover = format!("{discover} --pool-size {}", self.application.largest_pool());
+        }
         let situation = self.choose_situation();
         if self.rows == Rows::Unstated {
             discover = format!("{discover} {situation}");
@@ -115,7 +118,7 @@ impl<'a> Operator<'a> {
         if !undecided.is_empty() {
             let keeps_plan = self.rng.bool();
             let again = if keeps_plan {
-                add
+                add.clone()
             } else {
                 self.terminal.delete_plan();
                 errors.clear();
@@ -133,22 +136,36 @@ impl<'a> Operator<'a> {
         if self.terminal.plan().is_empty() {
             return Err(errors);
         }
+        self.decide_counters(&add);
         self.add_missing_columns(&errors);
         self.review_code(&errors);
         Ok(())
     }
 
+    /// Leaves a job library its counter, and asks for sequences for the other undecided counters.
+    fn decide_counters(&mut self, add: &str) {
+        let Application { tables, spaces, .. } = self.application;
+        let job = tables.iter().find(|table| table.is_ignored);
+        let kept = job.and_then(|job| spaces[job.space].counter());
+        let plan = self.terminal.plan();
+        let options = questions(&plan, 2).into_iter().map(|counter| {
+            let is_kept = counter.rsplit('.').next() == kept;
+            if is_kept { Origin::Ignored } else { Origin::Independent }.option(counter)
+        });
+        let options: Vec<_> = options.collect();
+        if !options.is_empty() {
+            self.step(&format!("{add} {}", options.join(" ")));
+        }
+    }
+
     /// Runs `discover` with answers, and returns its errors. If it takes a counter table for the
-    /// generator of an independent key, says that it is not. If it asks for the pool size, gives it.
+    /// generator of an independent key, says that it is not.
     fn discover(&mut self, step: &str, keeps_plan: bool) -> String {
         let plan = self.terminal.plan();
         let errors = self.step(step).stderr;
         let advice = errors.split_once("if it feeds none, add `").map(|(_, rest)| rest);
         let option = advice.and_then(|rest| rest.split('`').next());
-        let pool_size = format!("--pool-size {}", self.application.largest_pool());
-        let pool_size = errors.contains("--pool-size").then_some(pool_size.as_str());
-        let mut options = pool_size.into_iter().chain(option);
-        let Some(option) = options.find(|option| !step.contains(option)) else { return errors };
+        let Some(option) = option.filter(|option| !step.contains(option)) else { return errors };
         if keeps_plan {
             // `--add-to` rejects the answers that it has already recorded.
             self.terminal.write_plan(&plan);
@@ -201,7 +218,8 @@ impl<'a> Operator<'a> {
         }
         match self.rng.u8(..6) {
             0 | 1 => {
-                let first = self.rng.usize(..tables.len());
+                // A job library's table comes last, and needs no plan.
+                let first = self.rng.usize(..tables.iter().filter(|own| !own.is_ignored).count());
                 let chosen = tables.iter().enumerate();
                 let chosen = chosen.filter(|(index, _)| *index == first || self.rng.u8(..3) == 0);
                 let options: Vec<_> =
@@ -225,7 +243,7 @@ impl<'a> Operator<'a> {
                 panic!("not a key: {key}")
             };
             let origin = self.origin(self.table(key));
-            if origin == Origin::Natural && keeps_plan && self.rng.bool() {
+            if origin == Origin::Ignored && keeps_plan && self.rng.bool() {
                 self.terminal
                     .edit_line("ignored", |line| line.replacen('[', &format!("[\"{key}\", "), 1));
                 continue;
@@ -241,7 +259,11 @@ impl<'a> Operator<'a> {
         // At most one group is left unnamed, as "all the others".
         let others = self.rng.usize(..=groups.len());
         let options = groups.iter().enumerate().map(|(index, (origin, keys))| {
-            let keys = if index == others { "*".to_owned() } else { keys.join(",") };
+            // That would also ask for a sequence for a job library's counter.
+            let is_too_wide = *origin == Origin::Independent
+                && self.application.tables.iter().any(|table| table.is_ignored);
+            let keys =
+                if index == others && !is_too_wide { "*".to_owned() } else { keys.join(",") };
             origin.option(&keys)
         });
         options.collect::<Vec<_>>().join(" ")
@@ -268,7 +290,8 @@ impl<'a> Operator<'a> {
 
     fn origin(&mut self, table: &Table) -> Origin {
         match &self.application.spaces[table.space] {
-            Space::Natural => Origin::Natural,
+            _ if table.is_ignored => Origin::Ignored,
+            Space::Natural => Origin::Ignored,
             // These IDs come from a counter but are not its values, so both answers hold.
             Space::Sequence { allocation, .. } if allocation.is_computed() && self.rng.bool() => {
                 Origin::Independent
@@ -401,7 +424,10 @@ impl<'a> Operator<'a> {
             let advances = |space: &usize| {
                 self.is_counted(*space) || matches!(self.application.spaces[*space], Space::Clock)
             };
-            if entry.counter.is_none() && !spaces.iter().any(advances)
+            // Seed rows are no reason to ask.
+            let mut tables = self.application.tables.iter().filter(|table| table.is_in(&entry));
+            if tables.any(|table| table.insert == Insert::Seeded)
+                || entry.counter.is_none() && !spaces.iter().any(advances)
                 || spaces.iter().any(|space| self.workload.has_left_range(*space))
             {
                 continue;
@@ -441,5 +467,11 @@ impl<'a> Operator<'a> {
 
 /// Returns the keys that a plan lists as undecided.
 fn undecided(plan: &str) -> Vec<&str> {
-    plan.lines().filter_map(|line| line.strip_prefix("# UNDECIDED: ")).collect()
+    questions(plan, 3)
+}
+
+/// Returns the undecided paths with this many parts: two for a counter, and three for a key.
+fn questions(plan: &str, parts: usize) -> Vec<&str> {
+    let paths = plan.lines().filter_map(|line| line.strip_prefix("# UNDECIDED: "));
+    paths.filter(|path| path.split('.').count() == parts).collect()
 }

@@ -10,8 +10,8 @@ use fastrand::Rng;
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::{Sequence, StoreHandle};
 use lamport_seq_migrate::{
-    Change, Cutover, Discover, Error, Fence, Plan, Planned, Seed, Source, SourceOptions, cutover,
-    discover, fence, rollback, seed, verify,
+    Change, Cutover, Decisions, Discover, Discovery, Error, Fence, Plan, Planned, Seed, Source,
+    SourceOptions, cutover, discover_with, fence, rollback, seed, verify,
 };
 use tokio::runtime::Builder;
 
@@ -120,7 +120,7 @@ fn run_steps(
     // Without concurrent writes, the boundary can be very close.
     let head_room = if writes { [60, 4000][rng.usize(..2)] } else { 5 };
     let options = Discover { head_room: Some(head_room), ..Discover::default() };
-    let found = runtime.block_on(discover(&mut source, options)).map_err(describe)?;
+    let found = runtime.block_on(discover(&mut source, &options)).map_err(describe)?;
     let file = fixture.env().path("plan.toml");
     let mut text = found.to_toml() + &manual_entries(&found.plan, tables, rng);
     let mut may_fail = !found.missing().is_empty();
@@ -271,4 +271,18 @@ fn check_rollback(table: &Table, planned: &Planned, reserved: i64) {
     let between = first.min(reserved)..=first.max(reserved);
     let again: Vec<&i64> = generated.range(between).take(5).collect();
     assert!(again.is_empty(), "{}: reissued after rollback: {again:?}", table.kind.name);
+}
+
+/// Proposes a plan, and asks for a sequence for each counter that has no known column.
+async fn discover(source: &mut Source, options: &Discover) -> Result<Discovery, Error> {
+    let mut decisions = Decisions::default();
+    let found = discover_with(source, options, &decisions).await?;
+    let plan = found.to_toml();
+    let undecided = plan.lines().filter_map(|line| line.strip_prefix("# UNDECIDED: "));
+    let counters = undecided.filter(|path| path.split('.').count() == 2);
+    decisions.independent.extend(counters.map(str::to_owned));
+    if decisions.independent.is_empty() {
+        return Ok(found);
+    }
+    discover_with(source, options, &decisions).await
 }

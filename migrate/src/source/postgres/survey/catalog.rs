@@ -5,7 +5,10 @@
 pub(super) const SEQUENCES: &str = "
 SELECT ARRAY[n.nspname, s.relname]::text[] AS path, q.seqincrement AS increment,
     q.seqcycle AS cycles, q.seqtypid::regtype::text AS kind,
-    CASE WHEN q.seqincrement > 0 THEN q.seqmax ELSE q.seqmin END AS bound
+    CASE WHEN q.seqincrement > 0 THEN q.seqmax ELSE q.seqmin END AS bound,
+    (SELECT (pg_identify_object_as_address(d.refclassid, d.refobjid, d.refobjsubid)).object_names
+     FROM pg_depend d WHERE d.classid = 'pg_class'::regclass AND d.objid = s.oid
+       AND d.refobjsubid > 0 AND d.deptype = 'a' LIMIT 1) AS owner
 FROM pg_sequence q
 JOIN pg_class s ON s.oid = q.seqrelid
 JOIN pg_namespace n ON n.oid = s.relnamespace

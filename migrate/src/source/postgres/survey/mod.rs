@@ -77,6 +77,7 @@ pub(super) async fn survey(source: &mut Postgres) -> Result<Survey, Error> {
     derived.retain(|key| key.is_id_column() && !columns.iter().any(|other| other.path == key.path));
     let mut grouped = Grouped::new(columns, &ancestors);
     for sequence in sequences {
+        survey.owners.extend(sequence.owner.clone().map(|owner| (sequence.path.clone(), owner)));
         let columns = grouped.by_sequence.remove(&sequence.path).unwrap_or_default();
         // A sequence that belongs only to an archive table is never used.
         if !columns.is_empty()
@@ -188,6 +189,7 @@ struct Sequence {
     cycles: bool,
     kind: String,
     end: i64,
+    owner: Option<ColumnPath>,
 }
 
 impl Sequence {
@@ -198,6 +200,7 @@ impl Sequence {
             cycles: get(row, "cycles")?,
             kind: get(row, "kind")?,
             end: get(row, "bound")?,
+            owner: get(row, "owner")?,
         })
     }
 

@@ -4,7 +4,8 @@
 
 use std::collections::BTreeSet;
 
-use super::{CUTOVER, EXCESS, Migration, ROLLBACK, VERIFY};
+use super::{CUTOVER, EXCESS, EXHAUSTED, Migration, ROLLBACK, VERIFY};
+use crate::migrate::applications::application::Space;
 use crate::migrate::applications::terminal::Reply;
 use crate::migrate::applications::workload::Traffic;
 use crate::migrate::engine::Engine;
@@ -83,6 +84,27 @@ impl Migration<'_> {
         self.note_cutover(&cutover);
         self.note_rollback(&rollback);
         self.operator.workload.traffic = Traffic::default();
+    }
+
+    /// Deletes a row of a counter table for a moment. `verify` must report it in every shard.
+    pub(super) fn verify_without_a_counter_row(&mut self) {
+        let entries = self.announced.entries.iter().filter(|entry| entry.counter.is_some());
+        let spaces: Vec<_> = entries.flat_map(|own| self.application.spaces_of(own)).collect();
+        let space = self.rng.choice(spaces).map(|space| &self.application.spaces[space]);
+        let Some(Space::CounterTable { table, row, .. }) = space else { return };
+        self.features.insert("deleted counter row");
+        self.operator.workload.run_in_all_shards(&format!(
+            "CREATE TEMPORARY TABLE saved AS SELECT * FROM {table} WHERE {row};
+             DELETE FROM {table} WHERE {row}"
+        ));
+        let [Reply { stderr, .. }] = self.operator.terminal.run_steps([VERIFY], || {});
+        let reports = ["rows that it had", EXHAUSTED].map(|text| stderr.matches(text).count());
+        if reports.iter().sum::<usize>() < self.application.shards {
+            self.faults.insert(format!("verify missed a deleted row of {table}: {stderr}"));
+        }
+        self.operator
+            .workload
+            .run_in_all_shards(&format!("INSERT INTO {table} SELECT * FROM saved"));
     }
 
     /// Resets a counter with a chance of one in `odds`, and then follows the advice of `verify`.

@@ -8,7 +8,9 @@ use std::ops::RangeInclusive;
 use fastrand::Rng;
 
 use super::announcements::{Announcements, announcement};
-use super::application::{Application, BLOCK, INT_MAX, LARGE_POOL, PARTITION_END, Space, TICK};
+use super::application::{
+    Application, BLOCK, INT_MAX, Insert, LARGE_POOL, PARTITION_END, Space, TICK,
+};
 use super::operator::{Operator, Rows};
 use super::terminal::{Entry, Reply, Terminal};
 use super::workload::{Rejection, Traffic, Workload, Write};
@@ -96,6 +98,7 @@ impl Migration<'_> {
         self.operator.workload.traffic = Traffic::default();
         self.deploy_and_verify(FENCE)?;
         self.verify_without_a_shard();
+        self.verify_without_a_counter_row();
         self.complete()
     }
 
@@ -171,6 +174,7 @@ impl Migration<'_> {
         self.operator.plan(self.headroom)?;
         self.judge_rejections(&self.announced.clone(), "discover");
         self.check_situation();
+        self.check_special_tables();
         let lifts_first = self.rng.bool();
         if lifts_first {
             self.operator.lift_table_fences();
@@ -207,6 +211,19 @@ impl Migration<'_> {
             if self.operator.rows == Rows::Stay && is_counted && !is_edited && entry.has_table_fence
             {
                 self.faults.insert(format!("refusal: {} rejects target IDs", entry.name));
+            }
+        }
+    }
+
+    /// Checks that a job library keeps its counter, and notes any planned seed rows.
+    fn check_special_tables(&mut self) {
+        let entries = self.operator.terminal.entries();
+        for table in &self.application.tables {
+            self.features.extend(table.is_ignored.then_some("job library"));
+            if entries.iter().any(|entry| self.application.feeds(entry, table.space)) {
+                self.features.extend((table.insert == Insert::Seeded).then_some("seed rows"));
+                self.faults
+                    .extend(table.is_ignored.then(|| format!("{} loses its counter", table.name)));
             }
         }
     }

@@ -62,6 +62,10 @@ impl Workload<'_> {
         }
     }
 
+    pub(in crate::migrate) fn run_in_all_shards(&mut self, sql: &str) {
+        (0..self.application.shards).for_each(|shard| self.run(shard, sql));
+    }
+
     /// Returns whether a table has a partition for `id`, or needs none.
     pub(in crate::migrate) fn has_room(&self, table: usize, id: i64) -> bool {
         id < PARTITION_END || !self.bounded.contains(&table)
@@ -82,7 +86,7 @@ impl Workload<'_> {
                  FOR VALUES FROM ({PARTITION_END}) TO (MAXVALUE)"
             ),
         };
-        (0..self.application.shards).for_each(|shard| self.run(shard, &sql));
+        self.run_in_all_shards(&sql);
         true
     }
 

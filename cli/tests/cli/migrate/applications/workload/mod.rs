@@ -134,6 +134,9 @@ impl<'a> Workload<'a> {
 
     fn add_history(&mut self, shard: usize, index: usize) {
         let table = &self.application.tables[index];
+        if table.insert == Insert::Seeded {
+            return;
+        }
         let space = &self.application.spaces[table.space];
         // Without a counter in the catalog, only the rows show how far the source has got.
         let mut needs_rows = !space.is_counted();
@@ -354,7 +357,7 @@ impl<'a> Workload<'a> {
         let tables = &self.application.tables;
         let (table, path) = (&tables[index], tables[index].path());
         let statement = match (write, &table.insert) {
-            (_, Insert::Never) => return,
+            (_, Insert::Never) | (Write::Insert, Insert::Seeded) => return,
             (Write::Insert, Insert::Statement(statement)) => {
                 self.spend(shard, table.space);
                 Ok(statement.clone())

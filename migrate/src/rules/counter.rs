@@ -1,0 +1,219 @@
+//! Classifies a counter by comparing it with its rows and its range. Every step acts on the result.
+
+use super::counter_tables::{deleted_rows, rows_behind};
+use super::effects::manual_generator;
+use super::findings::bypass;
+use super::limits::is_closed;
+use crate::error::Error;
+use crate::plan::{Plan, Planned};
+use crate::source::{Database, Feed, Limit, Reading, Survey};
+use crate::supply::{Fence, dotted};
+
+/// This many rows ahead of a column's default show that clients choose its IDs. Fewer are usually
+/// manual inserts.
+const SYSTEMATIC_ROWS: i64 = 10;
+
+/// The counter of one plan entry in one database.
+pub(crate) struct Counter {
+    pub(crate) reading: Reading,
+    pub(crate) state: State,
+    /// Why moving the counter does not move the IDs, so that only the operator can.
+    pub(crate) manual: Option<String>,
+}
+
+/// Where a counter stands.
+#[derive(PartialEq, Eq)]
+pub(crate) enum State {
+    /// No step has to repair it.
+    Normal,
+    /// Rows with fixed keys lie ahead of it. That is no fault, but a rollback moves it past them.
+    Behind,
+    /// It is about to issue IDs that the source has already used.
+    Repeating,
+    /// It is before the range that `extend` gave it.
+    BeforeRange,
+    /// Its bound is the entry's only fence, but the IDs may not be its values.
+    Bypassed { evidence: String, may_be_reset: bool },
+    /// It is a table that has lost a row.
+    Incomplete { evidence: String },
+}
+
+impl Counter {
+    pub(crate) async fn classify(
+        source: &mut Database,
+        plan: &Plan,
+        planned: &Planned,
+        survey: &Survey,
+        reading: Reading,
+    ) -> Result<Self, Error> {
+        let manual = if !source.has_counters() {
+            Some("it is a CSV source".to_owned())
+        } else if reading.rows.is_none() && source.counter_table(&planned.supply).is_some() {
+            Some("its counter table may have no row".to_owned())
+        } else {
+            manual_generator(planned, survey, reading)
+        };
+        let Some(position) = reading.counter.filter(|_| source.has_counters()) else {
+            return Ok(Self { reading, state: State::Normal, manual });
+        };
+        let comparison = Comparison { source, plan, planned, survey, reading, position };
+        let (state, evidence) = comparison.state().await?;
+        Ok(Self { reading, state, manual: manual.or(evidence) })
+    }
+
+    /// Returns whether a rollback must move it past its rows, even if the target is unused.
+    pub(crate) fn is_behind(&self) -> bool {
+        matches!(
+            self.state,
+            State::Behind | State::Repeating | State::Bypassed { may_be_reset: true, .. }
+        )
+    }
+}
+
+struct Comparison<'a> {
+    source: &'a mut Database,
+    plan: &'a Plan,
+    planned: &'a Planned,
+    survey: &'a Survey,
+    reading: Reading,
+    /// The last value that the counter has issued.
+    position: i64,
+}
+
+impl Comparison<'_> {
+    /// Returns the state, and any evidence that moving the counter would not move the IDs.
+    async fn state(mut self) -> Result<(State, Option<String>), Error> {
+        let Self { plan, planned, survey, reading, position, .. } = self;
+        if let Some(evidence) = deleted_rows(plan, planned, reading) {
+            return Ok((State::Incomplete { evidence: evidence.clone() }, Some(evidence)));
+        }
+        if self.is_before_range().await {
+            return Ok((State::BeforeRange, None));
+        }
+        // The catalog shows that the IDs are the counter's values.
+        let is_proven = bypass(planned, survey).is_none()
+            && survey.of(planned).all(|found| found.feed == Feed::Counter);
+        let has_counter_fence = planned.fence == Fence::Counter;
+        if let Some(evidence) = self.ids_ahead().await? {
+            // Behind a table fence, a low row of a counter table may be that of a hi/lo generator.
+            let may_be_reset =
+                is_proven || (has_counter_fence && !reading.is_ahead(planned.direction()));
+            return Ok(if has_counter_fence && !self.is_closed().await {
+                (State::Bypassed { evidence: evidence.clone(), may_be_reset }, Some(evidence))
+            } else if has_counter_fence && planned.accepted.is_none() {
+                // `cutover` closes no bypassed counter, so these rows came after the old release.
+                (State::Behind, None)
+            } else {
+                (if may_be_reset { State::Behind } else { State::Normal }, Some(evidence))
+            });
+        }
+        let furthest = reading.furthest(planned.direction());
+        let state = if self.explained() != position {
+            State::Behind
+        } else if is_proven && self.repeats_ids().await? {
+            State::Repeating
+        } else if is_proven && self.has_rows_after(position, furthest, 2).await? {
+            // A single row is taken for a manual insert.
+            State::Behind
+        } else {
+            State::Normal
+        };
+        Ok((state, None))
+    }
+
+    /// Returns whether the counter, or any row of a counter table, is before its range.
+    async fn is_before_range(&mut self) -> bool {
+        let Self { plan, planned, reading, position, .. } = *self;
+        let (direction, mut ranges) = (planned.direction(), plan.ranges(planned).iter());
+        let next = direction.after(reading.nearest_counter().unwrap_or(position), 1);
+        let range = ranges.find(|[_, last]| *last == planned.last_of_source());
+        let Some(&[first, _]) = range.filter(|[first, _]| direction.is_beyond(*first, next)) else {
+            return false;
+        };
+        // `extend` leaves a counter behind its old fence if the IDs are computed from it.
+        let counter = planned.supply.without_columns();
+        let is_left_behind = reading.is_ahead(direction)
+            && counter.counter.is_some()
+            && self.source.holds(&counter, planned.fence, Limit::Fence(first)).await;
+        !is_left_behind
+    }
+
+    /// Returns the last ID that the counter or the seed rows account for.
+    fn explained(&self) -> i64 {
+        let last_seed_row = self.plan.details(self.planned).last_seed_row;
+        self.planned.direction().furthest(self.position, last_seed_row.unwrap_or(self.position))
+    }
+
+    /// Describes the evidence that the IDs are not the values of the counter, if there is any.
+    async fn ids_ahead(&mut self) -> Result<Option<String>, Error> {
+        let Self { plan, planned, survey, reading, position, .. } = *self;
+        let Some(counter) = planned.supply.counter.as_ref().map(|path| dotted(path)) else {
+            return Ok(None);
+        };
+        let (direction, boundary) = (planned.direction(), planned.last_of_source());
+        let explained = self.explained();
+        let mut ids =
+            Vec::from_iter(reading.stored.filter(|id| !direction.is_beyond(*id, boundary)));
+        // Target IDs must not hide that the supposed seed rows keep growing.
+        for column in planned.supply.columns.iter().filter(|_| explained != position) {
+            ids.extend(self.source.largest_ids(column, [explained, boundary], 1).await?);
+        }
+        let furthest = ids.into_iter().fold(planned.furthest, |a, b| direction.furthest(a, b));
+        if !direction.is_beyond(furthest, explained) {
+            let rows = rows_behind(self.source, &planned.supply, survey, boundary).await?;
+            let last_seed_row = plan.details(planned).last_seed_row;
+            let row = rows.into_iter().find(|row| Some(row.id) > last_seed_row);
+            return Ok(row.map(|row| {
+                let (id, table, value) = (row.id, dotted(&row.key[..2]), row.value);
+                format!("its IDs have reached {id} in {table}, whose row in {counter} is only at {value}")
+            }));
+        }
+        // In the other databases, an explicit ID advances an auto-increment counter.
+        let is_ahead = survey.of(planned).any(|found| found.feed != Feed::Counter)
+            || (self.source.is_postgres()
+                && self.has_rows_after(explained, furthest, SYSTEMATIC_ROWS).await?);
+        Ok(is_ahead.then(|| {
+            format!("its IDs have reached {furthest}, but {counter} is only at {position}")
+        }))
+    }
+
+    async fn repeats_ids(&mut self) -> Result<bool, Error> {
+        let Self { planned, position, .. } = *self;
+        let direction = planned.direction();
+        let may_be_taken = planned.supply.counter.is_some() && planned.left(position) > 0;
+        if may_be_taken && self.has_rows([direction.after(position, 1); 2], 1).await? {
+            // The counter may have issued that ID since the reading.
+            return Ok(self.source.read(&planned.supply).await?.counter == Some(position));
+        }
+        let mut was_further = direction.is_beyond(planned.furthest, position);
+        // InnoDB takes back the values that it has skipped whenever it reopens a table.
+        if self.source.is_mysql() && planned.supply.counter.is_none() {
+            was_further &= position < planned.furthest / 2;
+        }
+        // A row with that ID may have been inserted by hand. Without one, the counter was there.
+        Ok(was_further && !self.has_rows([planned.furthest; 2], 1).await?)
+    }
+
+    /// Returns whether `cutover` has closed the counter, even if it was interrupted afterward.
+    async fn is_closed(&mut self) -> bool {
+        let counter = self.planned.supply.without_columns();
+        let limit = Limit::Close(self.planned.last_of_source());
+        self.source.holds(&counter, Fence::Counter, limit).await
+            || is_closed(self.source, self.planned).await
+    }
+
+    async fn has_rows_after(&mut self, id: i64, last: i64, count: i64) -> Result<bool, Error> {
+        let first = self.planned.direction().after(id, 1);
+        Ok(id != last && self.has_rows([first, last], count).await?)
+    }
+
+    /// Returns whether any column has at least `count` rows between two IDs, inclusive.
+    async fn has_rows(&mut self, ids: [i64; 2], count: i64) -> Result<bool, Error> {
+        for column in &self.planned.supply.columns {
+            if self.source.has_rows(column, ids, count).await? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}

@@ -1,0 +1,62 @@
+//! Drops sequences concurrently, because each drop may wait many seconds for a cluster's disks.
+
+use lamport_seq::__private::Declaration;
+use lamport_seq::{Catalog, Error, SequenceInfo, SequenceName, StopCause, StoreHandle};
+
+use super::concurrent::run_concurrently;
+use super::{STORE_UNAVAILABLE, Sequences};
+use crate::error::Problem;
+
+impl Sequences {
+    /// Drops each sequence that is still active, and returns its final state.
+    pub(crate) async fn drop_all(
+        &self,
+        infos: Vec<SequenceInfo>,
+    ) -> Vec<Result<SequenceInfo, Problem>> {
+        let names: Vec<_> = infos.iter().map(|info| info.name.clone()).collect();
+        let call = |info: SequenceInfo| {
+            let catalog = self.catalog();
+            async move { if info.retired { Ok(info) } else { catalog.drop(&info.name).await } }
+        };
+        with_names(&names, run_concurrently(self, infos.into_iter().map(call)).await)
+    }
+
+    /// Completes the drops of an interrupted run.
+    pub(crate) async fn finish_drops(&self, names: Vec<SequenceName>) -> Vec<Result<(), Problem>> {
+        let call = |name| finish_drop(self.store.clone(), self.catalog(), name);
+        with_names(&names, run_concurrently(self, names.clone().into_iter().map(call)).await)
+    }
+}
+
+async fn finish_drop(
+    store: StoreHandle,
+    catalog: Catalog,
+    name: SequenceName,
+) -> Result<(), Error> {
+    match catalog.get(&name).await {
+        Err(Error::Stopped(stop)) if stop.cause == StopCause::Retired => {
+            catalog.drop(&name).await.map(drop)
+        }
+        // S33: a repeated drop fails only once the first one is on disk.
+        Ok(info) if info.retired && store.declaration() != Declaration::Independent => catalog
+            .drop(&name)
+            .await
+            .err()
+            .filter(|error| error.stop().is_none())
+            .map_or(Ok(()), Err),
+        Err(error) if error.is_retryable() => Err(error),
+        // The next read reports any other error.
+        _ => Ok(()),
+    }
+}
+
+fn with_names<T>(
+    names: &[SequenceName],
+    results: Vec<Option<Result<T, Error>>>,
+) -> Vec<Result<T, Problem>> {
+    let named = names.iter().zip(results).map(|(name, result)| {
+        let result = result.ok_or_else(|| Problem::new(name, STORE_UNAVAILABLE))?;
+        result.map_err(|error| Problem::from_store(name, &error))
+    });
+    named.collect()
+}
