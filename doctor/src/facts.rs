@@ -58,6 +58,8 @@ pub(crate) struct Facts {
     pub(crate) damage: Option<ReadResult<Vec<String>>>,
     /// `None` if the evidence has not been read.
     pub(crate) losses: Option<ReadResult<Losses>>,
+    /// Why reservations fail, if `losses` does not show that.
+    pub(crate) reservation_failure: ReadResult<Option<String>>,
     /// The watermark directories, and the space on their volumes.
     pub(crate) volumes: Vec<(WatermarkOrigin, ReadResult<Space>)>,
     pub(crate) scans: Vec<ColumnScan>,
@@ -80,6 +82,7 @@ impl Facts {
             cluster: None,
             damage: None,
             losses: None,
+            reservation_failure: Ok(None),
             volumes: Vec::new(),
             scans: Vec::new(),
             spellings: None,

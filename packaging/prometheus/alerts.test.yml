@@ -100,8 +100,22 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: lseq}
             exp_annotations:
-              summary: A server cannot reserve IDs for 1 of its sequences.
+              summary: A server cannot reserve IDs.
               description: Requests fail once its buffer is empty. Read its log, and run `lseq doctor`.
+
+  - name: a server that has opened no sequence
+    interval: 1m
+    input_series:
+      - {series: 'lamport_seq_server_degraded{job="lseq", instance="a"}', values: 1 0}
+    alert_rule_test:
+      - alertname: LseqReservationsFailing
+        eval_time: 30s
+        exp_alerts:
+          - exp_labels: {severity: critical, job: lseq}
+            exp_annotations:
+              summary: A server cannot reserve IDs.
+              description: Requests fail once its buffer is empty. Read its log, and run `lseq doctor`.
+      - {alertname: LseqReservationsFailing, eval_time: 1m, exp_alerts: []}
 
   - name: an outage raises one alert, and another when 20 minutes are left
     interval: 1m
@@ -119,7 +133,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: lseq}
             exp_annotations:
-              summary: A server cannot reserve IDs for 2 of its sequences.
+              summary: A server cannot reserve IDs.
               description: Requests fail once its buffer is empty. Read its log, and run `lseq doctor`.
       - {alertname: LseqReserveLow, eval_time: 40m45s, exp_alerts: []}
       - alertname: LseqReserveLow

@@ -20,13 +20,14 @@ groups:
           description: Check the servers' logs, and that Prometheus can scrape them.
 
       - alert: LseqReservationsFailing
-        # An outage affects every sequence, so one alert counts them.
-        expr: count without (sequence) (max without (instance) (lamport_seq_degraded) == 1)
+        # An outage affects every sequence, so there is one alert for all of them.
+        expr: >-
+          max without (instance, sequence) (lamport_seq_server_degraded or lamport_seq_degraded) == 1
         # Half of the default `--ahead`, so that the alert fires before the buffers are empty.
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "A server cannot reserve IDs for {{ $value }} of its sequences."
+          summary: A server cannot reserve IDs.
           description: Requests fail once its buffer is empty. Read its log, and run `lseq doctor`.
 
       - alert: LseqReserveLow

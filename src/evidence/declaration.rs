@@ -133,6 +133,9 @@ impl<'a> Journal<'a> {
             return Ok(());
         }
         let (began, name) = (Instant::now(), &Kind::Protection.name());
+        if self.locations.has_new_server() {
+            lock(declared).expire();
+        }
         if !lock(declared).begin_check(access) {
             return Ok(());
         }
@@ -148,7 +151,11 @@ impl<'a> Journal<'a> {
         if let Some(required) =
             claimed.or(registration.map(|it| DeclarationEntry::decode(it.entry)))
         {
-            let checked = self.check_registered(&required.choice, access).await;
+            let checked = if claimed.is_some_and(|it| !it.is_suspended) {
+                self.check_server(&required.choice, access).await
+            } else {
+                self.check_registered(&required.choice, access).await
+            };
             checked.map_err(|error| lock(declared).fail(error, claimed))?;
         }
         if access == Access::Reserve {

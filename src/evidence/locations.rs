@@ -11,6 +11,7 @@ use super::declaration::{Access, Declaration, Declared};
 use super::location::Location;
 use super::options::WatermarkOptions;
 use super::report::{WatermarkKind, WatermarkOrigin, WatermarkReport};
+use super::server::ServerInUse;
 use super::state::{KeyWatermark, WatermarkState, WriteTime};
 use crate::runtime::concurrent::join_all;
 use crate::runtime::{self, TIMEOUT, boxed, lock};
@@ -40,6 +41,7 @@ pub(crate) struct Locations {
     /// The store's identity when it was last read, with its default scope.
     identity: Mutex<Option<StoreIdentity>>,
     pub(super) declared: Mutex<Declared>,
+    pub(super) server_in_use: Mutex<ServerInUse>,
     pub(super) assumed: Option<Declaration>,
     last_raised: Mutex<Option<SequenceName>>,
     /// The sequences and keys with a scheduled background write.
@@ -50,9 +52,19 @@ impl Locations {
     pub(crate) fn new(store: Arc<dyn Store>, options: WatermarkOptions) -> Self {
         let own = store.watermarks().map(|own| Location::optional(WatermarkKind::Store, own));
         let all = own.map(Arc::new).into_iter().chain(options.locations).collect();
-        let (identity, declared, last_raised, scheduled) = Default::default();
+        let (identity, declared, server_in_use, last_raised, scheduled) = Default::default();
         let (scope, assumed) = (options.scope, options.assumed);
-        Self { store, all, scope, identity, declared, assumed, last_raised, scheduled }
+        Self {
+            store,
+            all,
+            scope,
+            identity,
+            declared,
+            server_in_use,
+            assumed,
+            last_raised,
+            scheduled,
+        }
     }
 
     pub(crate) fn options(&self) -> WatermarkOptions {

@@ -9,6 +9,7 @@ mod claims;
 mod decisions;
 mod declaration;
 mod guard;
+mod heartbeat;
 mod inspect;
 mod instances;
 mod journal;
@@ -18,6 +19,7 @@ mod options;
 mod registration;
 mod report;
 mod restarts;
+mod server;
 mod state;
 mod suspension;
 mod verdict;
@@ -30,6 +32,7 @@ pub(crate) use self::declaration::{Access, DECLARATION_LIFETIME, disputed, refus
 pub(crate) use self::guard::{
     Guard, Losses, MIN_RESTART, Method, POLL_INTERVAL, POLL_TIMEOUT, TICK, Ticket,
 };
+pub(crate) use self::heartbeat::Heartbeat;
 pub(crate) use self::inspect::KeySource;
 pub(crate) use self::instances::Instances;
 pub(crate) use self::journal::{

@@ -11,8 +11,8 @@ use super::declaration::{Access, refused};
 use super::journal::{Choice, Entry, Found, Journal, Kind, name_of};
 use crate::error::Suggestion;
 use crate::runtime::{boxed, lock};
-use crate::store::watermark::crc;
 use crate::store::StoreError;
+use crate::store::watermark::crc;
 use crate::values::SequenceName;
 
 impl<'a> Journal<'a> {

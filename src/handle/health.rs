@@ -1,7 +1,6 @@
-//! Whether a handle's databases respond, so that calls need not wait for one that is down.
+//! Whether a handle's heartbeats succeed, so that calls need not wait for a database that is down.
 
 use std::pin::pin;
-use std::sync::Mutex;
 use std::time::Duration;
 
 use tokio::time::{Instant, timeout};
@@ -11,47 +10,69 @@ use crate::error::Error;
 use crate::runtime::{TIMEOUT, lock};
 use crate::store::StoreError;
 
-/// How long the first probe of an outage may take. Later ones allow for a database that is only slow.
-const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long heartbeats must succeed after a transient failure that only a request has met.
+const FORGET_AFTER: Duration = Duration::from_secs(20);
 /// S13: how long a call still tries during a long outage, which may just have ended.
 pub(crate) const OUTAGE_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// The start time and latest error of an outage.
+/// The first and the latest failure of an outage.
 #[derive(Clone, Debug)]
 pub(crate) struct Outage {
     pub(crate) since: Instant,
+    pub(crate) last: Instant,
     pub(crate) cause: StoreError,
 }
 
-/// The outage that the probes show, and when the last of them failed.
+/// What the heartbeats have shown.
 #[derive(Default)]
-pub(super) struct Health(Mutex<Option<(Outage, Instant)>>);
+pub(super) struct Health {
+    outage: Option<Outage>,
+    /// When the latest outage ended.
+    recovered: Option<Instant>,
+    /// When the latest heartbeat began, if it has succeeded.
+    succeeded: Option<Instant>,
+}
 
 impl StoreHandle {
-    /// Reads the declaration from every location (S32), and records whether they have responded.
-    pub(crate) async fn probe(&self) {
-        let (began, known) = (Instant::now(), self.outage());
-        let timeout = if known.is_some() { TIMEOUT } else { PROBE_TIMEOUT };
-        // Reservations report a refusal themselves, without waiting.
-        let failure = self.check_independent_store(began + timeout).await.err();
-        let failure = failure.filter(StoreError::is_transient);
-        match (&known, &failure) {
-            (None, Some(cause)) => tracing::warn!("only buffered IDs can be issued: {cause}"),
-            (Some(_), None) => tracing::warn!("the databases respond again"),
+    /// Records the result of the heartbeat that `began` at that time.
+    pub(crate) fn set_health(&self, began: Instant, result: Result<(), StoreError>) {
+        let (known, now) = (self.outage(), Instant::now());
+        match (&known, &result) {
+            (None, Err(cause)) => {
+                tracing::warn!(hint = cause.hint(), "only buffered IDs can be issued: {cause}");
+            }
+            (Some(_), Ok(())) => {
+                tracing::warn!("the databases respond again");
+                lock(&self.0.health).recovered = Some(now);
+            }
             _ => {}
         }
-        let since = known.map_or(began, |outage| outage.since);
-        *lock(&self.0.health.0) = failure.map(|cause| (Outage { since, cause }, Instant::now()));
+        let (mut health, since) = (lock(&self.0.health), known.map_or(began, |it| it.since));
+        health.succeeded = result.is_ok().then_some(began);
+        health.outage = result.err().map(|cause| Outage { since, last: now, cause });
     }
 
-    /// Returns the current outage. A handle that does not probe, or no longer does, knows of none.
+    /// Returns the current outage. A handle that sends no heartbeats knows of none.
     pub(crate) fn outage(&self) -> Option<Outage> {
-        let (outage, probed) = lock(&self.0.health.0).clone()?;
-        (probed.elapsed() < 2 * TIMEOUT).then_some(outage)
+        lock(&self.0.health).outage.clone().filter(|outage| outage.last.elapsed() < 2 * TIMEOUT)
     }
 
+    /// Returns why the latest heartbeat has failed, if it has.
+    #[doc(hidden)]
+    pub fn heartbeat_error(&self) -> Option<StoreError> {
+        self.outage().map(|outage| outage.cause)
+    }
+
+    /// Returns whether the heartbeats show the end of an outage that a request has met. They cannot
+    /// show that for a refusal which did not affect them.
+    pub(crate) fn has_outlasted(&self, Outage { last, cause, .. }: &Outage) -> bool {
+        let Health { recovered, succeeded, .. } = *lock(&self.0.health);
+        recovered > Some(*last) || (cause.is_transient() && succeeded > Some(*last + FORGET_AFTER))
+    }
+
+    /// Ignores a refusal, which calls report themselves without waiting.
     fn outage_longer_than(&self, time: Duration) -> Option<Outage> {
-        self.outage().filter(|outage| outage.since.elapsed() >= time)
+        self.outage().filter(|it| it.cause.is_transient() && it.since.elapsed() >= time)
     }
 
     /// Shortens `timeout` if an outage has already lasted that long.
@@ -78,7 +99,7 @@ impl StoreHandle {
         }
     }
 
-    pub(crate) fn unavailable(&self, Outage { since, cause }: Outage) -> Error {
+    pub(crate) fn unavailable(&self, Outage { since, cause, .. }: Outage) -> Error {
         let location = self.location_arc().clone();
         Error::Unavailable { location, waited: since.elapsed(), source: Some(cause) }
     }

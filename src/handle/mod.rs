@@ -70,7 +70,7 @@ struct Inner {
     guard: Guard,
     recoveries: Recoveries,
     recover: Recover,
-    health: Health,
+    health: sync::Mutex<Health>,
     background_slots: [Semaphore; 2],
     clock: Arc<dyn Clock>,
 }
@@ -125,7 +125,7 @@ impl StoreHandle {
                 locations,
                 recoveries: Recoveries::new(clock.clone()),
                 recover,
-                health: Health::default(),
+                health: sync::Mutex::default(),
                 background_slots: [BACKGROUND_SLOTS; 2].map(Semaphore::new),
                 clock,
             }),

@@ -56,6 +56,7 @@
 //! | S32 | Every client obeys the protection that the store declares | `evidence/declaration.rs`, `catalog/skipping.rs` |
 //! | S33 | If it declares skipping, IDs beyond the margin are issued only once they are on disk | `evidence/checkpoint.rs` |
 //! | S34 | Reservations are suspended while an operator changes the protection | `recovery/handover.rs`, `evidence/suspension.rs` |
+//! | S35 | All clients claim in the same server of the independent store | `evidence/server.rs`, `store/sql/pool.rs` |
 
 mod await_turn;
 mod confirm;

@@ -18,9 +18,16 @@ pub(crate) struct OutageTracker {
 }
 
 impl Protocol {
-    /// Returns the outage that the handle's probes or this client's own requests have met.
+    /// Returns the outage that the handle's heartbeats or this client's own requests have met.
     pub(crate) fn current_outage(&self) -> Option<Outage> {
-        self.handle.outage().or_else(|| lock(&self.outage.current).as_deref().cloned())
+        self.handle.outage().or_else(|| {
+            let own = lock(&self.outage.current).as_deref().cloned()?;
+            if self.handle.has_outlasted(&own) {
+                self.outage.succeeded(&self.state);
+                return None;
+            }
+            Some(own)
+        })
     }
 }
 
@@ -29,8 +36,9 @@ impl OutageTracker {
     pub(crate) fn failed(&self, cause: &StoreError, state: &SequenceState) {
         let is_first = {
             let mut current = lock(&self.current);
-            let since = current.as_ref().map_or_else(Instant::now, |outage| outage.since);
-            current.replace(Box::new(Outage { since, cause: cause.clone() })).is_none()
+            let last = Instant::now();
+            let since = current.as_ref().map_or(last, |outage| outage.since);
+            current.replace(Box::new(Outage { since, last, cause: cause.clone() })).is_none()
         };
         // Log outside the lock, because a subscriber may query the state. Operators alert on this
         // exact message, so it must not change.

@@ -11,7 +11,7 @@ pub(crate) mod change;
 mod concern;
 mod dropped;
 mod evidence;
-mod heartbeat;
+pub(crate) mod heartbeat;
 mod inventory;
 mod key_report;
 pub(crate) mod keys;

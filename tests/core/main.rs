@@ -12,6 +12,7 @@ mod deadlines;
 mod examples;
 mod fairness;
 mod follow;
+mod heartbeat;
 mod in_flight;
 mod journal;
 mod known_issues;

@@ -7,6 +7,7 @@ use anyhow::Context as _;
 use lamport_seq::__private::admin;
 use lamport_seq::__private::text::atomic_write;
 use lamport_seq::recovery::{Action, Concern, Input as _, Recovery, RecoveryOptions};
+use lamport_seq::store::StoreErrorKind;
 use lamport_seq::{Error, SequenceInfo};
 use serde_json::json;
 
@@ -14,6 +15,7 @@ use super::status;
 use crate::backup::Writer;
 use crate::connection::Connection;
 use crate::context::Context;
+use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::key_report::{Console, counted};
 use crate::{definition, lost_writes, target};
@@ -71,7 +73,16 @@ fn healthy_sequences(connection: &Connection, console: Console) -> anyhow::Resul
     let catalog = connection.client().catalog();
     let options = RecoveryOptions::default().own_watermarks(true);
     let mut recovery = Recovery::with_input(&catalog, options, console);
-    connection.wait(recovery.plan())?;
+    let planned = connection.wait(recovery.plan());
+    let read = recovery.plans().flat_map(|(_, plan)| plan);
+    let unreadable = read.flat_map(|plan| &plan.evidence.unreadable).chain(recovery.unlisted());
+    for source in unreadable {
+        if matches!(source.error.kind(), StoreErrorKind::NotApplied | StoreErrorKind::Unknown) {
+            let hint = "nothing was written; retry once that database responds";
+            return Err(Failure::new(Exit::Unavailable, source.to_string()).hint(hint).into());
+        }
+    }
+    planned?;
     recovery.check_healthy(|_| false).map_err(|error| lost_writes::refusal("back up", error))?;
     let plans: Vec<_> = recovery.plans().flat_map(|(_, plan)| plan).collect();
     if let Some(plan) = plans.iter().find(|plan| plan.evidence.is_moving) {

@@ -89,9 +89,15 @@ fn position(value: Option<i64>) -> String {
 }
 
 pub(super) fn watermark_unavailable(facts: &Facts) -> CheckResult {
-    let losses = applicable(facts.losses.as_ref())?.as_ref()?;
-    let found = losses.unavailable.iter().map(describe_location);
-    Ok(found.chain(missing_watermark_grants(facts)).collect())
+    let losses = applicable(facts.losses.as_ref())?;
+    if let Ok(Some(problem)) = &facts.reservation_failure {
+        let fix = Fix::manual("remove that cause, and do not restart servers that have a reserve");
+        let others = losses.iter().flat_map(|losses| &losses.unavailable).map(describe_location);
+        return Ok(others.chain([Draft::new(problem.clone(), fix)]).collect());
+    }
+    let found = losses.as_ref()?.unavailable.iter().map(describe_location);
+    let untested = facts.reservation_failure.as_ref().err().map(Draft::unreadable);
+    Ok(found.chain(untested).chain(missing_watermark_grants(facts)).collect())
 }
 
 fn describe_location(location: &UnavailableLocation) -> Draft {

@@ -104,14 +104,14 @@ pub(super) fn missing_watermark_grants(facts: &Facts) -> Vec<Draft> {
     found
 }
 
-/// Reports sequences whose last writer did not use an attempt UUID.
+/// Reports sequences in service whose last writer did not use an attempt UUID.
 fn foreign_writers(facts: &Facts) -> Option<Draft> {
     let rows = match &facts.rows {
         Ok(rows) => rows,
         Err(unreadable) => return Some(Draft::unreadable(unreadable)),
     };
     let written = rows.iter().filter(|listed| {
-        let row = listed.row.as_ref().ok();
+        let row = listed.row.as_ref().ok().filter(|row| !row.retired);
         row.is_some_and(|row| row.created.is_some() && !is_attempt(row.timestamp.node))
     });
     let names: Vec<_> = written.map(|listed| listed.name.as_str()).collect();

@@ -216,9 +216,22 @@ pub(super) async fn accord_tables(
     Some(tables.map_err(|error| Unreadable::because("cannot read the table options", &error)))
 }
 
-/// Returns the replication factor of `system_auth`. ScyllaDB 6.0 and later has no such keyspace and
-/// stores roles on all nodes.
-pub(super) async fn login_replicas(store: &CqlStore, options: Options) -> ReadResult<Option<u32>> {
+/// Returns the replication factor of `system_auth`, if the roles are stored there. ScyllaDB 6.0 and
+/// later stores them on all nodes, in `system.roles`, and can have an empty `system_auth` too.
+pub(super) async fn login_replicas(
+    store: &CqlStore,
+    server: &Server,
+    options: Options,
+) -> ReadResult<Option<u32>> {
+    if server.product == Product::ScyllaDb {
+        let cql = "SELECT table_name FROM system_schema.tables WHERE keyspace_name = ?";
+        let tables = ask::<(String,)>(store, cql, "system", options).await;
+        let privilege = "SELECT ON system_schema.tables";
+        let tables = tables.map_err(unreadable(store, "the tables", privilege))?;
+        if tables.iter().any(|(table,)| table == "roles") {
+            return Ok(None);
+        }
+    }
     let found = ask::<KeyspaceRow>(store, SELECT_KEYSPACE, "system_auth", options).await;
     let privilege = "SELECT ON system_schema.keyspaces";
     let found = found.map_err(unreadable(store, "the keyspaces", privilege))?;

@@ -3,6 +3,7 @@
 mod data;
 mod evidence;
 mod file;
+mod health;
 mod keyspace;
 mod names;
 mod nodes;
@@ -98,7 +99,8 @@ impl Options {
     }
 }
 
-/// Runs all applicable checks on a store, without writing to it.
+/// Runs all applicable checks on a store, without writing to it. If it has declared an independent
+/// store, one heartbeat is written there, to test whether a reservation would succeed.
 ///
 /// For stores other than Cassandra, ScyllaDB and SQLite, only the rows and their evidence are
 /// checked. On a cluster, the call takes half a second plus query time. If a replica appears to
@@ -149,6 +151,7 @@ async fn read_and_check(
     };
     sequences::ignore_records_of_keys(&**store.store(), &mut facts, options).await;
     facts.losses = Some(evidence::read(store, &mut facts, options).await);
+    facts.reservation_failure = health::read(store, &facts, options).await;
     // Reading the evidence has also read the declaration.
     facts.declaration = store.declaration();
     if facts.has_claims() {
@@ -237,7 +240,7 @@ async fn read_cluster(store: &CqlStore, options: Options) -> Result<Facts, Error
     let (replicas, role, login_replicas, repairs, accord_tables) = tokio::join!(
         replicas::read(store, table, options),
         privileges::read(store, options),
-        keyspace::login_replicas(store, options),
+        keyspace::login_replicas(store, &server, options),
         repairs::read(store, table, options),
         keyspace::accord_tables(store, &server, options),
     );

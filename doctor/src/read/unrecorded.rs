@@ -21,6 +21,9 @@ pub(super) async fn read(
     if let Some(location) = unavailable.find(|location| location.is_required) {
         return Err(location.cause.clone());
     }
+    if matches!(facts.reservation_failure, Ok(Some(_))) {
+        return Err(Unreadable::new(format!("{CONTEXT} while reservations fail")));
+    }
     let rows = facts.rows.as_ref().map_err(Clone::clone)?;
     let has_keys = rows.iter().flat_map(|listed| &listed.row).any(Row::is_per_key);
     let is_partial = has_keys && !options.all && {

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use lamport_seq::StoreHandle;
 use lamport_seq::store::cql::Replication;
 use lamport_seq::store::cql::scylla::errors::DbError;
 use lamport_seq_doctor::Level::{Advice, Danger, Outage, Unseen};
-use lamport_seq_doctor::{Report, before_use};
+use lamport_seq_doctor::{Options, Report, before_use};
 use test_support::assert_contains;
 use test_support::mock_cql::{
     Cluster, LWT_ON_TABLETS, MockNode, bigint, collection, host_id, now_ms, tablet_replicas,
@@ -69,6 +70,27 @@ async fn tuned_cluster_is_healthy_even_without_shard_awareness() {
     let report = examine(tablets().each(|node| node.supported.clear())).await;
     assert_eq!(report.findings, []);
     assert_eq!(report.subject, "ScyllaDB 2026.1.11, 3 nodes in dc1, 1 sequence");
+}
+
+#[tokio::test]
+async fn system_auth_is_not_judged_if_the_roles_are_on_all_nodes() {
+    for has_roles in [false, true] {
+        let running = vnodes()
+            .each(|node| {
+                use_one_replica(node);
+                if has_roles {
+                    node.row(
+                        "system_schema.tables",
+                        [("table_name", "roles".into()), ("id", vec![1; 16])],
+                    );
+                }
+            })
+            .start()
+            .await;
+        let store = StoreHandle::new(running.connect().await.unwrap());
+        let report = lamport_seq_doctor::examine(&store, Options::default()).await.unwrap();
+        assert_eq!(ids(&report).contains(&"login-replicas"), !has_roles, "{report:#?}");
+    }
 }
 
 /// A plain write of both `value` and `node` leaves a row that looks like any other.

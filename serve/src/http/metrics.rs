@@ -31,6 +31,12 @@ pub(super) fn render(
     );
     gauge(
         &mut text,
+        "lamport_seq_server_degraded",
+        "Whether the server's heartbeats show that IDs cannot be reserved.",
+        [([], u8::from(ids.store().heartbeat_error().is_some()))],
+    );
+    gauge(
+        &mut text,
         "lamport_seq_server_client_memory_available_bytes",
         "The unused part of the client memory limit.",
         [([], budget.available())],

@@ -97,10 +97,11 @@ impl Status {
             "version": env!("CARGO_PKG_VERSION"),
             "problem": probes::ready(ids, stage).err().map(|error| error.detail),
         });
+        let outage = ids.store().heartbeat_error().map(|error| error.to_string());
         let store = json!({
             "location": ids.store().location(),
             "read_seconds_ago": listing_age.map(|age| age.as_secs()),
-            "problem": listing.problem,
+            "problem": listing.problem.as_deref().or(outage.as_deref()),
         });
         let (doctor, sequences) = (self.diagnostics.render(), sequences.join(","));
         let all = format!(

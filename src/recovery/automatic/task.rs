@@ -4,13 +4,14 @@ use std::future::pending;
 use std::sync::Arc;
 
 use futures_util::future::{join, select};
+use tokio::sync::Notify;
 use tokio::time::sleep;
 
 use super::Automatic;
-use crate::evidence::{DECLARATION_LIFETIME, Method};
+use crate::evidence::Method;
 use crate::handle::StoreHandle;
 use crate::protocol::Follower;
-use crate::recovery::heartbeat;
+use crate::recovery::heartbeat::{self, Monitor};
 use crate::runtime::Entropy;
 
 /// Like [`Follower::auto_recover`], but only while the store declares a protection.
@@ -24,7 +25,9 @@ pub fn recover_if_declared(mut follower: Follower) -> Follower {
 
 /// Watches the nodes and recovers the handle's sequences, until the future is dropped.
 pub(crate) async fn run(store: StoreHandle, entropy: Arc<dyn Entropy>) {
-    store.probe().await;
+    let is_due = &Notify::new();
+    let mut monitor = Monitor::new(&store, entropy.clone(), is_due);
+    monitor.beat().await;
     loop {
         let method = store.guard().due_method();
         store.guard().reset(method);
@@ -33,15 +36,16 @@ pub(crate) async fn run(store: StoreHandle, entropy: Arc<dyn Entropy>) {
             let Some(method) = method else { return pending().await };
             let recovery = Automatic::new(store.clone(), entropy.clone(), method);
             if method == Method::Claims {
-                join(heartbeat::keep_reconciled(&recovery.catalog(0)), recovery.work()).await;
+                join(heartbeat::keep_reconciled(&recovery.catalog(0), is_due), recovery.work())
+                    .await;
             } else {
                 join(store.guard().watch(), recovery.work()).await;
             }
         };
         let changed = async {
             while store.guard().due_method() == method {
-                sleep(DECLARATION_LIFETIME / 2).await;
-                store.probe().await;
+                sleep(heartbeat::INTERVAL).await;
+                monitor.beat().await;
             }
         };
         select(Box::pin(recover), Box::pin(changed)).await;

@@ -4,7 +4,7 @@
 use sqlx::mysql::{MySqlConnectOptions, MySqlConnection};
 #[cfg(feature = "postgres")]
 use sqlx::postgres::{PgConnectOptions, PgConnection};
-use sqlx::{AssertSqlSafe, ColumnIndex, ConnectOptions as _, Decode, raw_sql};
+use sqlx::{AssertSqlSafe, ColumnIndex, ConnectOptions as _, Connection as _, Decode, raw_sql};
 #[cfg(feature = "postgres")]
 use tracing::{Dispatch, instrument::WithSubscriber as _};
 
@@ -95,6 +95,17 @@ impl Connection {
             Self::MySql(connection) => sql.fetch_all(connection).await.and_then(decode),
         };
         rows.map_err(failure::of_driver)
+    }
+
+    /// Ends the session properly, so that the server does not log an aborted connection.
+    pub(super) async fn close(self) -> Result<(), StoreError> {
+        let closed = match self {
+            #[cfg(feature = "postgres")]
+            Self::Postgres(connection, _) => connection.close().await,
+            #[cfg(feature = "mysql")]
+            Self::MySql(connection) => connection.close().await,
+        };
+        closed.map_err(failure::of_driver)
     }
 }
 

@@ -15,21 +15,31 @@ use crate::values::SequenceName;
 /// The most rows in one page of a scan.
 const PAGE: usize = 1000;
 
-// These queries return a state for `failure::check_state`.
-const POSTGRES_STATE: &str = "SELECT NULL, CASE \
+// These queries return what identifies the server and its table (S35), or null if the table is
+// missing, and a state for `failure::check_state`. Neither depends on the session's settings.
+const POSTGRES_STATE: &str = "SELECT timestamptz_send(pg_postmaster_start_time()) \
+    || oidsend(COALESCE(pg_relation_filenode(t), t::oid)) \
+    || convert_to(current_database(), 'UTF8'), CASE \
     WHEN pg_is_in_recovery() OR current_setting('transaction_read_only')::boolean \
         OR t IN (SELECT srrelid FROM pg_subscription_rel) THEN 'replica' \
     WHEN NOT current_setting('fsync')::boolean THEN 'unsynced' \
     WHEN t IS NULL THEN 'missing' \
     WHEN (SELECT relpersistence FROM pg_class WHERE oid = t) <> 'p' THEN 'unlogged' \
+    WHEN current_setting('synchronous_standby_names') <> '' THEN 'synchronous' \
     ELSE 'ok' END FROM to_regclass('lseq_watermarks') AS t";
 // With a binary log, crash recovery rolls back the transactions that the log has lost.
-const MYSQL_STATE: &str = "SELECT NULL, CASE \
+// MariaDB has no `server_uuid`, and skips the comment.
+const MYSQL_STATE: &str = "SELECT CONCAT(MAX(table_schema), CONCAT_WS('/', '', @@hostname, @@port, \
+    @@server_id, /*!50700 @@server_uuid, */ UNIX_TIMESTAMP(MAX(create_time)))), CASE \
     WHEN CAST(@@read_only AS CHAR) NOT IN ('0', 'OFF') OR @@innodb_read_only THEN 'replica' \
     WHEN @@innodb_flush_log_at_trx_commit IN (0, 2) OR (@@log_bin AND @@sync_binlog <> 1) \
         THEN 'unflushed' \
-    ELSE COALESCE((SELECT IF(engine = 'InnoDB', 'ok', 'engine') FROM information_schema.tables \
-        WHERE table_schema = DATABASE() AND table_name = 'lseq_watermarks'), 'missing') END";
+    WHEN COUNT(*) = 0 THEN 'missing' WHEN MAX(engine) = 'InnoDB' THEN 'ok' ELSE 'engine' END \
+    FROM information_schema.tables \
+    WHERE table_schema = DATABASE() AND table_name = 'lseq_watermarks'";
+
+/// A statement for requests that need only the server's state.
+pub(super) const NO_OPERATION: &str = "SELECT NULL, ''";
 
 /// Prepares a session, and returns a row if other servers accept writes too. `READ COMMITTED` would
 /// not work with a statement-based binary log.
@@ -92,12 +102,14 @@ impl Dialect {
     /// Wraps `statements` in a transaction that leaves the session's settings unchanged.
     fn transaction(self, statements: &str, timeout: Duration) -> String {
         match self {
-            // With `row_security` off, a query fails instead of hiding rows.
+            // With `row_security` off, a query fails instead of hiding rows. Only the warnings of
+            // the commit can mean that it is not durable.
             Self::Postgres => format!(
                 "BEGIN ISOLATION LEVEL READ COMMITTED; \
                  SET LOCAL synchronous_commit = on; SET LOCAL row_security = off; \
                  SET LOCAL bytea_output = hex; SET LOCAL statement_timeout = {}; \
-                 SET LOCAL client_min_messages = warning; {statements}; COMMIT",
+                 SET LOCAL client_min_messages = error; {statements}; \
+                 SET LOCAL client_min_messages = warning; COMMIT",
                 timeout.as_millis().clamp(1, i32::MAX.unsigned_abs().into())
             ),
             Self::MySql => {
@@ -108,8 +120,14 @@ impl Dialect {
 
     /// Commits a claim and then runs its reads. The result has the server's state, the row `stored`
     /// if the claim was stored, and the watermarks, with the index of their read as the name.
-    pub(super) fn claim(self, claim: &Claim<'_>, timeout: Duration) -> String {
-        let upsert = self.upsert(claim.scope, claim.name.as_str(), &claim.watermark, claim.from);
+    pub(super) fn claim(self, claim: &Claim<'_>, expects_rows: bool, timeout: Duration) -> String {
+        let upsert = self.upsert(
+            claim.scope,
+            claim.name.as_str(),
+            &claim.watermark,
+            claim.from,
+            expects_rows,
+        );
         let write = match self {
             Self::Postgres => format!("{upsert} RETURNING NULL, 'stored'"),
             Self::MySql => format!("{upsert}; SELECT NULL, IF(LAST_INSERT_ID(), 'stored', '')"),
@@ -141,12 +159,28 @@ impl Dialect {
     }
 
     /// Inserts `watermark`, or moves the stored one forward to it.
-    pub(super) fn raise(self, scope: &str, name: &str, watermark: &DurableWatermark) -> String {
-        self.upsert(scope, name, watermark, i64::MAX)
+    ///
+    /// If the client `expects_rows`, MySQL rejects a write to an empty table. A dump creates the
+    /// table before it locks it, and could not be loaded beside a new row.
+    pub(super) fn raise(
+        self,
+        scope: &str,
+        name: &str,
+        watermark: &DurableWatermark,
+        expects_rows: bool,
+    ) -> String {
+        self.upsert(scope, name, watermark, i64::MAX, expects_rows)
     }
 
     /// Like [`raise`](Self::raise), but keeps a watermark that has passed the position `from`.
-    fn upsert(self, scope: &str, name: &str, watermark: &DurableWatermark, from: i64) -> String {
+    fn upsert(
+        self,
+        scope: &str,
+        name: &str,
+        watermark: &DurableWatermark,
+        from: i64,
+        expects_rows: bool,
+    ) -> String {
         let (hash, name) = (self.bytes(Sha256::digest(scope)), self.bytes(name));
         // The lineage and the watermark consist of numbers, UUIDs and fixed words.
         let (lineage, position) = (watermark.lineage(), watermark.position());
@@ -165,10 +199,18 @@ impl Dialect {
                  position = IF({moves}, {position}, position)"
             ),
         };
+        let (check, scope) = match (self, self.bytes(scope)) {
+            // The column rejects null. A subquery in the `INSERT` would lock the row that it reads.
+            (Self::MySql, scope) if expects_rows => (
+                "SELECT COUNT(*) INTO @lseq_rows FROM (SELECT 1 FROM lseq_watermarks LIMIT 1) AS t; ",
+                format!("IF(@lseq_rows, {scope}, NULL)"),
+            ),
+            (_, scope) => ("", scope),
+        };
         format!(
-            "INSERT INTO lseq_watermarks (scope_hash, name, lineage, scope, watermark, position) \
-             VALUES ({hash}, {name}, '{lineage}', {}, '{watermark}', {rest}",
-            self.bytes(scope)
+            "{check}INSERT INTO lseq_watermarks \
+             (scope_hash, name, lineage, scope, watermark, position) \
+             VALUES ({hash}, {name}, '{lineage}', {scope}, '{watermark}', {rest}"
         )
     }
 

@@ -2,16 +2,18 @@
 
 #[cfg(feature = "mysql")]
 use sqlx::mysql::MySqlDatabaseError;
+use tracing::level_filters::{LevelFilter, STATIC_MAX_LEVEL};
 
 use super::login;
 use super::pgpass;
 use crate::error::Suggestion;
 use crate::store::{StoreError, StoreErrorKind, refused};
 
-/// Fails unless `state`, which the server returns with every request, is `ok`.
+/// Fails unless `state`, which the server returns with every request, is safe.
 pub(super) fn check_state(state: &str) -> Result<(), StoreError> {
     let (message, hint) = match state {
         "ok" => return Ok(()),
+        "synchronous" => return check_sees_warnings(STATIC_MAX_LEVEL),
         "missing" => return Err(missing()),
         "replica" => return Err(not_primary("it is a replica or is read-only")),
         "unlogged" => (
@@ -33,6 +35,18 @@ pub(super) fn check_state(state: &str) -> Result<(), StoreError> {
         _ => ("the watermark store sent an unexpected response", "check its URL"),
     };
     Err(refused(message).with_hint(hint))
+}
+
+/// Fails if the application has compiled out the log events by which the driver reports warnings.
+fn check_sees_warnings(max_level: LevelFilter) -> Result<(), StoreError> {
+    if max_level >= LevelFilter::WARN {
+        return Ok(());
+    }
+    let message = "this build cannot see whether a commit has reached the synchronous standby";
+    Err(refused(message).with_hint(
+        "build the application without the features of `tracing` that remove warnings, such as \
+         `release_max_level_error`",
+    ))
 }
 
 pub(super) fn missing() -> StoreError {
@@ -115,12 +129,33 @@ pub(super) fn of_driver(error: sqlx::Error) -> StoreError {
         }
         // The server is read-only or offline, or has left its replication group.
         ("25006", _) | (_, Some(1290 | 1836 | 3032 | 3100)) => not_primary(message),
-        // MySQL has no such class for write conflicts, connection limits, lock waits and timeouts.
-        (_, Some(1020 | 1040 | 1203 | 1205 | 1226 | 3024 | 4031)) => unavailable(message),
+        // See `Dialect::raise`.
+        (_, Some(1048)) => unavailable("its table is empty").with_hint(format!(
+            "if a dump is being loaded, wait for it; otherwise run {}",
+            Suggestion::Init
+        )),
+        // MySQL has no such class for conflicts, full disks, connection limits, locks and timeouts.
+        (_, Some(1020 | 1021 | 1040 | 1114 | 1203 | 1205 | 1226 | 3024 | 4031)) => {
+            unavailable(message)
+        }
         _ if is_transient => unavailable(message),
         _ => refused(format!("the watermark store rejected the request: {message}")).with_hint(
             "check that its URL names an existing database on the primary server. The user needs \
              SELECT, INSERT and UPDATE on `lseq_watermarks`, and CREATE to create it",
         ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_synchronous_standby_needs_a_build_with_warnings() {
+        check_state("synchronous").unwrap();
+        check_sees_warnings(LevelFilter::WARN).unwrap();
+        for level in [LevelFilter::ERROR, LevelFilter::OFF] {
+            assert_eq!(check_sees_warnings(level).unwrap_err().kind(), StoreErrorKind::Refused);
+        }
     }
 }

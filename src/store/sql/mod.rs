@@ -15,13 +15,15 @@ mod warning;
 
 use std::fmt;
 use std::path::PathBuf;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 
 #[cfg(feature = "mysql")]
 use sqlx::mysql::MySqlSslMode::{Disabled, Preferred};
 use tokio::time::Instant;
 
 use self::connection::{Row, Server};
-use self::dialect::{Dialect, MYSQL_LOGIN};
+use self::dialect::{Dialect, MYSQL_LOGIN, NO_OPERATION};
 use self::pool::Pool;
 use crate::store::watermark::{Claim, Claimed, Claims};
 use crate::store::{DurableWatermark, StoreError, StoreErrorKind, StoreFuture, WatermarkStore};
@@ -33,7 +35,8 @@ use crate::values::SequenceName;
 /// current, because a failover or a change of settings can happen at any time. A missing table
 /// fails every read and raise.
 ///
-/// It opens up to eight connections, which run on the library's background thread.
+/// It opens up to eight connections, which run on the library's background thread. While it is in
+/// use, it also connects every few seconds to see whether the URL now leads to another server.
 ///
 /// # Examples
 ///
@@ -54,6 +57,8 @@ pub struct SqlWatermarks {
     dialect: Dialect,
     pool: Pool,
     allows_plaintext_mysql: bool,
+    /// Whether the table is known to have had rows.
+    expects_rows: AtomicBool,
 }
 
 impl SqlWatermarks {
@@ -87,6 +92,7 @@ impl SqlWatermarks {
             dialect,
             pool,
             allows_plaintext_mysql,
+            expects_rows: AtomicBool::new(false),
         })
     }
 
@@ -117,10 +123,10 @@ impl SqlWatermarks {
     /// Fails if the server is unavailable, if it or the table could lose a watermark, or if the
     /// user could not log in after a restart of the server.
     pub async fn has_table(&self, deadline: Instant) -> Result<bool, StoreError> {
-        let (state, _) = self.request("SELECT NULL, ''", deadline).await?;
+        let (state, _) = self.request(NO_OPERATION, deadline).await?;
         if self.allows_plaintext_mysql
-            && let Ok([(_, cipher), (_, user)]) =
-                self.pool.run(MYSQL_LOGIN, deadline).await.as_deref()
+            && let Ok((_, login)) = self.request(MYSQL_LOGIN, deadline).await
+            && let [(_, cipher), (_, user)] = &login[..]
             && cipher.is_empty()
             && user.contains("'caching_sha2_password' AS")
         {
@@ -138,6 +144,7 @@ impl SqlWatermarks {
     ///
     /// Fails like [`has_table`](Self::has_table), or if the user may not create the table.
     pub async fn create_table(&self, deadline: Instant) -> Result<(), StoreError> {
+        self.expects_rows.store(false, Relaxed);
         let created = self.request(self.create_statement(), deadline).await;
         // In PostgreSQL, one of two concurrent statements fails despite `IF NOT EXISTS`.
         if self.has_table(deadline).await? { Ok(()) } else { created.and(Err(failure::missing())) }
@@ -159,7 +166,7 @@ impl SqlWatermarks {
         let state = rows.next().map(|(_, state)| state).unwrap_or_default();
         if state == "replica" {
             // After a failover, a new connection may reach the new primary.
-            self.pool.close_idle();
+            self.pool.reconnect();
         }
         Ok((state, rows.collect()))
     }
@@ -167,6 +174,7 @@ impl SqlWatermarks {
     /// Runs a statement, and fails unless its result can be trusted.
     async fn run(&self, sql: &str, deadline: Instant) -> Result<Vec<Row>, StoreError> {
         let (state, rows) = self.request(sql, deadline).await?;
+        self.expects_rows.fetch_or(!rows.is_empty(), Relaxed);
         failure::check_state(&state).map(|()| rows)
     }
 }
@@ -196,7 +204,8 @@ impl WatermarkStore for SqlWatermarks {
         watermark: DurableWatermark,
         deadline: Instant,
     ) -> StoreFuture<'a, ()> {
-        let sql = self.dialect.raise(scope, name.as_str(), &watermark);
+        let sql =
+            self.dialect.raise(scope, name.as_str(), &watermark, self.expects_rows.load(Relaxed));
         Box::pin(async move { self.run(&sql, deadline).await.map(drop) })
     }
 
@@ -236,14 +245,23 @@ impl WatermarkStore for SqlWatermarks {
     fn claims(&self) -> Option<&dyn Claims> {
         Some(self)
     }
+
+    fn server(&self) -> Option<u64> {
+        self.pool.server()
+    }
+
+    fn epoch(&self, _: Instant) -> StoreFuture<'_, u64> {
+        Box::pin(std::future::ready(Ok(self.pool.epoch())))
+    }
 }
 
 impl Claims for SqlWatermarks {
     fn claim<'a>(&'a self, claim: &'a Claim<'a>, deadline: Instant) -> StoreFuture<'a, Claimed> {
         Box::pin(async move {
             let timeout = deadline.saturating_duration_since(Instant::now());
+            let sql = self.dialect.claim(claim, self.expects_rows.load(Relaxed), timeout);
             // If the pool repeats a claim that was stored, the result is `None`, which is safe.
-            let (state, rows) = self.send(&self.dialect.claim(claim, timeout), deadline).await?;
+            let (state, rows) = self.send(&sql, deadline).await?;
             failure::check_state(&state)?;
             if !rows.first().is_some_and(|(label, text)| label.is_empty() && text == "stored") {
                 return Ok(None);

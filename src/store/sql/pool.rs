@@ -15,47 +15,88 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout_at};
 
 use super::connection::{Connection, Row, Server};
-use super::dialect::Dialect;
+use super::dialect::{Dialect, NO_OPERATION};
 use super::failure;
 use crate::runtime::concurrent::{spawn, spawn_blocking};
 use crate::runtime::{self, boxed, lock};
+use crate::store::watermark::crc;
 use crate::store::{StoreError, StoreErrorKind};
 use crate::text;
 
 const MAX_CONNECTIONS: usize = 8;
 /// Older connections are not reused, because a firewall may have dropped them silently.
 const MAX_IDLE: Duration = Duration::from_secs(60);
+/// How often a new connection shows where the URL leads. An old primary may keep the others open.
+const RESOLVE_INTERVAL: Duration = Duration::from_secs(5);
 const MAX_PASSWORD_FILE: u64 = 64 * 1024;
 /// The time after which [`Dialect::stalled_requests`] is sure to list a request.
 const STALLED_AFTER: Duration = Duration::from_millis(2500);
 
+/// Clones share their connections.
+#[derive(Clone)]
 pub(super) struct Pool {
     dialect: Dialect,
     url: String,
     pub(super) password: Option<String>,
     pub(super) password_file: Option<PathBuf>,
     permits: Arc<Semaphore>,
+    state: Arc<Mutex<State>>,
+}
+
+#[derive(Default)]
+struct State {
     /// Unused connections, and when each was last used.
-    idle: Arc<Mutex<Vec<(Connection, Instant)>>>,
+    idle: Vec<(Connection, Instant)>,
+    /// A connection is not reused if this has changed during its request.
+    generation: u64,
+    /// The server that has responded last.
+    server: Option<u64>,
+    /// Counts the changes of server and the failed connections.
+    epoch: u64,
+    /// When the pool last began to check where the URL leads.
+    resolved: Option<Instant>,
+}
+
+impl State {
+    fn reconnect(&mut self) {
+        self.idle.clear();
+        self.generation += 1;
+    }
+
+    /// Notes which server has sent `rows`, and keeps no connection to another (S35).
+    fn observe(&mut self, rows: &[Row]) {
+        let Some((identity, _)) = rows.first().filter(|(it, _)| !it.is_empty()) else { return };
+        let server = crc(&identity.escape_ascii().to_string());
+        if self.server.replace(server).is_some_and(|previous| previous != server) {
+            self.epoch += 1;
+            self.reconnect();
+        }
+    }
 }
 
 impl Pool {
     /// Creates an empty pool. `url` is the part of the URL after its scheme.
     pub(super) fn new(dialect: Dialect, url: &str) -> Self {
         let (url, permits) = (url.to_owned(), Arc::new(Semaphore::new(MAX_CONNECTIONS)));
-        Self { dialect, url, password: None, password_file: None, permits, idle: Arc::default() }
+        Self { dialect, url, password: None, password_file: None, permits, state: Arc::default() }
     }
 
-    /// Runs SQL that is safe to repeat. A connection is closed if its request fails.
+    /// Runs [checked](Dialect::checked) SQL that is safe to repeat.
+    /// A connection is closed if its request fails.
     #[boxed]
     pub(super) async fn run(&self, sql: &str, deadline: Instant) -> Result<Vec<Row>, StoreError> {
         let request = async {
             let permit = Arc::clone(&self.permits).acquire_owned().await;
             let permit = Arc::new(permit.map_err(failure::unavailable)?);
             if let Some(connection) = self.take_idle() {
+                self.resolve_if_due();
                 match self.run_on(connection, Arc::clone(&permit), sql, deadline).await {
                     // The server may have restarted since the connection was last used.
-                    Err(error) if error.kind() == StoreErrorKind::Unknown => {}
+                    Err(error) if error.kind() == StoreErrorKind::Unknown => {
+                        if Instant::now() < deadline {
+                            lock(&self.state).epoch += 1;
+                        }
+                    }
                     result => return result,
                 }
             }
@@ -65,18 +106,45 @@ impl Pool {
         let result = timeout_at(deadline, runtime::in_background(Box::pin(request))).await;
         let result = result.unwrap_or_else(|_| Err(failure::timed_out()));
         if result.is_err() && Instant::now() >= deadline {
-            self.close_idle();
+            self.reconnect();
         }
         result
     }
 
-    /// Closes the unused connections, so that the next request resolves the server's name again.
-    pub(super) fn close_idle(&self) {
-        lock(&self.idle).clear();
+    /// Stops using the open connections, so that the next request resolves the server's name again.
+    pub(super) fn reconnect(&self) {
+        lock(&self.state).reconnect();
+    }
+
+    pub(super) fn server(&self) -> Option<u64> {
+        lock(&self.state).server
+    }
+
+    pub(super) fn epoch(&self) -> u64 {
+        lock(&self.state).epoch
+    }
+
+    /// Checks where the URL leads, in a task for which no request waits.
+    fn resolve_if_due(&self) {
+        let (mut state, now) = (lock(&self.state), Instant::now());
+        if now < *state.resolved.get_or_insert(now) + RESOLVE_INTERVAL {
+            return;
+        }
+        state.resolved = Some(now);
+        let (pool, deadline) = (self.clone(), now + RESOLVE_INTERVAL);
+        // A failure, as at the server's connection limit, says nothing about the open connections.
+        runtime::spawn(async move { drop(timeout_at(deadline, pool.resolve(deadline)).await) });
+    }
+
+    async fn resolve(&self, deadline: Instant) -> Result<(), StoreError> {
+        let mut connection = self.connect(deadline).await?;
+        let rows = connection.run(&self.dialect.checked(NO_OPERATION, RESOLVE_INTERVAL)).await?;
+        lock(&self.state).observe(&rows);
+        connection.close().await
     }
 
     fn take_idle(&self) -> Option<Connection> {
-        let mut idle = lock(&self.idle);
+        let idle = &mut lock(&self.state).idle;
         idle.retain(|(_, since)| since.elapsed() < MAX_IDLE);
         idle.pop().map(|(connection, _)| connection)
     }
@@ -89,13 +157,18 @@ impl Pool {
         sql: &str,
         deadline: Instant,
     ) -> Result<Vec<Row>, StoreError> {
-        let (sql, idle) = (sql.to_owned(), Arc::clone(&self.idle));
+        let (sql, state) = (sql.to_owned(), Arc::clone(&self.state));
+        let generation = lock(&state).generation;
         let task = spawn(async move {
             let _permit = permit;
             let end = deadline.max(Instant::now() + STALLED_AFTER);
             let rows = timeout_at(end, connection.run(&sql)).await;
             let rows = rows.map_err(|_| failure::timed_out())??;
-            lock(&idle).push((connection, Instant::now()));
+            let mut state = lock(&state);
+            state.observe(&rows);
+            if state.generation == generation {
+                state.idle.push((connection, Instant::now()));
+            }
             Ok(rows)
         });
         task.await.map_err(failure::unavailable)?
@@ -118,8 +191,12 @@ impl Pool {
     async fn read_password(&self, deadline: Instant) -> Option<String> {
         let file = self.password_file.clone()?;
         let timeout = deadline.saturating_duration_since(Instant::now()) / 2;
-        let read = move || text::read(&file, MAX_PASSWORD_FILE, timeout);
-        let contents = spawn_blocking(read).await.ok()?.ok()?;
+        // A pipe that has already supplied the password would block a thread forever.
+        let may_be_pipe = self.password.is_none();
+        let read = move || {
+            (may_be_pipe || file.is_file()).then(|| text::read(&file, MAX_PASSWORD_FILE, timeout))
+        };
+        let contents = spawn_blocking(read).await.ok()??.ok()?;
         text::password(&contents).ok().map(str::to_owned)
     }
 }

@@ -9,7 +9,7 @@ use super::SqliteStore;
 use super::failure::Failure;
 use super::tables::{self, has_table};
 use crate::store::watermark::key_scope::{SCAN_PAGE, key_scope, stored_name};
-use crate::store::watermark::{Claim, Claimed, Claims, OWN_SCOPE};
+use crate::store::watermark::{Claim, Claimed, Claims, OWN_SCOPE, crc};
 use crate::store::{
     Change, DurableWatermark, Row, Store, StoreFuture, Swapped, Upkeep, WatermarkStore,
 };
@@ -142,6 +142,18 @@ impl WatermarkStore for SqliteStore {
 
     fn claims(&self) -> Option<&dyn Claims> {
         Some(self)
+    }
+
+    fn server(&self) -> Option<u64> {
+        Some(crc(&self.location()))
+    }
+
+    /// SQLite raises the schema version when it restores a backup into an open file.
+    fn epoch(&self, deadline: Instant) -> StoreFuture<'_, u64> {
+        self.read_transaction(deadline, |db| {
+            let version: i64 = db.pragma_query_value(None, "schema_version", |row| row.get(0))?;
+            Ok(version.cast_unsigned())
+        })
     }
 
     fn list_watermarks<'a>(

@@ -106,6 +106,20 @@ pub trait WatermarkStore: Send + Sync {
         None
     }
 
+    /// Identifies the server that has responded last. A replica or a copy has another number, and
+    /// a restart or a restore may change it.
+    #[doc(hidden)]
+    fn server(&self) -> Option<u64> {
+        None
+    }
+
+    /// Returns a number that changes whenever this location may have been restored or failed over.
+    #[doc(hidden)]
+    fn epoch(&self, deadline: Instant) -> StoreFuture<'_, u64> {
+        let _ = deadline;
+        Box::pin(std::future::ready(Ok(0)))
+    }
+
     /// Returns this location if it is a directory, whose volume can be monitored.
     #[doc(hidden)]
     fn as_directory(&self) -> Option<&WatermarkDirectory> {

@@ -23,6 +23,10 @@ pub enum Link {
     Down,
     /// Not before the request's deadline.
     Frozen,
+    /// With an immediate error, but only to writes.
+    ReadOnly,
+    /// With a permanent error.
+    Refusing,
 }
 
 /// One of the two databases.
@@ -31,6 +35,8 @@ struct Database {
     url: &'static str,
     memory: MemoryStore,
     link: Arc<Mutex<Link>>,
+    /// The server that the URL leads to.
+    server: Arc<Mutex<u64>>,
 }
 
 /// A store at `cassandra://db1/lseq`, and its independent store at `postgres://sql1/lseq`.
@@ -42,9 +48,13 @@ pub struct Databases {
 impl Databases {
     /// Returns two empty databases, of which the first has declared the second.
     pub async fn start() -> Self {
-        let [store, independent] = ["cassandra://db1/lseq", "postgres://sql1/lseq"].map(|url| {
-            Database { url, memory: MemoryStore::new(), link: Arc::new(Mutex::new(Link::Up)) }
-        });
+        let [store, independent] =
+            ["cassandra://db1/lseq", "postgres://sql1/lseq"].map(|url| Database {
+                url,
+                memory: MemoryStore::new(),
+                link: Arc::new(Mutex::new(Link::Up)),
+                server: Arc::new(Mutex::new(1)),
+            });
         let databases = Self { store, independent };
         admin::declare(&databases.catalog(), Declaration::Independent).await.unwrap();
         databases
@@ -61,6 +71,19 @@ impl Databases {
         Catalog::new(&self.handle())
     }
 
+    /// Returns these databases as seen by a host that reaches another `server` with the same rows.
+    #[must_use]
+    pub fn through(&self, url: &'static str, server: u64) -> Self {
+        let server = Arc::new(Mutex::new(server));
+        let independent = Database { url, server, ..self.independent.clone() };
+        Self { store: self.store.clone(), independent }
+    }
+
+    /// Makes the URL of the independent store lead to `server`.
+    pub fn switch_to(&self, server: u64) {
+        *self.independent.server.lock().unwrap() = server;
+    }
+
     /// Sets how each database responds.
     pub fn set(&self, store: Link, independent: Link) {
         *self.store.link.lock().unwrap() = store;
@@ -72,11 +95,21 @@ impl Database {
     async fn reach(&self, deadline: Instant) -> StoreResult<&MemoryStore> {
         let link = *self.link.lock().unwrap();
         match link {
-            Link::Up => return Ok(&self.memory),
+            Link::Up | Link::ReadOnly => return Ok(&self.memory),
+            Link::Refusing => {
+                return Err(StoreError::new(StoreErrorKind::Refused, "no such table"));
+            }
             Link::Down => {}
             Link::Frozen => sleep_until(deadline).await,
         }
         Err(StoreError::new(StoreErrorKind::NotApplied, "no response"))
+    }
+
+    async fn reach_to_write(&self, deadline: Instant) -> StoreResult<&MemoryStore> {
+        if *self.link.lock().unwrap() == Link::ReadOnly {
+            return Err(StoreError::new(StoreErrorKind::NotApplied, "the disk is full"));
+        }
+        self.reach(deadline).await
     }
 }
 
@@ -104,7 +137,7 @@ impl Interceptor for Database {
         change: Change,
         deadline: Instant,
     ) -> StoreResult<Swapped> {
-        self.reach(deadline).await?.swap(name, expected, change, deadline).await
+        self.reach_to_write(deadline).await?.swap(name, expected, change, deadline).await
     }
 }
 
@@ -129,7 +162,9 @@ impl WatermarkStore for Database {
         to: DurableWatermark,
         end: Instant,
     ) -> StoreFuture<'a, ()> {
-        Box::pin(async move { self.reach(end).await?.raise_watermark(scope, name, to, end).await })
+        Box::pin(async move {
+            self.reach_to_write(end).await?.raise_watermark(scope, name, to, end).await
+        })
     }
 
     fn list_watermarks<'a>(
@@ -138,6 +173,10 @@ impl WatermarkStore for Database {
         end: Instant,
     ) -> StoreFuture<'a, Vec<SequenceName>> {
         Box::pin(async move { self.reach(end).await?.list_watermarks(scope, end).await })
+    }
+
+    fn server(&self) -> Option<u64> {
+        Some(*self.server.lock().unwrap())
     }
 
     fn claims(&self) -> Option<&dyn Claims> {

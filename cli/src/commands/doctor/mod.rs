@@ -20,10 +20,10 @@ use crate::scan::{ScanArgs, progress_bar};
 /// Check a store for risks of duplicate IDs or outages, and suggest fixes
 ///
 /// Queries each node, compares the replicas, and checks each row against its watermarks and
-/// reservation records. --scan also checks the application's data. The command is read-only and
-/// safe to run from cron. -q prints only findings; -v also lists the nodes and the checks that
-/// passed. A check that cannot run is reported as `unseen`, with the privilege it needs.
-/// docs/reference/doctor.md explains each finding.
+/// reservation records. --scan also checks the application's data. The command writes only a
+/// heartbeat to the independent store, and is safe to run from cron. -q prints only findings; -v
+/// also lists the nodes and the checks that passed. A check that cannot run is reported as
+/// `unseen`, with the privilege it needs. docs/reference/doctor.md explains each finding.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Exits with 0 if no finding reaches the --fail-on level, 1 if one does, a scan is incomplete or the

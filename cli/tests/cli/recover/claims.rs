@@ -198,6 +198,39 @@ fn idle_server_repairs_each_database_from_the_other() {
 }
 
 #[test]
+fn idle_server_refills_after_a_restore_that_loses_no_heartbeat() {
+    let env = used();
+    let _server = serve(&env, &[]);
+    // The second loss comes after the comparison that every server starts with.
+    for _ in 0..2 {
+        // These are ahead of every heartbeat that the server can have written.
+        let old = rusqlite::Connection::open(env.path("independent.old")).unwrap();
+        old.execute_batch(
+            "WITH RECURSIVE numbers(n) AS (SELECT 0 UNION SELECT n + 1 FROM numbers WHERE n < 999),
+             ahead(value) AS (SELECT max(position) + 100000 FROM watermarks
+                 WHERE scope LIKE 'journal/%')
+             REPLACE INTO watermarks SELECT replace(scope, 'protection', 'heartbeat'), n, lineage,
+                 value, replace(watermark, position, value)
+             FROM watermarks, numbers, ahead WHERE scope LIKE 'journal/protection/%'",
+        )
+        .unwrap();
+        assert_eq!(old.changes(), 1000);
+        restore(&env, "independent");
+        wait_until("the refill", || {
+            caught_up(&env, "independent.db", "watermarks", "position") == 2
+        });
+    }
+}
+
+#[test]
+fn copy_of_the_independent_store_is_refused() {
+    let env = used();
+    env.copy("independent.db", "copy.db");
+    env.fails(1, "different copies", &["alloc", "orders", "--watermark-store=sqlite:copy.db"]);
+    assert_eq!(env.ok(&["alloc", "orders"]), "6\n");
+}
+
+#[test]
 fn evidence_that_both_databases_lack_stops_every_host() {
     let env = used();
     restore(&env, "ids");

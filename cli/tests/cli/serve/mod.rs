@@ -6,6 +6,7 @@ mod data_loss;
 mod deployment;
 mod docs;
 mod follow;
+pub(crate) mod health;
 mod hints;
 mod keys;
 mod lifecycle;

@@ -321,6 +321,8 @@ fn writer_that_ignores_the_protocol() {
         "orders was last written by a program",
         "follow the protocol",
     );
+    facts.row("orders").row.as_mut().unwrap().retired = true;
+    assert_eq!(facts.findings(), []);
 }
 
 #[test]

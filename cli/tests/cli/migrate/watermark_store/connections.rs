@@ -39,7 +39,7 @@ impl Client {
 }
 
 /// Returns SQL that makes PostgreSQL run `statement` during each commit, where no timeout applies.
-fn on_commit(statement: &str) -> String {
+pub(super) fn on_commit(statement: &str) -> String {
     format!(
         "CREATE FUNCTION hook() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN {statement};
          RETURN NULL; END $$; CREATE CONSTRAINT TRIGGER hook AFTER INSERT OR UPDATE
@@ -91,6 +91,27 @@ fn sources_commit_with_a_warning_is_not_durable() {
     let error = Client::new(&database.url()).raise(1, 60_000).unwrap_err();
     assert_eq!(error.kind(), StoreErrorKind::Unknown);
     assert_contains!(error.to_string(), "canceling wait");
+}
+
+#[test]
+#[ignore = "sources: needs MariaDB and MySQL"]
+fn sources_running_client_leaves_the_table_of_a_dump_empty() {
+    for durable in Durable::mariadb_and_mysql() {
+        let (client, mut session) =
+            (Client::new(&durable.database.url()), durable.database.session());
+        client.create_table().unwrap();
+        client.raise(1, 60_000).unwrap();
+        client.1.block_on(client.0.list_watermarks("", after(60_000))).unwrap();
+        session
+            .run("RENAME TABLE lseq_watermarks TO dump; CREATE TABLE lseq_watermarks LIKE dump")
+            .unwrap();
+        let error = client.raise(2, 60_000).unwrap_err();
+        assert_eq!(error.kind(), StoreErrorKind::Unknown);
+        assert_contains!(error.to_string(), "its table is empty");
+        assert_eq!(session.ids("SELECT count(*) FROM lseq_watermarks"), [0]);
+        session.run("INSERT INTO lseq_watermarks SELECT * FROM dump").unwrap();
+        client.raise(2, 60_000).unwrap();
+    }
 }
 
 #[test]

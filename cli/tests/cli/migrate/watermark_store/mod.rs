@@ -1,6 +1,10 @@
 //! PostgreSQL, MySQL and MariaDB as the independent store.
 
 mod connections;
+#[cfg(all(unix, feature = "serve"))]
+mod copies;
+#[cfg(all(unix, feature = "serve"))]
+mod health;
 
 use std::fs;
 use std::time::Duration;
@@ -57,8 +61,13 @@ impl Durable {
     fn host_at(&self, url: &str) -> TestEnv {
         let [_, password, ..] = self.database.parts();
         TestEnv::embedded()
-            .with("LSEQ_WATERMARK_STORE", &url.replace(&format!(":{password}@"), "@"))
+            .with("LSEQ_WATERMARK_STORE", &self.without_password(url))
             .with("LSEQ_WATERMARK_PASSWORD", &password)
+    }
+
+    fn without_password(&self, url: &str) -> String {
+        let [_, password, ..] = self.database.parts();
+        url.replace(&format!(":{password}@"), "@")
     }
 
     fn host(&self) -> TestEnv {
@@ -382,8 +391,12 @@ fn sources_calls_end_by_their_deadline_and_reconnect() {
             env.write("password", &password);
             list(60_000).await.unwrap();
             // The pooled connection is closed, as by a restart.
+            let (server, epoch) = (store.server(), store.epoch(after(60_000)).await.unwrap());
             proxy.set(Link::Up);
             list(60_000).await.unwrap();
+            // S31: that calls for a refill, although no request has failed.
+            assert_ne!(store.epoch(after(60_000)).await.unwrap(), epoch);
+            assert_eq!(store.server(), server);
             for link in [Link::Silent, Link::Closed] {
                 proxy.set(link);
                 assert_eq!(list(100).await.unwrap_err().kind(), StoreErrorKind::Unknown);
@@ -411,6 +424,7 @@ fn sources_outage_fails_reservations_and_leaves_buffers_usable() {
 
     proxy.set(Link::Closed);
     env.fails(4, UNAVAILABLE, &["init"]);
+    env.fails(4, UNAVAILABLE, &["backup", "-", "--timeout=2s"]);
     env.fails(4, UNAVAILABLE, &["alloc", "invoices", "--timeout=2s"]);
     assert_contains!(client.request("INCR invoices"), "watermark store");
     assert_eq!(client.id(), 2);

@@ -1,0 +1,190 @@
+//! Makes all clients use the same server for the declared independent store (S35).
+//!
+//! An old primary, a writable replica and a copy all hold the registration, so their contents cannot
+//! tell them apart. The store therefore records which server is in use, and heartbeats renew that
+//! entry. Another server takes over only after a failover.
+
+use std::time::Duration;
+
+use futures_util::future::try_join3;
+use tokio::time::Instant;
+use uuid::Uuid;
+
+use super::declaration::Access;
+use super::journal::{Choice, Entry, Journal};
+use super::{Locations, WatermarkKind};
+use crate::runtime::{boxed, lock};
+use crate::store::watermark::crc;
+use crate::store::{StoreError, StoreErrorKind};
+use crate::values::SequenceName;
+
+/// A heartbeat renews an entry that has not changed for this long.
+const RENEW_AFTER: Duration = Duration::from_secs(1);
+/// A server is no longer in use once its entry has not changed for this long.
+const EXPIRE_AFTER: Duration = Duration::from_secs(4);
+/// A takeover is dated this many seconds ahead, so that a renewal in flight cannot undo it.
+const TAKEOVER_LEAD: i64 = 2;
+
+/// What a client knows about the server in use.
+#[derive(Debug, Default)]
+pub(super) struct ServerInUse {
+    /// The declaration that the other fields belong to.
+    choice: Choice,
+    /// The server that this client was last allowed to claim in.
+    accepted: Option<Uuid>,
+    /// The store's entry, and when this client first saw it.
+    seen: Option<(Entry, Instant)>,
+    /// How often this client has recorded its server in place of another.
+    pub(super) takeovers: u64,
+}
+
+/// What a client does about the store's entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Step {
+    Continue,
+    /// No server is recorded yet.
+    Record,
+    TakeOver,
+    /// Other clients still use the recorded server.
+    Wait,
+    /// Nothing links the client's URL to the independent store.
+    Refuse,
+}
+
+impl ServerInUse {
+    fn observe(&mut self, choice: Choice, entry: Option<Entry>) {
+        if self.choice != choice {
+            *self = Self { choice, ..Self::default() };
+        }
+        if self.seen.map(|(seen, _)| seen) != entry {
+            self.seen = entry.map(|entry| (entry, Instant::now()));
+        }
+    }
+
+    /// Decides for a client that reaches `server`.
+    fn step(&self, server: Uuid, is_known_url: bool) -> Step {
+        let Some((entry, since)) = self.seen else { return Step::Record };
+        // A wrong clock can only hasten a takeover, which the other clients then obey.
+        let has_expired = entry.age().max(since.elapsed()) >= EXPIRE_AFTER;
+        let has_seen_failover = self.accepted == Some(entry.tag);
+        if entry.tag == server {
+            Step::Continue
+        } else if !is_known_url && self.accepted.is_none() {
+            Step::Refuse
+        } else if has_expired || has_seen_failover {
+            Step::TakeOver
+        } else {
+            Step::Wait
+        }
+    }
+}
+
+impl Locations {
+    /// Returns the server of the independent store that has responded last.
+    fn server(&self) -> Option<Uuid> {
+        self.independent()?.store.server().map(|id| Uuid::from_u128(id.into()))
+    }
+
+    /// Returns whether this client has reached another server since it was allowed to claim.
+    pub(super) fn has_new_server(&self) -> bool {
+        let accepted = lock(&self.server_in_use).accepted;
+        self.claims() && accepted.is_some() && accepted != self.server()
+    }
+
+    /// Fails if the last check has shown that a reservation must wait for other clients.
+    pub(super) fn check_server_is_free(&self) -> Result<(), StoreError> {
+        match self.server().map(|server| lock(&self.server_in_use).step(server, true)) {
+            Some(Step::Wait) => Err(other_server(StoreErrorKind::NotApplied)),
+            _ => Ok(()),
+        }
+    }
+}
+
+impl<'a> Journal<'a> {
+    /// Like [`check_registered`](Self::check_registered), but also fails unless this client reaches
+    /// the server in use, or may take over. Only a client that reserves does take over.
+    #[boxed]
+    pub(crate) async fn check_server(
+        self,
+        choice: &'a Choice,
+        access: Access,
+    ) -> Result<(), StoreError> {
+        let locations = self.locations;
+        let url = locations.independent().map_or("", |it| &*it.origin.location);
+        let (name, alias) = (&server_name(*choice), &alias_name(*choice, url));
+        let is_known_url = async {
+            Ok(choice.is_at(url)
+                || self.read_heartbeat(WatermarkKind::Store, alias).await?.is_some())
+        };
+        let ((), entry, is_known_url) = try_join3(
+            self.check_registered(choice, access),
+            self.read_heartbeat(WatermarkKind::Store, name),
+            is_known_url,
+        )
+        .await?;
+        let Some(server) = locations.server() else { return Ok(()) };
+        let step = {
+            let mut in_use = lock(&locations.server_in_use);
+            in_use.observe(*choice, entry);
+            in_use.step(server, is_known_url)
+        };
+        match step {
+            Step::Refuse => return Err(other_server(StoreErrorKind::Refused)),
+            _ if access == Access::Read => return Ok(()),
+            Step::Wait => return Err(other_server(StoreErrorKind::NotApplied)),
+            Step::Continue => {}
+            Step::Record => self.record_server(*choice, server, Entry::time_after(None)).await?,
+            Step::TakeOver => {
+                let time = Entry::time_after(entry).saturating_add(TAKEOVER_LEAD);
+                self.record_server(*choice, server, time).await?;
+                lock(&locations.server_in_use).takeovers += 1;
+                tracing::warn!("the independent store was restarted, restored or failed over");
+            }
+        }
+        if !is_known_url {
+            self.write_heartbeat(WatermarkKind::Store, alias, Entry::default()).await?;
+        }
+        lock(&locations.server_in_use).accepted = Some(server);
+        Ok(())
+    }
+
+    /// Shows other clients that this client's server is still in use.
+    pub(super) async fn renew_server(self) -> Result<(), StoreError> {
+        let in_use = &self.locations.server_in_use;
+        let ServerInUse { choice, accepted, seen, .. } = *lock(in_use);
+        // If every heartbeat added a second, the entry's time would run ahead of the clocks.
+        if let Some((entry, since)) = seen
+            && accepted == Some(entry.tag)
+            && since.elapsed() >= RENEW_AFTER
+            && self.read_heartbeat(WatermarkKind::Store, &server_name(choice)).await? == Some(entry)
+        {
+            self.record_server(choice, entry.tag, Entry::time_after(Some(entry))).await?;
+        }
+        Ok(())
+    }
+
+    async fn record_server(self, choice: Choice, tag: Uuid, time: i64) -> Result<(), StoreError> {
+        let entry = Entry { time, is_open: false, tag };
+        self.write_heartbeat(WatermarkKind::Store, &server_name(choice), entry).await?;
+        lock(&self.locations.server_in_use).observe(choice, Some(entry));
+        Ok(())
+    }
+}
+
+fn server_name(choice: Choice) -> SequenceName {
+    SequenceName::new(format!("server/{}", choice.tag())).expect("the name is valid")
+}
+
+/// Names the entry which says that `url` has led to the server in use, as that of a pooler does.
+fn alias_name(choice: Choice, url: &str) -> SequenceName {
+    SequenceName::new(format!("url/{}/{}", choice.tag(), crc(url))).expect("the name is valid")
+}
+
+fn other_server(kind: StoreErrorKind) -> StoreError {
+    let message = "this client and the store's other clients reach different copies of the \
+                   independent store, so a crash could cause duplicates";
+    let hint = "give all clients the same LSEQ_WATERMARK_STORE, and check that it leads to the \
+                primary server on every host. After a failover, retry in a few seconds. If the \
+                database has a new URL, see docs/reference/lost-writes.md";
+    StoreError::new(kind, message).with_hint(hint).in_independent_store()
+}
