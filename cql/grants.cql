@@ -23,8 +23,8 @@ GRANT MODIFY ON reservations TO lseq_client;
 -- Only for a role that runs `lseq recover`, `lseq doctor` or `lseq explain`:
 GRANT SELECT ON reservations TO lseq_client;
 
--- Only for a role that creates or recreates sequences (`lseq create`, `alloc --create`,
--- `lseq recover`):
+-- For a role that creates or recreates sequences (`lseq create`, `alloc --create`, `lseq recover`),
+-- and for every client of an independent store, which restores lost sequences:
 GRANT MODIFY ON sequences TO lseq_client;
 
 -- Only for a role that may also hold leases (`lseq lease run`):

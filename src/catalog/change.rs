@@ -1,8 +1,8 @@
 //! Creates, advances and widens a sequence, and waits for the disk if the store skips (S33).
 
 use super::{
-    Advance, Advanced, Catalog, MOVED, MOVING, Operation, SequenceInfo, blocked, dropping, moves,
-    skipping,
+    Advance, Advanced, Catalog, MOVED, MOVING, Operation, SequenceInfo, blocked, clones, dropping,
+    moves, skipping,
 };
 use crate::error::Error;
 use crate::evidence::Verdict;
@@ -32,7 +32,10 @@ pub(super) fn require_new(
     if is_new {
         return Ok(SequenceInfo::new(name.clone(), &row));
     }
-    Err(Error::AlreadyExists { sequence: name.clone(), location: catalog.store.location().into() })
+    Err(Error::AlreadyExists {
+        sequence: name.clone(),
+        location: catalog.store.location_arc().clone(),
+    })
 }
 
 pub(super) async fn create_if_missing(
@@ -128,8 +131,12 @@ pub(super) async fn alter(
     min_value: Option<i64>,
     max_value: Option<i64>,
 ) -> Result<Definition, Error> {
+    clones::check_original(catalog).await?;
     let entered = skipping::enter_if_declared(catalog).await?;
-    let alter = |operation: Operation| async move { operation.alter(min_value, max_value).await };
+    let alter = |operation: Operation| async move {
+        operation.protocol.repair(operation.deadline).await?;
+        operation.alter(min_value, max_value).await
+    };
     let definition = catalog.run(name, alter).await?;
     entered.leave(Vec::new()).await.map(|()| definition)
 }

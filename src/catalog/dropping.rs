@@ -4,7 +4,7 @@
 use uuid::Uuid;
 
 use super::operation::Operation;
-use super::{Catalog, SequenceInfo, moves, skipping};
+use super::{Catalog, SequenceInfo, clones, moves, skipping};
 use crate::error::{Error, StopCause};
 use crate::evidence::{Kind, Verdict, refused};
 use crate::protocol::{Position, Retry};
@@ -23,6 +23,7 @@ pub(super) async fn drop_sequence(
     catalog: &Catalog,
     name: &SequenceName,
 ) -> Result<SequenceInfo, Error> {
+    clones::check_original(catalog).await?;
     let owned = catalog.clone();
     // S25: the final value must cover the IDs that a crash has lost.
     let entered = skipping::enter(catalog).await?;
@@ -167,14 +168,16 @@ impl Operation {
         Ok(Some(row.changed(Change::Retire)))
     }
 
-    /// Ends the sequence's drop in the journal. S27: this precedes the revival of its row, which
+    /// Ends the sequence's drop in the journal. S27: this precedes the write of the `new` row, which
     /// would otherwise count as a lost drop.
-    pub(super) async fn end_drop(&self) -> Result<(), Error> {
+    pub(super) async fn end_drop(&self, new: &Row) -> Result<(), Error> {
         let Position { evidence, .. } = self.protocol.position(self.deadline).await?;
         // A run that was killed may have closed an entry only on this host.
         self.protocol.publish_decisions(evidence.decisions.without_clones(), self.deadline).await?;
-        if evidence.decisions.drop().is_some() {
-            self.protocol.decide(Kind::Drop, false, Uuid::nil(), self.deadline).await?;
+        if !evidence.decisions.was_never_dropped() {
+            self.protocol
+                .decide(Kind::Drop, false, new.created.unwrap_or_default(), self.deadline)
+                .await?;
         }
         Ok(())
     }

@@ -4,6 +4,7 @@
 //! functions, like those of `recovery`, reach the store through `requests.rs`.
 
 mod change;
+pub(crate) mod clones;
 pub(crate) mod disk;
 pub(crate) mod dropping;
 mod explain;

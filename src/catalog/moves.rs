@@ -1,10 +1,12 @@
 //! What the journal says about moves to another store (S27).
 
+use std::collections::BTreeMap;
+
 use uuid::Uuid;
 
 use super::{Catalog, Operation};
 use crate::error::Error;
-use crate::evidence::{Decisions, Entry, Kind};
+use crate::evidence::{Decisions, Entry, Kind, WatermarkKind};
 use crate::runtime::boxed;
 use crate::values::SequenceName;
 
@@ -21,6 +23,7 @@ pub(crate) async fn read_move(
         Err(Error::Refused { .. }) if lacks_watermarks(catalog).await? => None,
         result => result?,
     };
+    let entry = entry.filter(|entry| !decisions.supersede_move(*entry)).or(decisions.arrival());
     // A restore can bring back the entry of an earlier move, so the departure names the target.
     let entry = entry.filter(|entry| decisions.target().is_none_or(|tag| tag == entry.tag));
     let finished = decisions.target().map(|tag| Entry { tag, ..Entry::default() });
@@ -42,17 +45,51 @@ async fn lacks_watermarks(catalog: &Catalog) -> Result<bool, Error> {
 #[boxed]
 pub(crate) async fn forget_move(catalog: &Catalog, name: &SequenceName) -> Result<(), Error> {
     let forget = catalog.run(name, |Operation { protocol, deadline, .. }| async move {
-        let has_left = protocol.position(deadline).await?.evidence.decisions.target().is_some();
+        let decisions = protocol.position(deadline).await?.evidence.decisions;
+        if decisions.arrival().is_some() {
+            protocol.decide(Kind::Arrival, false, Uuid::nil(), deadline).await?;
+        }
+        let has_left = decisions.target().is_some();
         if has_left {
             protocol.decide(Kind::Departure, false, Uuid::nil(), deadline).await?;
         }
         Ok(has_left)
     });
     if forget.await? {
-        catalog.close_entries(Kind::MoveLock).await?;
+        for (name, lock) in locks(catalog).await?.iter().filter(|(_, lock)| lock.is_open) {
+            catalog.set_entry(Kind::MoveLock, name, false, lock.tag).await?;
+        }
     }
     catalog.set_entry(Kind::Move, name, false, Uuid::nil()).await?;
     set_replaced(catalog, None).await
+}
+
+/// Returns the name of the lock that one `run` of a move takes. It begins with the store's tag,
+/// because the target may share the store's scope in the independent store.
+pub(crate) async fn lock_name(catalog: &Catalog, run: Uuid) -> Result<SequenceName, Error> {
+    Ok(SequenceName::new(format!("{}.{run}", store_tag(catalog).await?))?)
+}
+
+/// Returns the move locks that either database has for this store (S28).
+#[boxed]
+pub(crate) async fn locks(catalog: &Catalog) -> Result<BTreeMap<SequenceName, Entry>, Error> {
+    let tag = store_tag(catalog).await?.to_string();
+    let list = catalog.with_journal(|it| it.list(Kind::MoveLock, WatermarkKind::Independent));
+    let mut locks = list.await?;
+    locks.retain(|name, _| name.as_str().starts_with(&tag));
+    for (name, own) in catalog.list_entries(Kind::MoveLock).await? {
+        locks.entry(name).and_modify(|lock| *lock = own.max(*lock)).or_insert(own);
+    }
+    Ok(locks)
+}
+
+/// Copies the entries about moves of the whole store to the locations that lack them.
+pub(crate) async fn spread(catalog: &Catalog) -> Result<(), Error> {
+    for name in locks(catalog).await?.keys() {
+        catalog.with_journal(|journal| journal.spread(Kind::MoveLock, name)).await?;
+    }
+    let name = &Kind::Replacement.name();
+    catalog.with_journal(|journal| journal.spread(Kind::Replacement, name)).await
 }
 
 /// Returns the tag of the store that has replaced this one, if any.

@@ -203,7 +203,7 @@ impl Operation {
         &self,
         advance: Advance,
         fallback: Definition,
-        row: Option<Row>,
+        mut row: Option<Row>,
         creation: Option<Uuid>,
     ) -> Result<Option<Advanced>, Error> {
         let definition = row.map_or(fallback, |row| row.definition());
@@ -216,8 +216,21 @@ impl Operation {
         }
         let new = self.new_row_at(after, definition)?;
         if creation.is_none() {
-            self.end_drop().await?;
+            self.end_drop(&new).await?;
             return Ok(self.protocol.create_unchecked(new, self.deadline).await?.map(|_| advanced));
+        }
+        // S30: once the drop has ended, a repair may put an older row into service. The independent
+        // store must by then cover the IDs that another system has issued in the meantime.
+        if let Some(row) = row.as_mut().filter(|row| row.retired)
+            && self.protocol.handle.has_independent_store()
+        {
+            if row.timestamp.value != after {
+                if !self.try_change(row, Change::Move { to: new.timestamp }).await? {
+                    return Ok(None);
+                }
+                row.timestamp = new.timestamp;
+            }
+            self.protocol.raise_watermarks(row, self.deadline).await?;
         }
         Ok(self.replace(row, creation, new).await?.then_some(advanced))
     }
@@ -232,8 +245,8 @@ impl Operation {
         new: Row,
     ) -> Result<bool, Error> {
         let (to, created) = (new.timestamp, new.created.unwrap_or_default());
-        if row.is_none_or(|row| row.retired) && !new.retired {
-            self.end_drop().await?;
+        if row.is_none_or(|row| row.retired) {
+            self.end_drop(&new).await?;
         }
         // S6: write the creation record first, so no client mistakes the new row for the old one.
         let is_written = self.protocol.write_creation(created, creation, self.deadline).await?;
@@ -287,12 +300,14 @@ impl Operation {
             if !found.widens_to(&wanted) {
                 return Err(Error::NotWider { sequence: self.protocol.name().clone(), found });
             }
-            if wanted == found {
-                return Ok(found);
+            if wanted != found {
+                self.recorder.alter(self.protocol.name(), &wanted);
             }
-            self.recorder.alter(self.protocol.name(), &wanted);
-            if self.try_change(&row, Change::Widen { definition: wanted }).await? {
-                return Ok(wanted);
+            // An earlier call may have been interrupted before it recorded the bounds.
+            if wanted == found
+                || self.try_change(&row, Change::Widen { definition: wanted }).await?
+            {
+                return self.protocol.record_bounds(wanted, self.deadline).await.map(|()| wanted);
             }
             self.back_off(&mut retry).await?;
         }

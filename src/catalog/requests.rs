@@ -7,7 +7,7 @@ use uuid::Uuid;
 
 use super::{Catalog, Operation};
 use crate::error::{Error, StopCause};
-use crate::evidence::{Access, Entry, Journal, Kind};
+use crate::evidence::{Access, Entry, Journal, Kind, WatermarkKind};
 use crate::protocol::{Protocol, Verify};
 use crate::runtime::{self, ClientRng, boxed, deadline};
 use crate::store::{Listed, Notice, NoticeKind, Row, StoreError, StoreFuture};
@@ -23,7 +23,7 @@ impl Catalog {
     }
 
     #[boxed]
-    pub(super) async fn operation(&self, name: &SequenceName) -> Result<Operation, Error> {
+    pub(crate) async fn operation(&self, name: &SequenceName) -> Result<Operation, Error> {
         let (rng, deadline) = self.begin().await?;
         let protocol = Protocol::new(&self.store, name, rng, Verify::Always);
         Ok(Operation { protocol, deadline, recorder: self.recorder.clone() })
@@ -121,7 +121,7 @@ impl Catalog {
         &self,
         kind: Kind,
     ) -> Result<BTreeMap<SequenceName, Entry>, Error> {
-        self.with_journal(|journal| journal.list(kind)).await
+        self.with_journal(|journal| journal.list(kind, WatermarkKind::Store)).await
     }
 
     #[boxed]

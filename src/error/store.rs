@@ -17,6 +17,8 @@ struct Details {
     source: Option<Arc<dyn std::error::Error + Send + Sync>>,
     /// What has failed, if it was not the store.
     place: Option<Place>,
+    /// Whether the store has failed its check only because it has lost rows.
+    is_data_loss: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,6 +56,7 @@ impl StoreError {
             hint: None,
             source: None,
             place: None,
+            is_data_loss: false,
         }))
     }
 
@@ -103,6 +106,17 @@ impl StoreError {
     pub(crate) fn in_runtime(mut self) -> Self {
         self.details_mut().place = Some(Place::Runtime);
         self
+    }
+
+    /// Marks the failed check of a store that has lost rows, but is otherwise ready for use.
+    #[cfg(feature = "cassandra")]
+    pub(crate) fn after_data_loss(mut self) -> Self {
+        self.details_mut().is_data_loss = true;
+        self
+    }
+
+    pub(crate) fn is_data_loss(&self) -> bool {
+        self.0.is_data_loss
     }
 
     /// Names what has failed, if it was not the store.

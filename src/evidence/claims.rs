@@ -1,6 +1,7 @@
 //! Requests to the independent store of a store that has declared it: claims (S29), and what a
 //! refill needs (S31).
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -10,9 +11,9 @@ use super::location::Location;
 use super::registration::wrong_store;
 use super::{Decisions, Locations, WatermarkKind, WatermarkReport, WatermarkState};
 use crate::runtime::boxed;
-use crate::runtime::concurrent::try_join_all;
 use crate::store::watermark::Claim;
 use crate::store::{DurableWatermark, Row, StoreError, Upkeep};
+use crate::values::SequenceName;
 
 /// How long others wait for the claim of a confirmed write. Overtaking it would leave a gap.
 pub(crate) const CLAIM_WAIT: Duration = Duration::from_secs(2);
@@ -78,25 +79,46 @@ impl Locations {
             && !raised.any(|it| it.watermark.has_reached(row))
     }
 
-    /// Returns whether the independent store has reached `row`.
+    /// Returns those of `rows` that the independent store has not reached. They are either the row
+    /// of `sequence`, or at most one page of its keys.
     #[boxed]
-    pub(crate) async fn is_recorded(
+    pub(crate) async fn unrecorded(
         &self,
-        state: &WatermarkState,
-        row: &Row,
+        sequence: &WatermarkState,
+        rows: &[(SequenceName, Row)],
+        deadline: Instant,
+    ) -> Result<Vec<(SequenceName, Row)>, StoreError> {
+        let (identity, instances) = self.instances_of(sequence, deadline).await?;
+        let location = self.independent().ok_or_else(wrong_store)?;
+        let names: Vec<_> = rows.iter().map(|(name, _)| name).collect();
+        let parent = Some(&sequence.name).filter(|name| !names.contains(name));
+        let scope = |it: &_| location.scope(&identity.with_instance(*it), parent);
+        let mut rows: BTreeMap<_, _> = rows.iter().cloned().collect();
+        for scope in instances.related.iter().map(scope).collect::<BTreeSet<_>>() {
+            for (name, found) in location.read_many(&scope, &names, deadline).await? {
+                // S31: a drop is kept by instance, which later tables find only by its watermark.
+                let is_recorded = |row: &Row| {
+                    found.has_reached(row) && (!row.retired || found.instance == identity.instance)
+                };
+                if rows.get(&name).is_some_and(is_recorded) {
+                    rows.remove(&name);
+                }
+            }
+        }
+        Ok(rows.into_iter().collect())
+    }
+
+    /// Returns whether the independent store knows `name` as a sequence, rather than as a key.
+    #[boxed]
+    pub(crate) async fn has_sequence(
+        &self,
+        name: &SequenceName,
         deadline: Instant,
     ) -> Result<bool, StoreError> {
-        let (identity, instances) = self.instances_of(state, deadline).await?;
-        let location = self.independent().ok_or_else(wrong_store)?;
-        let scope = |it: &_| location.scope(&identity.with_instance(*it), state.parent_name());
-        let mut scopes: Vec<_> = instances.related.iter().map(scope).collect();
-        scopes.dedup();
-        let reads = scopes.iter().map(|scope| location.read(scope, &state.name, deadline));
-        // S31: a drop is kept by instance, and later tables find an instance only by its watermark.
-        let counts = |it: &DurableWatermark| {
-            it.has_reached(row) && (!row.retired || it.instance == identity.instance)
-        };
-        Ok(try_join_all(reads).await?.iter().flatten().any(counts))
+        // A client that lacks the independent store is refused by the check of its settings.
+        let Some(location) = self.independent() else { return Ok(false) };
+        let scope = location.scope(&self.identity(deadline).await?, None);
+        Ok(location.read(&scope, name, deadline).await?.iter().any(|it| !it.row.is_key()))
     }
 
     /// Raises only the independent store to `row`.

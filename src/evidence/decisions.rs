@@ -1,12 +1,12 @@
-//! The journal entries that decide whether a sequence is in service (S27).
+//! The journal entries that decide whether a sequence is in service, and within which bounds (S27).
 
-use futures_util::future::try_join;
+use futures_util::future::{try_join, try_join3};
 use uuid::Uuid;
 
 use super::journal::{Entry, Found, Journal, Kind};
 use crate::runtime::boxed;
-use crate::store::StoreError;
-use crate::values::SequenceName;
+use crate::store::{Row, StoreError};
+use crate::values::{Definition, SequenceName};
 
 /// The latest decisions about one sequence.
 #[derive(Clone, Copy, Debug, Default)]
@@ -14,9 +14,14 @@ pub(crate) struct Decisions {
     drop: Option<Found>,
     departure: Option<Found>,
     margin: Option<Found>,
+    arrival: Option<Found>,
+    bounds: Option<Entry>,
+    /// Whether ranges are claimed. Only then is the journal known to have the latest decisions.
+    is_complete: bool,
 }
 
 impl Decisions {
+    /// Reads the decisions that can stop a reservation.
     #[boxed]
     pub(crate) async fn read<'a>(
         journal: Journal<'a>,
@@ -27,7 +32,26 @@ impl Decisions {
         // A move drops the sequence, so most sequences need no further read.
         let departure =
             if drop.is_some() { journal.find(Kind::Departure, name).await? } else { None };
-        Ok(Self { drop, departure, margin })
+        let is_complete = journal.locations.claims();
+        Ok(Self { drop, departure, margin, is_complete, ..Self::default() })
+    }
+
+    /// Also reads the decisions that only a repair of `row` needs.
+    #[boxed]
+    pub(crate) async fn read_all<'a>(
+        journal: Journal<'a>,
+        name: &'a SequenceName,
+        row: Option<Row>,
+    ) -> Result<Self, StoreError> {
+        let (decisions, arrival, bounds) = try_join3(
+            Self::read(journal, name),
+            journal.find(Kind::Arrival, name),
+            journal.read(Kind::Bounds, name),
+        )
+        .await?;
+        // A row in service has arrived, even if a second run of its move has reopened the entry.
+        let arrival = arrival.filter(|it| !it.entry.is_open || row.is_none_or(|row| row.retired));
+        Ok(Self { arrival, bounds: bounds.filter(|_| decisions.is_complete), ..decisions })
     }
 
     /// Copies the entries to the locations that lack them (S19).
@@ -39,13 +63,16 @@ impl Decisions {
     ) -> Result<(), StoreError> {
         let departure = journal.publish(Kind::Departure, name, self.departure).await;
         let drop = journal.publish(Kind::Drop, name, self.drop).await;
-        departure.and(drop).and(journal.publish(Kind::Margin, name, self.margin).await)
+        let arrival = journal.publish(Kind::Arrival, name, self.arrival).await;
+        departure.and(drop).and(arrival).and(journal.publish(Kind::Margin, name, self.margin).await)
     }
 
     /// Removes the entries that may come from a clone, which must not affect other clients (S19).
     pub(crate) fn without_clones(self) -> Self {
-        let own = |found: Option<Found>| found.filter(|found| !found.may_be_from_clone);
-        Self { drop: own(self.drop), departure: own(self.departure), margin: own(self.margin) }
+        let [drop, departure, margin, arrival] =
+            [self.drop, self.departure, self.margin, self.arrival]
+                .map(|found| found.filter(|found| !found.may_be_from_clone));
+        Self { drop, departure, margin, arrival, ..self }
     }
 
     /// Returns whether the store lacks an entry that stops the sequence.
@@ -59,9 +86,9 @@ impl Decisions {
         self.drop.is_none_or(|found| found.latest < entry)
     }
 
-    /// Returns whether the journal shows neither a drop nor a revival.
+    /// Returns whether the journal shows no drop, revival or move to this store.
     pub(crate) fn was_never_dropped(&self) -> bool {
-        self.drop.is_none()
+        self.drop.is_none() && self.arrival.is_none()
     }
 
     /// Returns the entry of a drop that no revival has followed.
@@ -74,9 +101,44 @@ impl Decisions {
         open(self.departure).map(|entry| entry.tag)
     }
 
-    /// Returns whether the sequence was dropped or moved, whatever its row shows.
+    /// Returns whether `seen` is the result of the latest revival, which the dropped `row` has
+    /// therefore lost. The entry alone proves nothing, because it is written before the row.
+    pub(super) fn is_lost_revival(&self, row: &Row, seen: &Row) -> bool {
+        let identity = self.without_clones().drop.map(|found| found.entry.tag);
+        self.is_complete
+            && !self.is_dropped()
+            && row.retired
+            && identity.is_some_and(|it| seen.created == Some(it) && row.created != Some(it))
+    }
+
+    /// Returns whether the sequence has arrived or returned since the store wrote `entry`.
+    pub(crate) fn supersede_move(&self, entry: Entry) -> bool {
+        let own = self.without_clones();
+        let mut moves = [own.arrival, own.departure].into_iter().flatten();
+        self.target().is_none()
+            && self.arrival().is_none()
+            && moves.any(|found| found.entry.time >= entry.time)
+    }
+
+    /// Returns the entry of an unfinished move to this store.
+    pub(crate) fn arrival(&self) -> Option<Entry> {
+        open(self.arrival)
+    }
+
+    /// Returns `definition` with the widest bounds that an operator has given the sequence.
+    pub(crate) fn widen(&self, definition: Definition) -> Definition {
+        let Some((min, max)) = self.bounds.map(Entry::to_bounds) else { return definition };
+        definition.with_bounds(min, max).map_or(definition, |other| definition.widest(&other))
+    }
+
+    /// Returns whether the journal has the bounds of `definition`.
+    pub(crate) fn have_bounds(&self, definition: Definition) -> bool {
+        self.bounds == Some(Entry::of_bounds(definition))
+    }
+
+    /// Returns whether a drop or a move keeps the sequence out of service, whatever its row shows.
     pub(crate) fn is_dropped(&self) -> bool {
-        self.drop().is_some() || self.target().is_some()
+        self.drop().is_some() || self.target().is_some() || self.arrival().is_some()
     }
 
     /// Returns whether an operator dropped the sequence just as a move began.

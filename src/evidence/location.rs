@@ -86,6 +86,16 @@ impl Location {
         self.request("read", &self.reads_resume, read).await
     }
 
+    pub(super) async fn read_many(
+        &self,
+        scope: &str,
+        names: &[&SequenceName],
+        deadline: Instant,
+    ) -> Result<Vec<(SequenceName, DurableWatermark)>, StoreError> {
+        let read = self.store.read_many_watermarks(scope, names, deadline);
+        self.request("read", &self.reads_resume, read).await
+    }
+
     /// Returns the keys in `scope` that were raised most recently.
     pub(super) async fn recent(
         &self,

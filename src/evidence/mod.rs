@@ -1,8 +1,9 @@
 //! Everything outside a row that shows what happened to a sequence.
 //!
 //! `locations.rs` reads and raises the watermarks (S17, S18), and `journal/` keeps drops, moves and
-//! other decisions beside them (S27). `verdict.rs` compares a row with both. `guard.rs` knows
-//! whether the cluster may have lost writes that neither shows (S24).
+//! other decisions beside them (S27). `verdict.rs` compares a row with both, and `repair.rs` plans
+//! its repair (S30). `guard.rs` knows whether the cluster may have lost writes that neither shows
+//! (S24).
 
 mod checkpoint;
 mod claims;
@@ -17,6 +18,7 @@ mod location;
 mod locations;
 mod options;
 mod registration;
+mod repair;
 mod report;
 mod restarts;
 mod server;
@@ -41,6 +43,7 @@ pub(crate) use self::journal::{
 pub(crate) use self::locations::{Locations, Urgency};
 pub use self::options::WatermarkOptions;
 pub(crate) use self::registration::wrong_store;
+pub(crate) use self::repair::{Repair, Step};
 pub use self::report::{
     FoundWatermark, WatermarkFailure, WatermarkKind, WatermarkOrigin, WatermarkReport,
 };

@@ -18,7 +18,8 @@ pub(crate) enum Verdict<'a> {
     Marked,
     /// It may continue once an operator's recovery has moved it by a margin (S25).
     InDoubt,
-    /// It was dropped or moved, and its row shows that. The row may also be behind a watermark.
+    /// It was dropped or moved, and its row shows that. The row may also be behind a watermark,
+    /// such as that of a revival.
     Dropped(Option<&'a FoundWatermark>),
     /// It was dropped or moved, but its row is missing or does not show that (S27).
     DropLost,
@@ -32,8 +33,12 @@ impl<'a> Verdict<'a> {
         watermarks: impl Iterator<Item = &'a FoundWatermark>,
         decisions: &Decisions,
     ) -> Self {
-        let ahead = FoundWatermark::furthest_ahead(watermarks, row);
-        if row.is_some_and(|row| row.retired) {
+        if let Some(row) = row.filter(|row| row.retired) {
+            let is_lost = |it: &&FoundWatermark| {
+                it.watermark.contradicts(Some(row))
+                    || decisions.is_lost_revival(row, &it.watermark.row)
+            };
+            let ahead = watermarks.filter(is_lost).max_by_key(|it| it.watermark.position());
             Self::Dropped(ahead)
         } else if decisions.is_dropped() {
             Self::DropLost
@@ -42,7 +47,7 @@ impl<'a> Verdict<'a> {
         } else if row.is_some_and(Row::is_awaiting_recovery) {
             Self::Marked
         } else {
-            ahead.map_or(Self::Continue, Self::Behind)
+            FoundWatermark::furthest_ahead(watermarks, row).map_or(Self::Continue, Self::Behind)
         }
     }
 
@@ -55,6 +60,9 @@ impl<'a> Verdict<'a> {
             // The value in a parent row's watermark is not an ID, so it would only mislead.
             Self::Behind(found) if row.is_none() && found.watermark.row.is_per_key() => {
                 StopCause::Missing
+            }
+            Self::Dropped(Some(found)) if !found.watermark.contradicts(row) => {
+                StopCause::AwaitingRecovery
             }
             Self::Behind(found) | Self::Dropped(Some(found)) => StopCause::RolledBack {
                 seen: found.watermark.row.timestamp,

@@ -319,7 +319,16 @@ impl StoreHandle {
         let lock_timeout = deadline.saturating_duration_since(Instant::now()) / 2;
         let _guard = timeout(lock_timeout, checking.lock()).await;
         if !is_checked.load(Ordering::Acquire) {
-            store.check(deadline).await?;
+            match store.check(deadline).await {
+                // S30: claims do not depend on what the tables contain.
+                Err(error) if error.is_data_loss() && self.has_independent_store() => {
+                    self.locations().journal(deadline).check_settings(Access::Read).await?;
+                    if !self.locations().claims() {
+                        return Err(error);
+                    }
+                }
+                result => result?,
+            }
             is_checked.store(true, Ordering::Release);
         }
         Ok(())

@@ -118,23 +118,37 @@ impl Protocol {
     /// Interprets a stored row. S21: a missing key reads as unused, and a row serves either a key
     /// or an ordinary sequence, never both.
     pub(super) fn interpret(&self, found: Option<Row>) -> Result<Option<Row>, Error> {
-        let name = || self.name().clone();
         match (&self.parent, found) {
             // If this handle has seen another row under the name, the caller stops instead (S4).
             (None, Some(row)) if row.is_key() && self.state.row().is_none() => {
-                Err(Error::IsKey { name: name() })
+                Err(Error::IsKey { name: self.name().clone() })
             }
             (None, found) => Ok(found),
             (Some(parent), None) => Ok(Some(Row::absent_key(parent.definition()))),
-            (Some(_), Some(row)) if !row.is_key() => {
-                self.is_name_taken.store(true, Ordering::Relaxed);
-                Err(Error::NotAKey { name: name() })
-            }
+            (Some(_), Some(row)) if !row.is_key() => Err(self.name_taken()),
             (Some(parent), Some(row)) => match parent.validate_key(row) {
                 Ok(row) => Ok(Some(row)),
                 Err(problem) => Err(self.state.stop(StopCause::Corrupt(problem)).into()),
             },
         }
+    }
+
+    /// S21: fails if `row` is an unused key, but an ordinary sequence with its name has lost its
+    /// row. The two claim in different scopes, so no claim would keep their IDs apart.
+    pub(super) async fn check_new_key(&self, row: &Row, deadline: Instant) -> Result<(), Error> {
+        let read = || self.locations.has_sequence(self.name(), deadline);
+        if row.is_absent_key()
+            && self.locations.claims()
+            && self.retry_locations(&mut Retry::until(deadline), read).await?
+        {
+            return Err(self.name_taken());
+        }
+        Ok(())
+    }
+
+    fn name_taken(&self) -> Error {
+        self.is_name_taken.store(true, Ordering::Relaxed);
+        Error::NotAKey { name: self.name().clone() }
     }
 
     /// Reads a key's row, which is [absent](Row::absent_key) until its first reservation.

@@ -51,7 +51,7 @@
 //! | S27 | A drop, a move or an unfinished recovery in the journal stops a sequence, whatever its row shows | `evidence/journal/`, `protection/decisions.rs`, `catalog/dropping.rs` |
 //! | S28 | Of several simultaneous moves, one proceeds | `recovery/move_lock.rs` |
 //! | S29 | With a declared independent store, IDs are used only after a conditional write there | `protection/claim.rs`, `evidence/claims.rs` |
-//! | S30 | A client then repairs a row that has lost writes, unless both databases have | `protection/repair.rs` |
+//! | S30 | A client then repairs a row that has lost writes, unless both databases have | `evidence/repair.rs`, `protection/repair.rs` |
 //! | S31 | Servers refill an independent store that has lost writes | `recovery/reconcile.rs`, `recovery/heartbeat.rs` |
 //! | S32 | Every client obeys the protection that the store declares | `evidence/declaration.rs`, `catalog/skipping.rs` |
 //! | S33 | If it declares skipping, IDs beyond the margin are issued only once they are on disk | `evidence/checkpoint.rs` |

@@ -13,14 +13,15 @@ use crate::values::{Definition, SequenceName};
 #[boxed]
 pub(super) async fn recover(catalog: &Catalog, plan: &Plan) -> Result<(), Error> {
     let name = &plan.evidence.name;
-    let Some(Target { value, definition, .. }) = plan.approved_target()? else { return Ok(()) };
+    let Some(target) = plan.approved_target()? else { return Ok(()) };
+    let Target { value, definition, .. } = target;
     // S5: the sequence may have stopped on the caller's handle.
     let catalog = catalog.for_recovery();
     if plan.keys.as_ref().is_some_and(|keys| keys.outdated() > 0) {
         return Err(plan.blocked("its keys must be advanced by `KeyRecovery::execute`"));
     }
     if plan.evidence.is_per_key {
-        return parent::recover(&catalog, plan, definition).await;
+        return parent::recover(&catalog, plan, target).await;
     }
     dropped::restore_decisions(&catalog, plan).await?;
     let (row, _) = catalog.read_row(name).await?;
@@ -31,10 +32,7 @@ pub(super) async fn recover(catalog: &Catalog, plan: &Plan) -> Result<(), Error>
     // A sequence counts as moved until its row covers the IDs of the other store.
     let returns = is_recreated && plan.evidence.was_moved;
     if plan.stays_dropped || returns {
-        match plan.evidence.effective_row() {
-            Some(row) => dropped::advance(&catalog, name, row, value, definition).await?,
-            None => dropped::restore(&catalog, plan, value, definition).await?,
-        }
+        dropped::recover(&catalog, plan, target).await?;
         if plan.stays_dropped {
             return Ok(());
         }

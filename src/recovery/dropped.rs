@@ -2,13 +2,14 @@
 
 use uuid::Uuid;
 
-use super::{Plan, apply};
+use super::{Plan, Target, apply};
 use crate::catalog::{Catalog, Operation, changed, dropping};
 use crate::error::Error;
-use crate::evidence::{Kind, Verdict};
+use crate::evidence::{Kind, Step, Verdict};
+use crate::protocol::Retry;
 use crate::runtime::boxed;
-use crate::store::{Change, Row};
-use crate::values::{Definition, LamportTimestamp, SequenceName};
+use crate::store::Row;
+use crate::values::{LamportTimestamp, SequenceName};
 
 /// Repeats a drop that the plan's row has lost (S27), and keeps a move that only a backup shows.
 pub(super) async fn restore_decisions(catalog: &Catalog, plan: &Plan) -> Result<(), Error> {
@@ -29,51 +30,48 @@ pub(super) async fn spread(catalog: &Catalog, plan: &Plan) -> Result<(), Error> 
     apply::publish(&catalog, plan).await
 }
 
-/// Gives the dropped `row` a later value and wider bounds.
-pub(super) async fn advance(
-    catalog: &Catalog,
-    name: &SequenceName,
-    mut row: Row,
-    value: i64,
-    definition: Definition,
-) -> Result<(), Error> {
-    catalog
-        .run(name, |operation| async move {
-            let to = LamportTimestamp::new(value, operation.protocol.rng.attempt()?);
-            let widen = (definition != row.definition()).then_some(Change::Widen { definition });
-            let advance = (value != row.timestamp.value).then_some(Change::Move { to });
-            for change in widen.into_iter().chain(advance) {
-                if !operation.try_change(&row, change).await? {
-                    return Err(changed(operation.protocol.name()));
-                }
-                row = row.changed(change);
-            }
-            operation.protocol.raise_watermarks(&row, operation.deadline).await
-        })
-        .await
+/// Gives a dropped sequence the value and bounds of its plan's `target`.
+pub(super) async fn recover(catalog: &Catalog, plan: &Plan, target: Target) -> Result<(), Error> {
+    let (evidence, rng) = (&plan.evidence, catalog.begin().await?.0);
+    let (Target { value, definition, .. }, attempt) = (target, rng.attempt()?);
+    let mut goal = match evidence.repair().goal(evidence.creation, attempt) {
+        Some(goal) if goal.created.is_some() && goal.is_per_key() == evidence.is_per_key => goal,
+        _ if evidence.is_per_key => Row::parent(definition, rng.creation()?),
+        _ => Row::unused(definition, rng.creation()?),
+    };
+    if !evidence.is_per_key && definition.is_beyond(value, goal.timestamp.value) {
+        goal.timestamp = LamportTimestamp::new(value, attempt);
+    }
+    // Only a backup shows this drop. Without an entry, a repair would put the row into service.
+    if evidence.row.is_none() && !evidence.decisions().is_dropped() {
+        add_entry(catalog, &evidence.name).await?;
+    }
+    write(catalog, &evidence.name, Row { definition: Some(definition), ..goal }).await
 }
 
-/// Recreates a lost row as dropped, in one write, so that no client can reserve from it.
-pub(super) async fn restore(
-    catalog: &Catalog,
-    plan: &Plan,
-    value: i64,
-    definition: Definition,
-) -> Result<(), Error> {
-    let (is_per_key, creation) = (plan.evidence.is_per_key, plan.evidence.creation);
-    catalog
-        .run(&plan.evidence.name, |operation| async move {
-            let row = if is_per_key {
-                Row::parent(definition, operation.protocol.rng.creation()?)
-            } else {
-                operation.new_row_at(value, definition)?
+/// Brings a row that is dropped or missing up to `goal`. A missing row is inserted as dropped, so
+/// that no client can reserve from it.
+#[boxed]
+pub(super) async fn write(catalog: &Catalog, name: &SequenceName, goal: Row) -> Result<(), Error> {
+    let goal = Row { definition: Some(goal.definition()), retired: true, written: None, ..goal };
+    let write = catalog.run(name, |operation| async move {
+        let (protocol, mut retry) = (&operation.protocol, Retry::until(operation.deadline));
+        loop {
+            let (row, creation) = operation.read_unchecked().await?;
+            if row.is_some_and(|row| !row.retired) {
+                return Err(changed(protocol.name()));
+            }
+            let Some(step) = Step::toward(goal, row, creation) else {
+                protocol.record_bounds(goal.definition(), retry.deadline).await?;
+                return protocol.raise_watermarks(&row.unwrap_or(goal), retry.deadline).await;
             };
-            let is_restored =
-                operation.replace(None, creation, row.changed(Change::Retire)).await?;
-            if is_restored { Ok(()) } else { Err(changed(operation.protocol.name())) }
-        })
-        .await?;
-    add_entry(catalog, &plan.evidence.name).await
+            retry.check(&protocol.state)?;
+            if !protocol.take_step(step, &mut retry).await? {
+                operation.back_off(&mut retry).await?;
+            }
+        }
+    });
+    write.await
 }
 
 /// Gives a row that was written as dropped its entry in the journal.

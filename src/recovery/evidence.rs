@@ -3,13 +3,13 @@
 use uuid::Uuid;
 
 use super::Plan;
-use super::options::RecoveryOptions;
+use super::options::{RecoveryOptions, SavedSequence};
 use super::records::RecordSearch;
 use super::source::{Observation, Source, Unreadable};
 use crate::catalog::{Catalog, moves};
 use crate::error::{Error, StopCause};
 use crate::evidence::{
-    Decisions, Declaration, Entry, FoundWatermark, Instances, Verdict, WatermarkKind,
+    Decisions, Declaration, Entry, FoundWatermark, Instances, Repair, Verdict, WatermarkKind,
     WatermarkOrigin, WatermarkReport,
 };
 use crate::runtime::{boxed, deadline};
@@ -132,6 +132,11 @@ impl Evidence {
         Verdict::of(self.row.as_ref(), self.applicable.iter(), self.decisions())
     }
 
+    pub(super) fn repair(&self) -> Repair<'_> {
+        let seen = self.applicable.iter().map(|found| found.watermark).collect();
+        Repair { row: self.row, seen, decisions: self.decisions() }
+    }
+
     pub(super) fn decisions(&self) -> &Decisions {
         &self.watermarks.decisions
     }
@@ -182,7 +187,7 @@ pub(super) async fn gather(
 
     // This read only determines the direction in which to search the records.
     let (row, _) = catalog.read_row(&name).await?;
-    let (_, definition) = identify(row.as_ref(), &watermarks, options);
+    let definition = find_definition(row, &watermarks, options, false);
     let mut record = None;
     if let (Some(records), Some(definition)) = (catalog.store.store().records(), definition) {
         let (has_row, deadline) = (row.is_some(), deadline(catalog.timeout)?);
@@ -195,11 +200,11 @@ pub(super) async fn gather(
 
     // S17: read the row last, or a concurrent reservation would look like a loss.
     let (row, creation) = catalog.read_row(&name).await?;
-    let (applicable, definition) = identify(row.as_ref(), &watermarks, options);
+    let applicable = applicable(row.as_ref(), &watermarks, options);
     // S27: read the journal after the row, or a concurrent revival would look like a lost drop.
     let (instances, failures) = (&watermarks.instances(applicable.iter()), &watermarks.failures);
     let decisions = catalog
-        .with_journal(|it| Decisions::read(it.of(instances).except(failures), &name))
+        .with_journal(|it| Decisions::read_all(it.of(instances).except(failures), &name, row))
         .await?;
     watermarks.decisions = decisions;
     // If the watermarks are unreadable, the plan has that as a blocker.
@@ -245,9 +250,7 @@ pub(super) async fn gather(
         applicable,
     };
     evidence.is_per_key = evidence.shows_per_key(options);
-    if evidence.is_per_key && row.is_none() {
-        evidence.definition = evidence.lost_parent_definition(options);
-    }
+    evidence.definition = find_definition(row, &evidence.watermarks, options, evidence.is_per_key);
     Ok(evidence)
 }
 
@@ -268,58 +271,43 @@ async fn find_saved_move(
     }
 }
 
-/// Returns the watermarks that belong to the sequence, and its definition.
-fn identify(
+/// Returns the watermarks that belong to the sequence.
+fn applicable(
     row: Option<&Row>,
     report: &WatermarkReport,
     options: &RecoveryOptions,
-) -> (Vec<FoundWatermark>, Option<Definition>) {
+) -> Vec<FoundWatermark> {
     let mut watermarks = report.found.clone();
     watermarks.retain(|found| {
         options.all_watermarks
             || options.instances.contains(&found.watermark.instance)
             || report.applicable(row).any(|applicable| applicable == found)
     });
-    let Some(row) = row else {
-        let definition = lost_definition(&watermarks, options);
-        return (watermarks, definition);
-    };
-    let stored = row.definition();
-    watermarks.retain(|found| same_direction(&found.watermark.row.definition(), &stored));
-    // Only the same sequence can prove a widening. Adjacent IDs may belong to another one.
-    let rows = watermarks.iter().map(|found| found.watermark.row);
-    let own = rows.filter(|seen| seen.created == row.created).filter_map(|seen| seen.definition);
-    let saved = options.saved.iter().filter(|it| it.created.is_some() && it.created == row.created);
-    let own = own.chain(saved.map(|saved| saved.definition));
-    // A dropped sequence cannot be altered, so only the operator's definition can widen it.
-    let given = options.definition.filter(|_| row.retired);
-    let given = given.map(|given| if row.is_per_key() { given.to_strict() } else { given });
-    let definition = own.chain(given).fold(stored, widen);
-    (watermarks, Some(definition))
+    if let Some(row) = row {
+        watermarks.retain(|it| same_direction(&it.watermark.row.definition(), &row.definition()));
+    }
+    watermarks
 }
 
-/// Returns the definition that accompanies the furthest known state of a missing sequence.
-fn lost_definition(watermarks: &[FoundWatermark], options: &RecoveryOptions) -> Option<Definition> {
-    let furthest = watermarks
-        .iter()
-        .map(|found| found.watermark.row)
-        .map(|row| (row.timestamp.value, row.definition.unwrap_or_default()))
-        .chain(options.saved.iter().map(|saved| (saved.value, saved.definition)))
-        .reduce(|(value, definition), (other_value, other)| {
-            if definition.is_beyond(other_value, value) {
-                (other_value, other)
-            } else if other_value == value {
-                (value, widen(definition, other))
-            } else {
-                (value, definition)
-            }
-        });
-    // The operator may know of a widening that only the lost row had.
-    furthest.map(|(_, definition)| definition).into_iter().chain(options.definition).reduce(widen)
-}
-
-pub(super) fn widen(definition: Definition, other: Definition) -> Definition {
-    if definition.widens_to(&other) { other } else { definition }
+/// Returns the definition that a repair would restore if it also had the operator's evidence.
+fn find_definition(
+    row: Option<Row>,
+    report: &WatermarkReport,
+    options: &RecoveryOptions,
+    is_per_key: bool,
+) -> Option<Definition> {
+    let found = applicable(row.as_ref(), report, options).into_iter().map(|it| it.watermark.row);
+    let found = found.filter(|row| row.is_per_key() || !is_per_key);
+    // An adopted row has no definition, and returns with the default one.
+    let found =
+        found.map(|row| Row { definition: Some(row.definition.unwrap_or_default()), ..row });
+    let rows = found.chain(options.saved.iter().map(SavedSequence::row));
+    let seen = rows.map(|row| DurableWatermark::new(row, report.instance)).collect();
+    let planned = Repair { row, seen, decisions: &report.decisions }.definition();
+    // A missing or dropped sequence cannot be altered, so the operator's definition can widen it.
+    let given = options.definition.filter(|_| row.is_none_or(|row| row.retired));
+    let given = given.map(|given| if is_per_key { given.to_strict() } else { given });
+    planned.into_iter().chain(given).reduce(Definition::or_wider)
 }
 
 pub(super) fn same_direction(a: &Definition, b: &Definition) -> bool {

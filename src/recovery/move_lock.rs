@@ -6,15 +6,16 @@
 
 use uuid::Uuid;
 
-use crate::catalog::Catalog;
+use crate::catalog::{Catalog, moves};
 use crate::error::Error;
-use crate::evidence::{Kind, name_of};
+use crate::evidence::Kind;
 use crate::runtime::Backoff;
 
 /// Locks this store for a move to `target`. Returns `false` if another move has it.
 pub(super) async fn acquire(catalog: &Catalog, target: Uuid) -> Result<bool, Error> {
     let (rng, deadline) = catalog.begin().await?;
-    let (run, mut backoff) = (&name_of(rng.creation()?), Backoff::default());
+    let run = &moves::lock_name(catalog, rng.creation()?).await?;
+    let mut backoff = Backoff::default();
     while !has_rival(catalog, target).await? {
         catalog.set_entry(Kind::MoveLock, run, true, target).await?;
         if !has_rival(catalog, target).await? {
@@ -29,6 +30,5 @@ pub(super) async fn acquire(catalog: &Catalog, target: Uuid) -> Result<bool, Err
 }
 
 async fn has_rival(catalog: &Catalog, target: Uuid) -> Result<bool, Error> {
-    let locks = catalog.list_entries(Kind::MoveLock).await?;
-    Ok(locks.values().any(|lock| lock.is_open && lock.tag != target))
+    Ok(moves::locks(catalog).await?.values().any(|lock| lock.is_open && lock.tag != target))
 }

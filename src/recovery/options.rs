@@ -7,7 +7,7 @@ use uuid::Uuid;
 
 use self::Completeness::{Complete, Incomplete, Unstated};
 use super::source::{Observation, Source, Unreadable};
-use crate::store::StoreError;
+use crate::store::{Row, StoreError};
 use crate::values::Definition;
 
 /// The state of a sequence at an earlier time or in another store.
@@ -37,6 +37,16 @@ impl SavedSequence {
     pub fn new(value: i64, definition: Definition, is_dropped: bool) -> Self {
         let (created, store_tag, moved_to) = (None, None, None);
         Self { value, definition, is_dropped, is_per_key: false, created, store_tag, moved_to }
+    }
+
+    /// Returns the row that was saved, without its node.
+    pub(super) fn row(&self) -> Row {
+        let row = if self.is_per_key {
+            Row::parent(self.definition, Uuid::nil())
+        } else {
+            Row { timestamp: self.value.into(), ..Row::unused(self.definition, Uuid::nil()) }
+        };
+        Row { created: self.created, ..row }
     }
 }
 

@@ -41,12 +41,8 @@ pub(super) async fn link_instances(catalog: &Catalog, plan: &Plan) -> Result<(),
 
 /// Puts a per-key sequence back into service. Its keys must have been advanced first (S22).
 #[boxed]
-pub(super) async fn recover(
-    catalog: &Catalog,
-    plan: &Plan,
-    definition: Definition,
-) -> Result<(), Error> {
-    let name = &plan.evidence.name;
+pub(super) async fn recover(catalog: &Catalog, plan: &Plan, target: Target) -> Result<(), Error> {
+    let (name, definition) = (&plan.evidence.name, target.definition);
     dropped::restore_decisions(catalog, plan).await?;
     let (row, _) = catalog.read_row(name).await?;
     let is_renewed = match plan.action {
@@ -61,24 +57,19 @@ pub(super) async fn recover(
     {
         return Err(changed(name));
     }
-    if row.is_none() && plan.stays_dropped {
-        link_instances(catalog, plan).await?;
-        return dropped::restore(catalog, plan, definition.initial_value(), definition).await;
-    }
     let keys = catalog.keys_unchecked(name, definition).await?;
     link_instances(catalog, plan).await?;
+    if plan.stays_dropped {
+        return dropped::recover(catalog, plan, target).await;
+    }
     if is_renewed {
         if plan.evidence.was_moved {
             moves::forget_move(catalog, name).await?;
         }
         keys.restore().await?;
     }
-    if let Some(row) = row.filter(|row| !definition.widens_to(&row.definition())) {
-        if row.retired && !is_renewed {
-            dropped::advance(catalog, name, row, row.timestamp.value, definition).await?;
-        } else {
-            apply::restore_bounds(catalog, name, definition).await?;
-        }
+    if row.is_some_and(|row| !definition.widens_to(&row.definition())) {
+        apply::restore_bounds(catalog, name, definition).await?;
     }
     keys.notify().await;
     Ok(())
@@ -96,16 +87,6 @@ impl Evidence {
             .chain(options.saved.iter().map(|saved| saved.is_per_key))
             .max()
             .unwrap_or(options.per_key)
-    }
-
-    /// Returns the widest definition of a lost per-key sequence, since it has no furthest state.
-    pub(super) fn lost_parent_definition(&self, options: &RecoveryOptions) -> Option<Definition> {
-        let rows = self.applicable.iter().map(|found| found.watermark.row);
-        rows.filter(Row::is_per_key)
-            .map(|row| row.definition())
-            .chain(options.saved.iter().map(|saved| saved.definition))
-            .chain(options.definition.map(Definition::to_strict))
-            .reduce(super::evidence::widen)
     }
 
     /// Returns the number of IDs that a key skips beyond its evidence.

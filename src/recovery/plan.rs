@@ -185,7 +185,9 @@ impl Plan {
         if options.revive && self.is_in_service_elsewhere(options) {
             return Err(self.move_state());
         }
-        let stays_dropped = !options.revive && self.stays_dropped(definition, options)?;
+        let revives = options.revive
+            || (self.evidence.repair().revived().is_some() && !self.evidence.was_moved);
+        let stays_dropped = !revives && self.stays_dropped(definition, options)?;
         // A dropped row still moves past its evidence, because a list or a revival relies on it.
         // A lost one returns as dropped. Otherwise its watermarks would report the loss forever, and
         // a client without them could create it from its start.

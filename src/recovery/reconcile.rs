@@ -2,21 +2,21 @@
 //! the sequences and keys that nobody uses (S30, S31).
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::mem::take;
+use std::sync::{Arc, Mutex};
 
 use tokio::time::sleep;
 
-use super::run::Proposal;
-use super::{RecoveryOptions, dropped};
-use crate::catalog::{Catalog, Operation, dropping, inventory, moves};
+use super::dropped;
+use crate::catalog::{Catalog, Operation, clones, dropping, inventory, moves};
 use crate::error::Error;
 use crate::evidence::{
-    Access, CLAIM_WAIT, KeySource, Kind, Verdict, WatermarkKind, WatermarkState,
+    Access, CLAIM_WAIT, KeySource, KeyWatermark, Verdict, WatermarkKind, WatermarkState,
 };
-use crate::protocol::Position;
-use crate::runtime::boxed;
+use crate::protocol::{Parent, Position, Protocol};
 use crate::runtime::concurrent::try_join_limited;
-use crate::store::{DurableWatermark, Listed, Row};
+use crate::runtime::{boxed, deadline, lock};
+use crate::store::{Listed, Row};
 use crate::values::{Key, SequenceName};
 
 /// This leaves half of the connections to a SQL database for reservations.
@@ -25,15 +25,18 @@ const CONCURRENCY: usize = 4;
 /// How many rows share one wait for the claims in flight.
 const BATCH: usize = 20_000;
 
-/// The row and the watermark state of each sequence.
-type Sequences = BTreeMap<SequenceName, (Row, Arc<WatermarkState>)>;
+/// After this many timeouts, a database is unavailable, and other rows would only wait as long.
+const MAX_TIMEOUTS: usize = 2 * CONCURRENCY;
 
-/// A row of a sequence or of one of its keys.
-struct Counter {
-    sequence: SequenceName,
-    state: Arc<WatermarkState>,
-    row: Row,
+/// The row and the protocol of each sequence.
+type Sequences = BTreeMap<SequenceName, (Row, Protocol)>;
+
+/// The row of a sequence, or one page of the rows of its keys.
+struct Counters<'a> {
+    sequence: &'a Protocol,
+    /// `None` unless the rows are keys.
     parent_row: Option<Row>,
+    rows: Vec<(SequenceName, Row)>,
 }
 
 /// One comparison of the two databases.
@@ -41,45 +44,87 @@ struct Reconciliation {
     catalog: Catalog,
     /// Whether the differences are removed, rather than only reported.
     writes: bool,
+    failures: Mutex<Failures>,
+}
+
+#[derive(Default)]
+struct Failures {
+    first: Option<Error>,
+    timeouts: usize,
 }
 
 /// Repairs the store from its declared independent store, and refills that from the store.
 /// Returns the sequences that were refilled. `on_progress` receives the number of rows done.
+///
+/// A sequence or key that cannot be repaired makes the call fail once the others are done.
 #[boxed]
 pub async fn reconcile(
     catalog: &Catalog,
     on_progress: &mut (dyn FnMut(u64) + Send),
 ) -> Result<Vec<SequenceName>, Error> {
-    let run = Reconciliation { catalog: catalog.for_recovery(), writes: true };
+    let run = Reconciliation::new(catalog, true);
     let (catalog, sequences) = (&run.catalog, run.examine_all().await?);
-    let (locations, name) = (catalog.store.locations(), &Kind::Replacement.name());
-    if !locations.claims() {
+    if !catalog.store.locations().claims() {
         return Ok(Vec::new());
     }
     if !sequences.is_empty() {
         // The watermarks protect only the clients that have this scope.
         catalog.check_settings(Access::Reserve).await?;
     }
-    catalog.with_journal(|journal| journal.spread(Kind::Replacement, name)).await?;
+    clones::record_original(catalog).await?;
+    moves::spread(catalog).await?;
     let refilled = run.compare_rows(&sequences, u64::MAX, on_progress).await?;
-    for (name, (row, state)) in &sequences {
-        if row.is_per_key() && !row.retired {
-            unless_unusable(run.repair_keys(name, state).await)?;
+    for (row, protocol) in sequences.into_values() {
+        if row.is_per_key() && !row.is_awaiting_recovery() {
+            let parent = Arc::new(Parent::unchecked(protocol, row.definition()));
+            run.defer_failure(run.repair_keys(&parent).await)?;
         }
     }
-    Ok(refilled)
+    run.finish(refilled)
 }
 
 /// Returns the sequences for which the declared independent store is behind, judging by about
 /// `max_rows` rows. Changes nothing.
 #[boxed]
 pub async fn unrecorded(catalog: &Catalog, max_rows: u64) -> Result<Vec<SequenceName>, Error> {
-    let run = Reconciliation { catalog: catalog.for_recovery(), writes: false };
-    run.compare_rows(&run.examine_all().await?, max_rows, &mut |_| ()).await
+    let run = Reconciliation::new(catalog, false);
+    run.finish(run.compare_rows(&run.examine_all().await?, max_rows, &mut |_| ()).await?)
 }
 
 impl Reconciliation {
-    /// Reads every sequence that either database knows, if ranges are claimed.
+    fn new(catalog: &Catalog, writes: bool) -> Self {
+        Self { catalog: catalog.for_recovery(), writes, failures: Mutex::default() }
+    }
+
+    /// Keeps the failure of one sequence or key for [`finish`](Self::finish), so that it does not
+    /// hold up the others. Fails only if a database is unavailable.
+    fn defer_failure<T>(&self, result: Result<T, Error>) -> Result<Option<T>, Error> {
+        let error = match result {
+            Ok(value) => return Ok(Some(value)),
+            // Such a row issues no IDs.
+            Err(
+                Error::Stopped(_)
+                | Error::NotAdopted { .. }
+                | Error::IsKey { .. }
+                | Error::NotAKey { .. },
+            ) => return Ok(None),
+            Err(error) => error,
+        };
+        let mut failures = lock(&self.failures);
+        failures.timeouts += usize::from(error.is_retryable() || error.is_unknown());
+        if failures.timeouts >= MAX_TIMEOUTS {
+            return Err(error);
+        }
+        failures.first.get_or_insert(error);
+        Ok(None)
+    }
+
+    fn finish(&self, names: Vec<SequenceName>) -> Result<Vec<SequenceName>, Error> {
+        lock(&self.failures).first.take().map_or(Ok(names), Err)
+    }
+
+    /// Reads every sequence that either database knows, if ranges are claimed. A run that `writes`
+    /// repairs each one first.
     #[boxed]
     async fn examine_all(&self) -> Result<Sequences, Error> {
         let catalog = &self.catalog;
@@ -92,69 +137,53 @@ impl Reconciliation {
         }
         names.extend(inventory::created_names(catalog).await?);
         let reads = names.into_iter().map(|name| async move {
-            let found = unless_unusable(self.examine_one(&name).await)?;
-            Ok::<_, Error>(found.map(|found| (name, found)))
+            let found = self.defer_failure(self.examine(&name).await)?;
+            Ok::<_, Error>(found.flatten().map(|found| (name, found)))
         });
         let found = try_join_limited(CONCURRENCY, reads).await?;
         Ok(found.into_iter().flatten().collect())
     }
 
-    /// Reads a sequence. A run that `writes` also repairs its row and its journal entries.
     #[boxed]
-    async fn examine_one(
-        &self,
-        name: &SequenceName,
-    ) -> Result<Option<(Row, Arc<WatermarkState>)>, Error> {
-        let (catalog, writes) = (self.catalog.clone(), self.writes);
-        let examine = |Operation { protocol, deadline, .. }| async move {
-            if writes {
-                protocol.repair(deadline).await?;
-            }
-            let Position { row, evidence, .. } = protocol.position(deadline).await?;
-            let (name, decisions) = (protocol.name(), evidence.decisions);
-            let verdict = evidence.verdict(row.as_ref());
-            if writes {
-                protocol.publish_decisions(decisions.without_clones(), deadline).await?;
-                if verdict == Verdict::DropLost {
-                    // S29: the entries of every instance apply, even if new tables do not show it.
-                    dropping::repeat_drop(&catalog, name, true).await?;
-                } else if matches!(verdict, Verdict::Dropped(_))
-                    && decisions.was_never_dropped()
-                    && moves::read_move(&catalog, name, &decisions).await?.is_none()
-                {
-                    // Earlier releases dropped sequences without an entry.
-                    dropped::add_entry(&catalog, name).await?;
-                }
-            }
-            let is_dropped = matches!(verdict, Verdict::Dropped(_) | Verdict::DropLost);
-            Ok((row.map(|row| (row, protocol.state.watermarks.clone())), is_dropped))
-        };
-        let (found, is_dropped) = self.catalog.run(name, examine).await?;
-        if writes && is_dropped {
-            self.repair_dropped(name).await?;
+    async fn examine(&self, name: &SequenceName) -> Result<Option<(Row, Protocol)>, Error> {
+        let Operation { protocol, deadline, .. } = self.catalog.operation(name).await?;
+        let position = protocol.position(deadline).await?;
+        let mut row = position.row;
+        if self.writes {
+            // Even if this fails, the independent store is refilled with the row and its keys.
+            let repaired = self.defer_failure(self.repair_sequence(&protocol, position).await)?;
+            row = repaired.flatten().or(row);
         }
-        Ok(found)
+        Ok(row.map(|row| (row, protocol)))
     }
 
-    /// Gives a dropped sequence and its keys their final values, from which a revival continues.
-    #[boxed]
-    async fn repair_dropped(&self, name: &SequenceName) -> Result<(), Error> {
-        let options =
-            RecoveryOptions::default().complete(true).own_watermarks(true).ignore_unreadable(true);
-        let mut proposal =
-            Proposal::gather(&self.catalog.for_recovery(), name, &options, &mut ()).await??;
-        let plan = proposal.plan();
-        if let Some(unreadable) = plan.evidence.unreadable.iter().find(|it| it.error.is_transient())
+    /// Gives both databases the decisions about a sequence, and repairs its row.
+    async fn repair_sequence(
+        &self,
+        protocol: &Protocol,
+        Position { row, evidence, .. }: Position,
+    ) -> Result<Option<Row>, Error> {
+        let (catalog, name, decisions) = (&self.catalog, protocol.name(), evidence.decisions);
+        protocol.publish_decisions(decisions.without_clones(), deadline(catalog.timeout)?).await?;
+        let verdict = evidence.verdict(row.as_ref());
+        if verdict == Verdict::DropLost {
+            // S29: the entries of every instance apply, even if new tables do not show it.
+            dropping::repeat_drop(catalog, name, true).await?;
+        } else if matches!(verdict, Verdict::Dropped(_))
+            && decisions.was_never_dropped()
+            && moves::read_move(catalog, name, &decisions).await?.is_none()
         {
-            return Err(plan.blocked(unreadable));
+            // Earlier releases dropped sequences without an entry.
+            dropped::add_entry(catalog, name).await?;
         }
-        // Only a backup of its target revives a moved sequence, so any row will do. Without one,
-        // the next refill would not find it.
-        let is_elsewhere = plan.evidence.was_moved && plan.evidence.row.is_some();
-        if !plan.stays_dropped || !plan.action.is_change() || is_elsewhere {
-            return Ok(());
+        let deadline = deadline(catalog.timeout)?;
+        let repaired = protocol.repair_even_if_dropped(deadline).await?;
+        if let Some(definition) = repaired.or(row).and_then(|row| row.definition)
+            && !decisions.have_bounds(definition)
+        {
+            protocol.record_bounds(definition, deadline).await?;
         }
-        proposal.apply(&self.catalog, &()).await
+        Ok(repaired)
     }
 
     /// Returns the sequences with a row that is ahead of the independent store. A run that
@@ -166,109 +195,116 @@ impl Reconciliation {
         max_rows: u64,
         on_progress: &mut (dyn FnMut(u64) + Send),
     ) -> Result<Vec<SequenceName>, Error> {
-        let own = sequences.iter().map(|(name, (row, state))| Counter {
-            sequence: name.clone(),
-            state: state.clone(),
-            row: *row,
+        let own = sequences.iter().map(|(name, (row, sequence))| Counters {
+            sequence,
             parent_row: None,
+            rows: vec![(name.clone(), *row)],
         });
-        let mut pending = self.keep_unrecorded(own.collect(), false).await?;
+        let mut pending = self.keep_unrecorded(own.collect()).await?;
         let mut pages = inventory::rows_with_keys(&self.catalog);
         let (mut done, mut found) = (0, BTreeSet::new());
         let mut has_more = sequences.values().any(|(row, _)| row.is_per_key());
         while has_more || !pending.is_empty() {
-            while has_more && pending.len() < BATCH {
+            while has_more && pending.iter().map(|it| it.rows.len()).sum::<usize>() < BATCH {
                 let page = pages.next().await?.unwrap_or_default();
                 done += page.len() as u64;
                 has_more = !page.is_empty() && done < max_rows;
-                let keys = page.into_iter().filter_map(|listed| key_counter(sequences, listed));
-                pending.extend(self.keep_unrecorded(keys.collect(), false).await?);
+                pending.extend(self.keep_unrecorded(group_keys(sequences, page)).await?);
                 on_progress(done);
             }
             if !pending.is_empty() {
                 sleep(CLAIM_WAIT).await;
             }
-            let behind = self.keep_unrecorded(std::mem::take(&mut pending), self.writes).await?;
-            found.extend(behind.into_iter().map(|counter| counter.sequence));
+            let behind = self.keep_unrecorded(take(&mut pending)).await?;
+            if self.writes {
+                self.refill(&behind).await?;
+            }
+            found.extend(behind.iter().map(|counters| counters.sequence.name().clone()));
         }
         Ok(found.into_iter().collect())
     }
 
-    async fn keep_unrecorded(
+    /// Removes the rows that the independent store has reached.
+    async fn keep_unrecorded<'a>(
         &self,
-        counters: Vec<Counter>,
-        raises: bool,
-    ) -> Result<Vec<Counter>, Error> {
-        let (catalog, locations) = (&self.catalog, self.catalog.store.locations());
-        let checks = counters.into_iter().map(|counter| async move {
-            let Counter { state, row, parent_row, .. } = &counter;
-            if catalog.retry(&|until| locations.is_recorded(state, row, until)).await? {
-                return Ok(None);
-            }
-            if raises {
-                let raise = |until| locations.raise_independent(state, row, *parent_row, until);
-                catalog.retry(&raise).await?;
-            }
-            Ok::<_, Error>(Some(counter))
+        all: Vec<Counters<'a>>,
+    ) -> Result<Vec<Counters<'a>>, Error> {
+        let reads = all.iter().map(|counters| async move {
+            let Protocol { locations, state, .. } = counters.sequence;
+            let read = |until| locations.unrecorded(&state.watermarks, &counters.rows, until);
+            self.defer_failure(self.catalog.retry(&read).await)
         });
-        let checked = try_join_limited(CONCURRENCY, checks).await?;
-        Ok(checked.into_iter().flatten().collect())
+        let unrecorded = try_join_limited(CONCURRENCY, reads).await?;
+        let kept = all.into_iter().zip(unrecorded).filter_map(|(counters, rows)| {
+            Some(Counters { rows: rows.filter(|rows| !rows.is_empty())?, ..counters })
+        });
+        Ok(kept.collect())
     }
 
-    /// Repairs the keys of `parent` that are behind the independent store.
+    /// Raises the independent store to the rows.
+    async fn refill(&self, all: &[Counters<'_>]) -> Result<(), Error> {
+        let rows = all.iter().flat_map(|it| it.rows.iter().map(move |row| (it, row)));
+        let writes = rows.map(|(counters, (name, row))| async move {
+            let Protocol { locations, state, .. } = counters.sequence;
+            let state = match counters.parent_row {
+                Some(_) => WatermarkState::new(name.clone(), Some(state.watermarks.clone())),
+                None => state.watermarks.clone(),
+            };
+            let raise =
+                |until| locations.raise_independent(&state, row, counters.parent_row, until);
+            self.defer_failure(self.catalog.retry(&raise).await)
+        });
+        try_join_limited(CONCURRENCY, writes).await.map(drop)
+    }
+
+    /// Repairs the keys that are behind the independent store. Those of a dropped sequence get
+    /// their final values, from which a revival continues.
     #[boxed]
-    async fn repair_keys(
-        &self,
-        parent: &SequenceName,
-        state: &WatermarkState,
-    ) -> Result<(), Error> {
-        let catalog = &self.catalog;
-        let (keys, locations) = (&catalog.keys(parent).await?, catalog.store.locations());
-        let (_, instances) =
-            catalog.retry(&|until| Box::pin(locations.instances_of(state, until))).await?;
+    async fn repair_keys(&self, parent: &Arc<Parent>) -> Result<(), Error> {
+        let (catalog, Protocol { locations, state, .. }) = (&self.catalog, &parent.protocol);
+        let (_, instances) = catalog
+            .retry(&|until| Box::pin(locations.instances_of(&state.watermarks, until)))
+            .await?;
         let instances = &instances.related.into_iter().collect();
         let mut sources = catalog
-            .retry(&|until| Box::pin(locations.key_sources(parent, instances, until)))
+            .retry(&|until| Box::pin(locations.key_sources(&state.sequence, instances, until)))
             .await?;
         sources.retain(|source| source.origin.kind == WatermarkKind::Independent);
-        let repair = |(name, watermark): (SequenceName, DurableWatermark)| async move {
-            // A serial read would contend with the key's writes.
-            let row = catalog.store.store().read_quorum(&name, catalog.begin().await?.1).await;
-            match name.key_of(parent).map(Key::new) {
-                Some(Ok(key)) if !row.is_ok_and(|row| !watermark.contradicts(row.as_ref())) => {
-                    unless_unusable(keys.read(&key, false).await.map(drop))
-                }
-                _ => Ok(()),
-            }
-        };
         for KeySource { store, scope, .. } in sources {
             let mut pages = inventory::watermarks(catalog, &*store, &scope);
             while let Some(page) = pages.next().await? {
-                let repairs = page.into_iter().map(repair);
+                let repairs = page.into_iter().map(|(name, watermark)| async move {
+                    let key = KeyWatermark { name, watermark };
+                    self.defer_failure(self.repair_key(parent, &key).await)
+                });
                 try_join_limited(CONCURRENCY, repairs).await?;
             }
         }
         Ok(())
     }
-}
 
-fn key_counter(sequences: &Sequences, Listed { name, row }: Listed) -> Option<Counter> {
-    let row = row.ok().filter(Row::is_key)?;
-    let sequence = SequenceName::new(Key::split(name.as_str())?.0).ok()?;
-    let (parent_row, parent) = sequences.get(&sequence)?;
-    let state = WatermarkState::new(name, Some(parent.clone()));
-    Some(Counter { sequence, state, row, parent_row: Some(*parent_row) })
-}
-
-/// Ignores a sequence or key that issues no IDs, so that it does not hold up the others.
-fn unless_unusable<T: Default>(result: Result<T, Error>) -> Result<T, Error> {
-    match result {
-        Err(
-            Error::Stopped(_)
-            | Error::NotAdopted { .. }
-            | Error::IsKey { .. }
-            | Error::NotAKey { .. },
-        ) => Ok(T::default()),
-        result => result,
+    async fn repair_key(&self, parent: &Arc<Parent>, seen: &KeyWatermark) -> Result<(), Error> {
+        let (protocol, deadline) = (&parent.protocol, deadline(self.catalog.timeout)?);
+        if let Some(Ok(key)) = seen.name.key_of(protocol.name()).map(Key::new)
+            && protocol.may_have_lost(seen, deadline).await
+        {
+            Protocol::for_key(parent, &key)?.repair_even_if_dropped(deadline).await?;
+        }
+        Ok(())
     }
+}
+
+/// Groups the keys in one page of rows by their sequence.
+fn group_keys(sequences: &Sequences, page: Vec<Listed>) -> Vec<Counters<'_>> {
+    let mut groups = BTreeMap::new();
+    for Listed { name, row } in page {
+        let parent = Key::split(name.as_str()).and_then(|(name, _)| SequenceName::new(name).ok());
+        if let Some((parent_row, sequence)) = parent.and_then(|name| sequences.get(&name))
+            && let Some(row) = row.ok().filter(Row::is_key)
+        {
+            let empty = Counters { sequence, parent_row: Some(*parent_row), rows: Vec::new() };
+            groups.entry(sequence.name()).or_insert(empty).rows.push((name, row));
+        }
+    }
+    groups.into_values().collect()
 }

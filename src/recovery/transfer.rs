@@ -13,13 +13,14 @@
 use uuid::Uuid;
 
 use super::keys::read_key_watermarks;
+use super::reconcile::reconcile;
 use super::{Input, KeyAdvance, KeyValues, Plan, Recovery, RecoveryOptions, dropped, move_lock};
 use crate::catalog::{
-    Advance, Catalog, Operation, blocked, changed, dropping, inventory, moves, skipping,
+    Advance, Catalog, Operation, blocked, changed, clones, dropping, inventory, moves, skipping,
 };
 use crate::error::Error;
-use crate::evidence::{Access, Declaration, Entry, Kind, WatermarkKind, refused};
-use crate::store::{Change, Row};
+use crate::evidence::{Access, Declaration, Entry, Kind, Repair, WatermarkKind, refused};
+use crate::store::Row;
 use crate::values::SequenceName;
 
 /// A move of all sequences to another store, as `lseq move` runs it.
@@ -69,6 +70,7 @@ impl<I: Input> Transfer<I> {
     /// [`Error::RecoveryBlocked`] if a sequence must be recovered first or cannot be moved, and
     /// [`Error::AlreadyExists`] if the target has another sequence with the same name.
     pub async fn plan(&mut self, target: Option<&Catalog>) -> Result<(), Error> {
+        clones::check_original(&self.source).await?;
         self.recovery.plan().await?;
         self.check(target).await
     }
@@ -80,9 +82,10 @@ impl<I: Input> Transfer<I> {
     /// See [`plan`](Self::plan). After any other error, calling again continues the move.
     pub async fn execute(&mut self, target: &Catalog) -> Result<(), Error> {
         let in_source = skipping::enter(&self.source).await?;
+        let tag = moves::store_tag(target).await?;
+        self.repair(target, tag).await?;
         self.recovery.plan_with(true).await?;
         self.check(Some(target)).await?;
-        let tag = moves::store_tag(target).await?;
         let mut sequences = self.sequences.clone();
         let pending = sequences.iter().filter(|it| !it.is_done);
         let declaration = self.source.store.declaration();
@@ -94,9 +97,14 @@ impl<I: Input> Transfer<I> {
             target.with_journal(|journal| journal.register_with_scope(id)).await?;
         }
         let in_target = skipping::enter(target).await?;
+        clones::record_original(target).await?;
+        let source = moves::store_tag(&self.source).await?;
         for sequence in pending.clone() {
             target.set_entry(Kind::Move, &sequence.name, true, tag).await?;
-            reserve_name(target, sequence).await?;
+            // A watermark does not show that its row is dropped, so a repair needs this entry.
+            target.set_entry(Kind::Arrival, &sequence.name, true, source).await?;
+            let copy = Row { created: Some(sequence.creation), ..sequence.row };
+            dropped::write(target, &sequence.name, copy).await?;
         }
         // S33: a crash of the target must not let a client create these sequences from their start.
         in_target.leave(Vec::new()).await?;
@@ -130,7 +138,8 @@ impl<I: Input> Transfer<I> {
             if !sequence.is_done {
                 self.copy(target, sequence).await?;
             } else if moves::is_moving(target, name, tag).await? {
-                // A second run of the same move has reopened the entry.
+                // A second run of the same move has reopened the entries.
+                target.set_entry(Kind::Arrival, name, false, Uuid::nil()).await?;
                 target.set_entry(Kind::Move, name, false, Uuid::nil()).await?;
             }
             if moves::is_moving(&self.source, name, tag).await? {
@@ -147,6 +156,17 @@ impl<I: Input> Transfer<I> {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Repairs the store that has the sequences, if it has declared an independent store (S31). With
+    /// a shared scope, a repair of the other one would copy them.
+    async fn repair(&self, target: &Catalog, tag: Uuid) -> Result<(), Error> {
+        clones::check_original(&self.source).await?;
+        if self.source.store.locations().claims() {
+            let have_left = moves::replacement(&self.source).await? == Some(tag);
+            reconcile(if have_left { target } else { &self.source }, &mut |_| ()).await?;
+        }
+        Ok(())
     }
 
     async fn check(&mut self, target: Option<&Catalog>) -> Result<(), Error> {
@@ -241,26 +261,27 @@ impl<I: Input> Transfer<I> {
         depart.await
     }
 
-    /// Returns the final value of a dropped sequence, and the watermarks of its keys. S29: the store
+    /// Returns the final state of a dropped sequence, and the watermarks of its keys. S29: the store
     /// may have lost a claimed range since the move began.
     async fn read_claims(
         &mut self,
         sequence: &Transferred,
-    ) -> Result<(i64, Option<KeyValues>), Error> {
-        let (row, definition) = (sequence.row, sequence.row.definition());
+    ) -> Result<(Row, Option<KeyValues>), Error> {
+        let row = sequence.row;
         if !self.source.store.locations().claims() {
-            return Ok((row.timestamp.value, None));
+            return Ok((row, None));
         }
         let (mut evidence, mut keys) = (self.source.evidence(&sequence.name).await?, None);
+        let repair = Repair { row: Some(row), ..evidence.repair() };
+        let row = repair.goal(row.created, self.source.begin().await?.0.attempt()?).unwrap_or(row);
         if row.is_per_key() {
-            let keys = keys.insert(KeyValues::new(definition)?);
+            let keys = keys.insert(KeyValues::new(row.definition())?);
             read_key_watermarks(&self.source, &mut evidence, keys, &mut |_, _| ()).await?;
         }
         if let Some(unreadable) = evidence.unreadable.first() {
             return Err(blocked(&sequence.name, &format!("{unreadable}; run the move again")));
         }
-        let claimed = evidence.applicable.iter().map(|found| found.watermark.row.timestamp.value);
-        Ok((claimed.fold(row.timestamp.value, |a, b| definition.furthest(a, b)), keys))
+        Ok((row, keys))
     }
 
     /// Adds the stored keys to those that are `known`.
@@ -281,16 +302,11 @@ impl<I: Input> Transfer<I> {
     /// Copies the final state of a dropped sequence, and revives it if it was in service.
     async fn copy(&mut self, target: &Catalog, sequence: &mut Transferred) -> Result<(), Error> {
         let name = &sequence.name.clone();
-        let rows = (self.source.read_row(name).await?.0, target.read_row(name).await?.0);
-        let (Some(row @ Row { retired: true, .. }), Some(copy @ Row { retired: true, .. })) = rows
-        else {
-            return Err(changed(name));
-        };
-        sequence.row = row;
-        let definition = super::evidence::widen(copy.definition(), row.definition());
-        let (claimed, values) = self.read_claims(sequence).await?;
-        let value = definition.furthest(copy.timestamp.value, claimed);
-        dropped::advance(target, name, copy, value, definition).await?;
+        let dropped = self.source.read_row(name).await?.0.filter(|row| row.retired);
+        sequence.row = dropped.ok_or_else(|| changed(name))?;
+        let (row, values) = self.read_claims(sequence).await?;
+        let (value, definition) = (row.timestamp.value, row.definition());
+        dropped::write(target, name, Row { created: Some(sequence.creation), ..row }).await?;
         if row.is_per_key() {
             let mut values = self.read_keys(sequence, values).await?;
             let keys = target.keys_unchecked(name, definition).await?;
@@ -300,6 +316,10 @@ impl<I: Input> Transfer<I> {
                 return Err(blocked(name, problem));
             }
             sequence.keys = report.total;
+        }
+        // S27: this entry takes over from that of the move, so it comes first.
+        if !sequence.is_live {
+            dropped::add_entry(target, name).await?;
         }
         match sequence.kept_by {
             Some(store) => target.set_entry(Kind::Move, name, false, store).await?,
@@ -311,8 +331,6 @@ impl<I: Input> Transfer<I> {
             let revive =
                 Advance { is_recovery: true, ..Advance::above(value).recreate(definition) };
             target.advance(name, revive).await?;
-        } else {
-            dropped::add_entry(target, name).await?;
         }
         Ok(())
     }
@@ -327,7 +345,7 @@ async fn is_done(
 ) -> Result<bool, Error> {
     let Transferred { name, row, is_live, creation, .. } = sequence;
     let evidence = target.evidence(name).await?;
-    let is_begun = moved.is_some_and(|entry| entry.is_open);
+    let is_begun = moved.is_some_and(|entry| entry.is_open || evidence.is_moving);
     // The source may have lost its entry, so the target's counts too.
     let is_finished = match moved.filter(|_| !is_begun) {
         Some(entry) => !moves::is_moving(target, name, entry.tag).await?,
@@ -388,21 +406,6 @@ pub(super) fn behind_source(name: &SequenceName) -> Error {
     let reason = "it was moved before this store knew all its IDs; back up this store, and recover \
         the new one with --from and that backup";
     blocked(name, reason)
-}
-
-/// Creates a sequence in the target as a dropped copy of its row, unless it is there.
-async fn reserve_name(target: &Catalog, sequence: &Transferred) -> Result<(), Error> {
-    let Transferred { name, row, creation, .. } = sequence;
-    let (found, old_creation) = target.read_row(name).await?;
-    if found.is_some() {
-        return Ok(());
-    }
-    let definition = Some(row.definition());
-    let copy = Row { created: Some(*creation), definition, ..row.changed(Change::Retire) };
-    let copy = Row { written: None, ..copy };
-    let insert = target
-        .run(name, |operation| async move { operation.replace(None, old_creation, copy).await });
-    if insert.await? { Ok(()) } else { Err(changed(name)) }
 }
 
 fn moved_elsewhere(name: &SequenceName) -> Error {

@@ -210,6 +210,11 @@ impl Definition {
             && *self == (Self { min_value: self.min_value, max_value: self.max_value, ..*other })
     }
 
+    /// Returns `other` if it is a widening of this definition, and otherwise this one.
+    pub(crate) fn or_wider(self, other: Self) -> Self {
+        if self.widens_to(&other) { other } else { self }
+    }
+
     /// Returns this definition with bounds that also cover those of `other`.
     pub(crate) fn widest(&self, other: &Self) -> Self {
         Self {

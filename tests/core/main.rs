@@ -26,6 +26,7 @@ mod per_key;
 mod records;
 mod recovery;
 mod refill;
+mod repair;
 mod reserve;
 mod rollback;
 mod simulation;

@@ -40,7 +40,7 @@ enum CaughtBy {
 }
 
 /// Each mutation is the patch `xtask/mutations/NAME.patch`.
-const MUTATIONS: [(&str, CaughtBy); 108] = [
+const MUTATIONS: [(&str, CaughtBy); 110] = [
     ("advance-moves-backward", CaughtBy::Simulation),
     ("canceled-block-reused", CaughtBy::Simulation),
     ("change-draws-new-tag", CaughtBy::ChangeTests),
@@ -135,6 +135,8 @@ const MUTATIONS: [(&str, CaughtBy); 108] = [
     ("refill-overtakes", CaughtBy::RuleTests),
     ("regression-accepted", CaughtBy::Simulation),
     ("repair-hides-double-loss", CaughtBy::ClaimSimulation),
+    ("repair-omits-bounds", CaughtBy::ClaimSimulation),
+    ("repair-omits-revival", CaughtBy::ClaimSimulation),
     ("repair-omitted", CaughtBy::ClaimSimulation),
     ("repair-overtakes", CaughtBy::ClaimSimulation),
     ("repair-skips-key", CaughtBy::ClaimSimulation),

@@ -35,9 +35,17 @@ impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let name = super::name(&self.name)?;
         let connection = context.connect()?;
-        let before = connection.wait(admin::inspect(&connection.catalog(), &name))?.definition;
+        let catalog = connection.catalog();
+        // Only `get` repairs a lost row, and only `inspect` reads one that awaits a recovery.
+        let before = match connection.wait(catalog.get(&name)) {
+            Err(error) if error.stop().is_some() => {
+                connection.wait(admin::inspect(&catalog, &name))
+            }
+            result => result,
+        };
+        let before = before?.definition;
         let (min, max) = self.bounds(&before);
-        let after = connection.wait(connection.catalog().alter(&name, min, max))?;
+        let after = connection.wait(catalog.alter(&name, min, max))?;
         let changed = before != after;
         let object = json!({
             "sequence": name.as_str(),

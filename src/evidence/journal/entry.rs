@@ -7,15 +7,22 @@ use uuid::Uuid;
 use crate::evidence::WatermarkKind;
 use crate::runtime::{Clock as _, OsClock};
 use crate::store::{DurableWatermark, NodeStatus, Row, StoreIdentity};
-use crate::values::{LamportTimestamp, SequenceName};
+use crate::values::{Definition, LamportTimestamp, SequenceName};
 
 /// What an entry is about. Unless stated otherwise, it is named after a sequence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// Open if the sequence was dropped. The tag is the target if a move dropped it.
+    /// Open if the sequence was dropped. The tag is the target if a move dropped it, and the new
+    /// identity after a revival.
     Drop,
     /// Open if the sequence was moved to the store in the tag.
     Departure,
+    /// Open while the store in the tag has yet to hand the sequence over to this one.
+    Arrival,
+    /// The widest bounds that the sequence has had. See [`Entry::of_bounds`].
+    Bounds,
+    /// Named after the tag of a store that is known not to be a clone.
+    Original,
     /// Open until a recovery has moved the sequence by a margin. The tag identifies an operator's
     /// recovery, and is nil if an automatic one has refused the sequence.
     Margin,
@@ -54,6 +61,8 @@ pub(crate) enum Kind {
 enum Place {
     Store,
     Independent,
+    /// Likewise, but the scope names the store.
+    IndependentByStore,
     /// Outside the store, the scope names the store and its instance.
     Everywhere,
     /// The store's own scope names the instance too.
@@ -69,12 +78,15 @@ impl Kind {
         match self {
             Self::Drop => ("journal/drops", Place::EverywhereByInstance),
             Self::Departure => ("journal/departures", Place::Everywhere),
+            Self::Arrival => ("journal/arrivals", Place::Everywhere),
+            Self::Bounds => ("journal/bounds", Place::IndependentByStore),
+            Self::Original => ("journal/originals", Place::IndependentByStore),
             Self::Margin => ("journal/margins", Place::Everywhere),
             Self::Move => ("journal/moves", Place::Store),
             Self::Skip => ("journal/skips", Place::EverywhereByInstance),
             Self::Floor => ("journal/floors", Place::Store),
             Self::Checkpoint => ("journal/checkpoints", Place::Store),
-            Self::MoveLock => ("journal/claims", Place::Store),
+            Self::MoveLock => ("journal/claims", Place::BothStores),
             Self::Host => ("journal/hosts", Place::Store),
             Self::Node => ("journal/nodes", Place::EverywhereByInstance),
             Self::Replacement => ("journal/store", Place::Everywhere),
@@ -92,16 +104,16 @@ impl Kind {
         match (place, location) {
             (Place::Store, WatermarkKind::Store)
             | (Place::Independent, WatermarkKind::Independent) => Some(prefix.to_owned()),
-            (Place::Store | Place::Independent, _) | (Place::BothStores, WatermarkKind::Host) => {
-                None
-            }
+            (
+                Place::IndependentByStore | Place::EverywhereForAllInstances | Place::BothStores,
+                WatermarkKind::Independent,
+            ) => Some(format!("{prefix}/{scope}")),
+            (Place::Store | Place::Independent | Place::IndependentByStore, _)
+            | (Place::BothStores, WatermarkKind::Host) => None,
             (Place::EverywhereByInstance, WatermarkKind::Store) => {
                 Some(format!("{prefix}/{instance}/"))
             }
             (_, WatermarkKind::Store) => Some(prefix.to_owned()),
-            (Place::EverywhereForAllInstances | Place::BothStores, WatermarkKind::Independent) => {
-                Some(format!("{prefix}/{scope}"))
-            }
             _ => Some(format!("{prefix}/{instance}/{scope}")),
         }
     }
@@ -169,6 +181,20 @@ impl Entry {
         Self::of_floor(self.time, row).time
     }
 
+    /// Returns the entry for a definition's bounds. Their distance takes the place of the time, so
+    /// that the widest bounds stay, in whatever order they are written.
+    pub(crate) fn of_bounds(definition: Definition) -> Self {
+        let (min, max) = (definition.min_value(), definition.max_value());
+        let tag = Uuid::from_u64_pair(min.cast_unsigned(), max.cast_unsigned());
+        Self { time: i64::MIN.saturating_add_unsigned(max.abs_diff(min)), is_open: false, tag }
+    }
+
+    /// Returns the minimum and maximum that were given to [`of_bounds`](Self::of_bounds).
+    pub(in crate::evidence) fn to_bounds(self) -> (i64, i64) {
+        let (min, max) = self.tag.as_u64_pair();
+        (min.cast_signed(), max.cast_signed())
+    }
+
     /// Returns the time since the entry last changed.
     pub(crate) fn age(self) -> Duration {
         Duration::from_secs(now().saturating_sub(self.time).try_into().unwrap_or(0))
@@ -177,7 +203,7 @@ impl Entry {
     /// Returns the watermark that stores this entry. Its value only grows, like the entry's time.
     pub(in crate::evidence) fn encode(self, kind: Kind) -> DurableWatermark {
         let value = match kind {
-            Kind::Skip | Kind::Floor => self.time,
+            Kind::Skip | Kind::Floor | Kind::Bounds => self.time,
             _ => self.time.saturating_mul(2).saturating_add(self.is_open.into()),
         };
         let timestamp = LamportTimestamp::new(value, self.tag);
@@ -188,7 +214,7 @@ impl Entry {
     pub(in crate::evidence) fn decode(kind: Kind, watermark: &DurableWatermark) -> Self {
         let LamportTimestamp { value, node: tag } = watermark.row.timestamp;
         match kind {
-            Kind::Skip | Kind::Floor => Self { time: value, is_open: false, tag },
+            Kind::Skip | Kind::Floor | Kind::Bounds => Self { time: value, is_open: false, tag },
             _ => Self { time: value / 2, is_open: value % 2 == 1, tag },
         }
     }

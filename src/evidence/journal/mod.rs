@@ -86,7 +86,7 @@ impl<'a> Journal<'a> {
         name: &'a SequenceName,
     ) -> Result<Option<Found>, StoreError> {
         let (instances, mut stored) = self.fetch(kind, name).await?;
-        if matches!(kind, Kind::Departure | Kind::Replacement) {
+        if matches!(kind, Kind::Departure | Kind::Arrival | Kind::Replacement) {
             // The target of a move may share its scope with the source.
             let tags = self.locations.tags(instances.lineage(), self.deadline).await?;
             stored.retain(|it| it.entry.is_none_or(|entry| !tags.contains(&entry.tag)));
@@ -140,17 +140,18 @@ impl<'a> Journal<'a> {
         Ok(self.fetch(kind, name).await?.1.iter().all(|it| it.entry >= Some(entry)))
     }
 
-    /// Returns the entries of one kind in the store's own table.
+    /// Returns the entries of one kind in one location.
     pub(crate) async fn list(
         self,
         kind: Kind,
+        location: WatermarkKind,
     ) -> Result<BTreeMap<SequenceName, Entry>, StoreError> {
-        let (identity, mut entries) =
-            (self.locations.identity(self.deadline).await?, BTreeMap::new());
-        let scope = kind.scope(WatermarkKind::Store, &identity);
-        let Some((own, scope)) = self.locations.own().zip(scope) else { return Ok(entries) };
-        for name in own.store.list_watermarks(&scope, self.deadline).await? {
-            let stored = own.store.read_watermarks(&scope, &name, self.deadline).await?;
+        let scope = kind.scope(location, &self.locations.identity(self.deadline).await?);
+        let location = self.locations.all.iter().find(|it| it.origin.kind == location);
+        let mut entries = BTreeMap::new();
+        let Some((location, scope)) = location.zip(scope) else { return Ok(entries) };
+        for name in location.store.list_watermarks(&scope, self.deadline).await? {
+            let stored = location.store.read_watermarks(&scope, &name, self.deadline).await?;
             entries.extend(stored.first().map(|stored| (name, Entry::decode(kind, stored))));
         }
         Ok(entries)

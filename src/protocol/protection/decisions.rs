@@ -5,10 +5,11 @@ use uuid::Uuid;
 
 use super::publish::{PUBLISH_TIMEOUT, publish};
 use crate::error::Error;
-use crate::evidence::{Decisions, Entry, Instances, Kind, refused};
+use crate::evidence::{Access, Decisions, Entry, Instances, Kind, refused};
 use crate::protocol::{Protocol, Retry};
 use crate::runtime::boxed;
-use crate::store::StoreIdentity;
+use crate::store::{Row, StoreIdentity};
+use crate::values::Definition;
 
 impl Protocol {
     /// Reads the decisions about this sequence, or about a key's sequence. Writes nothing.
@@ -17,6 +18,18 @@ impl Protocol {
         let instances = self.instances(deadline).await?;
         let journal = self.locations.journal(deadline).of(&instances);
         let read = || Decisions::read(journal, self.root().name());
+        self.retry_locations(&mut Retry::until(deadline), read).await
+    }
+
+    /// Like [`read_decisions`](Self::read_decisions), but includes those that a repair needs.
+    pub(super) async fn read_all_decisions(
+        &self,
+        row: Option<Row>,
+        deadline: Instant,
+    ) -> Result<Decisions, Error> {
+        let instances = self.instances(deadline).await?;
+        let journal = self.locations.journal(deadline).of(&instances);
+        let read = || Decisions::read_all(journal, self.name(), row);
         self.retry_locations(&mut Retry::until(deadline), read).await
     }
 
@@ -63,6 +76,26 @@ impl Protocol {
         let journal = self.locations.journal(deadline).of(&instances);
         let set = || journal.set(kind, self.name(), is_open, tag);
         self.retry_locations::<Entry>(&mut Retry::until(deadline), set).await.map(drop)
+    }
+
+    /// Records the sequence's bounds in a declared independent store. A widening does not move the
+    /// row, so no watermark shows it.
+    #[boxed]
+    pub(crate) async fn record_bounds(
+        &self,
+        definition: Definition,
+        deadline: Instant,
+    ) -> Result<(), Error> {
+        if !self.handle.has_independent_store() {
+            return Ok(());
+        }
+        let (journal, retry) = (self.locations.journal(deadline), &mut Retry::until(deadline));
+        let record = async {
+            self.retry_locations(retry, || journal.check_settings(Access::Read)).await?;
+            let write = || journal.write(Kind::Bounds, self.name(), Entry::of_bounds(definition));
+            if self.locations.claims() { self.retry_locations(retry, write).await } else { Ok(()) }
+        };
+        record.await.map_err(Error::after_change)
     }
 
     /// Fails if another store has replaced this one. That store would not know a sequence that is

@@ -94,29 +94,36 @@ impl Protocol {
         Ok(None)
     }
 
-    /// Compares a key's row with its watermark. A row that is corrupt, or that belongs to an
-    /// ordinary sequence, affects only its own key.
+    /// Returns `false` if a quorum read shows that a key has reached its watermark. A serial read
+    /// would contend with the key's writes.
+    pub(crate) async fn may_have_lost(&self, key: &KeyWatermark, deadline: Instant) -> bool {
+        let row = self.store.read_quorum(&key.name, deadline).await;
+        row.map_or(true, |row| is_behind(row, key))
+    }
+
+    /// Compares a key's row with its watermark. A corrupt row affects only its own key.
     async fn loss_of_key(
         &self,
-        KeyWatermark { name, watermark }: &KeyWatermark,
+        key: &KeyWatermark,
         deadline: Instant,
     ) -> Result<Option<StopCause>, StoreError> {
-        let is_behind = |row: &Option<Row>| {
-            row.is_none_or(|row| row.is_key()) && watermark.contradicts(row.as_ref())
-        };
-        // S4: only a serial read can cause a stop, but it would contend with the key's writes.
-        let found = match self.store.read_quorum(name, deadline).await {
-            Ok(row) if !is_behind(&row) => return Ok(None),
-            _ => self.store.read(name, deadline).await,
-        };
-        match found {
-            Ok(row) if is_behind(&row) => Ok(Some(StopCause::KeyRolledBack {
-                name: name.clone(),
-                seen: watermark.row.timestamp.value,
+        if !self.may_have_lost(key, deadline).await {
+            return Ok(None);
+        }
+        // S4: only a serial read can cause a stop.
+        match self.store.read(&key.name, deadline).await {
+            Ok(row) if is_behind(row, key) => Ok(Some(StopCause::KeyRolledBack {
+                name: key.name.clone(),
+                seen: key.watermark.row.timestamp.value,
                 found: row.map(|row| row.timestamp.value),
             })),
             Err(error) if error.kind() != StoreErrorKind::Corrupt => Err(error),
             _ => Ok(None),
         }
     }
+}
+
+/// The row of an ordinary sequence with the key's name is never behind.
+fn is_behind(row: Option<Row>, key: &KeyWatermark) -> bool {
+    row.is_none_or(|row| row.is_key()) && key.watermark.contradicts(row.as_ref())
 }

@@ -73,6 +73,7 @@ impl<'a> Protection<'a> {
     ) -> Result<Start, Error> {
         let protocol = self.protocol;
         if self.purpose == Purpose::Operator {
+            protocol.check_new_key(&start.row, retry.deadline).await?;
             return self.compare(start, retry).await;
         }
         let admit = || {
@@ -87,7 +88,8 @@ impl<'a> Protection<'a> {
             self.declared = protocol.locations.declaration();
             self.ticket = protocol.ask_guard(retry, admit).await?;
             // S17: read before every attempt, because the retries can span a crash.
-            self.refresh_evidence(&start.row, retry).await?;
+            let new_key = protocol.check_new_key(&start.row, retry.deadline);
+            try_join(self.refresh_evidence(&start.row, retry), new_key).await?;
             // S32: that has also read the declaration, on which the ticket depends.
             if protocol.locations.declaration() != self.declared {
                 continue;

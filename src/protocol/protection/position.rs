@@ -47,7 +47,10 @@ impl Protocol {
     /// Like [`position`](Self::position), but first repairs the row if that is possible (S30).
     pub(crate) async fn repaired_position(&self, deadline: Instant) -> Result<Position, Error> {
         let position = self.position(deadline).await?;
-        if position.stop.is_some() && self.repair(deadline).await?.is_some() {
+        let definition = position.row.map(|row| row.definition());
+        let has_lost_bounds =
+            definition.is_some_and(|it| position.evidence.decisions.widen(it) != it);
+        if (position.stop.is_some() || has_lost_bounds) && self.repair(deadline).await?.is_some() {
             return self.position(deadline).await;
         }
         Ok(position)
@@ -63,7 +66,7 @@ impl Protocol {
         let row = self.read_unchecked(&mut retry).await?;
         if self.parent.is_none() {
             evidence = self.attribute(evidence, row.as_ref(), is_open, deadline).await?;
-            evidence.decisions = self.read_decisions(deadline).await?;
+            evidence.decisions = self.read_all_decisions(row, deadline).await?;
         }
         Ok((row, evidence))
     }

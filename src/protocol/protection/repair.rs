@@ -1,28 +1,21 @@
 //! Moves a row that has lost writes up to the independent store, so that its clients continue (S30).
 //!
 //! Claims keep IDs unique whatever the row shows, so any client may do this at any time. Where a
-//! repair returns `None`, the caller goes on to the checks that stop the sequence.
+//! repair returns `None`, the caller goes on to the checks that stop the sequence. This file reads
+//! and writes, and `evidence/repair.rs` plans.
 
 use tokio::time::Instant;
 use uuid::Uuid;
 
 use crate::error::Error;
-use crate::evidence::{Kind, Urgency, Verdict, WatermarkKind, WatermarkReport};
+use crate::evidence::{Kind, Repair, Step, Urgency, Verdict, WatermarkKind, WatermarkReport};
 use crate::handle::SequenceState;
 use crate::protocol::{Protocol, Retry};
 use crate::runtime::boxed;
 use crate::store::{Change, DurableWatermark, Row};
-use crate::values::{Definition, LamportTimestamp};
 
 /// A repair takes up to three writes. A row that ignores many more was written without a condition.
 const MAX_WRITES: u32 = 12;
-
-/// The next write of a repair.
-enum Step {
-    WriteCreation(Uuid),
-    Insert(Row),
-    Change(Row, Change),
-}
 
 impl Protocol {
     /// Returns whether this client repairs rows. An operator's recovery of keys has its own plan.
@@ -57,45 +50,87 @@ impl Protocol {
 
     /// Returns the row once it is behind neither a watermark nor the last known position. Returns
     /// `None` unless ranges are claimed and the sequence is in service.
-    #[boxed]
     pub(crate) async fn repair(&self, deadline: Instant) -> Result<Option<Row>, Error> {
+        if self.repairs() { self.repair_if(|row| !row.retired, deadline).await } else { Ok(None) }
+    }
+
+    /// Like [`repair`](Self::repair), but also gives a dropped sequence its final state (S31).
+    pub(crate) async fn repair_even_if_dropped(
+        &self,
+        deadline: Instant,
+    ) -> Result<Option<Row>, Error> {
+        self.repair_if(|_| true, deadline).await
+    }
+
+    /// Repairs the row if the result `is_wanted`.
+    #[boxed]
+    async fn repair_if(
+        &self,
+        is_wanted: fn(Row) -> bool,
+        deadline: Instant,
+    ) -> Result<Option<Row>, Error> {
         let (mut retry, mut writes, mut written) = (Retry::until(deadline), 0, None);
-        while self.repairs() && writes < MAX_WRITES {
+        // S21: keys have no creation records.
+        let mut keeps_creation = self.parent.is_none();
+        while self.locations.claims() && writes < MAX_WRITES {
             let known = self.state.row();
-            let (found, evidence) = self.read_position(deadline).await?;
-            if !self.is_repairable(found.as_ref(), &evidence, deadline).await? {
-                break;
-            }
+            let (row, evidence) = self.read_position(deadline).await?;
+            let creation = if keeps_creation { self.read_creation(deadline).await? } else { None };
             let mut seen: Vec<_> =
-                evidence.applicable(found.as_ref()).map(|it| it.watermark).collect();
-            let creation = match self.parent {
-                Some(_) => found.and_then(|row| row.created),
-                None => self.read_creation(deadline).await?,
-            };
-            if seen.is_empty() && creation.is_none() {
+                evidence.applicable(row.as_ref()).map(|it| it.watermark).collect();
+            if keeps_creation && creation.is_none() && seen.is_empty() {
                 break;
             }
             seen.extend(known.map(|row| DurableWatermark::new(row, evidence.instance)));
-            let Some(step) = self.next_step(found, creation, &seen)? else {
+            let repair = Repair { row, seen, decisions: &evidence.decisions };
+            let Some(mut goal) = repair.goal(creation, self.rng.attempt()?) else { break };
+            if !is_wanted(goal) || !self.is_repairable(row.as_ref(), &evidence, deadline).await? {
+                break;
+            }
+            // An adopted row has no identity.
+            goal.created = Some(goal.created.map_or_else(|| self.rng.creation(), Ok)?);
+            self.widen_parent(&goal, deadline).await?;
+            let creation = if keeps_creation { creation } else { goal.created };
+            let Some(step) = Step::toward(goal, row, creation) else {
                 // Raising the watermarks to another client's write would burn its claim.
-                if let Some(row) = found.filter(|row| Some(row.timestamp) == written) {
+                if let Some(row) = row.filter(|row| Some(row.timestamp) == written) {
                     self.raise_at(Urgency::Immediate, &row, deadline).await?;
                 }
-                return Ok(self.finish_repair(known, found, writes > 0));
+                return Ok(self.finish_repair(known, row, writes > 0));
             };
-            if let Step::Insert(Row { timestamp: to, .. }) | Step::Change(_, Change::Move { to }) =
-                step
-            {
-                written = Some(to);
+            if matches!(
+                step,
+                Step::Insert(_) | Step::Change(_, Change::Move { .. } | Change::Revive { .. })
+            ) {
+                written = Some(goal.timestamp);
             }
-            if self.take_step(step, creation, &mut retry).await? {
-                writes += 1;
-            } else {
-                retry.conflicts += 1;
-                retry.wait(&self.rng, &self.state).await?;
+            match self.take_step(step, &mut retry).await {
+                Ok(true) => writes += 1,
+                Ok(false) => {
+                    retry.conflicts += 1;
+                    retry.wait(&self.rng, &self.state).await?;
+                }
+                // A role may be allowed to reserve but not to create, and claims need no record.
+                Err(error @ Error::Refused { .. })
+                    if matches!(step, Step::WriteCreation { .. }) =>
+                {
+                    tracing::warn!(sequence = %self.name(), %error, "cannot restore the creation record");
+                    keeps_creation = false;
+                }
+                Err(error) => return Err(error),
             }
         }
         Ok(None)
+    }
+
+    /// Restores a widening that a key shows, but its parent row has lost.
+    async fn widen_parent(&self, key: &Row, deadline: Instant) -> Result<(), Error> {
+        if let Some(parent) = self.parent.as_ref().filter(|it| it.definition() != key.definition())
+        {
+            parent.protocol.record_bounds(key.definition(), deadline).await?;
+            parent.protocol.repair(deadline).await?;
+        }
+        Ok(())
     }
 
     /// Gives a row that has only a timestamp its identity and definition back. A write that is
@@ -124,23 +159,23 @@ impl Protocol {
         };
         let Some(Row { created: Some(created), definition, .. }) = whole else { return Ok(false) };
         let change = Change::Revive { to: row.timestamp, created };
-        self.take_step(Step::Change(Row { definition, ..row }, change), None, retry).await?;
+        self.take_step(Step::Change(Row { definition, ..row }, change), retry).await?;
         Ok(true)
     }
 
-    /// Returns whether the sequence is in service, and one of the two databases has everything that
-    /// this host knows. If neither has, other hosts may know more, so it stops for an operator.
+    /// Returns whether the row can be repaired without an operator. If neither database has
+    /// everything that this host knows, other hosts may know more, so the sequence is stopped.
     async fn is_repairable(
         &self,
         row: Option<&Row>,
         evidence: &WatermarkReport,
         deadline: Instant,
     ) -> Result<bool, Error> {
-        let is_in_service = matches!(evidence.verdict(row), Verdict::Continue | Verdict::Behind(_));
-        if !is_in_service
-            || evidence.decisions.is_in_doubt()
-            || row.is_some_and(|row| row.validate().is_err())
-        {
+        let is_stopped = |row: &Row| {
+            matches!(evidence.verdict(Some(row)), Verdict::Marked | Verdict::DropLost)
+                || row.validate().is_err()
+        };
+        if evidence.decisions.is_in_doubt() || row.is_some_and(is_stopped) {
             return Ok(false);
         }
         // The store's own table proves nothing: release 0.1.4 publishes burned ranges there (S19).
@@ -149,83 +184,21 @@ impl Protocol {
             hosts.map(|it| it.watermark).filter(|it| row.is_none_or(|row| it.is_beyond(row)));
         let Some(lost) = lost.max_by_key(DurableWatermark::position) else { return Ok(true) };
         // The independent store is raised first, so it must be read last.
-        let read = || self.locations.is_recorded(&self.state.watermarks, &lost.row, deadline);
-        let is_recorded: bool = self.retry_locations(&mut Retry::until(deadline), read).await?;
+        let (root, rows) = (&self.root().state.watermarks, [(self.name().clone(), lost.row)]);
+        let read = || self.locations.unrecorded(root, &rows, deadline);
+        let is_recorded = self.retry_locations(&mut Retry::until(deadline), read).await?.is_empty();
         if !is_recorded {
             self.root().decide(Kind::Margin, true, Uuid::nil(), deadline).await?;
         }
         Ok(is_recorded)
     }
 
-    /// Returns the write that brings the row and its creation record closer to what was `seen`.
-    fn next_step(
-        &self,
-        found: Option<Row>,
-        creation: Option<Uuid>,
-        seen: &[DurableWatermark],
-    ) -> Result<Option<Step>, Error> {
-        let ahead = seen.iter().filter(|it| it.contradicts(found.as_ref()));
-        let ahead = ahead.max_by_key(|it| it.position()).map(|it| it.row);
-        let Some(row) = found.or(ahead) else { return Ok(None) };
-        let created = match found.and_then(|row| row.created).or(creation).or(row.created) {
-            Some(created) => created,
-            None => self.rng.creation()?,
-        };
-        if creation != Some(created) {
-            return Ok(Some(Step::WriteCreation(created)));
-        }
-        // Only the same sequence can prove a widening. Adjacent IDs may belong to another one.
-        let own = seen
-            .iter()
-            .filter(|it| it.row.created == row.created)
-            .filter_map(|it| it.row.definition);
-        let definition =
-            own.fold(row.definition(), |old, new| if old.widens_to(&new) { new } else { old });
-        let to = ahead.map(|ahead| self.timestamp_after(&ahead, definition)).transpose()?;
-        Ok(match (found.filter(|row| !row.is_absent_key()), to) {
-            (None, Some(timestamp)) => Some(Step::Insert(Row {
-                timestamp,
-                created: Some(created),
-                definition: Some(definition),
-                ..row
-            })),
-            (Some(row), _) if definition != row.definition() && !row.is_key() => {
-                Some(Step::Change(row, Change::Widen { definition }))
-            }
-            (Some(row), Some(to)) if to.value != row.timestamp.value => {
-                Some(Step::Change(row, Change::Move { to }))
-            }
-            _ => None,
-        })
-    }
-
-    /// Returns the first timestamp that `lost` does not contradict. Only keys are compared by value
-    /// alone (S17), so other sequences skip one ID.
-    fn timestamp_after(
-        &self,
-        lost: &Row,
-        definition: Definition,
-    ) -> Result<LamportTimestamp, Error> {
-        let LamportTimestamp { value, node } = lost.timestamp;
-        Ok(match definition.ids_after(value, 1) {
-            _ if lost.is_key() => LamportTimestamp::new(value, self.rng.attempt()?),
-            Some(next) if !node.is_nil() => {
-                LamportTimestamp::new(next.first(), self.rng.attempt()?)
-            }
-            _ => lost.timestamp,
-        })
-    }
-
     /// Returns whether the write was applied.
-    async fn take_step(
-        &self,
-        step: Step,
-        creation: Option<Uuid>,
-        retry: &mut Retry,
-    ) -> Result<bool, Error> {
+    #[boxed]
+    pub(crate) async fn take_step(&self, step: Step, retry: &mut Retry) -> Result<bool, Error> {
         self.write(retry, |p, until| match &step {
-            Step::WriteCreation(created) => {
-                p.store.write_birth(p.name(), *created, creation, until)
+            Step::WriteCreation { created, replaces } => {
+                p.store.write_birth(p.name(), *created, *replaces, until)
             }
             Step::Insert(row) => p.store.insert(p.name(), row, until),
             Step::Change(row, change) => p.store.swap(p.name(), row, *change, until),

@@ -18,7 +18,16 @@ pub(super) async fn copy_evidence(old: &Catalog, catalog: &Catalog) -> Result<()
     let identity =
         catalog.retry(&|until| Box::pin(catalog.store.locations().identity(until))).await?;
     let decisions = |instance| {
-        let kinds = [Kind::Drop, Kind::Departure, Kind::Margin, Kind::Replacement];
+        let kinds = [
+            Kind::Drop,
+            Kind::Departure,
+            Kind::Arrival,
+            Kind::Bounds,
+            Kind::Margin,
+            Kind::MoveLock,
+            Kind::Original,
+            Kind::Replacement,
+        ];
         kinds.map(|it| it.scope(WatermarkKind::Independent, &identity.with_instance(instance)))
     };
     let (root, mut scopes) = (&identity.scope, BTreeSet::from(decisions(identity.instance)));

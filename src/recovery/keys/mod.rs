@@ -151,7 +151,7 @@ impl KeyRecovery {
         if report.failed > 0 && !*ignore_unreadable {
             return Err(plan.blocked(Concern::KeysFailed(report.failed)));
         }
-        parent::recover(catalog, plan, target.definition).await?;
+        parent::recover(catalog, plan, target).await?;
         plan.keys = Some(report);
         Ok(())
     }

@@ -8,7 +8,6 @@ use super::table::{Entry, KeyTable};
 use crate::catalog::KeyCatalog;
 use crate::error::{Error, invalid};
 use crate::recovery::KeyReport;
-use crate::recovery::evidence::widen;
 use crate::runtime::boxed;
 use crate::store::Row;
 use crate::values::{Definition, Key};
@@ -100,7 +99,7 @@ impl KeyValues {
         row: &Row,
         is_independent: bool,
     ) -> Result<(), Error> {
-        self.definition = widen(self.definition, row.definition());
+        self.definition = self.definition.or_wider(row.definition());
         self.merge(key, Entry { value: row.timestamp.value, is_supplied: false, is_independent })
     }
 

@@ -53,6 +53,7 @@ impl Proposal {
         let plan = catalog.plan_recovery(name, options).await?;
         // A key that has no row must not be restored as an ordinary sequence.
         if let Some((parent, _)) = Key::split(name.as_str())
+            && !plan.stays_dropped
             && let (None, None, Ok(parent)) =
                 (plan.evidence.row, plan.evidence.creation, SequenceName::new(parent))
             && catalog.is_per_key(parent).await?

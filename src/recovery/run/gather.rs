@@ -102,6 +102,9 @@ impl<I: Input> Recovery<I> {
                 options.is_in_doubt = self.is_declared_in_doubt(name, is_selected);
             }
             let candidate = Candidate { name: name.clone(), options, is_selected, proposal };
+            if candidate.stays_in_target() && !self.margins.is_open(name) {
+                continue;
+            }
             self.has_new_loss |= self.proves_new_loss(&candidate);
             self.candidates.push(candidate);
         }

@@ -42,6 +42,14 @@ impl Candidate {
         self.options.revive && self.plan().is_ok_and(|plan| plan.evidence.was_moved)
     }
 
+    /// Returns whether the run leaves this sequence in the target of its move. A backup of the
+    /// target is then ahead of its row, although nothing was lost.
+    pub(super) fn stays_in_target(&self) -> bool {
+        let target = self.plan().ok().and_then(|plan| plan.evidence.moved_to());
+        let mut saved = self.options.saved.iter();
+        !self.is_selected && target.is_some() && saved.any(|saved| saved.store_tag == target)
+    }
+
     /// Fails if this sequence would undo a move although one of `others` was not recovered.
     pub(super) fn check_after(&self, others: &[Self]) -> Result<(), Error> {
         let has_failed = |it: &&Self| {

@@ -152,6 +152,16 @@ impl Dialect {
         )
     }
 
+    /// Selects the watermarks of `names`, of which there must be at least one.
+    pub(super) fn select_many(self, scope: &str, names: &[&SequenceName]) -> String {
+        let names: Vec<_> = names.iter().map(|name| self.bytes(name.as_str())).collect();
+        format!(
+            "SELECT name, watermark FROM lseq_watermarks WHERE scope_hash = {} AND name IN ({})",
+            self.bytes(Sha256::digest(scope)),
+            names.join(", ")
+        )
+    }
+
     /// Selects the page of `scope` that follows the name `after`.
     pub(super) fn page(self, scope: &str, after: Option<&SequenceName>) -> String {
         let select = self.select("name", scope, '>', after.map_or("", SequenceName::as_str));

@@ -230,6 +230,18 @@ impl WatermarkStore for SqlWatermarks {
         })
     }
 
+    fn read_many_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        names: &'a [&'a SequenceName],
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<(SequenceName, DurableWatermark)>> {
+        Box::pin(async move {
+            let page = self.run(&self.dialect.select_many(scope, names), deadline).await?;
+            page.iter().map(|(name, text)| Ok((stored_name(name)?, text.parse()?))).collect()
+        })
+    }
+
     fn scan_watermarks<'a>(
         &'a self,
         scope: &'a str,

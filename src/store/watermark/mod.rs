@@ -65,12 +65,27 @@ pub trait WatermarkStore: Send + Sync {
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<(SequenceName, DurableWatermark)>> {
         Box::pin(async move {
+            if after.is_some() {
+                return Ok(Vec::new());
+            }
+            let names = self.list_watermarks(scope, deadline).await?;
+            self.read_many_watermarks(scope, &Vec::from_iter(&names), deadline).await
+        })
+    }
+
+    /// Reads the watermarks of several names. The default sends one request for each.
+    #[doc(hidden)]
+    fn read_many_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        names: &'a [&'a SequenceName],
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<(SequenceName, DurableWatermark)>> {
+        Box::pin(async move {
             let mut page = Vec::new();
-            if after.is_none() {
-                for name in self.list_watermarks(scope, deadline).await? {
-                    let watermarks = self.read_watermarks(scope, &name, deadline).await?;
-                    page.extend(watermarks.into_iter().map(|found| (name.clone(), found)));
-                }
+            for &name in names {
+                let watermarks = self.read_watermarks(scope, name, deadline).await?;
+                page.extend(watermarks.into_iter().map(|found| (name.clone(), found)));
             }
             Ok(page)
         })

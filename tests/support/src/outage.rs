@@ -62,8 +62,13 @@ impl Databases {
 
     /// Returns the handle of a new process.
     pub fn handle(&self) -> StoreHandle {
+        self.handle_to(Intercepted(self.store.clone()))
+    }
+
+    /// Like [`handle`](Self::handle), for a `store` that takes the place of the first database.
+    pub fn handle_to(&self, store: impl Store) -> StoreHandle {
         let options = WatermarkOptions::default().independent(Arc::new(self.independent.clone()));
-        StoreHandle::new(Intercepted(self.store.clone())).with_watermarks(options)
+        StoreHandle::new(store).with_watermarks(options)
     }
 
     /// Returns an operator's catalog.

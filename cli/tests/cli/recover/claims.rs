@@ -177,7 +177,9 @@ fn dropped_sequences_keep_their_final_values_through_both_losses() {
         env.ok(&["init"]);
         env.fails(1, "it was dropped", &["alloc", "tickets:acme"]);
         env.ok(&["recover", "orders", "tickets", "--revive", "--execute", "--complete"]);
-        assert_continues(&env);
+        for name in ["orders", "tickets:acme"] {
+            assert_eq!(env.ok(&["alloc", name]), "6\n");
+        }
     }
 }
 

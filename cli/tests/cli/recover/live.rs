@@ -1,5 +1,6 @@
 //! Recovery on a Cassandra cluster.
 
+use super::claims::{URL, VARIABLE};
 use crate::live::{Live, plain};
 
 #[test]
@@ -28,4 +29,19 @@ fn live_recovery_uses_records_data_and_watermarks() {
     for (name, next) in [("invoices", "61\n"), ("orders", "711\n"), ("refunds", "-121\n")] {
         assert_eq!(env.ok(&["alloc", name]), next);
     }
+}
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_commands_continue_after_every_table_was_truncated() {
+    let live = Live::ready();
+    let env = live.new_env().with(VARIABLE, URL);
+    env.ok(&["init", "--protection=independent"]);
+    env.ok(&["create", "tickets", "--per-key", "--max=2"]);
+    env.ok(&["alloc", "tickets:acme", "--count=2"]);
+    env.ok(&["alter", "tickets", "--max=3"]);
+    let tables = ["counters", "sequences", "watermarks", "lseq_meta"];
+    plain(&tables.map(|table| format!("TRUNCATE \"{}\".{table}", live.keyspace()))).unwrap();
+    live.new_env().fails(1, "no format version", &["alloc", "tickets", "--key=acme", "--create"]);
+    assert_eq!(env.ok(&["alloc", "tickets:acme"]), "3\n");
 }

@@ -13,6 +13,7 @@ mod journal;
 mod lists;
 mod live;
 mod moves;
+mod repair;
 #[cfg(all(unix, feature = "serve"))]
 mod servers;
 

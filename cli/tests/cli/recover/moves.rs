@@ -345,3 +345,19 @@ fn restored_store_creates_nothing_once_a_host_has_published_its_move() {
     env.ok(&on("a", "recover --publish"));
     env.fails(1, "moved to another store", &on("off", "create late"));
 }
+
+#[test]
+fn undoing_one_move_leaves_the_other_sequences_alone() {
+    for answer in ["--complete", "--incomplete"] {
+        let env = TestEnv::with_sequence(&["orders"]);
+        env.ok(&on("off", "create kept"));
+        env.ok(&on("off", MOVE));
+        for name in ["orders", "kept"] {
+            env.ok(&["alloc", name, "--store=sqlite:new.db"]);
+        }
+        drop_and_back_up(&env, "new.db", "new.jsonl");
+        let undo = format!("recover orders --revive --execute --from new.jsonl {answer}");
+        let output = env.run(&on("off", &undo));
+        assert!(output.contains("exit 0") && !output.contains("kept"), "{output}");
+    }
+}

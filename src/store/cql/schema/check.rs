@@ -157,12 +157,14 @@ pub(super) fn require_supported(
     match format {
         Some(FORMAT) => Ok(()),
         // A majority lacks the row: it was never written, or new replicas have not been repaired.
-        None => Err(refused("the tables have no format version").with_hint(format!(
-            "if replicas were added, replaced or restored, first run {}. Otherwise {} did not \
+        None => {
+            Err(refused("the tables have no format version").after_data_loss().with_hint(format!(
+                "if replicas were added, replaced or restored, first run {}. Otherwise {} did not \
              finish; run it again",
-            repair_instruction(&executor.tables.keyspace, executor.distribution()),
-            Suggestion::Init
-        ))),
+                repair_instruction(&executor.tables.keyspace, executor.distribution()),
+                Suggestion::Init
+            )))
+        }
         Some(other) => Err(refused(format!(
             "the tables have format `{}`, but this version supports only `{FORMAT}`",
             other.escape_debug()

@@ -12,6 +12,7 @@
 
 mod continuity;
 mod database;
+mod decisions;
 mod monitor;
 mod nemesis;
 mod process;
@@ -154,6 +155,7 @@ impl Scenario {
             self.count("keys checked for gaps");
             self.monitor.check_consecutive();
             drop(clients);
+            self.lose_decisions().await?;
             self.crash_during_claim().await;
             self.lose_both().await?;
         } else if self.losses == Losses::InTurn && self.rng.happens(250) {

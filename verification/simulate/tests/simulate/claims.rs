@@ -25,6 +25,8 @@ fn s29_s30_s31_s32_claim_simulations_are_deterministic_and_find_no_violations() 
         "reconciled by a server",
         "reconciled by a command",
         "drop",
+        "revival",
+        "widening",
         "ID from release 0.1.4",
         "keys checked for gaps",
         "double loss",

@@ -1,0 +1,245 @@
+//! With a declared independent store, a repair restores whatever an operator has decided.
+
+use super::claims::{EMPTY, URL, VARIABLE, restore, used};
+use super::hosts::on;
+use super::journal::serve;
+use crate::env::{TestEnv, finish, ids, wait_until};
+
+const MOVE: &str = "move --to sqlite:new.db --execute";
+const IN_TARGET: &str = "--store sqlite:new.db";
+
+#[track_caller]
+fn ok(env: &TestEnv, command: &str) -> String {
+    env.ok(&on("off", command))
+}
+
+fn declared() -> TestEnv {
+    let env = TestEnv::embedded().with(VARIABLE, URL);
+    ok(&env, "init --protection independent");
+    env
+}
+
+/// Makes the inserts that match `condition` fail in one table of `file`.
+fn fail_inserts(env: &TestEnv, file: &str, table: &str, condition: &str) {
+    let trigger = format!(
+        "CREATE TRIGGER fail BEFORE INSERT ON {table} WHEN {condition}
+         BEGIN SELECT RAISE(ABORT, 'injected failure'); END"
+    );
+    env.execute_on(file, &trigger);
+}
+
+fn count_rows(env: &TestEnv, file: &str, condition: &str) -> i64 {
+    let file = rusqlite::Connection::open(env.path(file)).unwrap();
+    let sql = format!("SELECT count(*) FROM counters WHERE {condition}");
+    file.query_row(&sql, [], |row| row.get(0)).unwrap()
+}
+
+/// Returns a store in which a sequence and a key are exhausted at 2. Both databases have a backup.
+fn exhausted() -> TestEnv {
+    let env = declared();
+    ok(&env, "create orders --max 2");
+    ok(&env, "create tickets --per-key --max 2");
+    ok(&env, "alloc orders --count 2");
+    ok(&env, "alloc tickets:acme --count 2");
+    env.copy("ids.db", "ids.old");
+    env.copy("independent.db", "independent.old");
+    env
+}
+
+#[test]
+fn every_kind_of_repair_restores_an_unused_widening() {
+    let env = exhausted();
+    ok(&env, "alter orders --max 100");
+    ok(&env, "alter tickets --max 100");
+    restore(&env, "independent");
+    ok(&env, "init");
+    let widened = || count_rows(&env, "ids.db", "max_value = 100");
+    for command in ["init", "recover --execute"] {
+        restore(&env, "ids");
+        ok(&env, command);
+        assert_eq!(widened(), 2, "{command}");
+    }
+    restore(&env, "ids");
+    let server = serve(&env, &[]);
+    wait_until("the server repairs both", || widened() == 2);
+    drop(server);
+    restore(&env, "ids");
+    assert!(ids(ok(&env, "alloc orders").as_bytes())[0] > 2);
+    assert_eq!(ok(&env, "alloc tickets:acme"), "3\n");
+}
+
+#[test]
+fn simultaneous_widenings_of_a_lost_row_are_both_restored() {
+    let env = exhausted();
+    env.execute(EMPTY);
+    let runs = ["--max=100", "--min=-100"].map(|bound| env.spawn(&["alter", "orders", bound]));
+    assert!(runs.map(finish).iter().all(|run| run.status.success()));
+    env.execute(EMPTY);
+    ok(&env, "alloc orders");
+    assert_eq!(count_rows(&env, "ids.db", "min_value = -100 AND max_value = 100"), 1);
+}
+
+#[test]
+fn widening_succeeds_only_once_the_independent_store_has_it() {
+    let env = exhausted().without(VARIABLE);
+    env.fails(1, "requires an independent store", &on("off", "alter orders --max 100"));
+    let env = env.with(VARIABLE, URL);
+    fail_inserts(&env, "independent.db", "watermarks", "NEW.scope LIKE 'journal/bounds/%'");
+    assert!(!env.output(&on("off", "alter orders --max 100 --timeout 2s")).status.success());
+    env.execute_on("independent.db", "DROP TRIGGER fail");
+    ok(&env, "alter orders --max 100");
+    restore(&env, "ids");
+    assert_eq!(ok(&env, "alloc orders"), "3\n");
+}
+
+#[test]
+fn key_restores_a_widening_that_an_earlier_release_did_not_record() {
+    let env = exhausted();
+    env.execute("UPDATE counters SET max_value = 100 WHERE name = 'tickets'");
+    ok(&env, "alloc tickets:acme");
+    restore(&env, "ids");
+    assert_eq!(ok(&env, "alloc tickets:acme"), "4\n");
+}
+
+#[test]
+fn name_of_a_dropped_sequence_never_becomes_a_key() {
+    let env = declared();
+    ok(&env, "alloc tickets:acme --create --count 5");
+    ok(&env, "drop tickets:acme --yes");
+    ok(&env, "create tickets --per-key");
+    env.write("keys.csv", "acme,2\n");
+    for repair in ["init", "recover --execute --complete"] {
+        env.execute(EMPTY);
+        for command in ["alloc tickets --key acme", "import tickets keys.csv"] {
+            env.fails(1, "ordinary sequence", &on("off", command));
+        }
+        ok(&env, repair);
+        assert_eq!(count_rows(&env, "ids.db", "name = 'tickets:acme' AND retired"), 1);
+    }
+}
+
+/// Returns a store whose move has failed after `orders`, and before the keys of `tickets`.
+fn interrupted_move() -> TestEnv {
+    let env = used();
+    ok(&env, &format!("init --protection independent {IN_TARGET}"));
+    env.copy("new.db", "new.old");
+    fail_inserts(&env, "new.db", "counters", "NEW.name = 'tickets:acme'");
+    assert!(env.run(&on("off", MOVE)).contains("injected failure"));
+    env
+}
+
+#[test]
+fn target_that_loses_an_unfinished_move_keeps_its_copies_dropped() {
+    let env = interrupted_move();
+    let alloc = format!("alloc tickets --key acme --create {IN_TARGET}");
+    let revive = format!("recover tickets --revive --complete --execute {IN_TARGET}");
+    for repair in ["alloc orders", "init", "recover --execute --complete"] {
+        restore(&env, "new");
+        ok(&env, &format!("{repair} {IN_TARGET}"));
+        env.fails(1, "has stopped", &on("off", &alloc));
+        env.fails(1, "is unfinished", &on("off", &revive));
+    }
+    restore(&env, "new");
+    let server = serve(&env, &["--store=sqlite:new.db"]);
+    wait_until("the repair", || count_rows(&env, "new.db", "name = 'tickets' AND retired") == 1);
+    drop(server);
+    env.copy("new.db", "unfinished.db");
+
+    restore(&env, "new");
+    ok(&env, MOVE);
+    assert_eq!(ok(&env, &alloc), "6\n");
+    super::journal::restore_from(&env, "unfinished.db", "new.db");
+    assert_eq!(ok(&env, &alloc), "7\n");
+}
+
+#[test]
+fn source_that_loses_an_unfinished_move_can_finish_only_that_move() {
+    let env = used();
+    fail_inserts(&env, "independent.db", "watermarks", "NEW.scope LIKE 'journal/departures/%'");
+    assert!(env.run(&on("off", MOVE)).contains("injected failure"));
+    env.execute_on("independent.db", "DROP TRIGGER fail");
+    env.execute(EMPTY);
+    env.fails(1, "to another store", &on("off", "move --to sqlite:third.db --execute"));
+    ok(&env, MOVE);
+    env.execute(EMPTY);
+    ok(&env, "init");
+    ok(&env, MOVE);
+    assert_eq!(ok(&env, &format!("alloc tickets:acme {IN_TARGET}")), "6\n");
+}
+
+#[test]
+fn lost_revival_is_repeated_unless_another_drop_has_followed() {
+    let env = used();
+    let drop_both = || ["orders", "tickets"].map(|name| ok(&env, &format!("drop {name} --yes")));
+    drop_both();
+    std::fs::remove_file(env.path("ids.old")).unwrap();
+    env.copy("ids.db", "ids.old");
+    ok(&env, "advance orders --recreate --above 100");
+    ok(&env, "recover tickets --revive --complete --execute");
+    for repair in ["init", "recover --execute --complete"] {
+        restore(&env, "ids");
+        env.fails(1, "lseq recover", &["status", "tickets"]);
+        ok(&env, repair);
+        assert_eq!(count_rows(&env, "ids.db", "retired"), 0, "{repair}");
+    }
+    restore(&env, "ids");
+    assert!(ids(ok(&env, "alloc orders").as_bytes())[0] > 100);
+    assert_eq!(ok(&env, "alloc tickets:acme"), "6\n");
+    restore(&env, "ids");
+    drop_both();
+    restore(&env, "ids");
+    ok(&env, "init");
+    assert_eq!(count_rows(&env, "ids.db", "retired"), 2);
+}
+
+#[test]
+fn interrupted_revival_never_continues_behind_its_value() {
+    let env = used();
+    ok(&env, "drop orders --yes");
+    env.execute(
+        "CREATE TRIGGER fail BEFORE UPDATE ON counters WHEN NEW.created != OLD.created
+         BEGIN SELECT RAISE(ABORT, 'injected failure'); END",
+    );
+    assert!(!env.output(&on("off", "advance orders --recreate --above 100")).status.success());
+    env.execute("DROP TRIGGER fail");
+    ok(&env, "init");
+    env.fails(1, "it was dropped", &["alloc", "orders"]);
+    restore(&env, "ids");
+    assert_eq!(ok(&env, "alloc orders"), "102\n");
+}
+
+#[test]
+fn sequence_that_cannot_be_repaired_does_not_hold_up_the_others() {
+    let env = used();
+    env.execute(EMPTY);
+    fail_inserts(&env, "ids.db", "counters", "NEW.name = 'orders'");
+    assert!(env.run(&["init", "--timeout=10s"]).contains("injected failure"));
+    assert_eq!(count_rows(&env, "ids.db", "name = 'tickets:acme' AND value = 5"), 1);
+}
+
+#[test]
+fn clone_cannot_decide_for_its_original() {
+    let env = TestEnv::embedded().with(VARIABLE, URL).with("LSEQ_WATERMARK_SCOPE", "shop");
+    ok(&env, "init --protection independent");
+    ok(&env, "create orders --max 100 --strict");
+    env.copy("ids.db", "clone.db");
+    ok(&env, "create later");
+    let server = serve(&env, &["--store=sqlite:clone.db"]);
+    wait_until("the repair", || count_rows(&env, "clone.db", "name = 'later'") == 1);
+    for command in ["drop orders --yes", "alter orders --max 200", MOVE] {
+        env.fails(1, "may be a clone", &on("off", &format!("{command} --store sqlite:clone.db")));
+    }
+    drop(server);
+    assert_eq!(ok(&env, "alloc orders"), "1\n");
+    ok(&env, "init --store sqlite:clone.db");
+    ok(&env, "drop orders --yes --store sqlite:clone.db");
+    env.fails(1, "it was dropped", &["alloc", "orders"]);
+}
+
+#[test]
+fn recovery_of_one_sequence_stops_no_other() {
+    let env = used();
+    restore(&env, "ids");
+    ok(&env, "recover orders --execute");
+    assert_eq!(ok(&env, "alloc tickets:acme"), "6\n");
+}

@@ -1,0 +1,74 @@
+//! Keeps a clone that has inherited its original's independent store from deciding for both.
+//!
+//! Claims keep the IDs of the two apart (S29), but a drop, a move or a widening applies to every
+//! store in the scope. A clone looks like a restore into new tables, so only an operator can tell
+//! the two apart, and does so by running `lseq init`.
+
+use uuid::Uuid;
+
+use super::{Catalog, moves};
+use crate::error::{Error, Suggestion};
+use crate::evidence::{Access, Kind, WatermarkKind, name_of, refused};
+use crate::runtime::boxed;
+
+/// Fails if the store has declared an independent store, but may not record a decision there.
+#[boxed]
+pub(crate) async fn check_original(catalog: &Catalog) -> Result<(), Error> {
+    let store = &catalog.store;
+    match catalog.check_settings(Access::Read).await {
+        // The store has only registered an independent store (S26).
+        Err(Error::Refused { .. })
+            if !store.locations().claims() && !store.has_independent_store() => {}
+        result => result?,
+    }
+    if standing(catalog).await? != Standing::PossibleClone {
+        return Ok(());
+    }
+    let message = "this store may be a clone that shares the independent store of its original, \
+        so nothing was changed";
+    let hint = format!(
+        "if it is a clone, detach it as docs/reference/lost-writes.md describes; if it has \
+         replaced the original, run {} and try again",
+        Suggestion::Init
+    );
+    Err(store.refused(refused(message, hint)))
+}
+
+/// Records that the store is no clone. Without an operator, only the first store of a scope counts.
+#[boxed]
+pub(crate) async fn record_original(catalog: &Catalog) -> Result<(), Error> {
+    match standing(catalog).await? {
+        Standing::Original => Ok(()),
+        Standing::PossibleClone if catalog.automatic.is_some() => Ok(()),
+        Standing::First | Standing::PossibleClone => {
+            let name = &name_of(moves::store_tag(catalog).await?);
+            catalog.set_entry(Kind::Original, name, true, Uuid::nil()).await
+        }
+    }
+}
+
+/// What the declared independent store knows about a store.
+#[derive(PartialEq, Eq)]
+enum Standing {
+    /// It has recorded this store, or none is declared.
+    Original,
+    /// It has recorded no store in this scope.
+    First,
+    /// It has recorded only other stores.
+    PossibleClone,
+}
+
+async fn standing(catalog: &Catalog) -> Result<Standing, Error> {
+    if !catalog.store.locations().claims() {
+        return Ok(Standing::Original);
+    }
+    let known = catalog.with_journal(|it| it.list(Kind::Original, WatermarkKind::Independent));
+    let (known, name) = (known.await?, name_of(moves::store_tag(catalog).await?));
+    Ok(if known.contains_key(&name) {
+        Standing::Original
+    } else if known.is_empty() {
+        Standing::First
+    } else {
+        Standing::PossibleClone
+    })
+}
