@@ -152,8 +152,8 @@ impl Comparison<'_> {
         };
         let (direction, boundary) = (planned.direction(), planned.last_of_source());
         let explained = self.explained();
-        let mut ids =
-            Vec::from_iter(reading.stored.filter(|id| !direction.is_beyond(*id, boundary)));
+        let stored = reading.stored.filter(|id| !direction.is_beyond(*id, boundary));
+        let mut ids: Vec<_> = stored.into_iter().collect();
         // Target IDs must not hide that the supposed seed rows keep growing.
         for column in planned.supply.columns.iter().filter(|_| explained != position) {
             ids.extend(self.source.largest_ids(column, [explained, boundary], 1).await?);

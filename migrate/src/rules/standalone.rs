@@ -1,7 +1,6 @@
 //! Decides about counters that feed no known column. Their callers may have no replacement, so such
 //! a counter gets a plan entry only if the operator asks for one.
 
-use super::some_of;
 use crate::error::Problem;
 use crate::plan::Plan;
 use crate::source::Survey;
@@ -15,12 +14,12 @@ pub(crate) fn undecided<'s>(plan: &Plan, survey: &'s Survey) -> Vec<&'s Supply> 
 
 /// Asks once about all undecided counters.
 pub(super) fn question(plan: &Plan, survey: &Survey) -> Option<Problem> {
-    let counters = some_of(undecided(plan, survey));
+    let counters: Vec<_> = undecided(plan, survey).iter().map(ToString::to_string).collect();
     let problem = "feeds no known column and is not in the plan. Tell `discover` who calls each \
         counter: `--ignore COUNTERS` if the caller keeps it, as a job library does, or \
         `--independent COUNTERS` if every caller will use an lseq sequence instead. If a counter was \
         only renamed, update its plan entry instead";
-    (!counters.is_empty()).then(|| Problem::new(&counters, problem))
+    (!counters.is_empty()).then(|| Problem::new(&counters.join(", "), problem))
 }
 
 /// Returns whether a counter is owned by a key, or named after it.

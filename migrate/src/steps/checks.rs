@@ -7,7 +7,7 @@ use lamport_seq::__private::text::shell_word;
 use lamport_seq::{Error as StoreError, SequenceInfo};
 
 use super::measure::Measured;
-use super::shard::{Shard, in_all_shards, measure_entries};
+use super::shard::{Shard, collect_all, measure_entries};
 use crate::error::{EntryError, Error, ErrorKind, with_hint};
 use crate::plan::{Plan, Planned, Sharding};
 use crate::rules::limits::tables_hold;
@@ -32,7 +32,7 @@ pub(super) async fn check_entries(
     let mut entries = Vec::new();
     for (entry, (readings, lookup)) in readings.into_iter().zip(lookups).enumerate() {
         let checked = async {
-            let mut all = in_all_shards(shards.iter().zip(readings).map(|(shard, measured)| {
+            let mut all = collect_all(shards.iter().zip(readings).map(|(shard, measured)| {
                 measured.map_err(|error| {
                     shard.locate(read_failure(&shard.plan.sequences[entry], error))
                 })
@@ -51,7 +51,7 @@ pub(super) async fn check_entries(
                     crossings.push(Err(problem));
                 }
             }
-            in_all_shards(crossings)?;
+            collect_all(crossings)?;
             Ok((target, all))
         };
         entries.push(checked.await);

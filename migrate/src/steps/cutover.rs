@@ -7,7 +7,7 @@ use lamport_seq::__private::text::shell_word;
 use lamport_seq::{SequenceName, StoreHandle};
 
 use super::checks::{check_entries, furthest};
-use super::shard::{Shard, in_all_shards};
+use super::shard::{Shard, collect_all};
 use super::{Change, Measured, Report};
 use crate::error::{EntryError, Error, Problem};
 use crate::plan::{Plan, Planned};
@@ -124,7 +124,7 @@ pub async fn cutover_with(
                 let checked = check_shard(shard, entry, measured, filled_by.is_some()).await;
                 checks.push(checked.map_err(|why| shard.locate(why)));
             }
-            in_all_shards(checks).map(|_| measured)
+            collect_all(checks).map(|_| measured)
         };
         let measured = match checked.await {
             Ok(measured) => measured,
@@ -137,7 +137,7 @@ pub async fn cutover_with(
             let problem = format!("the source issued {moved} more IDs within {over:.0?}{advice}");
             if *moved == 0 || may_move { Ok(()) } else { Err(shard.locate(problem)) }
         });
-        if let Err(problem) = in_all_shards(idle) {
+        if let Err(problem) = collect_all(idle) {
             let problems = if only_idle { &mut report.problems } else { &mut blockers };
             problems.push(Problem::new(&planned.name, problem));
             continue;
@@ -155,8 +155,7 @@ pub async fn cutover_with(
             let limit = limit(&own, closed.filled_by.is_some());
             changes.push(change.set(shard, entry, &own, limit).await);
         }
-        let closed =
-            in_all_shards(changes).map(|all| Closed { statements: all.concat(), ..closed });
+        let closed = collect_all(changes).map(|all| Closed { statements: all.concat(), ..closed });
         report.add(&plan.sequences[entry].name, closed);
     }
     if let Some(trigger) = dynamic.filter(|_| undecided > 0) {

@@ -10,7 +10,7 @@ use super::checks::read_failure;
 use super::generators;
 use super::measure::{Measured, measure};
 use super::propose::{Wishes, names, propose};
-use super::shard::{Shard, in_all_shards};
+use super::shard::{Shard, collect_all};
 use super::{Discover, Discovery};
 use crate::direction::Direction;
 use crate::error::{EntryError, Error};
@@ -200,7 +200,7 @@ impl<'a> Draft<'a> {
             let each = self.shards.iter().zip(&by_shard).map(|(shard, measured)| {
                 measured[supply].as_ref().copied().map_err(|error| unreadable(shard, error))
             });
-            in_all_shards(each)
+            collect_all(each)
         };
         Ok((0..found.len()).map(of_supply).collect())
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use lamport_seq::{SequenceName, StoreHandle};
 
 use super::checks::check_entries;
-use super::shard::{Shard, in_all_shards};
+use super::shard::{Shard, collect_all};
 use super::{Change, Measured, Report};
 use crate::error::{EntryError, Error};
 use crate::plan::Plan;
@@ -56,7 +56,7 @@ pub async fn fence(
                     .push(change.set(shard, entry, &own, Limit::Fence(own.last_of_source())).await);
                 headrooms.push((own.left(measured.furthest), measured));
             }
-            let statements = in_all_shards(statements)?.concat();
+            let statements = collect_all(statements)?.concat();
             headrooms.sort_by_key(|(left, measured)| measured.urgency(*left));
             let (left, measured) = headrooms[0];
             Ok::<_, EntryError>(Fenced {

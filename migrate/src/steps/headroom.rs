@@ -9,7 +9,7 @@ use lamport_seq::{Sequence, SequenceName, StoreHandle};
 
 use super::checks::{check_entries, check_sharding};
 use super::propose::default_headroom;
-use super::shard::{Shard, in_all_shards};
+use super::shard::{Shard, collect_all};
 use super::watch::is_low;
 use super::{Change, Measured, Report};
 use crate::error::{EntryError, Error, with_hint};
@@ -170,7 +170,7 @@ impl Need {
                 shard.check_move(entry, counter, value).await.map_err(|why| shard.locate(why)),
             );
         }
-        in_all_shards(checks)?;
+        collect_all(checks)?;
         let ids = options.ids.unwrap_or_else(|| default_headroom(per_day, need.end));
         let [ids, fewest] =
             [ids.max(need.fewest), need.fewest].map(|own| own.saturating_add(skipped));
@@ -254,7 +254,7 @@ impl Need {
         let unfinished = |problem| {
             format!("{problem}. To finish, run this step again with `--only {}`", planned.name)
         };
-        let statements = in_all_shards(changes).map_err(unfinished)?.concat();
+        let statements = collect_all(changes).map_err(unfinished)?.concat();
         match &self.manual {
             Some(why) if has_gap && !plan.details(planned).is_clock => Err(EntryError(format!(
                 "the fence {} the IDs from {first} to {last}, but the source may not have moved \

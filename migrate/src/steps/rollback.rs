@@ -10,7 +10,7 @@ use lamport_seq::{Error as StoreError, SequenceInfo, SequenceName, StoreHandle};
 
 use super::checks::{check_ranges, check_sharding};
 use super::resumption::Resumption;
-use super::shard::{Shard, in_all_shards};
+use super::shard::{Shard, collect_all};
 use super::{Change, Report};
 use crate::error::{EntryError, Error, Problem};
 use crate::plan::{Plan, Planned};
@@ -153,7 +153,7 @@ async fn prepare(
         let resumption = Resumption::prepare(shard, entry, &stored.info, change).await;
         resumptions.push(resumption.map_err(|problem| shard.locate(problem)));
     }
-    let resumptions = in_all_shards(resumptions).map_err(|problem| Problem::new(name, problem))?;
+    let resumptions = collect_all(resumptions).map_err(|problem| Problem::new(name, problem))?;
     let ahead = resumptions.iter().flatten().filter_map(|resumption| resumption.ahead);
     // A table fence has admitted no explicit ID.
     if planned.fence == Fence::Counter
@@ -200,7 +200,7 @@ async fn resume(
         };
         last_ids.push(resumed.await);
     }
-    let last_ids = in_all_shards(last_ids).map_err(unfinished)?.into_iter();
+    let last_ids = collect_all(last_ids).map_err(unfinished)?.into_iter();
     let reserved = last_ids.fold(direction.before_all(), |a, b| direction.furthest(a, b));
     Ok(Returned { sequence: name.clone(), reserved, statements })
 }

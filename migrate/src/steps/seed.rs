@@ -6,7 +6,7 @@ use lamport_seq::__private::Suggestion;
 use lamport_seq::{Error as StoreError, SequenceName, StoreHandle};
 
 use super::checks::{check_bounds, check_crossing, check_ranges};
-use super::shard::{Shard, in_all_shards, measure_entries};
+use super::shard::{Shard, collect_all, measure_entries};
 use super::{Measured, Report};
 use crate::error::{EntryError, Error, Problem, with_hint};
 use crate::plan::{Plan, Planned};
@@ -142,7 +142,7 @@ async fn ready<'b>(
                 marks.push(own.map_err(|problem| shard.locate(problem)));
             }
             let (mut furthest, mut left) = (planned.direction().before_all(), u64::MAX);
-            for (shard, own) in shards.iter().zip(in_all_shards(marks)?) {
+            for (shard, own) in shards.iter().zip(collect_all(marks)?) {
                 furthest = planned.direction().furthest(furthest, own);
                 left = left.min(shard.plan.sequences[entry].left(own));
             }

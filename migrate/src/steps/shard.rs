@@ -196,8 +196,8 @@ impl<'s> Shard<'s> {
     }
 }
 
-/// Returns the result of each shard, or the problems of all that have one.
-pub(super) fn in_all_shards<T>(
+/// Returns every value, or every problem, so that one shard or check does not hide the others.
+pub(super) fn collect_all<T>(
     results: impl IntoIterator<Item = Result<T, EntryError>>,
 ) -> Result<Vec<T>, EntryError> {
     let (mut values, mut problems) = (Vec::new(), Vec::new());

@@ -5,7 +5,7 @@ use std::time::Duration;
 use lamport_seq::{SequenceInfo, SequenceName, StoreHandle};
 
 use super::checks::{check_entries, check_sharding, furthest};
-use super::shard::{Shard, in_all_shards};
+use super::shard::{Shard, collect_all};
 use super::{Measured, Report};
 use crate::error::{EntryError, Error};
 use crate::plan::{Plan, Rows};
@@ -62,7 +62,7 @@ pub async fn verify(
                 let checked = fence.and(check_shard(shard, entry, *measured, &target).await);
                 checks.push(checked.map_err(|why| shard.locate(why)));
             }
-            in_all_shards(checks)?;
+            collect_all(checks)?;
             check_sharding(&mut shards, entry).await?;
             let (value, furthest) = (target.timestamp.value, furthest(planned, &measured));
             Ok::<_, EntryError>(Verified { sequence: planned.name.clone(), value, furthest })
@@ -81,15 +81,21 @@ async fn check_shard(
     target: &SequenceInfo,
 ) -> Result<(), EntryError> {
     let position = shard.position(entry, measured).await;
-    shard.audit_position(entry, &position).await?;
-    // The shard with the last range is checked.
-    if shard.has_own_range(entry) {
-        return Ok(());
-    }
-    let planned = &shard.plan.sequences[entry].clone();
-
+    let source = shard.audit_position(entry, &position).await;
     // After the cutover, the rows may have moved to another database.
-    if planned.fence == Fence::Table || position.is_closed {
+    let target = if position.is_closed { Ok(()) } else { check_target(shard, entry, target).await };
+    collect_all([source, target]).map(drop)
+}
+
+/// Fails if a table that stores target IDs cannot hold the next ones.
+async fn check_target(
+    shard: &mut Shard<'_>,
+    entry: usize,
+    target: &SequenceInfo,
+) -> Result<(), EntryError> {
+    let planned = &shard.plan.sequences[entry].clone();
+    // Of shards with separate ranges, the one with the last range is checked.
+    if planned.fence == Fence::Table || shard.has_own_range(entry) {
         return Ok(());
     }
     let (direction, end) = (planned.direction(), end_of_columns(planned, &shard.survey));

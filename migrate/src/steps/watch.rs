@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use lamport_seq::SequenceName;
 
-use super::shard::{Shard, in_all_shards, measure_entries};
+use super::shard::{Shard, collect_all, measure_entries};
 use super::{Measured, Problem, Report};
 use crate::error::Error;
 use crate::plan::Plan;
@@ -40,7 +40,7 @@ pub async fn watch(
         let watched = async {
             let readings = shards.iter().zip(readings);
             let readings =
-                in_all_shards(readings.map(|(shard, own)| own.map_err(|why| shard.locate(why))))?;
+                collect_all(readings.map(|(shard, own)| own.map_err(|why| shard.locate(why))))?;
             let mut all = Vec::new();
             for (shard, measured) in shards.iter_mut().zip(readings) {
                 let position = shard.position(entry, measured).await;

@@ -70,6 +70,16 @@ fn constraint_on_a_pooled_key_is_checked(engine: Engine) {
 }
 
 #[test]
+fn exhausted_source_does_not_hide_a_rejected_target_id() {
+    let mut shop =
+        Shop::new(Engine::Sqlite, "CREATE TABLE orders (id SERIAL CHECK (id < 5), n int)");
+    shop.env().plan_with("3", &["--rows=stay"]);
+    shop.env().seed_and_fence();
+    assert_eq!((shop.insert(3), shop.alloc("orders", 1)), (3, vec![4]));
+    assert_contains!(shop.env().run(&VERIFY), "has no IDs left", "would reject ID 5");
+}
+
+#[test]
 fn constraint_that_cannot_be_tested_is_reported() {
     let sql = "CREATE TABLE orders (id SERIAL CHECK (json(orders.id || 'x')))";
     let stay = ["migrate", "discover", "--rows=stay", "--headroom=20"];

@@ -136,26 +136,26 @@ impl<'a> Operator<'a> {
         if self.terminal.plan().is_empty() {
             return Err(errors);
         }
-        self.decide_counters(&add);
+        self.decide_counters(&add, &errors);
         self.add_missing_columns(&errors);
         self.review_code(&errors);
         Ok(())
     }
 
     /// Leaves a job library its counter, and asks for sequences for the other undecided counters.
-    fn decide_counters(&mut self, add: &str) {
+    fn decide_counters(&mut self, add: &str, errors: &str) {
         let Application { tables, spaces, .. } = self.application;
         let job = tables.iter().find(|table| table.is_ignored);
         let kept = job.and_then(|job| spaces[job.space].counter());
-        let plan = self.terminal.plan();
-        let options = questions(&plan, 2).into_iter().map(|counter| {
+        let mut problems = errors.lines().rev().filter_map(|line| line.strip_prefix("error: "));
+        let question = problems.find_map(|line| line.split_once(": feeds no known column"));
+        let Some((counters, _)) = question else { return };
+        let options = counters.split(", ").map(|counter| {
             let is_kept = counter.rsplit('.').next() == kept;
             if is_kept { Origin::Ignored } else { Origin::Independent }.option(counter)
         });
         let options: Vec<_> = options.collect();
-        if !options.is_empty() {
-            self.step(&format!("{add} {}", options.join(" ")));
-        }
+        self.step(&format!("{add} {}", options.join(" ")));
     }
 
     /// Runs `discover` with answers, and returns its errors. If it takes a counter table for the
@@ -467,11 +467,6 @@ impl<'a> Operator<'a> {
 
 /// Returns the keys that a plan lists as undecided.
 fn undecided(plan: &str) -> Vec<&str> {
-    questions(plan, 3)
-}
-
-/// Returns the undecided paths with this many parts: two for a counter, and three for a key.
-fn questions(plan: &str, parts: usize) -> Vec<&str> {
     let paths = plan.lines().filter_map(|line| line.strip_prefix("# UNDECIDED: "));
-    paths.filter(|path| path.split('.').count() == parts).collect()
+    paths.filter(|path| path.split('.').count() == 3).collect()
 }
