@@ -13,7 +13,7 @@ from typing import Any, TypeAlias
 from django.db import DatabaseError, IntegrityError, connections, transaction
 from django.db.models import AutoField, Max, Model, QuerySet
 
-from ._catalog import AnyField
+from ._catalog import AnyField, query
 from ._declarations import Column
 from ._historical import columns
 from ._local import is_serverless, uses_own_counter
@@ -145,7 +145,13 @@ class _Insert:
 
     def _check_unused(self, ids: list[int]) -> None:
         """Fails if conflict handling would hide that a new key belongs to an existing row."""
-        if self._may_conflict and (used := self._table.filter(pk__in=ids).values("pk").first()):
+        if not self._may_conflict:
+            return
+        if (connection := connections[self._table.db]).vendor == "sqlite":
+            # A transaction cannot wait for the write lock after it has read, so take that first.
+            table = connection.ops.quote_name(self._meta.db_table)
+            query(connection, f"DELETE FROM {table} WHERE 0")
+        if used := self._table.filter(pk__in=ids).values("pk").first():
             raise IntegrityError(
                 f"the new ID {used['pk']} is already in {self._meta.db_table}, so its sequence is "
                 "behind the table; nothing was overwritten; run `manage.py check --deploy`"
