@@ -19,7 +19,7 @@ __all__ = ["NumberField", "lseq_id"]
 
 _registry.register(_checks.check_deployment, "lseq", deploy=True)
 _signals.pre_migrate.connect(_local.mark_if_empty)
-_signals.pre_migrate.connect(_new_tables.note_missing)
+_signals.pre_migrate.connect(_new_tables.note_candidates)
 _signals.post_migrate.connect(_new_tables.hand_over)
 _historical.install()
 _inserts.install()

@@ -4,6 +4,7 @@ A new table keeps its counter until all migrations have run, because their SQL m
 """
 
 import logging
+from functools import cache, partial
 
 from django.apps import AppConfig, apps
 from django.core.exceptions import ImproperlyConfigured
@@ -18,37 +19,43 @@ from ._settings import APP, client, is_development
 from ._stored_code import Code, stored_code
 from ._stored_keys import skip_stored_keys
 
-# The declared keys that had no table when `migrate` started, by database.
-_missing: dict[str, list[Column]] = {}
+# The declared keys that had no working counter when `migrate` started, by database.
+_candidates: dict[str, list[Column]] = {}
 
 
-def note_missing(sender: AppConfig, using: str, **_: object) -> None:
-    """Records the declared tables that exist neither under today's name nor an earlier one."""
+def note_candidates(sender: AppConfig, using: str, **_: object) -> None:
+    """Records the declared keys that have no working counter, even under an earlier name."""
     # Django sends the signal once for each app that has models.
     if sender is not next(each for each in apps.get_app_configs() if each.models_module):
         return
     connection = connections[using]
     if connection.vendor not in VENDORS or is_test(using) or is_development():
         return
-    missing = [
+    earlier = cache(partial(as_migrated, using))
+
+    def is_candidate(column: Column) -> bool:
+        if table := own_table(connection, column.field):
+            # A new table may take this one's name.
+            return table.counter in (Counter.NONE, Counter.CLOSED)
+        return column.field not in earlier()
+
+    _candidates[using] = [
         each
         for each in all_columns()
         if each.per is None
         and each.model._meta.managed
         and router.allow_migrate_model(using, each.model)
-        and not own_table(connection, each.field)
+        and is_candidate(each)
     ]
-    earlier = as_migrated(using) if missing else {}
-    _missing[using] = [each for each in missing if each.field not in earlier]
 
 
 def hand_over(using: str, **_: object) -> None:
     """Removes the counters of the new tables, and moves their sequences past their rows."""
-    if not (missing := _missing.pop(using, None)):
+    if not (candidates := _candidates.pop(using, None)):
         return
     connection = connections[using]
     code, handed_over = stored_code(connection), []
-    for column in missing:
+    for column in candidates:
         table = own_table(connection, column.field)
         if table is None or table.counter not in (Counter.OPEN, Counter.UNSEEN):
             continue
@@ -71,7 +78,7 @@ def _reason_to_keep_counter(column: Column, table: str, code: list[Code]) -> str
         if each.may_insert_into(table):
             return f"{each} may insert rows into it"
     try:
-        client().sequence(column.sequence)._state()
+        state = client().sequence(column.sequence)._state()
     except (IdError, ImproperlyConfigured) as error:
         return f"its sequence cannot be read ({error})"
-    return None
+    return "its sequence was dropped" if state.dropped else None
