@@ -250,7 +250,8 @@ class DjangoMigration(Migration):
                 settings.write('INSTALLED_APPS += ["billing"]\n')
         self.follow("\n".join(re.findall(r"`(lseq create .*?)`", self.manage(*CHECK, status=1))))
         self.deploy_billing()
-        self.follow("lseq migrate discover --add-to plan.toml --ignore '*'")
+        tables = "billing_currency,billing_invoice"
+        self.follow(f"lseq migrate discover --add-to plan.toml --ignore {tables}")
         self.step("verify")
 
     def deploy_billing(self) -> None:
