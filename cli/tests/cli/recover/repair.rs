@@ -196,10 +196,7 @@ fn lost_revival_is_repeated_unless_another_drop_has_followed() {
 fn interrupted_revival_never_continues_behind_its_value() {
     let env = used();
     ok(&env, "drop orders --yes");
-    env.execute(
-        "CREATE TRIGGER fail BEFORE UPDATE ON counters WHEN NEW.created != OLD.created
-         BEGIN SELECT RAISE(ABORT, 'injected failure'); END",
-    );
+    fail_inserts(&env, "ids.db", "counters", "NEW.created NOT IN (SELECT created FROM counters)");
     assert!(!env.output(&on("off", "advance orders --recreate --above 100")).status.success());
     env.execute("DROP TRIGGER fail");
     ok(&env, "init");
