@@ -7,7 +7,6 @@ use tokio::time::Instant;
 
 use super::journal::{Choice, DeclarationEntry, Declarations, Journal, Kind};
 use super::locations::Locations;
-use super::registration::read_registration;
 use crate::error::Suggestion;
 use crate::runtime::{boxed, lock};
 use crate::store::{StoreError, StoreErrorKind};
@@ -144,13 +143,12 @@ impl<'a> Journal<'a> {
         let access = checked.map_or(access, |checked| checked.max(access));
         let is_first = checked != Some(access);
         let registration =
-            async { if is_first { read_registration(*self).await } else { Ok(None) } };
+            async { if is_first { self.find(Kind::Registration, name).await } else { Ok(None) } };
         let (found, registration) = try_join(self.read_declarations(), registration).await?;
         let entry = lock(declared).remember(found)?;
         let claimed = entry.filter(|entry| entry.choice.is_independent());
-        if let Some(required) =
-            claimed.or(registration.map(|it| DeclarationEntry::decode(it.entry)))
-        {
+        let registered = registration.map(|it| it.entry).filter(|entry| entry.is_open);
+        if let Some(required) = claimed.or(registered.map(DeclarationEntry::decode)) {
             let checked = if claimed.is_some_and(|it| !it.is_suspended) {
                 self.check_server(&required.choice, access).await
             } else {
@@ -159,6 +157,8 @@ impl<'a> Journal<'a> {
             checked.map_err(|error| lock(declared).fail(error, claimed))?;
         }
         if access == Access::Reserve {
+            // Only the store's own entry shows that the registration has ended here, not in a clone.
+            let registration = registration.filter(|it| it.entry.is_open || it.is_in_store);
             // This client is protected even if it cannot write every location.
             drop(self.publish(Kind::Registration, name, registration).await);
             match entry {

@@ -8,7 +8,7 @@
 use uuid::Uuid;
 
 use super::declaration::{Access, refused};
-use super::journal::{Choice, Entry, Found, Journal, Kind, name_of};
+use super::journal::{Choice, Entry, Journal, Kind, name_of};
 use crate::error::Suggestion;
 use crate::runtime::{boxed, lock};
 use crate::store::StoreError;
@@ -48,7 +48,11 @@ impl<'a> Journal<'a> {
     pub(crate) async fn register_with_scope(self, tag: Uuid) -> Result<(), StoreError> {
         // The next reservation checks the outcome, even if this call fails.
         lock(&self.locations.declared).expire();
-        if read_registration(self).await?.is_none() {
+        if self
+            .read(Kind::Registration, &Kind::Registration.name())
+            .await?
+            .is_none_or(|it| !it.is_open)
+        {
             // In this order, an interruption cannot lock out the clients.
             self.set(Kind::Registered, &name_of(tag), true, tag).await?;
             self.set(Kind::Registration, &Kind::Registration.name(), true, tag).await?;
@@ -80,12 +84,6 @@ impl<'a> Journal<'a> {
     async fn scope_tag(self) -> Result<Uuid, StoreError> {
         Ok(Uuid::from_u128(crc(&self.locations.identity(self.deadline).await?.scope).into()))
     }
-}
-
-/// Returns the registration, if there is one.
-pub(super) async fn read_registration(journal: Journal<'_>) -> Result<Option<Found>, StoreError> {
-    let found = journal.find(Kind::Registration, &Kind::Registration.name()).await?;
-    Ok(found.filter(|found| found.entry.is_open))
 }
 
 pub(crate) fn wrong_store() -> StoreError {

@@ -242,3 +242,14 @@ fn simultaneous_commands_declare_and_repair_a_store() {
         env.execute(EMPTY);
     }
 }
+
+#[test]
+fn host_remembers_a_removal_that_the_store_has_lost() {
+    let env = used();
+    env.ok(&REMOVE);
+    let env = env.without(VARIABLE);
+    assert_eq!(env.ok(&on("a", "alloc orders")), "6\n");
+    env.execute(EMPTY);
+    env.ok(&on("a", "recover --execute --complete"));
+    assert!(ids(env.ok(&on("a", "alloc orders")).as_bytes())[0] > 6);
+}
