@@ -327,7 +327,7 @@ async fn s32_a_running_client_obeys_each_new_declaration() {
     assert_eq!(site.polls.load(Relaxed), 0);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn s32_no_client_polls_the_nodes_of_a_store_that_claims() {
     let (site, directory) = (Arc::default(), tempfile::tempdir().unwrap());
     let url = format!("sqlite:{}", directory.path().join("independent.db").display());
@@ -337,6 +337,7 @@ async fn s32_no_client_polls_the_nodes_of_a_store_that_claims() {
     let store = connect(&site).with_watermarks(options);
     let catalog = Catalog::new(&store.fresh());
     admin::declare(&catalog, Declaration::Independent).await.unwrap();
+    site.polls.store(0, Relaxed);
     catalog.create(orders(), Definition::default()).await.unwrap();
     let _follower = Follower::new(&store).await.auto_recover();
     assert_eq!(Sequence::open(&store, orders()).await.unwrap().next_id().await.unwrap(), 1);

@@ -177,7 +177,8 @@ impl Args {
         for warning in warnings(&runner, &store, replication, &plan, request.wanted)? {
             context.printer.warning(&on_the_same_store(&warning, context));
         }
-        let has_more = request.wanted.is_some() || request.is_removal;
+        let has_more =
+            request.wanted.is_some() || request.is_removal || request.independent.is_some();
         self.apply(context, &runner, &schema, &plan, has_more)
     }
 

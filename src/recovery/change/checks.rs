@@ -98,3 +98,8 @@ pub(super) fn lost_writes(catalog: &Catalog) -> Error {
     let hint = format!("run {} and follow docs/guides/recovery.md", Suggestion::Recover);
     catalog.store.refused(refused(message, hint))
 }
+
+pub(super) fn repair_lost(catalog: &Catalog) -> Error {
+    let message = "writes were lost during this command, so the protection was not changed";
+    catalog.store.refused(refused(message, "run it again; until then, reservations are suspended"))
+}

@@ -156,7 +156,12 @@ impl Driver {
                 self.heartbeat =
                     new.with_journal(|it| it.set(Kind::Heartbeat, name, false, run)).await?;
             }
-            Step::CheckHeartbeat => self.check_heartbeat().await?,
+            Step::StopIfRestored => self.stop_if_restored().await?,
+            Step::CheckNotRestored => {
+                if !self.has_heartbeat().await? {
+                    return Err(checks::repair_lost(new));
+                }
+            }
             Step::Register(choice) => {
                 new.set_entry(Kind::Registered, &name_of(choice.tag()), true, choice.tag()).await?;
             }
@@ -208,11 +213,15 @@ impl Driver {
         Ok(())
     }
 
+    async fn has_heartbeat(&self) -> Result<bool, Error> {
+        let name = &name_of(self.heartbeat.tag);
+        self.new.with_journal(|it| it.has_kept(Kind::Heartbeat, name, self.heartbeat)).await
+    }
+
     /// The evidence of an independent store counts as complete. If it was filled from rows that have
     /// lost writes, only a stop makes a later recovery add the margin.
-    async fn check_heartbeat(&mut self) -> Result<(), Error> {
-        let (name, heartbeat) = (&name_of(self.heartbeat.tag), self.heartbeat);
-        if !self.new.with_journal(|it| it.has_kept(Kind::Heartbeat, name, heartbeat)).await? {
+    async fn stop_if_restored(&mut self) -> Result<(), Error> {
+        if !self.has_heartbeat().await? {
             self.has_lost_writes = true;
             for name in inventory::created_names(&self.new).await? {
                 apply::stop(&self.new, &name).await?;

@@ -68,7 +68,9 @@ pub(super) enum Step {
     /// Writes a heartbeat, which a restore would lose.
     WriteHeartbeat,
     /// Stops every sequence if that heartbeat is lost.
-    CheckHeartbeat,
+    StopIfRestored,
+    /// Fails if that heartbeat is lost.
+    CheckNotRestored,
     /// Gives the new independent store its tag.
     Register(Choice),
     /// Suspends the declaration, and waits until no client reserves.
@@ -224,7 +226,7 @@ impl Transition<'_> {
         if next.is_independent() {
             steps.push(Step::Reconcile);
             if current == Choice::None {
-                steps.push(Step::CheckHeartbeat);
+                steps.push(Step::StopIfRestored);
             }
         }
         let is_routine = is_kept && next.is_independent() && recorded.declarations.store == entry;
@@ -257,7 +259,7 @@ impl Transition<'_> {
                 Step::AwaitDisk,
                 check,
                 Step::Fill,
-                Step::CheckHeartbeat,
+                Step::StopIfRestored,
             ],
             // The database has lost its contents, so its clients are refused already.
             (Independent { .. }, Independent { .. }) if is_kept => vec![register],
@@ -282,8 +284,10 @@ impl Transition<'_> {
             (self.next.is_skip() && repair.is_some()).then_some(Step::RecordNodes),
             Some(Step::Watch(self.next.declaration())),
             Some(Step::Suspend(self.holder)),
+            Some(Step::WriteHeartbeat),
             repair,
             Some(Step::AwaitDisk),
+            Some(Step::CheckNotRestored),
         ];
         steps.into_iter().flatten().collect()
     }

@@ -148,7 +148,7 @@ fn every_step_has_what_it_needs() {
             match step {
                 Step::Watch(_) => is_watching = true,
                 Step::AwaitDisk => assert!(std::mem::take(&mut is_watching), "{case:#?}"),
-                Step::CheckHeartbeat => case.assert_order(&[Step::WriteHeartbeat, step]),
+                Step::StopIfRestored => case.assert_order(&[Step::WriteHeartbeat, step]),
                 Step::Decide(_, CANDIDATE) => case.assert_order(&[Step::Register(CANDIDATE), step]),
                 Step::Copy(_) => {
                     assert!(case.has_tag(Side::Old) && case.recorded.new.is_some(), "{case:#?}");
@@ -171,6 +171,12 @@ fn claims_end_only_in_the_old_database_and_after_its_evidence_is_taken_over() {
         if next.is_independent() {
             case.assert_order(&[check, suspend, Step::Copy(next), decide]);
         } else {
+            case.assert_order(&[
+                Step::WriteHeartbeat,
+                Step::Repair(side),
+                Step::CheckNotRestored,
+                decide,
+            ]);
             case.assert_order(&[
                 check,
                 watch,
@@ -225,7 +231,7 @@ fn no_change_ends_a_stop() {
         let Some(&first) = first else { return };
         let side = case.recorded.declarations.disputed().map_or(Side::New, |_| Side::Neither);
         let check = Step::CheckNoLoss(side);
-        case.assert_order(&[Step::WriteHeartbeat, check, first, Step::CheckHeartbeat]);
+        case.assert_order(&[Step::WriteHeartbeat, check, first, Step::StopIfRestored]);
     });
 }
 

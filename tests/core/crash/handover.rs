@@ -30,6 +30,12 @@ async fn remove(site: &Arc<Site>, old: &Arc<dyn WatermarkStore>) -> Result<(), E
     declare_replacing(&Catalog::new(&connect(site)), SKIP, Some(old.clone())).await
 }
 
+async fn restore_soon(site: &Site, old: Row) {
+    sleep(Duration::from_secs(12)).await;
+    site.set_back(old);
+    site.table.clear_watermarks();
+}
+
 async fn crash_soon(site: &Site, old: Row) {
     sleep(Duration::from_secs(12)).await;
     site.set_back(old);
@@ -52,12 +58,7 @@ async fn a_restore_during_an_addition_stops_the_sequences_until_they_get_a_margi
     let (site, (_directory, database)) = (declared().await, independent().await);
     let old = site.row().await;
     alloc(&site, 1000).await;
-    let restore = async {
-        sleep(Duration::from_secs(12)).await;
-        site.set_back(old);
-        site.table.clear_watermarks();
-    };
-    let (added, ()) = tokio::join!(add(&site, &database), restore);
+    let (added, ()) = tokio::join!(add(&site, &database), restore_soon(&site, old));
     assert!(matches!(added, Err(Error::Refused { .. })), "{added:?}");
     let store = connect(&site).with_watermarks(with(&database));
     assert!(Sequence::open(&store.fresh(), orders()).await.unwrap_err().stop().is_some());
@@ -103,6 +104,17 @@ async fn s34_a_crash_during_a_removal_keeps_the_independent_store() {
     Sequence::open(&connect(&site), orders()).await.unwrap_err();
     remove(&site, &database).await.unwrap();
     assert!(alloc(&site, 1).await.0 > 5_000_000);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s34_a_restore_during_a_removal_keeps_the_independent_store() {
+    let (site, (_directory, database)) = (undeclared().await, independent().await);
+    let (store, old) = (add(&site, &database).await.unwrap(), site.row().await);
+    Sequence::open(&store, orders()).await.unwrap().reserve(1000).await.unwrap();
+    let (removed, ()) = tokio::join!(remove(&site, &database), restore_soon(&site, old));
+    assert!(format!("{removed:?}").contains("writes were lost during"), "{removed:?}");
+    remove(&site, &database).await.unwrap();
+    assert!(alloc(&site, 1).await.0 > 1000);
 }
 
 #[tokio::test(start_paused = true)]
