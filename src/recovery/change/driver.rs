@@ -129,7 +129,7 @@ impl Driver {
         let (new, entry) = (&self.new, self.entry);
         match step {
             Step::CheckSettings(side, choice) => {
-                self.on(side).with_journal(|it| it.check_registered(&choice, Access::Read)).await?;
+                self.on(side).with_journal(|it| it.check_server(&choice, Access::Read)).await?;
             }
             Step::CheckNodes => new.retry(&|until| Box::pin(new.store.check_nodes(until))).await?,
             Step::CheckNoLoss(side) => {

@@ -185,7 +185,7 @@ fn claims_do_not_end_while_a_sequence_is_stopped() {
 fn only_a_replacement_switches_to_a_copy() {
     let env = used();
     env.copy("independent.db", "new.db");
-    env.run(&["init", TO_NEW]);
+    env.fails(1, "different copies", &["init", TO_NEW]);
     assert_eq!(env.ok(&["alloc", "orders"]), "6\n");
     env.ok(&REPLACE);
     env.fails(1, REQUIRED, &["alloc", "orders"]);
