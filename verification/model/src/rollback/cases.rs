@@ -14,7 +14,7 @@ const KEYSPACE: Setup = Setup { loss: Some(Loss::Keyspace), ..ROW };
 const INDEPENDENT: Setup = Setup { independent: true, claim: Some(Claim::Unique), ..KEYSPACE };
 const ADVANCE: Setup = Setup { command: Some(Command::Advance), ..Setup::BASE };
 
-const REQUIRED: [Case<Setup>; 10] = [
+const REQUIRED: [Case<Setup>; 11] = [
     Case {
         name: "checked-only-on-open",
         rule: "S17",
