@@ -145,7 +145,7 @@ pub mod __private {
         pub use crate::catalog::read::{inspect, inspect_key, last_known};
         pub use crate::catalog::skipping::{await_skip, await_skip_of};
         pub use crate::recovery::automatic::recover_if_declared;
-        pub use crate::recovery::change::{Former, change_protection, declare};
+        pub use crate::recovery::change::{Former, change_protection};
         pub use crate::recovery::heartbeat::{check_admission, send_test_heartbeat};
         pub use crate::recovery::keys::compare_keys;
         pub use crate::recovery::reconcile::{reconcile, unrecorded};

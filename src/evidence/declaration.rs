@@ -111,10 +111,6 @@ impl Locations {
         lock(&self.declared).entry.is_some_and(|entry| entry.choice.is_at(url))
     }
 
-    pub(crate) fn is_suspended(&self) -> bool {
-        lock(&self.declared).entry.is_some_and(|it| it.is_suspended)
-    }
-
     /// Returns whether ranges must be claimed in the independent store (S29).
     pub(crate) fn claims(&self) -> bool {
         self.declaration() == Declaration::Independent

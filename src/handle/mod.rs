@@ -195,12 +195,6 @@ impl StoreHandle {
         self.0.locations.declaration()
     }
 
-    /// Returns whether the [declaration](Self::declaration) is being changed.
-    #[doc(hidden)]
-    pub fn is_suspended(&self) -> bool {
-        self.locations().is_suspended()
-    }
-
     /// Makes clients that start from now on use this handle's independent store, and fails if the
     /// store requires another.
     #[doc(hidden)]

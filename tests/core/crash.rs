@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use lamport_seq::__private::{BoxFuture, Declaration, admin};
-use lamport_seq::recovery::{Recovery, RecoveryOptions, Source};
+use lamport_seq::__private::BoxFuture;
+use lamport_seq::recovery::{Declaration, Recovery, RecoveryOptions, Source, declare};
 use lamport_seq::store::{
     DurableWatermark, NodeStatus, Nodes, Row, Store, StoreError, StoreErrorKind, StoreFuture,
     WatermarkOptions, WatermarkStore,
@@ -280,7 +280,7 @@ async fn undeclared() -> Arc<Site> {
 
 async fn declared() -> Arc<Site> {
     let site = undeclared().await;
-    admin::declare(&Catalog::new(&connect(&site)), SKIP).await.unwrap();
+    declare(&Catalog::new(&connect(&site)), SKIP).await.unwrap();
     site
 }
 
@@ -314,13 +314,13 @@ async fn s32_a_running_client_obeys_each_new_declaration() {
     sequence.reserve(5_000_000).await.unwrap();
     assert_eq!(site.polls.load(Relaxed), 1, "only to warn about the missing protection");
     let began = Instant::now();
-    admin::declare(&Catalog::new(&connect(&site)), SKIP).await.unwrap();
+    declare(&Catalog::new(&connect(&site)), SKIP).await.unwrap();
     assert!(began.elapsed() >= SYNC_TIME);
     assert_eq!(alloc(&site, 1).await, (5_000_001, 0));
     site.restart();
     assert!(sequence.reserve(1).await.unwrap().first() > 6_000_001);
 
-    admin::declare(&Catalog::new(&connect(&site)), Declaration::None).await.unwrap();
+    declare(&Catalog::new(&connect(&site)), Declaration::None).await.unwrap();
     site.polls.store(0, Relaxed);
     sleep(MINUTE).await;
     sequence.reserve(1).await.unwrap();
@@ -336,7 +336,7 @@ async fn s32_no_client_polls_the_nodes_of_a_store_that_claims() {
         WatermarkOptions::default().independent(independent.store().watermarks().unwrap());
     let store = connect(&site).with_watermarks(options);
     let catalog = Catalog::new(&store.fresh());
-    admin::declare(&catalog, Declaration::Independent).await.unwrap();
+    declare(&catalog, Declaration::Independent).await.unwrap();
     site.polls.store(0, Relaxed);
     catalog.create(orders(), Definition::default()).await.unwrap();
     let _follower = Follower::new(&store).await.auto_recover();
@@ -358,12 +358,12 @@ async fn s32_keys_need_consent_unless_every_write_is_synced() {
         let site = Arc::new(Site { syncs_every_write: is_synced.into(), ..Site::default() });
         let catalog = Catalog::new(&connect(&site));
         catalog.create_per_key("tickets", Definition::default()).await.unwrap();
-        admin::declare(&catalog, SKIP).await.unwrap();
+        declare(&catalog, SKIP).await.unwrap();
         let tickets = PerKeySequence::open(&connect(&site), "tickets").await.unwrap();
         if !is_synced {
             let error = tickets.next_id("a").await.unwrap_err();
             assert!(format!("{:?}", error.hint()).contains("--allow-unsafe-keys"), "{error:?}");
-            admin::declare(&catalog, Declaration::Skip { allows_keys: true }).await.unwrap();
+            declare(&catalog, Declaration::Skip { allows_keys: true }).await.unwrap();
         }
         assert_eq!(tickets.next_id("a").await.unwrap(), 1);
     }
@@ -375,7 +375,7 @@ async fn s24_nodes_that_hide_their_restarts_are_refused_with_the_cause() {
     new.is_proxy.store(true, Relaxed);
     old.is_proxy.store(true, Relaxed);
     for error in [
-        admin::declare(&Catalog::new(&connect(&new)), SKIP).await.unwrap_err(),
+        declare(&Catalog::new(&connect(&new)), SKIP).await.unwrap_err(),
         Sequence::open(&connect(&old), orders()).await.unwrap_err(),
     ] {
         assert!(!error.is_retryable() && format!("{error:?}").contains("proxy"), "{error:?}");
@@ -497,7 +497,7 @@ async fn s33_a_recovery_succeeds_only_if_no_crash_has_undone_it() {
 async fn s32_a_due_skip_precedes_another_protection() {
     let site = declared().await;
     site.restart();
-    admin::declare(&Catalog::new(&connect(&site)), Declaration::None).await.unwrap();
+    declare(&Catalog::new(&connect(&site)), Declaration::None).await.unwrap();
     assert_eq!(alloc(&site, 1).await, (1_000_001, 0));
 }
 
@@ -524,7 +524,7 @@ async fn an_unprotected_handle_warns_once_if_its_cluster_can_lose_writes() {
         Catalog::new(&store).create(orders(), Definition::default()).await.unwrap();
         if is_protected {
             let declaration = Declaration::Skip { allows_keys: false };
-            admin::declare(&Catalog::new(&store).timeout(MINUTE), declaration).await.unwrap();
+            declare(&Catalog::new(&store).timeout(MINUTE), declaration).await.unwrap();
         }
         for _ in 0..2 {
             Sequence::open(&store, orders()).timeout(MINUTE).await.unwrap();
@@ -605,7 +605,7 @@ async fn s25_a_command_does_not_wait_for_other_sequences_and_leaves_them_due() {
     assert_wait_does_not_grow(async |count| {
         let site = undeclared().await;
         let opened = open_many(&site, &connect(&site), count).await;
-        admin::declare(&Catalog::new(&connect(&site)), SKIP).await.unwrap();
+        declare(&Catalog::new(&connect(&site)), SKIP).await.unwrap();
         crash(&site, &opened);
         drop(opened);
         let mut longest = Duration::ZERO;
@@ -628,7 +628,7 @@ async fn s25_a_request_during_the_skip_stops_neither_a_key_nor_a_new_sequence() 
     catalog.create_per_key("tickets", Definition::default()).await.unwrap();
     let tickets = PerKeySequence::open(&connect(&site), "tickets").await.unwrap();
     tickets.next_id("a").await.unwrap();
-    admin::declare(&catalog, Declaration::Skip { allows_keys: true }).await.unwrap();
+    declare(&catalog, Declaration::Skip { allows_keys: true }).await.unwrap();
     drop((catalog, tickets));
     crash(&site, &[]);
     let (store, bounded) = (connect(&site), Definition::builder().max_value(9).build().unwrap());

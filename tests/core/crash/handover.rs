@@ -22,7 +22,7 @@ fn with(database: &Arc<dyn WatermarkStore>) -> WatermarkOptions {
 
 async fn add(site: &Arc<Site>, database: &Arc<dyn WatermarkStore>) -> Result<StoreHandle, Error> {
     let store = connect(site).with_watermarks(with(database));
-    admin::declare(&Catalog::new(&store), Declaration::Independent).await?;
+    declare(&Catalog::new(&store), Declaration::Independent).await?;
     Ok(store)
 }
 
@@ -87,7 +87,7 @@ async fn s32_a_running_client_waits_while_recreated_tables_declare_skipping() {
     sequence.reserve(1000).await.unwrap();
     site.set_back(old);
     site.table.clear_watermarks();
-    admin::declare(&Catalog::new(&connect(&site)), SKIP).await.unwrap();
+    declare(&Catalog::new(&connect(&site)), SKIP).await.unwrap();
     let error = sequence.reserve(1).await.unwrap_err();
     assert!(error.is_retryable() && format!("{error:?}").contains("no record"), "{error:?}");
     add(&site, &database).await.unwrap();

@@ -3,7 +3,8 @@
 use std::sync::{Arc, Mutex};
 
 use futures::future::try_join_all;
-use lamport_seq::__private::{Claim, Claimed, Claims, Declaration, admin};
+use lamport_seq::__private::{Claim, Claimed, Claims};
+use lamport_seq::recovery::{Declaration, declare};
 use lamport_seq::store::{
     Change, DurableWatermark, Row, Store, StoreError, StoreErrorKind, StoreFuture, Swapped,
     WatermarkOptions, WatermarkStore,
@@ -56,7 +57,7 @@ impl Databases {
                 server: Arc::new(Mutex::new(1)),
             });
         let databases = Self { store, independent };
-        admin::declare(&databases.catalog(), Declaration::Independent).await.unwrap();
+        declare(&databases.catalog(), Declaration::Independent).await.unwrap();
         databases
     }
 

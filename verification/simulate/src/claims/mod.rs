@@ -21,8 +21,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{join, join_all};
+use lamport_seq::__private::admin;
 use lamport_seq::__private::simulation::in_virtual_time;
-use lamport_seq::__private::{Declaration, admin};
+use lamport_seq::recovery::{Declaration, declare};
 use lamport_seq::store::NodeStatus;
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::testing::simulation::Chance;
@@ -182,7 +183,7 @@ impl Scenario {
         let (mut client, counter) =
             (Process::start(self, Role::Unconfigured), self.pick(&COUNTERS));
         client.call(counter, true).await?;
-        admin::declare(&self.catalog(), Declaration::Independent).await?;
+        declare(&self.catalog(), Declaration::Independent).await?;
         admin::reconcile(&self.catalog(), &mut |_| ()).await?;
         self.independent.back_up();
         // S34: the callers of a running client may retry, because a restarted one can serve them.

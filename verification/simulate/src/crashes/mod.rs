@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lamport_seq::__private::simulation::{finish, in_virtual_time, is_from_recovery};
-use lamport_seq::__private::{Declaration, admin};
+use lamport_seq::recovery::{Declaration, declare};
 use lamport_seq::store::NodeStatus;
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::testing::simulation::{Chance, SimulatedStore};
@@ -109,7 +109,7 @@ async fn simulate(deployment: Deployment, seed: u64) -> Run {
     if deployment == Deployment::Declared {
         sleep(scenario.rng.millis(0..=2_000)).await;
         if let Err(error) =
-            admin::declare(&scenario.catalog(), Declaration::Skip { allows_keys: false }).await
+            declare(&scenario.catalog(), Declaration::Skip { allows_keys: false }).await
         {
             monitor.report(format!("cannot declare the protection: {error}"));
         }
