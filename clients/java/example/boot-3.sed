@@ -1,5 +1,5 @@
 # Ports the example to Spring Boot 3.4, which has other packages and no starters for test slices.
-s/<version>4\.2\.0</<version>3.4.13</
+s/<version>4\.2\.0</<version>3.4.0</
 /<dependency>.*-test<\/artifactId>/d
 s/boot\.data\.jpa\.test\.autoconfigure/boot.test.autoconfigure.orm.jpa/
 s/boot\.data\.cassandra\.test\.autoconfigure/boot.test.autoconfigure.data.cassandra/

@@ -105,12 +105,18 @@ class JpaIT extends WithServer {
 
     record LineKey(String tenant, Integer id) {}
 
-    @Entity(name = "line")
+    @MappedSuperclass
     @IdClass(LineKey.class)
-    static class Line {
+    static class OfTenant {
         @Id String tenant = "acme";
         @Id @LseqId Integer id;
     }
+
+    @Entity(name = "line")
+    static class Line extends OfTenant {}
+
+    @Entity(name = "heading")
+    static class Heading extends OfTenant {}
 
     @Embeddable
     static class PartKey {
@@ -120,6 +126,11 @@ class JpaIT extends WithServer {
 
     @Entity(name = "part")
     static class Part {
+        @EmbeddedId PartKey key = new PartKey();
+    }
+
+    @Entity(name = "tool")
+    static class Tool {
         @EmbeddedId PartKey key = new PartKey();
     }
 
@@ -319,6 +330,21 @@ class JpaIT extends WithServer {
             persist(context.getBean(EntityManagerFactory.class), part);
             assertEquals(41, part.key.id);
         });
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void entitiesThatShareAnAnnotationKeepTheirOwnSequences(boolean check) {
+        var rows = List.of(
+                new Note(), new Post(), new Line(), new Heading(), new Part(), new Tool());
+        applicationWith(rows.stream().map(Object::getClass).toArray(Class<?>[]::new))
+                .withPropertyValues("lseq.fake=true", "lseq.check=" + check)
+                .run(context -> {
+                    rows.forEach(row -> persist(context.getBean(EntityManagerFactory.class), row));
+                    IdClient ids = context.getBean(IdClient.class);
+                    assertThat(List.of("note", "post", "line", "heading", "part", "tool"))
+                            .allMatch(table -> ids.sequence(table).nextId() == 2);
+                });
     }
 
     @Test
