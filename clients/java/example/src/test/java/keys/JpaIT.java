@@ -29,11 +29,13 @@ import jakarta.persistence.Table;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Set;
 import java.util.UUID;
+import java.util.logging.Logger;
 import java.util.stream.Stream;
 import org.hibernate.SessionFactory;
 import org.hibernate.annotations.SQLRestriction;
@@ -295,7 +297,11 @@ class JpaIT extends WithServer {
     }
 
     @Test
-    void fixedKeysInsideTheServersBlockAreSkipped(CapturedOutput output) throws IOException {
+    void fixedKeysInsideTheServersBlockAreSkipped() throws IOException {
+        // Closing a Spring Boot application disconnects the JDK's loggers from the console.
+        Logger log = Logger.getLogger("io.github.lamportseq.internal.StoredKeys");
+        List<String> warnings = new ArrayList<>();
+        log.setFilter(entry -> warnings.add(entry.getMessage()));
         store.run("create", "country");
         var application = applicationWith(Country.class).withPropertyValues("lseq.buffering=false");
         application.run(context ->
@@ -306,7 +312,8 @@ class JpaIT extends WithServer {
                 Stream.generate(Country::new).limit(3)
                         .map(row -> persist(context.getBean(EntityManagerFactory.class), row))
                         .toList()));
-        assertThat(output).contains("skipped ID 4");
+        log.setFilter(null);
+        assertThat(warnings).anyMatch(warning -> warning.startsWith("skipped ID 4"));
         sql.update("INSERT INTO country VALUES (9), (10)");
         assertRefused(application, "`lseq advance --above=10 -- 'country'`");
     }

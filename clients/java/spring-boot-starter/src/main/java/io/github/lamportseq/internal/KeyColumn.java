@@ -13,6 +13,7 @@ import org.hibernate.id.CompositeNestedGeneratedValueGenerator;
 import org.hibernate.id.CompositeNestedGeneratedValueGenerator.GenerationPlan;
 import org.hibernate.id.enhanced.SequenceStyleGenerator;
 import org.hibernate.id.enhanced.TableGenerator;
+import org.hibernate.mapping.Component.ValueGenerationPlan;
 import org.hibernate.metamodel.mapping.BasicValuedModelPart;
 import org.hibernate.metamodel.mapping.CompositeIdentifierMapping;
 import org.hibernate.persister.entity.EntityPersister;
@@ -38,7 +39,7 @@ public record KeyColumn(
                 String property = properties[plan.getPropertyIndex()];
                 if (id.getPartMappingType().findAttributeMapping(property)
                         instanceof BasicValuedModelPart part) {
-                    columns.add(new KeyColumn(entity, property, part, plan.getGenerator()));
+                    columns.add(new KeyColumn(entity, property, part, generatorOf(plan)));
                 }
             }
         }
@@ -97,6 +98,16 @@ public record KeyColumn(
             }
         }));
         return names;
+    }
+
+    private static Generator generatorOf(GenerationPlan plan) {
+        try {
+            return plan.getGenerator();
+        } catch (NoSuchMethodError absent) {
+            // The first releases of Hibernate 6.6 lack the accessor.
+            return (Generator)
+                    field(ValueGenerationPlan.class, (ValueGenerationPlan) plan, "subgenerator");
+        }
     }
 
     /** Reads a field for which Hibernate 6.6 has no accessor. */
