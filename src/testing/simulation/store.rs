@@ -52,6 +52,8 @@ pub struct Servers {
     pub copy: Mutex<Option<MemoryStore>>,
     /// Changes when the store is restored into new tables.
     pub instance: Mutex<Uuid>,
+    /// Counts the losses that clients can notice without a heartbeat, such as a failover.
+    pub epoch: Mutex<u64>,
     state: Mutex<FaultState>,
 }
 
@@ -72,8 +74,8 @@ struct FaultState {
 impl SimulatedStore {
     /// Creates an empty store without faults.
     pub fn new(rng: Chance) -> Self {
-        let (memory, copy, instance, state) = Default::default();
-        Self(Arc::new(Servers { memory, rng, copy, instance, state }))
+        let (memory, copy, instance, epoch, state) = Default::default();
+        Self(Arc::new(Servers { memory, rng, copy, instance, epoch, state }))
     }
 
     /// Creates a connection for one client.

@@ -121,6 +121,10 @@ impl WatermarkStore for SimulatedWatermarks {
         self.connection.call(deadline, |_| async move { Ok(recent.names()) })
     }
 
+    fn epoch(&self, deadline: Instant) -> StoreFuture<'_, u64> {
+        self.connection.call(deadline, |servers| async move { Ok(*lock(&servers.epoch)) })
+    }
+
     fn upkeep(&self) -> Upkeep {
         self.upkeep
     }

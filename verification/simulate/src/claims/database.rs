@@ -41,6 +41,11 @@ impl Database {
         self.servers().restore(backup.expect("a backup was taken"));
     }
 
+    /// Breaks the connections to a SQL server.
+    pub(super) fn disconnect(&self) {
+        *lock(&self.servers().epoch) += 1;
+    }
+
     pub(super) fn change_instance(&self) {
         let servers = self.servers();
         *lock(&servers.instance) = servers.rng.uuid();

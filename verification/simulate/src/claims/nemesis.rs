@@ -10,13 +10,16 @@ use lamport_seq::{Error, SequenceName};
 use tokio::time::{Instant, sleep};
 
 use super::database::Database;
-use super::{COUNTERS, Losses, Scenario};
+use super::process::{Process, Role};
+use super::{COUNTERS, Losses, PER_KEY, STRICT, Scenario};
 use crate::cluster::{Cluster, NODES};
 use crate::rng::ChanceExt as _;
 
 /// A server notices a restore and reconciles the databases within this time, and every delayed
 /// request arrives.
 const SETTLING_TIME: Duration = Duration::from_secs(15);
+/// How long a crashed store is away.
+const RESTART_TIME: Duration = Duration::from_secs(4);
 
 impl Scenario {
     /// Runs `calls` while a database loses data, and then ends all faults.
@@ -40,9 +43,12 @@ impl Scenario {
                 database.restore_any();
             }
         } else if is_in_turn && has_server && self.rng.happens(500) {
-            // A server notices only a restore that loses a heartbeat.
             calls.await;
-            database.restore_first();
+            if self.rng.happens(500) {
+                database.restore_first();
+            } else {
+                self.lose_last_writes(database, is_independent).await?;
+            }
             sleep(SETTLING_TIME).await;
             self.count("reconciled by a server");
         } else {
@@ -56,6 +62,29 @@ impl Scenario {
                 self.count("reconciled by a command");
             }
         }
+        Ok(())
+    }
+
+    /// Loses one reservation, and rarely a heartbeat, in a failover or in a crash of the store.
+    async fn lose_last_writes(
+        &self,
+        database: &Database,
+        is_independent: bool,
+    ) -> Result<(), Error> {
+        let mut process = Process::start(self, Role::Library);
+        let counter = self.pick(&[STRICT, (PER_KEY, Some("a"))]);
+        process.call(counter, true).await?;
+        // No reconciliation may be pending for another reason.
+        sleep(SETTLING_TIME).await;
+        let backup = database.servers().backup();
+        process.call(counter, true).await?;
+        database.servers().restore(&backup);
+        if is_independent {
+            database.disconnect();
+        } else {
+            database.network.go_away(Instant::now() + RESTART_TIME);
+        }
+        self.count("short loss");
         Ok(())
     }
 

@@ -30,6 +30,7 @@ fn s29_s30_s31_s32_claim_simulations_are_deterministic_and_find_no_violations() 
         "ID from release 0.1.4",
         "keys checked for gaps",
         "double loss",
+        "short loss",
         "reserve",
         "revival",
         "outage",
