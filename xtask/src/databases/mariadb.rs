@@ -74,6 +74,8 @@ pub(super) fn configure(server: &mut Command, instance: &Instance) -> anyhow::Re
     server.args(["--bind-address=127.0.0.1", &format!("--port={}", instance.port)]);
     // Relative to the data directory: an absolute path could exceed the socket path limit.
     server.args(["--socket=socket", "--skip-name-resolve"]);
+    // Another server that starts would delete the temporary tables in a shared directory.
+    server.arg(format!("--tmpdir={}", instance.data().display()));
     // Tests load files that the server has written.
     server.arg("--secure-file-priv=");
     // Enable binary logging as in production, where creating triggers then requires SUPER.
