@@ -87,7 +87,7 @@ pub(crate) async fn repeat_drop(
             Verdict::DropLost => {}
             verdict => return Ok(matches!(verdict, Verdict::Dropped(_))),
         }
-        protocol.publish_decisions(evidence.decisions, deadline).await?;
+        protocol.publish_decisions(&evidence.decisions, deadline).await?;
         if let Some(target) = evidence.decisions.target() {
             moves::set_replaced(&catalog, Some(target)).await?;
         }
@@ -173,7 +173,9 @@ impl Operation {
     pub(super) async fn end_drop(&self, new: &Row) -> Result<(), Error> {
         let Position { evidence, .. } = self.protocol.position(self.deadline).await?;
         // A run that was killed may have closed an entry only on this host.
-        self.protocol.publish_decisions(evidence.decisions.without_clones(), self.deadline).await?;
+        self.protocol
+            .publish_decisions(&evidence.decisions.without_clones(), self.deadline)
+            .await?;
         if !evidence.decisions.was_never_dropped() {
             self.protocol
                 .decide(Kind::Drop, false, new.created.unwrap_or_default(), self.deadline)

@@ -91,8 +91,8 @@ impl WatermarkState {
         (sent.elapsed() < COALESCING_INTERVAL).then_some(decisions)
     }
 
-    pub(crate) fn set_decisions(&self, sent: Instant, decisions: Decisions) {
-        lock(&self.inner).decisions = Some(Box::new((sent, decisions)));
+    pub(crate) fn set_decisions(&self, sent: Instant, decisions: &Decisions) {
+        lock(&self.inner).decisions = Some(Box::new((sent, *decisions)));
     }
 
     /// Decides when to write `watermark`, and defers it if the previous write was recent.

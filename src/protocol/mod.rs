@@ -55,8 +55,9 @@
 //! | S31 | Servers refill an independent store that has lost writes | `recovery/reconcile.rs`, `recovery/heartbeat.rs` |
 //! | S32 | Every client obeys the protection that the store declares | `evidence/declaration.rs`, `catalog/skipping.rs` |
 //! | S33 | If it declares skipping, IDs beyond the margin are issued only once they are on disk | `evidence/checkpoint.rs` |
-//! | S34 | Reservations are suspended while an operator changes the protection | `recovery/handover.rs`, `evidence/suspension.rs` |
+//! | S34 | Reservations are suspended while an operator changes the protection | `recovery/change/`, `evidence/suspension.rs` |
 //! | S35 | All clients claim in the same server of the independent store | `evidence/server.rs`, `store/sql/pool.rs` |
+//! | S36 | A command succeeds only when what it has recorded is on disk | `catalog/disk.rs` |
 
 mod await_turn;
 mod confirm;

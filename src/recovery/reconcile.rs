@@ -164,7 +164,7 @@ impl Reconciliation {
         Position { row, evidence, .. }: Position,
     ) -> Result<Option<Row>, Error> {
         let (catalog, name, decisions) = (&self.catalog, protocol.name(), evidence.decisions);
-        protocol.publish_decisions(decisions.without_clones(), deadline(catalog.timeout)?).await?;
+        protocol.publish_decisions(&decisions.without_clones(), deadline(catalog.timeout)?).await?;
         let verdict = evidence.verdict(row.as_ref());
         if verdict == Verdict::DropLost {
             // S29: the entries of every instance apply, even if new tables do not show it.

@@ -245,7 +245,7 @@ impl<I: Input> Transfer<I> {
                 }
                 // A run on another host may have done the drop, and this host must remember it too.
                 let decisions = protocol.read_decisions(deadline).await?;
-                protocol.publish_decisions(decisions.without_clones(), deadline).await?;
+                protocol.publish_decisions(&decisions.without_clones(), deadline).await?;
                 Ok(!decisions.was_dropped_before_move())
             })
             .await

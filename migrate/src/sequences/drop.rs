@@ -54,9 +54,9 @@ fn with_names<T>(
     names: &[SequenceName],
     results: Vec<Option<Result<T, Error>>>,
 ) -> Vec<Result<T, Problem>> {
-    let named = names.iter().zip(results).map(|(name, result)| {
+    let located = names.iter().zip(results).map(|(name, result)| {
         let result = result.ok_or_else(|| Problem::new(name, STORE_UNAVAILABLE))?;
         result.map_err(|error| Problem::from_store(name, &error))
     });
-    named.collect()
+    located.collect()
 }

@@ -39,11 +39,11 @@ impl Protocol {
     pub(super) async fn refresh_decisions(&self, deadline: Instant) -> Result<Decisions, Error> {
         let (root, sent) = (self.root(), Instant::now());
         let decisions = self.read_decisions(deadline).await?;
-        root.state.watermarks.set_decisions(sent, decisions);
+        root.state.watermarks.set_decisions(sent, &decisions);
         // The decisions bind this client even if it cannot publish them.
         let (own, until) =
             (decisions.without_clones(), deadline.min(Instant::now() + PUBLISH_TIMEOUT));
-        drop(self.publish_decisions(own, until).await);
+        drop(self.publish_decisions(&own, until).await);
         if own.show_loss() {
             drop(publish(&*self.store, &self.locations, &root.state, until).await);
         }
@@ -54,7 +54,7 @@ impl Protocol {
     #[boxed]
     pub(crate) async fn publish_decisions(
         &self,
-        decisions: Decisions,
+        decisions: &Decisions,
         deadline: Instant,
     ) -> Result<(), Error> {
         let instances = self.instances(deadline).await?;

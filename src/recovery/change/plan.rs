@@ -213,8 +213,8 @@ impl Transition<'_> {
         let entry = recorded.declarations.current();
         let decides = is_removal || entry.is_none_or(|it| it.is_suspended || it.choice != next);
         if decides {
-            let decider = if current.is_independent() { holder } else { Side::Neither };
-            steps.push(Step::Decide(decider, next));
+            let side = if current.is_independent() { holder } else { Side::Neither };
+            steps.push(Step::Decide(side, next));
         }
         if is_removal {
             steps.push(Step::Unregister);

@@ -23,6 +23,7 @@ pub(super) struct Snapshot {
 
 /// What has happened to the store and the hosts.
 #[derive(Default)]
+#[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 pub(super) struct History {
     snapshots: Vec<Snapshot>,
     /// Copies of the declared independent store.

@@ -285,6 +285,7 @@ impl Allocation {
 
 /// A table with the columns `id`, `side` and `version`. `side` tells who issued the row's ID.
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 pub(super) struct Table {
     /// The PostgreSQL schema, unless it is `public`.
     pub(super) schema: Option<&'static str>,
