@@ -40,7 +40,7 @@ enum CaughtBy {
 }
 
 /// Each mutation is the patch `xtask/mutations/NAME.patch`.
-const MUTATIONS: [(&str, CaughtBy); 110] = [
+const MUTATIONS: [(&str, CaughtBy); 111] = [
     ("advance-moves-backward", CaughtBy::Simulation),
     ("canceled-block-reused", CaughtBy::Simulation),
     ("change-draws-new-tag", CaughtBy::ChangeTests),
@@ -84,6 +84,7 @@ const MUTATIONS: [(&str, CaughtBy); 110] = [
     ("follower-keeps-buffer", CaughtBy::RuleTests),
     ("follower-resumes-unchecked", CaughtBy::RuleTests),
     ("get-trusts-row", CaughtBy::RuleTests),
+    ("heartbeat-ignores-epoch", CaughtBy::ClaimSimulation),
     ("heartbeat-unchecked", CaughtBy::ClaimSimulation),
     ("hint-raises-watermark", CaughtBy::Simulation),
     ("journal-kept-to-instance", CaughtBy::RuleTests),
