@@ -97,11 +97,13 @@ impl Operator {
             return Ok(());
         }
         self.deployment.restore(file, &empty)?;
-        if self.rng.bool() {
-            self.deployment.succeed(host, &format!("init {store}"))?;
-        }
         // A repair or a timeout can leave a gap.
         let (counter, _) = self.history.gapless.take().unwrap();
+        if self.rng.bool() {
+            self.try_to_allocate(counter, &store)?;
+        }
+        // The guarantee requires this command after a loss, because the target has no server.
+        self.deployment.succeed(host, &format!("init {store}"))?;
         self.try_to_allocate(counter, &store)?;
         self.try_to_allocate(counter, "")
     }
