@@ -183,4 +183,17 @@ impl Operation {
         }
         Ok(())
     }
+
+    /// Makes the end of the drop name the row that is now in service, which a repair looks for
+    /// (S30). Concurrent revivals each end the drop, but only one writes the row.
+    pub(super) async fn confirm_revival(&self) -> Result<(), Error> {
+        if self.protocol.locations.claims()
+            && let Some(entry) = self.protocol.read_decisions(self.deadline).await?.revival()
+            && let Some(Row { created: Some(created), retired: false, .. }) =
+                self.read_unchecked().await?.0
+        {
+            self.protocol.amend(Kind::Drop, entry, created, self.deadline).await?;
+        }
+        Ok(())
+    }
 }

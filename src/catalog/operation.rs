@@ -245,7 +245,8 @@ impl Operation {
         new: Row,
     ) -> Result<bool, Error> {
         let (to, created) = (new.timestamp, new.created.unwrap_or_default());
-        if row.is_none_or(|row| row.retired) {
+        let is_revival = row.is_none_or(|row| row.retired);
+        if is_revival {
             self.end_drop(&new).await?;
         }
         // S6: write the creation record first, so no client mistakes the new row for the old one.
@@ -265,6 +266,9 @@ impl Operation {
         self.reconcile_creation_record().await?;
         if won {
             self.protocol.raise_watermarks(&new, self.deadline).await?;
+        }
+        if is_revival {
+            self.confirm_revival().await.map_err(Error::after_change)?;
         }
         Ok(won)
     }

@@ -96,6 +96,12 @@ impl Decisions {
         open(self.drop)
     }
 
+    /// Returns the entry that has ended the latest drop, if a repair may rely on it.
+    pub(crate) fn revival(&self) -> Option<Entry> {
+        let entry = self.without_clones().drop?.entry;
+        (self.is_complete && !self.is_dropped()).then_some(entry)
+    }
+
     /// Returns the tag of the store that the sequence was moved to.
     pub(crate) fn target(&self) -> Option<Uuid> {
         open(self.departure).map(|entry| entry.tag)
@@ -104,10 +110,8 @@ impl Decisions {
     /// Returns whether `seen` is the result of the latest revival, which the dropped `row` has
     /// therefore lost. The entry alone proves nothing, because it is written before the row.
     pub(super) fn is_lost_revival(&self, row: &Row, seen: &Row) -> bool {
-        let identity = self.without_clones().drop.map(|found| found.entry.tag);
-        self.is_complete
-            && !self.is_dropped()
-            && row.retired
+        let identity = self.revival().map(|entry| entry.tag);
+        row.retired
             && identity.is_some_and(|it| seen.created == Some(it) && row.created != Some(it))
     }
 

@@ -178,6 +178,10 @@ impl Reconciliation {
         }
         let deadline = deadline(catalog.timeout)?;
         let repaired = protocol.repair_even_if_dropped(deadline).await?;
+        // S27: this shows later tables that a revival in these ones does not come from a clone.
+        if let Some(row) = repaired.filter(|row| row.retired && decisions.target().is_none()) {
+            protocol.raise_unmoved(&row, deadline).await?;
+        }
         if let Some(definition) = repaired.or(row).and_then(|row| row.definition)
             && !decisions.have_bounds(definition)
         {

@@ -78,6 +78,23 @@ impl Protocol {
         self.retry_locations::<Entry>(&mut Retry::until(deadline), set).await.map(drop)
     }
 
+    /// Replaces the tag of a closed entry. An entry that is opened in the meantime stays open,
+    /// because it is at least as late and wins a tie.
+    #[boxed]
+    pub(crate) async fn amend(
+        &self,
+        kind: Kind,
+        closed: Entry,
+        tag: Uuid,
+        deadline: Instant,
+    ) -> Result<(), Error> {
+        let instances = self.instances(deadline).await?;
+        let journal = self.locations.journal(deadline).of(&instances);
+        let entry = Entry { time: closed.time.saturating_add(1), is_open: false, tag };
+        let write = || journal.write(kind, self.name(), entry);
+        self.retry_locations(&mut Retry::until(deadline), write).await
+    }
+
     /// Records the sequence's bounds in a declared independent store. A widening does not move the
     /// row, so no watermark shows it.
     #[boxed]

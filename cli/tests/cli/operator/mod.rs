@@ -48,8 +48,9 @@ use std::thread;
 
 use anyhow::anyhow;
 
+use self::deployment::{Deployment, Protection, SetUp};
 use self::oracle::Excuse;
-use self::scenario::Operator;
+use self::scenario::{KEYS, Operator, TICKETS};
 use crate::seeds::{report, seeds};
 
 const DEFAULT_SEEDS: u64 = 2;
@@ -94,7 +95,6 @@ enum Event {
     ProtectionDeclared,
     IndependentStoreAdded,
     IndependentStoreReplaced,
-    LostIndependentStoreReplaced,
     IndependentStoreRemoved,
     ChangeDuringStop,
     IndependentStoreRestored,
@@ -102,12 +102,13 @@ enum Event {
     ShortLoss,
     LossesInTurn,
     RepairedByServer,
-    // These depend on timing, so they are reported but not required.
+    // These are rare or depend on timing, so they are reported but not required.
     RecoveryKilled,
     MoveKilled,
     CommandKilled,
     ChangeKilled,
     ChangeCanceled,
+    LostIndependentStoreReplaced,
 }
 
 const REQUIRED_EVENTS: usize = Event::RecoveryKilled as usize;
@@ -149,6 +150,21 @@ fn operator_who_follows_the_advice_never_duplicates_ids() {
 #[ignore = "slow: `cargo xtask test operator` runs it"]
 fn operator_meets_every_required_event() {
     run_all(0..COVERING_SEEDS);
+}
+
+#[test]
+fn revival_outlasts_a_second_restore_into_new_tables() -> anyhow::Result<()> {
+    let set_up = SetUp::new(Protection::Independent, true);
+    let deployment = Deployment::new(vec!['a'], set_up, "sqlite:ids.db".to_owned());
+    let mut operator = Operator::of(deployment, fastrand::Rng::with_seed(0));
+    operator.deployment.install()?;
+    operator.create(TICKETS)?;
+    operator.drop_sequence(TICKETS)?;
+    operator.take_snapshot()?;
+    operator.replace_tables()?;
+    operator.revive(TICKETS)?;
+    operator.replace_tables()?;
+    operator.probe('a', KEYS[0]).map(drop)
 }
 
 fn run_all(seeds: Range<u64>) {

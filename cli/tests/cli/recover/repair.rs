@@ -193,6 +193,24 @@ fn lost_revival_is_repeated_unless_another_drop_has_followed() {
 }
 
 #[test]
+fn simultaneous_revivals_outlast_a_restore() {
+    let (env, names) = (declared(), ["a", "b", "c", "d", "e", "f", "g", "h"]);
+    for name in names {
+        ok(&env, &format!("alloc {name} --create"));
+        ok(&env, &format!("drop {name} --yes"));
+    }
+    env.copy("ids.db", "ids.old");
+    for name in names {
+        let revive = format!("advance {name} --recreate --above 1");
+        let outputs = [(); 3].map(|()| env.spawn(&on("off", &revive))).map(finish);
+        assert!(outputs.iter().any(|output| output.status.success()), "{outputs:?}");
+    }
+    restore(&env, "ids");
+    ok(&env, "init");
+    assert_eq!(count_rows(&env, "ids.db", "retired"), 0);
+}
+
+#[test]
 fn interrupted_revival_never_continues_behind_its_value() {
     let env = used();
     ok(&env, "drop orders --yes");
