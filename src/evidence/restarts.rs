@@ -78,7 +78,7 @@ impl Restarts {
             let old = self.known.insert(id, new);
             // Of nodes that are seen for the first time, none counts against another.
             let was_up =
-                |other| self.known.get(other).map_or(old.is_none(), |it| it.seen >= new.started);
+                |other| self.known.get(other).map_or(old.is_none(), |it| it.seen > new.started);
             let mut others = nodes.all.keys().filter(|other| nodes.share_rows(id, **other));
             let was_alone = nodes.replicas < 2 && old.is_some();
             if old.is_none_or(|old| old.started != new.started)
