@@ -155,6 +155,9 @@ impl Protocol {
                 Ok(Attempt::Ours) => {
                     let confirmed = Row { timestamp: new, ..old.row };
                     let owned = protection.before_issue(&old.row, &confirmed, deadline).await;
+                    if owned.as_ref().is_err_and(Error::is_unknown) {
+                        self.counts.unknown.fetch_add(1, Ordering::Relaxed);
+                    }
                     owned.map(|is_owned| {
                         if is_owned {
                             return Attempt::Ours;
