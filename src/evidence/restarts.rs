@@ -162,6 +162,11 @@ mod tests {
     }
 
     #[test]
+    fn s24_a_node_that_was_last_seen_in_the_second_of_a_start_may_have_crashed() {
+        assert_eq!(losses(3, 10, &[(107, [0, 100, 1])]), [100]);
+    }
+
+    #[test]
     fn s24_silence_is_no_loss_until_it_lasts_while_another_node_responds() {
         let outage = [(110, [0, 0, 0]), (900, [1, 0, 0]), (910, [1, 1, 0]), (990, [1, 1, 0])];
         let conclusive: Vec<_> =
