@@ -208,7 +208,7 @@ impl Transition<'_> {
         }
         steps.extend(self.handover());
 
-        // A removal is always written anew, because hosts may have entries that the store has lost.
+        // A removal is always written again, because hosts may have entries that the store has lost.
         let is_removal = !is_kept && !next.is_independent();
         let entry = recorded.declarations.current();
         let decides = is_removal || entry.is_none_or(|it| it.is_suspended || it.choice != next);
