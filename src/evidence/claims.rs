@@ -1,7 +1,5 @@
-//! Requests to the independent store of a store that has declared it: claims (S29), and what a
-//! refill needs (S31).
+//! Claims in the independent store of a store that has declared it (S29).
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -79,35 +77,6 @@ impl Locations {
             && !raised.any(|it| it.watermark.has_reached(row))
     }
 
-    /// Returns those of `rows` that the independent store has not reached. They are either the row
-    /// of `sequence`, or at most one page of its keys.
-    #[boxed]
-    pub(crate) async fn unrecorded(
-        &self,
-        sequence: &WatermarkState,
-        rows: &[(SequenceName, Row)],
-        deadline: Instant,
-    ) -> Result<Vec<(SequenceName, Row)>, StoreError> {
-        let (identity, instances) = self.instances_of(sequence, deadline).await?;
-        let location = self.independent().ok_or_else(wrong_store)?;
-        let names: Vec<_> = rows.iter().map(|(name, _)| name).collect();
-        let parent = Some(&sequence.name).filter(|name| !names.contains(name));
-        let scope = |it: &_| location.scope(&identity.with_instance(*it), parent);
-        let mut rows: BTreeMap<_, _> = rows.iter().cloned().collect();
-        for scope in instances.related.iter().map(scope).collect::<BTreeSet<_>>() {
-            for (name, found) in location.read_many(&scope, &names, deadline).await? {
-                // S31: a drop is kept by instance, which later tables find only by its watermark.
-                let is_recorded = |row: &Row| {
-                    found.has_reached(row) && (!row.retired || found.instance == identity.instance)
-                };
-                if rows.get(&name).is_some_and(is_recorded) {
-                    rows.remove(&name);
-                }
-            }
-        }
-        Ok(rows.into_iter().collect())
-    }
-
     /// Returns whether the independent store knows `name` as a sequence, rather than as a key.
     #[boxed]
     pub(crate) async fn has_sequence(
@@ -139,7 +108,7 @@ impl Locations {
     }
 
     /// Returns the independent store, once it has the watermark through which a key is found.
-    async fn prepare(
+    pub(super) async fn prepare(
         &self,
         state: &WatermarkState,
         parent_row: Option<Row>,

@@ -17,6 +17,7 @@ mod journal;
 mod location;
 mod locations;
 mod options;
+mod refill;
 mod registration;
 mod repair;
 mod report;
