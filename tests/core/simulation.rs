@@ -48,16 +48,7 @@ fn s17_s18_s19_rollback_simulations_are_deterministic_and_find_no_violations() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 fn s21_s22_s23_per_key_simulations_are_deterministic_and_find_no_violations() {
-    let mut happened = std::collections::BTreeSet::new();
-    for seed in 0..60 {
-        let run = keys::run(seed);
-        assert!(run.is_clean(), "{run}");
-        if seed % 4 == 0 {
-            assert_eq!(run.happened, keys::run(seed).happened, "seed {seed}");
-        }
-        happened.extend(run.happened.into_keys());
-    }
-    for event in [
+    let mut missing = vec![
         "key insert conflict",
         "key inserted late",
         "key evicted during an unknown outcome",
@@ -75,9 +66,20 @@ fn s21_s22_s23_per_key_simulations_are_deterministic_and_find_no_violations() {
         "backup restored",
         "refusal for a recent key",
         "refusal for a mark",
-    ] {
-        assert!(happened.contains(event), "{event} is missing from {happened:?}");
+    ];
+    // Some events are rare, and any change of the requests moves them to other seeds.
+    for seed in 0..1000 {
+        let run = keys::run(seed);
+        assert!(run.is_clean(), "{run}");
+        if seed % 4 == 0 {
+            assert_eq!(run.happened, keys::run(seed).happened, "seed {seed}");
+        }
+        missing.retain(|event| !run.happened.contains_key(event));
+        if seed >= 60 && missing.is_empty() {
+            return;
+        }
     }
+    panic!("no seed had the events {missing:?}");
 }
 
 /// `cargo xtask test` runs 10,000 seeds.
