@@ -29,9 +29,13 @@ pub async fn await_skip(catalog: &Catalog) -> Result<Duration, Error> {
     Ok(enter(catalog).await?.delay)
 }
 
-/// Waits for the skip of one sequence, and briefly for the others. A command that exits before
-/// they have skipped leaves them to the next client.
+/// Waits for the skip of a sequence that a command is about to reserve from, and briefly for the
+/// others. A command that exits before they have skipped leaves them to the next client.
 pub async fn await_skip_of(catalog: &Catalog, name: &SequenceName) -> Result<(), Error> {
+    if catalog.store.guard().has_nodes() {
+        // This also covers the checks for reading, so the declaration is read once.
+        catalog.check_settings(Access::Reserve).await?;
+    }
     if let Admission { ticket: Some(_), delay, .. } = enter_for(catalog, Some(name)).await? {
         let all = async {
             while catalog.store.guard().may_skip_soon() {

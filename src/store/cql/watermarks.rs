@@ -153,7 +153,12 @@ impl WatermarkStore for CqlStore {
                 let read = self.executor.read(Action::ReadWatermark, None, values, deadline);
                 let mut rows: Vec<(String, String)> = read.await.map_err(add_hint)?;
                 let Some((lineage, watermark)) = rows.pop() else { return Ok(watermarks) };
-                watermarks.push(watermark.parse()?);
+                let watermark: DurableWatermark = watermark.parse()?;
+                watermarks.push(watermark);
+                // An entry of the journal belongs to no instance, and has no other lineage.
+                if scope.starts_with("journal/") && watermark.instance.is_nil() {
+                    return Ok(watermarks);
+                }
                 after = lineage;
             }
         })

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use futures_util::future::join;
+use futures_util::future::{join, join4};
 use tokio::time::Instant;
 
 use scylla::client::session::Session;
@@ -13,6 +13,7 @@ use super::accord::require_paxos;
 use super::agreement::{Scope, await_agreement};
 use super::layout::{LEASES, Layout, SEQUENCE_TABLES, TableStatus};
 use crate::error::Suggestion;
+use crate::runtime::concurrent::try_join_all;
 use crate::runtime::lock;
 use crate::server::{Server, repair_instruction};
 use crate::store::cql::executor::Executor;
@@ -47,11 +48,17 @@ pub(crate) async fn check(executor: &Arc<Executor>, deadline: Instant) -> Result
     }
     let counters = layout.tables.get(&executor.tables.name(Tables::COUNTERS));
     *lock(&executor.counters_id) = counters.and_then(|table| table.id);
-    let (paxos, format) =
-        join(require_paxos(executor, &server, deadline), format(executor, deadline)).await;
+    let (paxos, format, prepared, _) = join4(
+        require_paxos(executor, &server, deadline),
+        format(executor, deadline),
+        prepare(executor, &SEQUENCE_STATEMENTS, deadline),
+        // The store may lack this table. Otherwise, each of the first reads would prepare it.
+        prepare(executor, &[Action::ReadWatermark], deadline),
+    )
+    .await;
     paxos?;
     require_supported(executor, format?.as_deref())?;
-    prepare(executor, &SEQUENCE_STATEMENTS, deadline).await
+    prepared
 }
 
 /// Validates the lease table and prepares its statements, unless that has already succeeded.
@@ -88,10 +95,7 @@ async fn prepare(
     actions: &[Action],
     deadline: Instant,
 ) -> Result<(), StoreError> {
-    for action in actions {
-        executor.prepared(*action, deadline).await?;
-    }
-    Ok(())
+    try_join_all(actions.iter().map(|action| executor.prepared(*action, deadline))).await.map(drop)
 }
 
 /// Returns the hint for a keyspace that does not exist, with a replication that fits the cluster.
