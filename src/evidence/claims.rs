@@ -37,8 +37,9 @@ impl Locations {
         let root = parent.unwrap_or(name);
         let related = || instances.related.iter().map(|it| identity.with_instance(*it));
 
-        let drops = related().filter_map(|it| Kind::Drop.scope(WatermarkKind::Independent, &it));
-        let mut reads: Vec<_> = drops.map(|scope| (scope, root)).collect();
+        let kinds = [Kind::Drop, Kind::Margin];
+        let scopes = |it| kinds.map(|kind| kind.scope(WatermarkKind::Independent, &it));
+        let mut reads: Vec<_> = related().flat_map(scopes).flatten().map(|it| (it, root)).collect();
         reads.push((location.scope(identity, None), root));
         if parent.is_some() {
             let others = related().filter(|it| it != identity);
@@ -53,16 +54,18 @@ impl Locations {
             return Ok(false);
         };
 
-        let (drops, watermarks) = found.split_at(instances.related.len());
-        let is_dropped =
-            drops.iter().flatten().any(|it| decisions.precede_drop(Entry::decode(Kind::Drop, it)));
+        let (entries, watermarks) = found.split_at(kinds.len() * instances.related.len());
+        let has_new_decision =
+            entries.iter().zip(kinds.into_iter().cycle()).any(|(found, kind)| {
+                found.iter().any(|it| decisions.precede(kind, Entry::decode(kind, it)))
+            });
         let has_new_instance =
             watermarks[0].iter().any(|it| !instances.related.contains(&it.instance));
         // Without it, clients in other instances would not find this key.
         let is_linked = watermarks[0].iter().any(|it| it.instance == identity.instance);
         let mut rivals = watermarks.iter().skip(usize::from(parent.is_some())).flatten();
         let is_taken = rivals.any(|it| it.lineage() != watermark.lineage() && it.is_beyond(old));
-        Ok(is_linked && !is_dropped && !has_new_instance && !is_taken)
+        Ok(is_linked && !has_new_decision && !has_new_instance && !is_taken)
     }
 
     /// Returns whether the client that wrote `row` may be about to claim it.

@@ -81,9 +81,15 @@ impl Decisions {
         all.any(|found| found.entry.is_open && !found.is_in_store)
     }
 
-    /// Returns whether `entry` shows a drop or a revival since these decisions were read.
-    pub(super) fn precede_drop(&self, entry: Entry) -> bool {
-        self.drop.is_none_or(|found| found.latest < entry)
+    /// Returns whether a drop or margin `entry` was written after these decisions were read.
+    pub(super) fn precede(&self, kind: Kind, entry: Entry) -> bool {
+        let known = if kind == Kind::Drop { self.drop } else { self.margin };
+        known.is_none_or(|found| found.latest < entry)
+    }
+
+    /// Returns whether ranges are claimed, and no decision stops the sequence.
+    pub(crate) fn allow_claims(&self) -> bool {
+        self.is_complete && !self.is_dropped() && !self.is_in_doubt()
     }
 
     /// Returns whether the journal shows no drop, revival or move to this store.

@@ -9,7 +9,7 @@ use super::journal::{Choice, DeclarationEntry, Declarations, Journal, Kind};
 use super::locations::Locations;
 use crate::error::Suggestion;
 use crate::runtime::{boxed, lock};
-use crate::store::{StoreError, StoreErrorKind};
+use crate::store::{StoreError, StoreErrorKind, StoreFuture};
 
 /// No range is issued under a declaration that was read longer ago.
 pub(crate) const DECLARATION_LIFETIME: Duration = Duration::from_secs(2);
@@ -52,12 +52,11 @@ pub(super) struct Declared {
 
 impl Declared {
     /// Returns whether the caller must check. One caller does so early, so that others need not wait.
-    fn begin_check(&mut self, access: Access) -> bool {
+    fn begin_check(&mut self, access: Access, interval: Duration) -> bool {
         let is_valid = self
             .passed
             .is_some_and(|(at, checked)| at.elapsed() < DECLARATION_LIFETIME && checked >= access);
-        let is_due =
-            !is_valid || self.began.is_none_or(|at| at.elapsed() >= DECLARATION_LIFETIME / 2);
+        let is_due = !is_valid || self.began.is_none_or(|at| at.elapsed() >= interval);
         if is_due {
             self.began = Some(Instant::now());
         }
@@ -121,8 +120,18 @@ impl<'a> Journal<'a> {
     /// Reads the declaration unless that was done recently, and fails if this client lacks the
     /// independent store or the scope that the store requires. A client that reserves also
     /// copies these entries to the locations that lack them.
+    pub(crate) fn check_settings(&'a self, access: Access) -> StoreFuture<'a, ()> {
+        self.check_every(DECLARATION_LIFETIME / 2, access)
+    }
+
+    /// Like [`check_settings`](Self::check_settings), for a reservation. It leaves the early check
+    /// to the heartbeat, if the client sends one.
+    pub(crate) fn confirm_settings(&'a self) -> StoreFuture<'a, ()> {
+        self.check_every(DECLARATION_LIFETIME * 3 / 4, Access::Reserve)
+    }
+
     #[boxed]
-    pub(crate) async fn check_settings(&'a self, access: Access) -> Result<(), StoreError> {
+    async fn check_every(&'a self, interval: Duration, access: Access) -> Result<(), StoreError> {
         let Locations { assumed, declared, .. } = self.locations;
         if assumed.is_some() {
             return Ok(());
@@ -131,7 +140,7 @@ impl<'a> Journal<'a> {
         if self.locations.has_new_server() {
             lock(declared).expire();
         }
-        if !lock(declared).begin_check(access) {
+        if !lock(declared).begin_check(access, interval) {
             return Ok(());
         }
         // Without a declaration, only clients that start later need the registered store.

@@ -26,7 +26,8 @@ use crate::values::SequenceName;
 pub(crate) enum Urgency {
     /// Follows the [`Upkeep`] of each location.
     Reservation,
-    /// Like `Reservation`, for a range that the independent store already has.
+    /// Like `Reservation`, for a row that the independent store already has. No request waits for
+    /// a [remote](Locations::is_remote) location.
     Claimed,
     /// Contacts every location.
     Immediate,
@@ -79,6 +80,12 @@ impl Locations {
 
     pub(super) fn independent(&self) -> Option<&Location> {
         self.all.iter().map(AsRef::as_ref).find(|it| it.origin.kind == WatermarkKind::Independent)
+    }
+
+    /// Returns whether `location` is a cluster's own table or the independent store.
+    pub(super) fn is_remote(&self, location: &Location) -> bool {
+        location.upkeep() == Upkeep::Coalesced
+            || self.independent().is_some_and(|it| it.origin == location.origin)
     }
 
     pub(crate) fn independent_store(&self) -> Option<&dyn WatermarkStore> {
@@ -181,6 +188,9 @@ impl Locations {
             Ok::<_, StoreError>(watermarks)
         };
         let reads = self.all.iter().map(|location| async {
+            if urgency == Urgency::Claimed && self.is_remote(location) {
+                return Ok(Vec::new());
+            }
             if location.upkeep() != Upkeep::Coalesced {
                 return read(location).await;
             }
@@ -196,9 +206,12 @@ impl Locations {
         });
         let (instance, ancestors) = (identity.instance, instances.ancestors.clone());
         let mut report = WatermarkReport { instance, ancestors, ..Default::default() };
-        let access = if urgency == Urgency::Reservation { Access::Reserve } else { Access::Read };
         let journal = self.journal(deadline);
-        let (checked, reads) = join(journal.check_settings(access), join_all(reads)).await;
+        let check = match urgency {
+            Urgency::Immediate => journal.check_settings(Access::Read),
+            Urgency::Reservation | Urgency::Claimed => journal.confirm_settings(),
+        };
+        let (checked, reads) = join(check, join_all(reads)).await;
         checked?;
         report.is_claimed = self.claims();
         for (location, read) in self.all.iter().zip(reads) {
@@ -291,7 +304,9 @@ impl Locations {
             join_all(self.all.iter().filter(|it| !is_done(it)).map(|location| async move {
                 match (urgency == Urgency::Immediate, location.upkeep()) {
                     (false, Upkeep::Transactional) => Ok(()),
-                    (false, Upkeep::Coalesced) if self.defer(state, watermark) => Ok(()),
+                    (false, Upkeep::Coalesced) if self.defer(state, watermark, is_claimed) => {
+                        Ok(())
+                    }
                     _ => {
                         let scope = location.scope(identity, state.parent_name());
                         location.raise(&scope, name, watermark, deadline).await
@@ -337,10 +352,14 @@ impl Locations {
         join_all(writes).await.into_iter().collect()
     }
 
-    /// Schedules a background write if the previous write was recent. Returns `false` if the caller
-    /// must write the watermark itself.
-    fn defer(self: &Arc<Self>, state: &Arc<WatermarkState>, watermark: DurableWatermark) -> bool {
-        let due = match state.plan_write(watermark) {
+    /// Schedules a background write. Returns `false` if the caller must write the watermark itself.
+    fn defer(
+        self: &Arc<Self>,
+        state: &Arc<WatermarkState>,
+        watermark: DurableWatermark,
+        is_claimed: bool,
+    ) -> bool {
+        let due = match state.plan_write(watermark, is_claimed) {
             WriteTime::Now => return false,
             WriteTime::Scheduled => return true,
             WriteTime::At(due) => due,

@@ -9,10 +9,12 @@ use super::report::WatermarkReport;
 use super::{Decisions, Instances};
 use crate::runtime::lock;
 use crate::store::{DurableWatermark, Row};
-use crate::values::SequenceName;
+use crate::values::{LamportTimestamp, SequenceName};
 
 /// The shortest interval between requests for one sequence to a coalesced location.
 const COALESCING_INTERVAL: Duration = Duration::from_millis(100);
+/// How long a write to a coalesced location is delayed if the independent store has the range.
+const CLAIMED_WRITE_DELAY: Duration = Duration::from_secs(1);
 
 /// The watermarks of one sequence or key that were read, or have yet to be written.
 #[derive(Debug)]
@@ -29,6 +31,8 @@ struct Inner {
     last_read: Option<(Instant, Vec<DurableWatermark>)>,
     /// When the latest read of the journal was sent, and its result.
     decisions: Option<Box<(Instant, Decisions)>>,
+    /// The state of the row that the next attempt may start from without a request (S29).
+    claimed: Option<LamportTimestamp>,
     /// When the latest write to the coalesced location was sent or is scheduled.
     last_write: Option<Instant>,
     deferred: Vec<DurableWatermark>,
@@ -91,22 +95,49 @@ impl WatermarkState {
         (sent.elapsed() < COALESCING_INTERVAL).then_some(decisions)
     }
 
+    /// Returns the decisions that were read last, however long ago.
+    pub(crate) fn last_decisions(&self) -> Option<Decisions> {
+        lock(&self.inner).decisions.as_ref().map(|it| it.1)
+    }
+
+    /// Notes that a read which was `sent` at that time has found no reason to replace them.
+    pub(crate) fn renew_decisions(&self, sent: Instant) {
+        lock(&self.inner).decisions.iter_mut().for_each(|it| it.0 = sent);
+    }
+
     pub(crate) fn set_decisions(&self, sent: Instant, decisions: &Decisions) {
         lock(&self.inner).decisions = Some(Box::new((sent, *decisions)));
     }
 
-    /// Decides when to write `watermark`, and defers it if the previous write was recent.
-    pub(super) fn plan_write(&self, watermark: DurableWatermark) -> WriteTime {
+    /// Notes that the independent store has reached `row`, and that no rival was seen.
+    pub(crate) fn set_claimed(&self, row: &Row) {
+        lock(&self.inner).claimed = Some(row.timestamp);
+    }
+
+    /// Returns whether `row` was [noted](Self::set_claimed). That holds for one attempt only.
+    pub(crate) fn take_claimed(&self, row: &Row) -> bool {
+        lock(&self.inner).claimed.take() == Some(row.timestamp)
+    }
+
+    /// Decides when to write `watermark`. Defers it if it is claimed, or after a recent write.
+    pub(super) fn plan_write(&self, watermark: DurableWatermark, is_claimed: bool) -> WriteTime {
         let (now, mut inner) = (Instant::now(), lock(&self.inner));
-        let Some(last) = inner.last_write.filter(|last| now < *last + COALESCING_INTERVAL) else {
-            inner.last_write = Some(now);
-            return WriteTime::Now;
+        let time = match inner.last_write {
+            Some(last) if last > now => WriteTime::Scheduled,
+            _ if is_claimed => WriteTime::At(now + CLAIMED_WRITE_DELAY),
+            Some(last) if now < last + COALESCING_INTERVAL => {
+                WriteTime::At(last + COALESCING_INTERVAL)
+            }
+            _ => {
+                inner.last_write = Some(now);
+                return WriteTime::Now;
+            }
         };
-        watermark.merge_into(&mut inner.deferred);
-        if last > now {
-            return WriteTime::Scheduled;
+        if let WriteTime::At(due) = time {
+            inner.last_write = Some(due);
         }
-        WriteTime::At(*inner.last_write.insert(last + COALESCING_INTERVAL))
+        watermark.merge_into(&mut inner.deferred);
+        time
     }
 
     /// Returns the deferred watermarks that the location has not acknowledged yet.

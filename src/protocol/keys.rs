@@ -6,12 +6,13 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use futures_util::future::try_join3;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 
 use super::{Protocol, Retry};
 use crate::error::{Error, Stop, StopCause};
-use crate::evidence::{Urgency, WatermarkReport, WatermarkState};
+use crate::evidence::{Urgency, Verdict, WatermarkReport, WatermarkState};
 use crate::runtime::boxed;
 use crate::store::Row;
 use crate::values::{Definition, Key, SequenceName};
@@ -136,14 +137,16 @@ impl Protocol {
     /// S21: fails if `row` is an unused key, but an ordinary sequence with its name has lost its
     /// row. The two claim in different scopes, so no claim would keep their IDs apart.
     pub(super) async fn check_new_key(&self, row: &Row, deadline: Instant) -> Result<(), Error> {
-        let read = || self.locations.has_sequence(self.name(), deadline);
-        if row.is_absent_key()
-            && self.locations.claims()
-            && self.retry_locations(&mut Retry::until(deadline), read).await?
-        {
+        if row.is_absent_key() && self.is_known_as_sequence(deadline).await? {
             return Err(self.name_taken());
         }
         Ok(())
+    }
+
+    async fn is_known_as_sequence(&self, deadline: Instant) -> Result<bool, Error> {
+        let read = || self.locations.has_sequence(self.name(), deadline);
+        Ok(self.locations.claims()
+            && self.retry_locations(&mut Retry::until(deadline), read).await?)
     }
 
     fn name_taken(&self) -> Error {
@@ -157,14 +160,25 @@ impl Protocol {
         self.read_row(&mut Retry::until(deadline)).await
     }
 
-    /// Reads a key's watermarks and then its row, and stops the sequence if they conflict (S17).
+    /// Reads a key's watermarks and its row, and stops the sequence if they conflict (S17).
     pub(crate) async fn read_key(
         &self,
         deadline: Instant,
     ) -> Result<(Row, WatermarkReport), Error> {
         self.check_stop()?;
-        let evidence = self.read_evidence(Urgency::Immediate, &mut Retry::until(deadline)).await?;
-        let row = self.read_key_unchecked(deadline).await?;
+        let (claims, retry) = (self.locations.claims(), &mut Retry::until(deadline));
+        let (evidence, mut row, is_sequence) = try_join3(
+            self.read_evidence(Urgency::Immediate, retry),
+            self.read_key_unchecked(deadline),
+            self.is_known_as_sequence(deadline),
+        )
+        .await?;
+        if evidence.verdict(Some(&row)) != Verdict::Continue {
+            // S17: only a read that follows the watermarks can show a loss.
+            row = self.read_key_unchecked(deadline).await?;
+        } else if claims && !is_sequence && !self.locations.awaits_claim(&evidence, &row) {
+            self.state.watermarks.set_claimed(&row);
+        }
         let checked = self.repair_or_stop(&evidence, row, deadline).await;
         Ok((self.propagate_stop(checked, deadline).await?, evidence))
     }

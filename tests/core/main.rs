@@ -27,6 +27,7 @@ mod records;
 mod recovery;
 mod refill;
 mod repair;
+mod requests;
 mod reserve;
 mod rollback;
 mod simulation;

@@ -30,6 +30,8 @@ pub(crate) struct Journal<'a> {
     instances: Option<&'a Instances>,
     /// The locations that an operator has been told are unreadable.
     reported: Option<&'a [WatermarkFailure]>,
+    /// Whether the [remote](Locations::is_remote) locations are left out of reads.
+    is_local: bool,
     pub(super) deadline: Instant,
 }
 
@@ -54,7 +56,7 @@ struct Stored {
 
 impl Locations {
     pub(crate) fn journal(&self, deadline: Instant) -> Journal<'_> {
-        Journal { locations: self, instances: None, reported: None, deadline }
+        Journal { locations: self, instances: None, reported: None, is_local: false, deadline }
     }
 }
 
@@ -68,6 +70,11 @@ impl<'a> Journal<'a> {
     /// one.
     pub(crate) fn except(self, failures: &'a [WatermarkFailure]) -> Self {
         Self { reported: Some(failures), ..self }
+    }
+
+    /// Reads only the locations that need no request over the network.
+    pub(crate) fn local(self) -> Self {
+        Self { is_local: true, ..self }
     }
 
     pub(crate) async fn read(
@@ -227,11 +234,12 @@ impl<'a> Journal<'a> {
     ) -> Result<(Instances, Vec<Stored>), StoreError> {
         let identity = self.locations.identity(self.deadline).await?;
         let instances = self.instances.cloned().unwrap_or(Instances::only(identity.instance));
-        let is_reported = |location: &Location| {
+        let is_skipped = |location: &Location| {
             self.reported.unwrap_or_default().iter().any(|it| it.origin == location.origin)
+                || (self.is_local && self.locations.is_remote(location))
         };
         let mut reads = Vec::new();
-        for location in self.locations.all.iter().filter(|location| !is_reported(location)) {
+        for location in self.locations.all.iter().filter(|location| !is_skipped(location)) {
             let scope =
                 |instance| kind.scope(location.origin.kind, &identity.with_instance(instance));
             let is_needed =

@@ -70,6 +70,10 @@ impl Protection<'_> {
                 .await?
                 .is_some_and(|row| row.timestamp == new.timestamp);
         protocol.raise_at(Urgency::Claimed, new, deadline).await?;
+        // A client with rivals reads their watermarks first, which is cheaper than a conflict.
+        if self.known == Some(old.timestamp) {
+            state.watermarks.set_claimed(new);
+        }
         // S34: an operator who replaces the independent store does not see a late claim.
         Ok(is_owned && !self.has_new_declaration(deadline).await?)
     }

@@ -50,6 +50,28 @@ impl Protocol {
         Ok(decisions)
     }
 
+    /// Returns the decisions that allow or stop the next attempt. S29: a claim fails unless the
+    /// independent store still agrees with them, so only the local locations are read again.
+    pub(super) async fn decisions_for_attempt(
+        &self,
+        deadline: Instant,
+    ) -> Result<Decisions, Error> {
+        let (state, sent) = (&self.root().state.watermarks, Instant::now());
+        if let Some(decisions) = state.recent_decisions() {
+            return Ok(decisions);
+        }
+        if let Some(known) = state.last_decisions().filter(Decisions::allow_claims) {
+            let instances = self.instances(deadline).await?;
+            let journal = self.locations.journal(deadline).of(&instances).local();
+            if Decisions::read(journal, self.root().name()).await.is_ok_and(|it| it.allow_claims())
+            {
+                state.renew_decisions(sent);
+                return Ok(known);
+            }
+        }
+        self.refresh_decisions(deadline).await
+    }
+
     /// Copies `decisions` to the locations that lack them.
     #[boxed]
     pub(crate) async fn publish_decisions(

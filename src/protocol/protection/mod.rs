@@ -26,6 +26,7 @@ use crate::error::Error;
 use crate::evidence::{Access, Declaration, Ticket, Urgency, Verdict, WatermarkReport};
 use crate::runtime::boxed;
 use crate::store::{Row, StoreError, StoreErrorKind, StoreFuture};
+use crate::values::LamportTimestamp;
 
 /// Why a row is moved, which decides how it is protected against a loss.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,6 +49,8 @@ pub(super) struct Protection<'a> {
     /// When the latest attempt began.
     began: Instant,
     wait: Option<claim::Wait>,
+    /// The state of the row before the first attempt.
+    known: Option<LamportTimestamp>,
 }
 
 impl<'a> Protection<'a> {
@@ -60,6 +63,7 @@ impl<'a> Protection<'a> {
             declared: Declaration::None,
             began: Instant::now(),
             wait: None,
+            known: protocol.state.row().map(|row| row.timestamp),
         }
     }
 
@@ -87,15 +91,27 @@ impl<'a> Protection<'a> {
         loop {
             self.declared = protocol.locations.declaration();
             self.ticket = protocol.ask_guard(retry, admit).await?;
-            // S17: read before every attempt, because the retries can span a crash.
-            let new_key = protocol.check_new_key(&start.row, retry.deadline);
-            try_join(self.refresh_evidence(&start.row, retry), new_key).await?;
+            let is_claimed = protocol.state.watermarks.take_claimed(&start.row)
+                && self.declared == Declaration::Independent
+                // A write that cannot be claimed would leave a gap.
+                && protocol.current_outage().is_none();
+            if is_claimed {
+                // S29: the next claim fails if the independent store has moved on.
+                self.refresh_evidence(&start.row, Urgency::Claimed, retry).await?;
+            } else {
+                // S17: read before every attempt, because the retries can span a crash.
+                let new_key = protocol.check_new_key(&start.row, retry.deadline);
+                let evidence = self.refresh_evidence(&start.row, Urgency::Reservation, retry);
+                try_join(evidence, new_key).await?;
+            }
+            let read_for = start.row.timestamp;
             // S32: that has also read the declaration, on which the ticket depends.
             if protocol.locations.declaration() != self.declared {
                 continue;
             }
             start = self.compare(start, retry).await?;
-            if self.yields_to_claim(&start.row, retry.deadline).await {
+            let is_claimed = is_claimed && start.row.timestamp == read_for;
+            if !is_claimed && self.yields_to_claim(&start.row, retry.deadline).await {
                 start.is_fresh = false;
                 continue;
             }
@@ -154,7 +170,7 @@ impl<'a> Protection<'a> {
     async fn has_new_declaration(&self, deadline: Instant) -> Result<bool, Error> {
         let locations = &self.protocol.locations;
         let journal = locations.journal(deadline);
-        let check = || journal.check_settings(Access::Reserve);
+        let check = || journal.confirm_settings();
         let checked = self.protocol.retry_locations::<()>(&mut Retry::until(deadline), check).await;
         checked.map(|()| locations.declaration() != self.declared).map_err(Error::after_change)
     }
@@ -182,16 +198,15 @@ impl<'a> Protection<'a> {
 
     /// Reads the evidence again. An earlier watermark that contradicts `row` is kept, because its
     /// location may have lost writes too.
-    async fn refresh_evidence(&mut self, row: &Row, retry: &mut Retry) -> Result<(), Error> {
+    async fn refresh_evidence(
+        &mut self,
+        row: &Row,
+        urgency: Urgency,
+        retry: &mut Retry,
+    ) -> Result<(), Error> {
         let unresolved = self.evidence.contradiction(Some(row)).cloned();
-        let (protocol, deadline) = (self.protocol, retry.deadline);
-        let decisions = async {
-            match protocol.root().state.watermarks.recent_decisions() {
-                Some(decisions) => Ok(decisions),
-                None => protocol.refresh_decisions(deadline).await,
-            }
-        };
-        let watermarks = protocol.read_evidence(Urgency::Reservation, retry);
+        let decisions = self.protocol.decisions_for_attempt(retry.deadline);
+        let watermarks = self.protocol.read_evidence(urgency, retry);
         let (watermarks, decisions) = try_join(watermarks, decisions).await?;
         self.evidence = watermarks;
         self.evidence.decisions = decisions;
@@ -225,11 +240,13 @@ impl Protocol {
     #[boxed]
     pub(super) async fn find_unpublished(&self, deadline: Instant) -> Result<Option<Row>, Error> {
         let is_open = self.state.row().is_some();
-        // S17: read the watermarks first, or a concurrent reservation would look like a loss.
-        let evidence = self.read_evidence(Urgency::Immediate, &mut Retry::until(deadline)).await?;
+        let (journal, retry) = (self.locations.journal(deadline), &mut Retry::until(deadline));
+        self.retry_locations(retry, || journal.check_settings(Access::Read)).await?;
         if let Some(row) = self.repair(deadline).await? {
             return Ok(Some(row));
         }
+        // S17: read the watermarks first, or a concurrent reservation would look like a loss.
+        let evidence = self.read_evidence(Urgency::Immediate, retry).await?;
         let found = self.find(deadline).await;
         let known = self.state.row();
         let evidence = self.attribute(evidence, known.as_ref(), is_open, deadline).await;

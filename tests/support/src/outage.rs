@@ -1,17 +1,19 @@
 //! A store and its declared independent store, either of which can go down.
 
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use futures::future::try_join_all;
 use lamport_seq::__private::{Claim, Claimed, Claims};
 use lamport_seq::recovery::{Declaration, declare};
 use lamport_seq::store::{
-    Change, DurableWatermark, Row, Store, StoreError, StoreErrorKind, StoreFuture, Swapped,
+    Change, DurableWatermark, Row, Store, StoreError, StoreErrorKind, StoreFuture, Swapped, Upkeep,
     WatermarkOptions, WatermarkStore,
 };
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::{Catalog, SequenceName, StoreHandle};
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::{Intercepted, Interceptor, StoreResult};
 
@@ -20,6 +22,8 @@ use crate::{Intercepted, Interceptor, StoreResult};
 pub enum Link {
     /// Normally.
     Up,
+    /// After this latency. Its watermarks are then coalesced, as those of a cluster are.
+    Distant(Duration),
     /// With an immediate error.
     Down,
     /// Not before the request's deadline.
@@ -38,6 +42,7 @@ struct Database {
     link: Arc<Mutex<Link>>,
     /// The server that the URL leads to.
     server: Arc<Mutex<u64>>,
+    requests: Arc<AtomicU32>,
 }
 
 /// A store at `cassandra://db1/lseq`, and its independent store at `postgres://sql1/lseq`.
@@ -49,16 +54,22 @@ pub struct Databases {
 impl Databases {
     /// Returns two empty databases, of which the first has declared the second.
     pub async fn start() -> Self {
+        let databases = Self::undeclared();
+        declare(&databases.catalog(), Declaration::Independent).await.unwrap();
+        databases
+    }
+
+    /// Returns two empty databases that know nothing of each other.
+    pub fn undeclared() -> Self {
         let [store, independent] =
             ["cassandra://db1/lseq", "postgres://sql1/lseq"].map(|url| Database {
                 url,
                 memory: MemoryStore::new(),
                 link: Arc::new(Mutex::new(Link::Up)),
                 server: Arc::new(Mutex::new(1)),
+                requests: Arc::default(),
             });
-        let databases = Self { store, independent };
-        declare(&databases.catalog(), Declaration::Independent).await.unwrap();
-        databases
+        Self { store, independent }
     }
 
     /// Returns the handle of a new process.
@@ -70,6 +81,21 @@ impl Databases {
     pub fn handle_to(&self, store: impl Store) -> StoreHandle {
         let options = WatermarkOptions::default().independent(Arc::new(self.independent.clone()));
         StoreHandle::new(store).with_watermarks(options)
+    }
+
+    /// Returns the handle of a new process that knows only the store.
+    pub fn handle_without_independent_store(&self) -> StoreHandle {
+        StoreHandle::new(Intercepted(self.store.clone()))
+    }
+
+    /// Returns the second database.
+    pub fn independent_store(&self) -> &dyn WatermarkStore {
+        &self.independent
+    }
+
+    /// Returns how many requests each database has received since the previous call.
+    pub fn take_requests(&self) -> [u32; 2] {
+        [&self.store, &self.independent].map(|it| it.requests.swap(0, Ordering::Relaxed))
     }
 
     /// Returns an operator's catalog.
@@ -100,7 +126,12 @@ impl Databases {
 impl Database {
     async fn reach(&self, deadline: Instant) -> StoreResult<&MemoryStore> {
         let link = *self.link.lock().unwrap();
+        self.requests.fetch_add(1, Ordering::Relaxed);
         match link {
+            Link::Distant(latency) => {
+                sleep(latency).await;
+                return Ok(&self.memory);
+            }
             Link::Up | Link::ReadOnly => return Ok(&self.memory),
             Link::Refusing => {
                 return Err(StoreError::new(StoreErrorKind::Refused, "no such table"));
@@ -134,6 +165,15 @@ impl Interceptor for Database {
 
     async fn read(&self, name: &SequenceName, deadline: Instant) -> StoreResult<Option<Row>> {
         self.reach(deadline).await?.read(name, deadline).await
+    }
+
+    async fn insert(
+        &self,
+        name: &SequenceName,
+        row: &Row,
+        deadline: Instant,
+    ) -> StoreResult<Swapped> {
+        self.reach_to_write(deadline).await?.insert(name, row, deadline).await
     }
 
     async fn swap(
@@ -181,6 +221,13 @@ impl WatermarkStore for Database {
         Box::pin(async move { self.reach(end).await?.list_watermarks(scope, end).await })
     }
 
+    fn upkeep(&self) -> Upkeep {
+        match *self.link.lock().unwrap() {
+            Link::Distant(_) => Upkeep::Coalesced,
+            _ => Upkeep::Immediate,
+        }
+    }
+
     fn server(&self) -> Option<u64> {
         Some(*self.server.lock().unwrap())
     }
@@ -193,12 +240,13 @@ impl WatermarkStore for Database {
 impl Claims for Database {
     fn claim<'a>(&'a self, claim: &'a Claim<'a>, end: Instant) -> StoreFuture<'a, Claimed> {
         Box::pin(async move {
-            let stored = self.read_watermarks(claim.scope, claim.name, end).await?;
+            let memory = self.reach_to_write(end).await?;
+            let stored = memory.read_watermarks(claim.scope, claim.name, end).await?;
             if stored.iter().any(|it| it.position() > claim.from) {
                 return Ok(None);
             }
-            self.raise_watermark(claim.scope, claim.name, claim.watermark, end).await?;
-            let reads = claim.reads.iter().map(|(at, name)| self.read_watermarks(at, name, end));
+            memory.raise_watermark(claim.scope, claim.name, claim.watermark, end).await?;
+            let reads = claim.reads.iter().map(|(at, name)| memory.read_watermarks(at, name, end));
             try_join_all(reads).await.map(Some)
         })
     }

@@ -33,6 +33,10 @@ impl ClaimModel {
         let (event, step) = match client.step {
             Step::Idle => (Event::Began, self.begin(state, index, copy)?),
             Step::Reserving(watermark) => self.reserve(state, index, copy, watermark),
+            Step::Resuming if index == 0 && state.row(copy).value < state.host => {
+                (Event::GaveUp, Step::Idle)
+            }
+            Step::Resuming => self.reserve(state, index, copy, 0),
             Step::Claiming if waits => return None,
             Step::Claiming if reads_first && is_unrivaled => (Event::Checked, Step::Committing),
             Step::Claiming if reads_first => (Event::GaveUp, Step::Idle),
@@ -92,6 +96,21 @@ impl ClaimModel {
         };
         (!found.is_dropped || self.has(Flaw::DropRepaired))
             .then(|| Step::Reserving(found.furthest()))
+    }
+
+    /// Begins an attempt with what the client has read earlier, which may be arbitrarily old. Only
+    /// the declaration and the host are read again.
+    pub(super) fn resume(
+        &self,
+        state: &mut State,
+        index: usize,
+        knows_other_lineage: bool,
+    ) -> Option<()> {
+        let mut informed = *state;
+        self.begin(&mut informed, index, 0);
+        let client = Client { knows_other_lineage, knows_drop: false, ..informed.clients[index] };
+        let may_resume = state.clients[index].step == Step::Idle && client.claims;
+        may_resume.then(|| state.clients[index] = Client { step: Step::Resuming, ..client })
     }
 
     /// Repairs the row if it is behind, and otherwise moves it over a new range.

@@ -15,11 +15,27 @@ pub(super) const HEEDS_HOST: &str = "a detected double loss repeats no ID";
 /// While a database is split, `copy` is the one that a request reaches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Action {
-    Client { index: usize, copy: usize },
-    Move { copy: usize },
-    Reconcile { copy: usize },
-    Deliver { copy: usize },
-    Create { copy: usize },
+    Client {
+        index: usize,
+        copy: usize,
+    },
+    /// A client begins an attempt without reading the independent store.
+    Resume {
+        index: usize,
+        knows_other_lineage: bool,
+    },
+    Move {
+        copy: usize,
+    },
+    Reconcile {
+        copy: usize,
+    },
+    Deliver {
+        copy: usize,
+    },
+    Create {
+        copy: usize,
+    },
     TimeOut(usize),
     Abandon(usize),
     Declare,
@@ -72,6 +88,12 @@ impl Model for ClaimModel {
             actions.extend(state.delayed.map(|_| Action::Deliver { copy }));
         }
         for (index, client) in state.clients.iter().enumerate() {
+            let resume = |knows_other_lineage| Action::Resume { index, knows_other_lineage };
+            if self.with(Feature::Key) && self.with(Feature::NewTables) {
+                actions.extend([false, true].map(resume));
+            } else {
+                actions.push(resume(!self.with(Feature::Key)));
+            }
             if client.step == Step::Claiming && self.with(Feature::Timeouts) {
                 actions.extend([Action::TimeOut(index), Action::Abandon(index)]);
             }
@@ -84,6 +106,9 @@ impl Model for ClaimModel {
         let mut state = *before;
         match action {
             Action::Client { index, copy } => _ = self.step_client(&mut state, index, copy)?,
+            Action::Resume { index, knows_other_lineage } => {
+                self.resume(&mut state, index, knows_other_lineage)?;
+            }
             Action::Move { copy } => state.mover = self.step_mover(&mut state, copy)?,
             Action::Reconcile { copy } => self.reconcile(&mut state, copy)?,
             Action::Deliver { copy } => {

@@ -59,6 +59,8 @@ pub(super) enum Step {
     Idle,
     /// About to write the row, after reading this watermark.
     Reserving(u8),
+    /// About to write the row, without having read a watermark.
+    Resuming,
     Claiming,
     Committing,
     Checking,

@@ -17,6 +17,9 @@ impl Trace for ClaimModel {
                     self.client_step(*before, index, copy)
                 );
             }
+            Action::Resume { index, .. } => {
+                return format!("{} relies on its earlier reads.", client_name(index));
+            }
             Action::TimeOut(index) => return format!("{}'s claim times out.", client_name(index)),
             Action::Abandon(index) => return format!("{} gives up.", client_name(index)),
             Action::Create { .. } => "A client creates the sequence again.",

@@ -1,0 +1,104 @@
+//! Counts the requests that each operation waits for, so that a new one is a visible decision.
+
+use std::time::Duration;
+
+use lamport_seq::recovery::{Declaration, declare};
+use lamport_seq::{Catalog, Definition, PerKeySequence, Sequence, StoreHandle};
+use test_support::outage::{Databases, Link};
+use tokio::time::{Instant, sleep};
+use uuid::Uuid;
+
+const LATENCY: Duration = Duration::from_millis(100);
+
+fn connect(databases: &Databases, declaration: Declaration) -> StoreHandle {
+    match declaration {
+        Declaration::Independent => databases.handle(),
+        _ => databases.handle_without_independent_store(),
+    }
+}
+
+/// Returns two databases with a strict and a per-key sequence, and a latency.
+async fn distant_databases(declaration: Declaration) -> Databases {
+    let databases = Databases::undeclared();
+    let catalog = Catalog::new(&connect(&databases, declaration));
+    declare(&catalog, declaration).await.unwrap();
+    catalog.create("strict", Definition::builder().strict(true).build().unwrap()).await.unwrap();
+    catalog.create_per_key("keys", Definition::default()).await.unwrap();
+    databases.set(Link::Distant(LATENCY), Link::Distant(LATENCY));
+    databases
+}
+
+/// Returns the sequential round trips of `operation`, and its requests to each database.
+async fn cost<T>(databases: &Databases, operation: impl Future<Output = T>) -> (u128, [u32; 2]) {
+    databases.take_requests();
+    let began = Instant::now();
+    operation.await;
+    (began.elapsed().as_millis() / LATENCY.as_millis(), databases.take_requests())
+}
+
+/// Returns the costs of a strict ID, a cached key and a new key, while the declaration is valid.
+async fn costs(declaration: Declaration) -> [(u128, [u32; 2]); 3] {
+    let databases = distant_databases(declaration).await;
+    let store = connect(&databases, declaration);
+    let strict = Sequence::open(&store, "strict").await.unwrap();
+    let keys = PerKeySequence::open(&store, "keys").await.unwrap();
+    keys.next_id("cached").await.unwrap();
+    strict.next_id().await.unwrap();
+    // Background writes end, and the declaration is read again, as by a heartbeat.
+    let rest = async || {
+        sleep(Duration::from_secs(5)).await;
+        store.check_independent_store(Instant::now() + 10 * LATENCY).await.unwrap();
+    };
+    rest().await;
+    let strict = cost(&databases, async { strict.next_id().await.unwrap() }).await;
+    rest().await;
+    let cached = cost(&databases, async { keys.next_id("cached").await.unwrap() }).await;
+    rest().await;
+    [strict, cached, cost(&databases, async { keys.next_id("new").await.unwrap() }).await]
+}
+
+#[tokio::test(start_paused = true)]
+async fn s29_with_claims_an_id_costs_a_write_a_read_and_a_claim() {
+    assert_eq!(costs(Declaration::Independent).await, [(3, [2, 1]), (3, [3, 1]), (4, [5, 3])]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s17_s18_without_claims_an_id_also_reads_and_raises_its_watermark() {
+    for declaration in [Declaration::None, Declaration::Skip { allows_keys: true }] {
+        assert_eq!(costs(declaration).await, [(4, [6, 0]), (4, [7, 0]), (5, [9, 0])]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn s29_clients_that_share_a_key_read_its_watermark_instead_of_conflicting() {
+    let databases = distant_databases(Declaration::Independent).await;
+    let mut clients = Vec::new();
+    for _ in 0..2 {
+        clients.push(PerKeySequence::open(&databases.handle(), "keys").await.unwrap());
+    }
+    for number in 1..=20 {
+        assert_eq!(clients[number % 2].next_id("acme").await.unwrap().try_into(), Ok(number));
+    }
+    for client in clients {
+        assert!(client.statistics().conflicts <= 1, "{:?}", client.statistics());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn s29_a_claim_finds_a_decision_that_only_the_independent_store_has() {
+    for kind in ["drops", "margins"] {
+        let databases = distant_databases(Declaration::Independent).await;
+        let store = databases.handle();
+        let strict = Sequence::open(&store, "strict").await.unwrap();
+        assert_eq!(strict.next_id().await.unwrap(), 1);
+
+        let deadline = Instant::now() + Duration::from_secs(10);
+        let identity = store.store().identity(deadline).await.unwrap();
+        let scope = format!("journal/{kind}/{}/{}", identity.instance, identity.scope);
+        let open = format!("v1 15@{0} {0} -", Uuid::nil()).parse().unwrap();
+        let independent = databases.independent_store();
+        independent.raise_watermark(&scope, strict.name(), open, deadline).await.unwrap();
+        let error = strict.next_id().await.unwrap_err();
+        assert!(error.stop().is_some(), "{kind}: {error}");
+    }
+}
