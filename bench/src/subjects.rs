@@ -13,16 +13,11 @@ use crate::workload::IssuedIds;
 pub(crate) struct Subject {
     pub(crate) name: SequenceName,
     pub(crate) issued: IssuedIds,
-    is_strict: bool,
+    /// The modes that allocate from it.
+    modes: Vec<Mode>,
 }
 
-impl Subject {
-    fn suits(&self, mode: Mode) -> bool {
-        mode.is_shared() && self.is_strict == (mode == Mode::Strict)
-    }
-}
-
-/// The sequences that a benchmark allocates from. `strict` mode needs a separate one.
+/// The sequences that a benchmark allocates from.
 ///
 /// The default value is empty, which is enough for the `memory` and `noop` modes.
 #[derive(Debug, Default)]
@@ -33,9 +28,13 @@ pub struct Subjects {
 }
 
 impl Subjects {
-    /// Creates the sequences that `modes` need. On failure, drops those already created.
+    /// Creates a sequence for each of `modes` that needs one. On failure, drops those created.
     ///
-    /// The default name is `bench-` with a random suffix.
+    /// On a shared sequence, one mode would wait for what another has left behind, such as a write
+    /// without a claim or a block that is not yet on disk.
+    ///
+    /// The first mode other than `strict` gets `name`, and the others add their own name to it. The
+    /// default name is `bench-` with a random suffix.
     pub async fn create(
         catalog: &Catalog,
         name: Option<SequenceName>,
@@ -46,11 +45,12 @@ impl Subjects {
             None => format!("bench-{:08x}", Uuid::new_v4().as_fields().0),
         };
         let mut subjects = Self { is_temporary: true, all: Vec::new() };
+        let first = modes.iter().find(|mode| mode.is_shared() && **mode != Mode::Strict);
         for mode in modes.iter().filter(|mode| mode.is_shared()) {
             if subjects.of(*mode).is_none() {
-                let is_strict = *mode == Mode::Strict;
-                let suffix = if is_strict { "-strict" } else { "" };
-                let created = create_subject(catalog, &format!("{name}{suffix}"), is_strict).await;
+                let name =
+                    if Some(mode) == first { name.clone() } else { format!("{name}-{mode}") };
+                let created = create_subject(catalog, &name, *mode).await;
                 match created {
                     Ok(subject) => subjects.all.push(subject),
                     Err(error) => {
@@ -70,20 +70,20 @@ impl Subjects {
         modes: &[Mode],
     ) -> Result<Self, Error> {
         let definition = catalog.get(&name).await?.definition;
-        let (is_strict, issued) =
-            (definition.is_strict(), IssuedIds::new(definition.increment_by()));
-        let subject = Subject { name, issued, is_strict };
+        let modes: Vec<_> = modes.iter().copied().filter(|mode| mode.is_shared()).collect();
         // Naive mode ignores the increment and bounds, so it is unsafe on an existing sequence.
-        let suits = |mode: Mode| subject.suits(mode) && mode != Mode::Naive;
-        if let Some(mode) = modes.iter().find(|mode| mode.is_shared() && !suits(**mode)) {
-            return Err(Error::Unsuited { mode: *mode, sequence: subject.name });
+        let suits =
+            |mode: Mode| definition.is_strict() == (mode == Mode::Strict) && mode != Mode::Naive;
+        if let Some(mode) = modes.iter().find(|mode| !suits(**mode)) {
+            return Err(Error::Unsuited { mode: *mode, sequence: name });
         }
+        let subject = Subject { name, issued: IssuedIds::new(definition.increment_by()), modes };
         Ok(Self { is_temporary: false, all: vec![subject] })
     }
 
     /// Returns the sequence for `mode`, if it needs one.
     pub(crate) fn of(&mut self, mode: Mode) -> Option<&mut Subject> {
-        self.all.iter_mut().find(|subject| subject.suits(mode))
+        self.all.iter_mut().find(|subject| subject.modes.contains(&mode))
     }
 
     /// Counts the IDs duplicated across trials or processes.
@@ -110,10 +110,10 @@ impl Subjects {
 async fn create_subject(
     catalog: &Catalog,
     name: &str,
-    is_strict: bool,
+    mode: Mode,
 ) -> Result<Subject, lamport_seq::Error> {
     let name = SequenceName::new(name)?;
-    let definition = Definition::builder().strict(is_strict).build()?;
+    let definition = Definition::builder().strict(mode == Mode::Strict).build()?;
     catalog.create(&name, definition).await?;
-    Ok(Subject { name, issued: IssuedIds::new(1), is_strict })
+    Ok(Subject { name, issued: IssuedIds::new(1), modes: vec![mode] })
 }

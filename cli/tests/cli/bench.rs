@@ -207,6 +207,15 @@ fn temporary_sequence_is_dropped() {
 }
 
 #[test]
+fn each_mode_has_its_own_sequence() {
+    let env = TestEnv::embedded();
+    bench(&env, &["mine", "--mode", "reserve,strict,buffered"]);
+    for name in ["mine", "mine-strict", "mine-buffered"] {
+        assert_eq!(env.json(&["status", name])["retired"], true, "{name}");
+    }
+}
+
+#[test]
 fn partial_setup_is_cleaned_up() {
     let env = TestEnv::with_sequence(&["mine-strict"]);
     let why = "sequence `mine-strict` already exists";
