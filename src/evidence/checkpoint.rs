@@ -36,6 +36,14 @@ impl Checkpoint {
 }
 
 impl Guard {
+    /// Estimates how many IDs `row` is beyond the value that is on disk. Returns 0 if this handle
+    /// knows no such value. Only block sizes depend on the result.
+    pub(crate) fn unsynced(&self, name: &SequenceName, row: &Row) -> u64 {
+        let remaining = |value| row.definition().remaining(value);
+        self.synced(name)
+            .map_or(0, |it| remaining(it).saturating_sub(remaining(row.timestamp.value)))
+    }
+
     /// Waits until the creation or revival of `row` is on disk, which any checkpoint of it shows. A
     /// crash could otherwise leave no row to skip. Fails like [`await_disk`](Self::await_disk).
     #[boxed]
@@ -50,6 +58,7 @@ impl Guard {
         }
         tracing::warn!(
             target: "lamport_seq::watermarks", sequence = %name,
+            wait_seconds = self.sync_time().as_secs(),
             "waiting until the new sequence is on the cluster's disks"
         );
         self.await_disk(ticket, &[(name.clone(), *row)]).await
@@ -89,8 +98,10 @@ impl Guard {
                 return true;
             }
             if !std::mem::replace(&mut is_logged, true) {
+                self.begin_wait(name);
                 tracing::warn!(
                     target: "lamport_seq::watermarks", sequence = %name,
+                    wait_seconds = self.sync_time().as_secs(),
                     "waiting for the cluster's disks, because a crash could lose over a million IDs"
                 );
             }

@@ -117,6 +117,8 @@ struct State {
     refusal: Option<StoreError>,
     /// A value of each sequence that is on disk (S33).
     synced: BTreeMap<SequenceName, i64>,
+    /// When each sequence last began to wait for the disk.
+    waits: BTreeMap<SequenceName, Instant>,
     losses: u64,
     loss_time: i64,
     /// The number of losses after which all sequences were dealt with.
@@ -285,9 +287,14 @@ impl Guard {
         }
     }
 
+    /// Returns how long an acknowledged write may take to reach the disks.
+    pub(crate) fn sync_time(&self) -> Duration {
+        lock(&self.state).view.map_or(Duration::ZERO, |view| view.sync_time)
+    }
+
     /// Returns how long to wait for a view which shows that a write is on disk.
     pub(super) fn sync_timeout(&self) -> Duration {
-        lock(&self.state).view.map_or(Duration::ZERO, |view| view.sync_time) + TIMEOUT
+        self.sync_time() + TIMEOUT
     }
 
     /// Returns how long a reservation may wait for the disk, in addition to its timeout (S33).
@@ -297,12 +304,21 @@ impl Guard {
         if may_wait { self.sync_timeout() } else { Duration::ZERO }
     }
 
-    pub(super) fn synced(&self, name: &SequenceName) -> Option<i64> {
+    pub(crate) fn synced(&self, name: &SequenceName) -> Option<i64> {
         lock(&self.state).synced.get(name).copied()
     }
 
     pub(super) fn set_synced(&self, name: &SequenceName, value: i64) {
         lock(&self.state).synced.insert(name.clone(), value);
+    }
+
+    /// Returns when a reservation of this sequence last began to wait for the disk (S33).
+    pub(crate) fn last_wait(&self, name: &SequenceName) -> Option<Instant> {
+        lock(&self.state).waits.get(name).copied()
+    }
+
+    pub(super) fn begin_wait(&self, name: &SequenceName) {
+        lock(&self.state).waits.insert(name.clone(), Instant::now());
     }
 
     /// Returns whether rows may be behind because a skip is still due.

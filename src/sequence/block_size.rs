@@ -6,6 +6,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use crate::evidence::MARGIN_IDS;
+
 /// Chooses how many IDs each reservation requests.
 ///
 /// The generator raises the result to cover all waiting callers, and caps it at the IDs remaining
@@ -147,12 +149,23 @@ pub(crate) struct DemandTracker {
     conflicts: u64,
     /// A decaying maximum of reservation latency.
     slowest: Duration,
+    /// Whether callers ran out of IDs while the last block waited for the disk.
+    was_starved: bool,
+    /// When a block last came close to waiting for the disk (S33).
+    near_wait: Option<Instant>,
+    /// The IDs that last through such a wait, or 0 if none is likely.
+    lead: u64,
 }
 
 /// Prefetching starts when the buffer would last this many times the reservation latency.
 const REFILLS_AHEAD: u32 = 4;
 /// The minimum and default lookahead.
 pub(crate) const MIN_LOOKAHEAD: Duration = Duration::from_secs(3);
+/// How long a generator stays prepared for a wait for the disk after it last came close to one.
+const WAIT_MEMORY: Duration = Duration::from_secs(300);
+/// The maximum ratio of a block that waits for the disk to the recently issued IDs. It exceeds
+/// [`MAX_GROWTH`] because each step takes a whole wait.
+const MAX_GROWTH_PER_WAIT: u64 = 32;
 
 impl DemandTracker {
     pub(crate) fn new() -> Self {
@@ -167,6 +180,9 @@ impl DemandTracker {
             last_block: 0,
             conflicts: 0,
             slowest: Duration::ZERO,
+            was_starved: false,
+            near_wait: None,
+            lead: 0,
         }
     }
 
@@ -193,9 +209,33 @@ impl DemandTracker {
         Usage { last_block, ids_per_second, conflicts, left, recently_issued }
     }
 
+    /// Prepares for a `wait` for the disk (S33), given that the next block would end `unsynced` IDs
+    /// beyond the value that is on disk. Returns the size to raise that block to, at most `max`.
+    ///
+    /// From half of the margin, the generator prefetches one wait ahead. A block beyond the margin
+    /// waits whatever its size, so it is sized to last for two waits.
+    pub(crate) fn prepare_for_wait(&mut self, wait: Duration, unsynced: u64, max: u64) -> u64 {
+        if unsynced > MARGIN_IDS / 2 {
+            self.near_wait = Some(self.began);
+        }
+        let burst_limit = self.recently_issued.saturating_mul(MAX_GROWTH_PER_WAIT).max(MARGIN_IDS);
+        let demand = ceil_to_u64(self.ids_per_second * 2.0 * wait.as_secs_f64());
+        let block = demand.min(burst_limit).min(max);
+        let is_near = self.near_wait.is_some_and(|at| self.began - at < WAIT_MEMORY);
+        self.lead = if is_near { block / 2 } else { 0 };
+        if unsynced > MARGIN_IDS { block } else { 0 }
+    }
+
     /// Records that the current reservation succeeded.
-    pub(crate) fn end(&mut self, size: u64, conflicts: u64) {
+    ///
+    /// If it has left callers without IDs during a wait for the disk, `starved_at` is the total
+    /// issued. That time says nothing about their demand, so the measurement starts over.
+    pub(crate) fn end(&mut self, size: u64, conflicts: u64, starved_at: Option<u64>) {
         (self.last_block, self.conflicts) = (size, conflicts);
+        self.was_starved = starved_at.is_some();
+        if let Some(issued) = starved_at {
+            self.measured = (Instant::now(), issued);
+        }
         self.slowest = self.began.elapsed().max(self.slowest.mul_f64(0.9));
     }
 
@@ -204,11 +244,15 @@ impl DemandTracker {
     }
 
     /// Returns the buffer level below which to prefetch: enough IDs for `ahead`, or for several
-    /// reservations if that is longer. It is capped at one block, or every call would prefetch.
+    /// reservations if that is longer. It is capped at one block, or every call would prefetch,
+    /// unless it takes more to last through a wait for the disk.
     pub(crate) fn low_water(&self, ahead: Duration) -> u64 {
         let refills = self.slowest.saturating_mul(REFILLS_AHEAD).max(MIN_LOOKAHEAD);
-        let limit = if ahead > refills { self.last_block } else { self.last_block / 2 };
-        ceil_to_u64(self.ids_per_second * ahead.max(refills).as_secs_f64()).min(limit)
+        // Callers that were starved show their demand by taking the first half of the block.
+        let is_whole = ahead > refills && !self.was_starved;
+        let limit = if is_whole { self.last_block } else { self.last_block / 2 };
+        let ids = ceil_to_u64(self.ids_per_second * ahead.max(refills).as_secs_f64());
+        ids.min(limit).max(self.lead)
     }
 }
 

@@ -131,6 +131,9 @@ impl SequenceBuilder {
     ///
     /// Within these limits, [`Adaptive`] sizes each block to last ten seconds. Raise the maximum if
     /// a process issues more than 100,000 IDs per second.
+    ///
+    /// In a store that skips after a crash, a block that must wait for the cluster's disks is sized
+    /// to last through the next wait. It can exceed the default maximum, but not one that you set.
     pub fn block_sizes(mut self, ids: RangeInclusive<u64>) -> Self {
         self.blocks = BlockSizing::Between(ids);
         self
@@ -173,6 +176,9 @@ impl SequenceBuilder {
     ///
     /// Once a [`Client`](crate::Client) has found a database down for this long, calls that find no
     /// buffered ID wait only half a second.
+    ///
+    /// In a store that skips after a crash, a call gets more time while its sequence waits for the
+    /// cluster's disks: 25 seconds with Cassandra's default settings.
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = timeout;
         self
@@ -306,17 +312,22 @@ impl SequenceBuilder {
         let ahead = if self.reserve_sizes().is_some() { MAX_BLOCK_TIME } else { ahead };
         let blocks = self.blocks.policy(ahead)?;
         let supervisor = self.supervisor.clone();
-        Ok(Policy { blocks, prefetch, ahead, timeout, max_jump, is_labeled, supervisor })
+        let max_waiting_block = self.blocks.limits().map_or(0, |sizes| *sizes.end());
+        Ok(Policy {
+            blocks,
+            max_waiting_block,
+            prefetch,
+            ahead,
+            timeout,
+            max_jump,
+            is_labeled,
+            supervisor,
+        })
     }
 
     /// Returns the block sizes of the reserve, if the options ask for one.
     fn reserve_sizes(&self) -> Option<RangeInclusive<u64>> {
-        match &self.blocks {
-            _ if !self.prefetch || self.ahead <= MAX_BLOCK_TIME => None,
-            BlockSizing::Default => Some(BLOCK_SIZES),
-            BlockSizing::Between(sizes) => Some(sizes.clone()),
-            BlockSizing::Fixed(_) | BlockSizing::Policy(_) => None,
-        }
+        self.blocks.limits().filter(|_| self.prefetch && self.ahead > MAX_BLOCK_TIME)
     }
 
     fn rng(&self) -> Result<ClientRng, Error> {
@@ -372,6 +383,15 @@ static DEFAULT_POLICY: LazyLock<Arc<dyn BlockPolicy>> =
     LazyLock::new(|| Arc::new(Adaptive::default()));
 
 impl BlockSizing {
+    /// Returns the sizes that the application allows, unless it chooses each size itself.
+    fn limits(&self) -> Option<RangeInclusive<u64>> {
+        match self {
+            Self::Default => Some(BLOCK_SIZES),
+            Self::Between(sizes) => Some(sizes.clone()),
+            Self::Fixed(_) | Self::Policy(_) => None,
+        }
+    }
+
     fn policy(&self, ahead: Duration) -> Result<Arc<dyn BlockPolicy>, Error> {
         let check = |sizes: &RangeInclusive<u64>| {
             let (min, max) = (sizes.start(), sizes.end());

@@ -49,7 +49,8 @@ impl CallQueue {
         let generator = sequence.generator.current();
         let (called, began) = (Instant::now(), generator.protocol.recording.now());
         let mut call = Call { queue: self, generator, called, began, has_place: false };
-        call.add_place(generator.is_strict());
+        let timeout = Timeout::new(&generator.protocol, called, generator.policy.timeout);
+        call.add_place(generator.is_strict(), timeout.deadline);
         call
     }
 }
@@ -80,19 +81,20 @@ impl Call<'_> {
                 return Ok(id);
             }
             timeout.check()?;
-            self.add_place(true);
+            self.add_place(true, timeout.deadline);
         }
     }
 
-    fn add_place(&mut self, joins: bool) {
+    fn add_place(&mut self, joins: bool, deadline: Instant) {
         let generator = self.generator;
-        let timeout = Timeout::new(&generator.protocol, self.called, generator.policy.timeout);
         // Join under the lock, so that the order of the places is the order of their IDs.
         let mut places = lock(&self.queue.places);
-        places.push_back(joins.then(|| Place {
-            generator: generator.clone(),
-            joined: generator.join(1, timeout.deadline),
-        }));
+        places.push_back(
+            joins.then(|| Place {
+                generator: generator.clone(),
+                joined: generator.join(1, deadline),
+            }),
+        );
         self.has_place = true;
     }
 

@@ -25,6 +25,9 @@ use crate::values::LamportTimestamp;
 #[derive(Clone, Debug)]
 pub(crate) struct Policy {
     pub(crate) blocks: Arc<dyn BlockPolicy>,
+    /// The largest size to which a block that waits for the disk is raised (S33). It is 0 if
+    /// `blocks` alone decides.
+    pub(crate) max_waiting_block: u64,
     /// Whether to reserve before a caller has to wait.
     pub(crate) prefetch: bool,
     /// How long prefetched IDs should last, apart from a reserve.
@@ -75,8 +78,11 @@ impl Generator {
         let is_strict = definition.is_strict();
         let (tracker, locals) = (Mutex::new(DemandTracker::new()), AtomicU32::new(0));
         // S15: reserve exactly one ID per caller waiting when the write is sent.
-        let policy =
-            if is_strict { Policy { blocks: Arc::new(Fixed(1)), ..policy } } else { policy };
+        let policy = if is_strict {
+            Policy { blocks: Arc::new(Fixed(1)), max_waiting_block: 0, ..policy }
+        } else {
+            policy
+        };
         let metrics = Metrics::new(&protocol, policy.is_labeled);
         Self {
             protocol,

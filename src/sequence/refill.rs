@@ -10,7 +10,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
 use tracing::Instrument as _;
 
-use super::block_size::{self, BlockPolicy};
+use super::block_size::{self, BlockPolicy, REMAINING_DIVISOR};
 use super::buffer::Blocks;
 use super::generator::Generator;
 use super::in_flight::{Joined, Outcome, Permit, Share};
@@ -159,15 +159,24 @@ impl Generator {
         if self.is_strict() {
             permit.wait_for_joiners().await;
         }
-        let issued = self.lock()?.issued();
+        let (began, issued) = (Instant::now(), self.lock()?.issued());
         self.tracker().begin(issued);
         let conflicts = self.protocol.counts.conflicts.load(Ordering::Relaxed);
         let request = |row: &Row| self.block_request(row, permit, blocks);
         let block = self.protocol.reserve(request, deadline).await?;
         let conflicts = self.protocol.counts.conflicts.load(Ordering::Relaxed) - conflicts;
         tracing::debug!(range = %block.range, conflicts, "reserved");
-        self.tracker().end(block.range.len(), conflicts);
+        let starved_at = self.starved_at(permit, began);
+        self.tracker().end(block.range.len(), conflicts, starved_at);
         Ok(self.put(block, permit))
+    }
+
+    /// Returns the total issued, if the IDs have run out in a wait for the disk since `began`.
+    fn starved_at(&self, permit: &Permit, began: Instant) -> Option<u64> {
+        self.protocol.handle.guard().last_wait(self.protocol.name()).filter(|at| *at >= began)?;
+        let is_awaited = permit.demand().total(u64::MAX) > 0;
+        let buffer = self.peek();
+        (is_awaited || buffer.len() == 0).then(|| buffer.issued())
     }
 
     /// Sizes the next block, given the current `row`.
@@ -179,10 +188,21 @@ impl Generator {
         let demand = permit.demand();
         let limit = definition.max_unconfirmed_jump(value);
         let wanted = block_size::size(blocks, &usage, demand.total(left), limit);
+        let wanted = wanted.max(self.size_for_wait(row, wanted, left)).min(limit);
         // S12: `wanted` needs no confirmation, and the jump to the floor was checked when it was
         // set.
         let (least, max_jump) = (demand.least(), Some(u64::MAX));
         Request { wanted, least, floor: Some(floor), max_jump, is_issued: self.is_strict() }
+    }
+
+    /// Returns the size to which a block of `wanted` IDs is raised if it waits for the disk (S33).
+    fn size_for_wait(&self, row: &Row, wanted: u64, left: u64) -> u64 {
+        let guard = self.protocol.handle.guard();
+        let unsynced = guard.unsynced(self.protocol.name(), row).saturating_add(wanted);
+        // S25: a skip is refused if ten such blocks exceed 1% of the IDs that remain by then.
+        let max = self.policy.max_waiting_block.min(left / (2 * REMAINING_DIVISOR));
+        let wait = guard.max_wait();
+        self.tracker().prepare_for_wait(wait, unsynced, max)
     }
 
     /// Buffers a block or, for a strict sequence, returns it for the waiting callers.
@@ -206,8 +226,8 @@ impl Generator {
     pub(crate) async fn reserve(self: &Arc<Self>, count: u64) -> Result<IdRange, Error> {
         let began = self.protocol.recording.now();
         let mut timeout = Timeout::new(&self.protocol, Instant::now(), self.policy.timeout);
-        let deadline = timeout.deadline;
         loop {
+            let deadline = timeout.deadline;
             let (reply, reserved) = oneshot::channel();
             let generator = self.clone();
             // S11: use a separate task, so a canceled or unpolled caller cannot block the others.

@@ -16,6 +16,8 @@ pub(crate) struct Timeout<'a> {
     protocol: &'a Protocol,
     began: Instant,
     pub(crate) deadline: Instant,
+    /// Whether the deadline includes a wait for the disk.
+    is_extended: bool,
     /// Why the last reservation failed.
     last: Option<Error>,
 }
@@ -29,6 +31,7 @@ impl<'a> Timeout<'a> {
             protocol,
             began,
             deadline: began + protocol.handle.limit_timeout(timeout),
+            is_extended: false,
             last: None,
         }
     }
@@ -64,8 +67,22 @@ impl<'a> Timeout<'a> {
         Ok(())
     }
 
+    /// S33: adds a wait for the disk to the timeout, once, if one has delayed this call.
+    fn extend(&mut self) {
+        let guard = self.protocol.handle.guard();
+        let wait = guard.max_wait();
+        let was_delayed =
+            guard.last_wait(self.protocol.name()).is_some_and(|at| at + wait > self.began);
+        if was_delayed && !self.is_extended && self.protocol.current_outage().is_none() {
+            (self.deadline, self.is_extended) = (self.deadline + wait, true);
+        }
+    }
+
     /// Fails if the deadline has passed.
     pub(crate) fn check(&mut self) -> Result<(), Error> {
+        if Instant::now() >= self.deadline {
+            self.extend();
+        }
         if Instant::now() < self.deadline {
             return Ok(());
         }

@@ -2,6 +2,7 @@
 
 mod disk;
 mod handover;
+mod steady;
 
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
@@ -37,6 +38,7 @@ struct Site {
     syncs_every_write: AtomicBool,
     syncs_transactions: AtomicBool,
     is_proxy: AtomicBool,
+    is_silent: AtomicBool,
     is_slow: AtomicBool,
     restarts_on_read: AtomicBool,
     restarts_on_write: AtomicBool,
@@ -105,7 +107,7 @@ impl Interceptor for Node {
                 .then(|| StoreError::new(StoreErrorKind::Refused, "proxy"));
             Nodes {
                 replicas: 1,
-                all: [(Uuid::nil(), Some(status))].into(),
+                all: [(Uuid::nil(), (!site.is_silent.load(Relaxed)).then_some(status))].into(),
                 refusal,
                 ..Nodes::default()
             }
@@ -404,11 +406,17 @@ async fn s33_a_large_advance_returns_once_it_is_on_disk() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s33_a_large_block_outlasts_the_timeout_of_its_first_caller() {
+async fn s33_a_wait_for_the_disk_does_not_count_toward_the_timeout() {
     let open = Sequence::open(&connect(&declared().await), orders()).block_size(2_000_000);
     let sequence = open.await.unwrap();
-    assert!(sequence.next_id().await.unwrap_err().is_retryable());
-    assert_eq!(sequence.next_id().await.unwrap(), 1);
+    let behind_the_block = async {
+        sleep(Duration::from_secs(1)).await;
+        sequence.reserve(1).await
+    };
+    let (id, range) = tokio::join!(sequence.next_id(), behind_the_block);
+    id.unwrap();
+    assert_eq!(range.unwrap().first(), 2_000_001);
+    assert_eq!(sequence.statistics().block_size, 2_000_000);
 }
 
 #[tokio::test(start_paused = true)]
