@@ -46,15 +46,18 @@ impl Automatic {
         let last_skip = Tag::of(row.timestamp.node).recovery_time();
         let is_skipped = is_synced || last_skip.is_some_and(|time| losses.is_covered_by(time));
         let margin = if is_skipped { 0 } else { margin(&catalog, &plan).await? };
-        if !is_skipped {
+        // S4: a skip that ends behind the last known position would stop this client.
+        let unsynced = self.lost_unsynced(name, &row).filter(|ids| *ids >= margin);
+        let jump = unsynced.map_or(margin, |ids| ids.saturating_add(MARGIN_IDS));
+        if jump > 0 {
             let options = RecoveryOptions { is_in_doubt: true, ..options }.complete(false);
-            plan = Plan::new(plan.evidence, None, &options.margin(margin).max_jump(margin));
+            plan = Plan::new(plan.evidence, None, &options.margin(jump).max_jump(jump));
         }
         // A client that has not opted in may keep moving the row, and must not prevent the skip.
         plan.is_conditional = !is_last_attempt;
         let refusal = if lost_writes(&plan, &row).iter().any(|it| !it.is_skip && it.ids > margin) {
             Some("it has lost more IDs than the margin".to_owned())
-        } else if margin > max_margin(row.definition().remaining(row.timestamp.value)) {
+        } else if jump > max_margin(row.definition().remaining(row.timestamp.value)) {
             Some("the margin exceeds 1% of its remaining IDs".to_owned())
         } else if plan.action == Action::Restore {
             Some("its row does not match its creation record".to_owned())
@@ -69,6 +72,18 @@ impl Automatic {
             None if plan.action == Action::Keep => Ok(Outcome::Kept { is_synced }),
             None => apply(&catalog, &plan).await,
         }
+    }
+
+    /// Returns how far `row` is behind the last known position, if it has lost only reservations
+    /// that were not known to be on disk. S33 holds back those that the margin does not cover.
+    fn lost_unsynced(&self, name: &SequenceName, row: &Row) -> Option<u64> {
+        let (definition, value) = (row.definition(), row.timestamp.value);
+        // A row behind a value that was on disk has been restored, and may have lost much more.
+        self.guard().synced(name).filter(|synced| !definition.is_beyond(*synced, value))?;
+        let known = self.store.tracked(name)?.row()?.timestamp;
+        let is_reservation = Tag::of(known.node).recovery_time().is_none();
+        (is_reservation && definition.is_beyond(known.value, value))
+            .then(|| definition.remaining(value) - definition.remaining(known.value))
     }
 
     /// Moves a stopped sequence past a skip that a crash has lost, and that another client has since
