@@ -10,6 +10,7 @@ use lamport_seq::__private::settings::{Config, Settings, URL_HINT, Watermarks};
 
 use crate::config::Tables;
 use crate::connection::Connection;
+use crate::countdown::Countdown;
 use crate::failure::Failure;
 use crate::lookup::Lookup;
 use crate::printer::Printer;
@@ -78,7 +79,7 @@ impl Context {
     ) -> Result<Runner, Failure> {
         let filter =
             if self.printer.is_quiet() { "off" } else { logging::directives(self.verbose) };
-        logging::start(filter, self.printer)?;
+        logging::start(filter, self.printer, Countdown::new(self.printer))?;
         Runner::new(timeout, threads)
     }
 

@@ -7,6 +7,7 @@ mod commands;
 mod config;
 mod connection;
 mod context;
+mod countdown;
 mod default_store;
 mod definition;
 mod duration;

@@ -10,13 +10,19 @@ use tracing_subscriber::field::{RecordFields, VisitOutput as _};
 use tracing_subscriber::filter::LevelFilter;
 use tracing_subscriber::fmt::FormatFields;
 use tracing_subscriber::fmt::format::{DefaultVisitor, Writer};
+use tracing_subscriber::layer::SubscriberExt as _;
 
+use crate::countdown::Countdown;
 use crate::failure::Failure;
 use crate::printer::Printer;
 
 /// Starts logging, filtered by `RUST_LOG` or else by `directives`. Only the first call takes
-/// effect.
-pub(crate) fn start(directives: &str, printer: Printer) -> Result<(), Failure> {
+/// effect. A `countdown` replaces the log lines about waits for the disks.
+pub(crate) fn start(
+    directives: &str,
+    printer: Printer,
+    countdown: Option<Countdown>,
+) -> Result<(), Failure> {
     // An environment file with CRLF line endings leaves a trailing carriage return.
     let filter = match std::env::var("RUST_LOG").unwrap_or_default().trim() {
         "" => EnvFilter::builder()
@@ -31,10 +37,10 @@ pub(crate) fn start(directives: &str, printer: Printer) -> Result<(), Failure> {
     let subscriber = tracing_subscriber::fmt().with_env_filter(filter).with_writer(io::stderr);
     // Fails only if an earlier call already installed a subscriber.
     drop(if printer.is_json() {
-        set_global_default(subscriber.json().flatten_event(true).finish())
+        set_global_default(subscriber.json().flatten_event(true).finish().with(countdown))
     } else {
         let subscriber = subscriber.with_ansi(printer.stderr_has_color());
-        set_global_default(subscriber.fmt_fields(QuotedFields).finish())
+        set_global_default(subscriber.fmt_fields(QuotedFields).finish().with(countdown))
     });
     Ok(())
 }

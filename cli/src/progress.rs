@@ -34,6 +34,10 @@ impl Progress {
         progress
     }
 
+    pub(crate) fn is_enabled(&self) -> bool {
+        self.enabled
+    }
+
     pub(crate) fn update(&mut self, done: u64, total: u64, message: impl Into<String>) {
         if !self.enabled || self.started.elapsed() < DISPLAY_DELAY {
             return;

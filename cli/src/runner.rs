@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use tokio::runtime::{Builder, Runtime};
 
+use crate::countdown;
 use crate::failure::Failure;
 
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
@@ -50,6 +51,7 @@ impl Runner {
             Some(runtime) => runtime.block_on(poll_fn(poll)),
             None => unreachable!("the runtime is taken only on drop"),
         }
+        countdown::clear();
     }
 
     /// Returns the time left until the deadline, which connecting and the first request share.

@@ -21,14 +21,19 @@ pub(crate) async fn await_sync(catalog: &Catalog, began: Instant) -> Result<(), 
     if time.is_zero() {
         return Ok(());
     }
-    tracing::warn!(
-        target: "lamport_seq::watermarks",
-        "waiting {} s until the change is on the cluster's disks", time.as_secs()
-    );
+    log_wait(time);
     sleep(time).await;
     let elapsed = began.elapsed();
     let after = poll(catalog, &before).await?.unwrap_or_default();
     if may_have_crashed(&before, &after, elapsed) { Err(not_on_disk(catalog)) } else { Ok(()) }
+}
+
+/// Logs that a change waits for the disks. `lseq` shows `wait_seconds` as a countdown.
+pub(super) fn log_wait(time: Duration) {
+    tracing::warn!(
+        target: "lamport_seq::watermarks", wait_seconds = time.as_secs(),
+        "waiting until the change is on the cluster's disks"
+    );
 }
 
 /// Asks the nodes until one responds. Returns `None` if the store has no nodes.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, timeout};
 
-use super::disk::{await_sync, not_on_disk};
+use super::disk::{await_sync, log_wait, not_on_disk};
 use super::{CONCURRENT_READS, Catalog};
 use crate::error::Error;
 use crate::evidence::{Access, Ticket};
@@ -71,7 +71,7 @@ pub(crate) async fn enter_for(
         if skip_began.is_none() && guard.losses().is_some_and(|losses| losses.count > 0) {
             skip_began = Some(Instant::now());
             tracing::warn!(
-                target: "lamport_seq::watermarks",
+                target: "lamport_seq::watermarks", wait_seconds = guard.sync_time().as_secs(),
                 "the cluster may have lost writes in a restart; waiting until its sequences \
                  have skipped ahead, and that is on disk"
             );
@@ -111,6 +111,7 @@ impl Admission {
         let ticket = self.ticket.filter(|_| !self.catalog.store.guard().max_wait().is_zero());
         match ticket {
             Some(ticket) => {
+                log_wait(self.catalog.store.guard().sync_time());
                 await_disk(&self.catalog, ticket, names).await.map_err(Error::after_change)
             }
             // The independent store has committed every decision.

@@ -150,9 +150,6 @@ pub(super) fn apply(
         }
         None => Former::Kept,
     };
-    if matches!(wanted, Some(Declaration::Skip { .. })) {
-        printer.note("waiting until the protection is on disk");
-    }
 
     let catalog = connection.catalog().timeout(timeout);
     let mut progress = Progress::new(printer, "{spinner} {human_pos} {msg}, {per_sec}");

@@ -1,0 +1,128 @@
+//! Shows the time left while a command waits for the cluster's disks.
+
+use std::fmt;
+use std::sync::Mutex;
+use std::sync::mpsc::{self, RecvTimeoutError, Sender};
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+
+use lamport_seq::__private::lock;
+use tracing::field::{Field, Visit};
+use tracing::{Event, Subscriber};
+use tracing_subscriber::layer::{Context, Layer};
+
+use crate::printer::Printer;
+use crate::progress::Progress;
+
+/// The field in which the library logs the expected length of a wait.
+const SECONDS: &str = "wait_seconds";
+const TICK: Duration = Duration::from_millis(100);
+
+/// The thread that draws the countdown, which stops when the sender is dropped.
+static DRAWING: Mutex<Option<(Sender<()>, JoinHandle<()>)>> = Mutex::new(None);
+
+/// Replaces the log line about a wait with a countdown on a terminal, and with a note elsewhere.
+pub(crate) struct Countdown {
+    printer: Printer,
+    /// When the latest wait that was shown should end.
+    end: Mutex<Instant>,
+}
+
+impl Countdown {
+    /// Returns `None` with `--quiet`.
+    pub(crate) fn new(printer: Printer) -> Option<Self> {
+        (!printer.is_quiet()).then(|| Self { printer, end: Mutex::new(Instant::now()) })
+    }
+
+    fn show(&self, message: String, seconds: u64) {
+        let (now, mut end) = (Instant::now(), lock(&self.end));
+        // Several sequences can wait at once.
+        if now < *end {
+            return;
+        }
+        *end = now + Duration::from_secs(seconds);
+        let (end, mut bar) = (*end, Progress::new(self.printer, "{bar:16} {wide_msg}"));
+        if !bar.is_enabled() {
+            return self.printer.note(&format!("{message} (about {seconds} s)"));
+        }
+        clear();
+        let (stop, stopped) = mpsc::channel();
+        let draw = move || {
+            while stopped.recv_timeout(TICK) == Err(RecvTimeoutError::Timeout)
+                && let Some(left) = end.checked_duration_since(Instant::now())
+            {
+                let left = left.as_secs() + 1;
+                bar.update(
+                    seconds.saturating_sub(left),
+                    seconds,
+                    format!("{left} s left: {message}"),
+                );
+            }
+        };
+        *lock(&DRAWING) = thread::Builder::new().spawn(draw).ok().map(|thread| (stop, thread));
+    }
+}
+
+/// Removes the countdown from the terminal, so that the command can print its result.
+pub(crate) fn clear() {
+    let drawing = lock(&DRAWING).take();
+    if let Some((stop, thread)) = drawing {
+        drop(stop);
+        drop(thread.join());
+    }
+}
+
+impl<S: Subscriber> Layer<S> for Countdown {
+    fn event_enabled(&self, event: &Event<'_>, _: Context<'_, S>) -> bool {
+        if event.metadata().fields().field(SECONDS).is_none() {
+            return true;
+        }
+        let mut wait = Wait::default();
+        event.record(&mut wait);
+        self.show(wait.message, wait.seconds);
+        false
+    }
+}
+
+/// The fields of an event that announces a wait.
+#[derive(Default)]
+struct Wait {
+    message: String,
+    seconds: u64,
+}
+
+impl Visit for Wait {
+    fn record_u64(&mut self, field: &Field, value: u64) {
+        if field.name() == SECONDS {
+            self.seconds = value;
+        }
+    }
+
+    fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
+        if field.name() == "message" {
+            self.message = format!("{value:?}");
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use test_support::SharedBuffer;
+    use tracing_subscriber::layer::SubscriberExt as _;
+
+    use super::*;
+
+    #[test]
+    fn only_the_log_line_of_a_wait_is_replaced() {
+        let log = SharedBuffer::default();
+        let writer = log.clone();
+        let subscriber = tracing_subscriber::fmt().with_writer(move || writer.clone()).finish();
+        let subscriber = subscriber.with(Countdown::new(Printer::new(true, false)));
+        tracing::subscriber::with_default(subscriber, || {
+            tracing::warn!(wait_seconds = 15_u64, "waiting for the disks");
+            tracing::warn!("another warning");
+        });
+        let text = log.text();
+        assert!(text.contains("another warning") && !text.contains("waiting"), "{text}");
+    }
+}
