@@ -13,7 +13,9 @@ use crate::store::watermark::Claim;
 use crate::values::SequenceName;
 
 /// The most rows in one page of a scan.
-const PAGE: usize = 1000;
+const PAGE: usize = 10_000;
+/// The most names in one read or raise. Such a request has about 1.5 MB, and at most 4 MB.
+pub(super) const BATCH: usize = 5000;
 
 // These queries return what identifies the server and its table (S35), or null if the table is
 // missing, and a state for `failure::check_state`. Neither depends on the session's settings.
@@ -136,15 +138,27 @@ impl Dialect {
         if claim.reads.is_empty() {
             return write;
         }
-        let reads = claim.reads.iter().enumerate().map(|(index, (scope, name))| {
-            self.select(&self.bytes(index.to_be_bytes()), scope, '=', name.as_str())
-        });
-        let reads = reads.collect::<Vec<_>>().join(" UNION ALL ");
+        let reads = self.select_each(claim.reads.iter().map(|(scope, name)| (&**scope, *name)));
         format!("{write}; {}", self.transaction(&reads, timeout))
     }
 
+    /// Selects the watermarks of each scope and name, with the [label](Self::label) of its index.
+    pub(super) fn select_each<'a>(
+        self,
+        reads: impl Iterator<Item = (&'a str, &'a SequenceName)>,
+    ) -> String {
+        let selects = reads.enumerate().map(|(index, (scope, name))| {
+            self.select(&self.bytes(Self::label(index)), scope, '=', name.as_str())
+        });
+        selects.collect::<Vec<_>>().join(" UNION ALL ")
+    }
+
+    pub(super) fn label(index: usize) -> [u8; size_of::<usize>()] {
+        index.to_be_bytes()
+    }
+
     /// Selects `label` and each watermark of `scope` whose name compares to `name` with `operator`.
-    pub(super) fn select(self, label: &str, scope: &str, operator: char, name: &str) -> String {
+    fn select(self, label: &str, scope: &str, operator: char, name: &str) -> String {
         let (hash, name) = (self.bytes(Sha256::digest(scope)), self.bytes(name));
         format!(
             "SELECT {label}, watermark FROM lseq_watermarks \
@@ -180,6 +194,48 @@ impl Dialect {
         expects_rows: bool,
     ) -> String {
         self.upsert(scope, name, watermark, i64::MAX, expects_rows)
+    }
+
+    /// Like [`raise`](Self::raise), for distinct names. Returns `None` if there are none.
+    pub(super) fn raise_many(
+        self,
+        scope: &str,
+        watermarks: &[(&SequenceName, DurableWatermark)],
+        expects_rows: bool,
+    ) -> Option<String> {
+        const INSERT: &str =
+            "INSERT INTO lseq_watermarks (scope_hash, scope, name, lineage, watermark, position)";
+        // Two requests that lock their rows in the same order do not deadlock.
+        let mut sorted: Vec<_> = watermarks.iter().collect();
+        sorted.sort_by_key(|(name, _)| name);
+        let (first_name, first) = sorted.first()?;
+        let values = |prefix: &str| {
+            let rows = sorted.iter().map(|(name, watermark)| {
+                let (name, lineage) = (self.bytes(name.as_str()), watermark.lineage());
+                format!("({prefix}{name}, '{lineage}', '{watermark}', {})", watermark.position())
+            });
+            rows.collect::<Vec<_>>().join(", ")
+        };
+        let (hash, literal) = (self.bytes(Sha256::digest(scope)), self.bytes(scope));
+        Some(match self {
+            Self::Postgres => format!(
+                "{INSERT} SELECT {hash}, {literal}, * FROM (VALUES {}) AS batch \
+                 ON CONFLICT (scope_hash, name, lineage) DO UPDATE \
+                 SET watermark = excluded.watermark, position = excluded.position \
+                 WHERE lseq_watermarks.position < excluded.position",
+                values("")
+            ),
+            // Outside strict mode, only an `INSERT` of one row rejects null, so the first row is
+            // also written alone.
+            Self::MySql => format!(
+                "{}; SET @lseq_hash = {hash}, @lseq_scope = {literal}; {INSERT} VALUES {} \
+                 ON DUPLICATE KEY UPDATE \
+                 watermark = IF(position < VALUES(position), VALUES(watermark), watermark), \
+                 position = GREATEST(position, VALUES(position))",
+                self.raise(scope, first_name.as_str(), first, expects_rows),
+                values("@lseq_hash, @lseq_scope, ")
+            ),
+        })
     }
 
     /// Like [`raise`](Self::raise), but keeps a watermark that has passed the position `from`.

@@ -9,6 +9,7 @@ mod failure;
 pub(crate) mod login;
 pub(crate) mod pgpass;
 mod pool;
+mod reads;
 pub(crate) mod server_url;
 #[cfg(feature = "postgres")]
 mod warning;
@@ -23,8 +24,9 @@ use sqlx::mysql::MySqlSslMode::{Disabled, Preferred};
 use tokio::time::Instant;
 
 use self::connection::{Row, Server};
-use self::dialect::{Dialect, MYSQL_LOGIN, NO_OPERATION};
+use self::dialect::{BATCH, Dialect, MYSQL_LOGIN, NO_OPERATION};
 use self::pool::Pool;
+use self::reads::Reads;
 use crate::store::watermark::{Claim, Claimed, Claims};
 use crate::store::{DurableWatermark, StoreError, StoreErrorKind, StoreFuture, WatermarkStore};
 use crate::values::SequenceName;
@@ -35,8 +37,9 @@ use crate::values::SequenceName;
 /// current, because a failover or a change of settings can happen at any time. A missing table
 /// fails every read and raise.
 ///
-/// It opens up to eight connections, which run on the library's background thread. While it is in
-/// use, it also connects every few seconds to see whether the URL now leads to another server.
+/// It opens up to eight connections, which run on the library's background thread, and closes all
+/// but one after a few idle seconds. Concurrent reads share one request. While it is in use, it
+/// also connects every few seconds to see whether the URL now leads to another server.
 ///
 /// # Examples
 ///
@@ -56,6 +59,7 @@ pub struct SqlWatermarks {
     location: String,
     dialect: Dialect,
     pool: Pool,
+    reads: Reads,
     allows_plaintext_mysql: bool,
     /// Whether the table is known to have had rows.
     expects_rows: AtomicBool,
@@ -91,6 +95,7 @@ impl SqlWatermarks {
             location: format!("{scheme}://{address}"),
             dialect,
             pool,
+            reads: Reads::default(),
             allows_plaintext_mysql,
             expects_rows: AtomicBool::new(false),
         })
@@ -162,18 +167,27 @@ impl SqlWatermarks {
 
     /// Sends SQL whose first row holds the state of the server.
     async fn send(&self, sql: &str, deadline: Instant) -> Result<(String, Vec<Row>), StoreError> {
-        let mut rows = self.pool.run(sql, deadline).await?.into_iter();
+        Ok(self.split_state(self.pool.run(sql, deadline).await?))
+    }
+
+    /// Separates the state of the server from the other rows of a response.
+    fn split_state(&self, rows: Vec<Row>) -> (String, Vec<Row>) {
+        let mut rows = rows.into_iter();
         let state = rows.next().map(|(_, state)| state).unwrap_or_default();
         if state == "replica" {
             // After a failover, a new connection may reach the new primary.
             self.pool.reconnect();
         }
-        Ok((state, rows.collect()))
+        (state, rows.collect())
     }
 
     /// Runs a statement, and fails unless its result can be trusted.
     async fn run(&self, sql: &str, deadline: Instant) -> Result<Vec<Row>, StoreError> {
-        let (state, rows) = self.request(sql, deadline).await?;
+        self.check(self.request(sql, deadline).await?)
+    }
+
+    /// Returns the rows of a response if they can be trusted.
+    fn check(&self, (state, rows): (String, Vec<Row>)) -> Result<Vec<Row>, StoreError> {
         self.expects_rows.fetch_or(!rows.is_empty(), Relaxed);
         failure::check_state(&state).map(|()| rows)
     }
@@ -191,8 +205,8 @@ impl WatermarkStore for SqlWatermarks {
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<DurableWatermark>> {
         Box::pin(async move {
-            let sql = self.dialect.select("name", scope, '=', name.as_str());
-            let rows = self.run(&sql, deadline).await?;
+            let response = self.reads.read(&self.pool, scope, name, deadline).await?;
+            let rows = self.check(self.split_state(response))?;
             rows.iter().map(|(_, watermark)| watermark.parse()).collect()
         })
     }
@@ -242,6 +256,23 @@ impl WatermarkStore for SqlWatermarks {
         })
     }
 
+    fn raise_many_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        watermarks: &'a [(&'a SequenceName, DurableWatermark)],
+        deadline: Instant,
+    ) -> StoreFuture<'a, ()> {
+        let sql = self.dialect.raise_many(scope, watermarks, self.expects_rows.load(Relaxed));
+        Box::pin(async move {
+            let Some(sql) = sql else { return Ok(()) };
+            self.run(&sql, deadline).await.map(drop)
+        })
+    }
+
+    fn batch_size(&self) -> usize {
+        BATCH
+    }
+
     fn scan_watermarks<'a>(
         &'a self,
         scope: &'a str,
@@ -279,7 +310,7 @@ impl Claims for SqlWatermarks {
                 return Ok(None);
             }
             let read = |index: usize| {
-                let found = rows.iter().filter(|(label, _)| *label == index.to_be_bytes());
+                let found = rows.iter().filter(|(label, _)| *label == Dialect::label(index));
                 found.map(|(_, watermark)| watermark.parse()).collect()
             };
             (0..claim.reads.len()).map(read).collect::<Result<_, _>>().map(Some)

@@ -7,12 +7,13 @@
 //! the server's connections to its applications, an abandoned request keeps its place in the pool
 //! until the server lists it as stalled, and no connection is added while many requests are.
 
+use std::mem::replace;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::connection::{Connection, Row, Server};
 use super::dialect::{Dialect, NO_OPERATION};
@@ -26,6 +27,10 @@ use crate::text;
 const MAX_CONNECTIONS: usize = 8;
 /// Older connections are not reused, because a firewall may have dropped them silently.
 const MAX_IDLE: Duration = Duration::from_secs(60);
+/// All connections but one are closed once they have been unused for this long.
+const SURPLUS_AFTER: Duration = Duration::from_secs(2);
+/// How long the pool stays smaller after it has failed to add a connection.
+const SHRINK_FOR: Duration = Duration::from_secs(2);
 /// How often a new connection shows where the URL leads. An old primary may keep the others open.
 const RESOLVE_INTERVAL: Duration = Duration::from_secs(5);
 const MAX_PASSWORD_FILE: u64 = 64 * 1024;
@@ -35,7 +40,7 @@ const STALLED_AFTER: Duration = Duration::from_millis(2500);
 /// Clones share their connections.
 #[derive(Clone)]
 pub(super) struct Pool {
-    dialect: Dialect,
+    pub(super) dialect: Dialect,
     url: String,
     pub(super) password: Option<String>,
     pub(super) password_file: Option<PathBuf>,
@@ -55,7 +60,14 @@ struct State {
     epoch: u64,
     /// When the pool last began to check where the URL leads.
     resolved: Option<Instant>,
+    /// Whether a task is closing the surplus connections.
+    is_trimming: bool,
+    /// Has one more reference for each request that is opening or using a connection.
+    active: Arc<()>,
 }
+
+/// A request's place in the pool.
+type Place = Arc<(OwnedSemaphorePermit, Arc<()>)>;
 
 impl State {
     fn reconnect(&mut self) {
@@ -86,21 +98,31 @@ impl Pool {
     #[boxed]
     pub(super) async fn run(&self, sql: &str, deadline: Instant) -> Result<Vec<Row>, StoreError> {
         let request = async {
-            let permit = Arc::clone(&self.permits).acquire_owned().await;
-            let permit = Arc::new(permit.map_err(failure::unavailable)?);
-            if let Some(connection) = self.take_idle() {
-                self.resolve_if_due();
-                match self.run_on(connection, Arc::clone(&permit), sql, deadline).await {
-                    // The server may have restarted since the connection was last used.
-                    Err(error) if error.kind() == StoreErrorKind::Unknown => {
-                        if Instant::now() < deadline {
-                            lock(&self.state).epoch += 1;
+            loop {
+                let permit = Arc::clone(&self.permits).acquire_owned().await;
+                let active = Arc::clone(&lock(&self.state).active);
+                let place = Arc::new((permit.map_err(failure::unavailable)?, active));
+                if let Some(connection) = self.take_idle() {
+                    self.resolve_if_due();
+                    match self.run_on(connection, Arc::clone(&place), sql, deadline).await {
+                        // The server may have restarted since the connection was last used.
+                        Err(error) if error.kind() == StoreErrorKind::Unknown => {
+                            if Instant::now() < deadline {
+                                lock(&self.state).epoch += 1;
+                            }
                         }
+                        result => return result,
                     }
-                    result => return result,
+                }
+                match self.open(deadline).await {
+                    Ok(connection) => {
+                        return self
+                            .run_on(self.admit(connection).await?, place, sql, deadline)
+                            .await;
+                    }
+                    Err(error) => self.shrink(place, error)?,
                 }
             }
-            self.run_on(self.connect(deadline).await?, permit, sql, deadline).await
         };
         // A connection must not depend on the runtime of the caller that happened to open it.
         let result = timeout_at(deadline, runtime::in_background(Box::pin(request))).await;
@@ -109,6 +131,22 @@ impl Pool {
             self.reconnect();
         }
         result
+    }
+
+    /// Handles a failure to connect, as at the server's connection limit. If the pool has another
+    /// connection, takes `place` out of use for a while, so that requests wait for that one.
+    fn shrink(&self, place: Place, error: StoreError) -> Result<(), StoreError> {
+        let permit = Arc::into_inner(place).map(|(permit, _)| permit);
+        let state = lock(&self.state);
+        let has_another = !state.idle.is_empty() || Arc::strong_count(&state.active) > 1;
+        if !has_another || !error.is_transient() {
+            return Err(error);
+        }
+        runtime::spawn(async move {
+            sleep(SHRINK_FOR).await;
+            drop(permit);
+        });
+        Ok(())
     }
 
     /// Stops using the open connections, so that the next request resolves the server's name again.
@@ -137,7 +175,7 @@ impl Pool {
     }
 
     async fn resolve(&self, deadline: Instant) -> Result<(), StoreError> {
-        let mut connection = self.connect(deadline).await?;
+        let mut connection = self.admit(self.open(deadline).await?).await?;
         let rows = connection.run(&self.dialect.checked(NO_OPERATION, RESOLVE_INTERVAL)).await?;
         lock(&self.state).observe(&rows);
         connection.close().await
@@ -149,25 +187,28 @@ impl Pool {
         idle.pop().map(|(connection, _)| connection)
     }
 
-    /// Runs `sql` in a task, which keeps `permit` even if the caller gives up.
+    /// Runs `sql` in a task, which keeps `place` even if the caller gives up.
     async fn run_on(
         &self,
         mut connection: Connection,
-        permit: Arc<OwnedSemaphorePermit>,
+        place: Place,
         sql: &str,
         deadline: Instant,
     ) -> Result<Vec<Row>, StoreError> {
-        let (sql, state) = (sql.to_owned(), Arc::clone(&self.state));
-        let generation = lock(&state).generation;
+        let (sql, shared) = (sql.to_owned(), Arc::clone(&self.state));
+        let generation = lock(&shared).generation;
         let task = spawn(async move {
-            let _permit = permit;
+            let _place = place;
             let end = deadline.max(Instant::now() + STALLED_AFTER);
             let rows = timeout_at(end, connection.run(&sql)).await;
             let rows = rows.map_err(|_| failure::timed_out())??;
-            let mut state = lock(&state);
+            let mut state = lock(&shared);
             state.observe(&rows);
             if state.generation == generation {
                 state.idle.push((connection, Instant::now()));
+            }
+            if state.idle.len() > 1 && !replace(&mut state.is_trimming, true) {
+                runtime::spawn(trim(Arc::downgrade(&shared)));
             }
             Ok(rows)
         });
@@ -175,10 +216,14 @@ impl Pool {
     }
 
     #[boxed]
-    async fn connect(&self, deadline: Instant) -> Result<Connection, StoreError> {
+    async fn open(&self, deadline: Instant) -> Result<Connection, StoreError> {
         let password = self.read_password(deadline).await.or_else(|| self.password.clone());
-        let server = Server::parse(self.dialect, &self.url)?;
-        let mut connection = server.connect(password.as_deref()).await?;
+        Server::parse(self.dialect, &self.url)?.connect(password.as_deref()).await
+    }
+
+    /// Returns a new connection, unless the server has too many stalled requests.
+    #[boxed]
+    async fn admit(&self, mut connection: Connection) -> Result<Connection, StoreError> {
         match connection.run(self.dialect.stalled_requests()).await {
             Ok(stalled) if stalled.len() >= MAX_CONNECTIONS => Err(failure::stalled()),
             Err(error) if error.kind() == StoreErrorKind::Unknown => Err(error),
@@ -198,5 +243,22 @@ impl Pool {
         };
         let contents = spawn_blocking(read).await.ok()??.ok()?;
         text::password(&contents).ok().map(str::to_owned)
+    }
+}
+
+/// Closes unused connections until at most one is idle, or the pool is dropped.
+async fn trim(pool: Weak<Mutex<State>>) {
+    let mut is_trimming = true;
+    while is_trimming {
+        sleep(SURPLUS_AFTER / 2).await;
+        let Some(pool) = pool.upgrade() else { return };
+        let mut state = lock(&pool);
+        // The connection that was used last is at the end.
+        while state.idle.len() > 1 && state.idle[0].1.elapsed() >= SURPLUS_AFTER {
+            let (connection, _) = state.idle.remove(0);
+            runtime::spawn(async move { drop(timeout(SURPLUS_AFTER, connection.close()).await) });
+        }
+        is_trimming = state.idle.len() > 1;
+        state.is_trimming = is_trimming;
     }
 }

@@ -140,6 +140,39 @@ impl WatermarkStore for SqliteStore {
         self.write_transaction(deadline, move |db| raise(db, &scope, &name, &watermark))
     }
 
+    fn read_many_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        names: &'a [&'a SequenceName],
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<(SequenceName, DurableWatermark)>> {
+        let (scope, names) = (scope.to_owned(), Vec::from_iter(names.iter().copied().cloned()));
+        self.read_transaction(deadline, move |db| {
+            let mut page = Vec::new();
+            for name in &names {
+                page.extend(read(db, &scope, name)?.into_iter().map(|it| (name.clone(), it)));
+            }
+            Ok(page)
+        })
+    }
+
+    fn raise_many_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        watermarks: &'a [(&'a SequenceName, DurableWatermark)],
+        deadline: Instant,
+    ) -> StoreFuture<'a, ()> {
+        let scope = scope.to_owned();
+        let all: Vec<_> = watermarks.iter().map(|&(name, it)| (name.clone(), it)).collect();
+        self.write_transaction(deadline, move |db| {
+            all.iter().try_for_each(|(name, watermark)| raise(db, &scope, name, watermark))
+        })
+    }
+
+    fn batch_size(&self) -> usize {
+        SCAN_PAGE
+    }
+
     fn claims(&self) -> Option<&dyn Claims> {
         Some(self)
     }

@@ -91,6 +91,29 @@ pub trait WatermarkStore: Send + Sync {
         })
     }
 
+    /// Raises the watermarks of distinct names. After an error, some may have been raised. The
+    /// default sends one request for each.
+    #[doc(hidden)]
+    fn raise_many_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        watermarks: &'a [(&'a SequenceName, DurableWatermark)],
+        deadline: Instant,
+    ) -> StoreFuture<'a, ()> {
+        Box::pin(async move {
+            for &(name, watermark) in watermarks {
+                self.raise_watermark(scope, name, watermark, deadline).await?;
+            }
+            Ok(())
+        })
+    }
+
+    /// Returns how many names this location can read or raise with one request.
+    #[doc(hidden)]
+    fn batch_size(&self) -> usize {
+        1
+    }
+
     /// Returns the few keys of `scope` that were raised most recently. A restore that lost any of
     /// the reservations recorded here lost these. The default is none.
     fn recent_watermarks<'a>(

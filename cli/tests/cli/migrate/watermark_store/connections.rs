@@ -108,6 +108,10 @@ fn sources_running_client_leaves_the_table_of_a_dump_empty() {
         let error = client.raise(2, 60_000).unwrap_err();
         assert_eq!(error.kind(), StoreErrorKind::Unknown);
         assert_contains!(error.to_string(), "its table is empty");
+        let names = ["a", "b"].map(|name| SequenceName::new(name).unwrap());
+        let batch = names.each_ref().map(|name| (name, watermark(1, 1)));
+        let result = client.1.block_on(client.0.raise_many_watermarks("", &batch, after(60_000)));
+        assert_contains!(result.unwrap_err().to_string(), "its table is empty");
         assert_eq!(session.ids("SELECT count(*) FROM lseq_watermarks"), [0]);
         session.run("INSERT INTO lseq_watermarks SELECT * FROM dump").unwrap();
         client.raise(2, 60_000).unwrap();

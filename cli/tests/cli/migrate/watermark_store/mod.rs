@@ -5,6 +5,7 @@ mod connections;
 mod copies;
 #[cfg(all(unix, feature = "serve"))]
 mod health;
+mod requests;
 
 use std::fs;
 use std::time::Duration;
@@ -171,6 +172,18 @@ async fn assert_claims(store: &SqlWatermarks) {
     }
 }
 
+async fn assert_raises_many(store: &SqlWatermarks) {
+    let names = ["b", r"\'; --", "a"].map(|name| SequenceName::new(name).unwrap());
+    for (values, expected) in [([5, 5, 5], [5, 5, 5]), ([4, i64::MAX, 6], [5, i64::MAX, 6])] {
+        let batch: Vec<_> = names.iter().zip(values.map(|value| watermark(value, 1))).collect();
+        store.raise_many_watermarks("many", &batch, after(60_000)).await.unwrap();
+        for (name, value) in names.iter().zip(expected) {
+            let found = store.read_watermarks("many", name, after(60_000)).await.unwrap();
+            assert_eq!(found, [watermark(value, 1)]);
+        }
+    }
+}
+
 fn assert_conforms(url: &str) {
     Runtime::new().unwrap().block_on(async {
         let (store, deadline) = (SqlWatermarks::new(url).unwrap(), after(120_000));
@@ -178,7 +191,8 @@ fn assert_conforms(url: &str) {
             tokio::join!(store.create_table(deadline), store.create_table(deadline));
         first.and(second).unwrap();
         assert_forward_only(&store).await;
-        assert_keeps_keys(&store, 1005).await;
+        assert_keeps_keys(&store, 1000).await;
+        assert_raises_many(&store).await;
         assert_claims(&store).await;
 
         // Scopes and names are compared byte by byte, and are never interpreted.
