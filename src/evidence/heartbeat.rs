@@ -40,6 +40,27 @@ impl<'a> Journal<'a> {
         Ok((Heartbeat { name: name.clone(), entry, epochs }, is_intact))
     }
 
+    /// Returns whether this client has recorded its server in place of another (S35).
+    pub(crate) fn has_taken_over(self) -> bool {
+        lock(&self.locations.server_in_use).takeovers > 0
+    }
+
+    /// Reads the entry through which the clients share a comparison.
+    pub(crate) async fn read_comparison(self) -> Result<Entry, StoreError> {
+        let entry = self.read_heartbeat(WatermarkKind::Store, &self.comparison_name()).await?;
+        Ok(entry.unwrap_or_default())
+    }
+
+    pub(crate) async fn write_comparison(self, entry: Entry) -> Result<(), StoreError> {
+        self.write_heartbeat(WatermarkKind::Store, &self.comparison_name(), entry).await
+    }
+
+    /// A comparison says nothing about another independent store, so the name includes the tag.
+    fn comparison_name(self) -> SequenceName {
+        let tag = lock(&self.locations.server_in_use).choice.tag();
+        SequenceName::new(format!("comparison/{tag}")).expect("the name is valid")
+    }
+
     /// Fails if a reservation would be refused or have to wait. Changes nothing.
     pub(crate) async fn check_admission(self) -> Result<(), StoreError> {
         self.check_settings(Access::Read).await?;

@@ -118,6 +118,16 @@ impl Location {
         self.request("write", &self.writes_resume, raise).await
     }
 
+    pub(super) async fn raise_many(
+        &self,
+        scope: &str,
+        watermarks: &[(&SequenceName, DurableWatermark)],
+        deadline: Instant,
+    ) -> Result<(), StoreError> {
+        let raise = self.store.raise_many_watermarks(scope, watermarks, deadline);
+        self.request("write", &self.writes_resume, raise).await
+    }
+
     pub(super) async fn claim(
         &self,
         claim: &Claim<'_>,

@@ -5,14 +5,33 @@ use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::Instant;
 
 use super::registration::wrong_store;
-use super::{Locations, WatermarkState};
+use super::{Locations, WatermarkKind, WatermarkState};
 use crate::runtime::boxed;
-use crate::store::{Row, StoreError};
+use crate::store::{DurableWatermark, Row, StoreError};
 use crate::values::SequenceName;
 
 impl Locations {
+    /// Returns how many rows one request to the independent store may cover.
+    pub(crate) fn batch_size(&self) -> usize {
+        self.independent().map_or(1, |location| location.store.batch_size().max(1))
+    }
+
+    /// Returns the sequences that have a watermark in a readable directory of this host.
+    #[boxed]
+    pub(crate) async fn host_sequences(
+        &self,
+        deadline: Instant,
+    ) -> Result<BTreeSet<SequenceName>, StoreError> {
+        let (identity, mut names) = (self.identity(deadline).await?, BTreeSet::new());
+        for host in self.all.iter().filter(|it| it.origin.kind == WatermarkKind::Host) {
+            let listed = host.store.list_watermarks(&host.scope(&identity, None), deadline).await;
+            names.extend(listed.unwrap_or_default());
+        }
+        Ok(names)
+    }
+
     /// Returns those of `rows` that the independent store has not reached. They are either the row
-    /// of `sequence`, or at most one page of its keys.
+    /// of `sequence`, or one [batch](Self::batch_size) of its keys.
     #[boxed]
     pub(crate) async fn unrecorded(
         &self,
@@ -38,5 +57,25 @@ impl Locations {
             }
         }
         Ok(rows.into_iter().collect())
+    }
+
+    /// Raises the independent store to `rows`. With a `parent_row`, they are one
+    /// [batch](Self::batch_size) of the keys of `sequence`, and otherwise its own row.
+    #[boxed]
+    pub(crate) async fn refill(
+        &self,
+        sequence: &WatermarkState,
+        parent_row: Option<Row>,
+        rows: &[(SequenceName, Row)],
+        deadline: Instant,
+    ) -> Result<(), StoreError> {
+        let identity = self.identity_of(sequence, deadline).await?;
+        // Keys are found through the watermark of their parent row.
+        self.raise_parent(&identity, sequence, parent_row, deadline).await?;
+        let location = self.independent().ok_or_else(wrong_store)?;
+        let scope = location.scope(&identity, parent_row.map(|_| &sequence.name));
+        let watermark = |row: &Row| DurableWatermark::new(*row, identity.instance);
+        let watermarks: Vec<_> = rows.iter().map(|(name, row)| (name, watermark(row))).collect();
+        location.raise_many(&scope, &watermarks, deadline).await
     }
 }

@@ -29,7 +29,7 @@ const TAKEOVER_LEAD: i64 = 2;
 #[derive(Debug, Default)]
 pub(super) struct ServerInUse {
     /// The declaration that the other fields belong to.
-    choice: Choice,
+    pub(super) choice: Choice,
     /// The server that this client was last allowed to claim in.
     accepted: Option<Uuid>,
     /// The store's entry, and when this client first saw it.

@@ -4,13 +4,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::Notify;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::Instant;
+use uuid::Uuid;
 
-use super::reconcile;
+use super::comparisons::Comparisons;
 use crate::catalog::Catalog;
 use crate::error::Error;
-use crate::evidence::{Access, Heartbeat, Journal, MIN_RESTART, Method};
+use crate::evidence::{Access, Heartbeat, Journal, Method};
 use crate::handle::StoreHandle;
 use crate::runtime::{self, ClientRng, Entropy, boxed};
 use crate::store::StoreError;
@@ -21,17 +21,15 @@ pub(super) const INTERVAL: Duration = Duration::from_secs(1);
 /// A heartbeat that takes longer may have waited for a failover.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The databases are compared this often even if nothing suggests a loss.
-const MAX_PAUSE: Duration = Duration::from_secs(24 * 3600);
-
 /// Each server picks two of this many entries, so that it rarely hides a loss from another.
 const ENTRIES: usize = 1000;
 
 /// Sends the heartbeats of one store handle.
 pub(super) struct Monitor<'a> {
     store: &'a StoreHandle,
-    /// Notified after the first heartbeat, and whenever a database may have lost writes.
-    is_due: &'a Notify,
+    comparisons: &'a Comparisons,
+    /// Identifies this client's requests for a comparison.
+    client: Uuid,
     /// The number of the latest heartbeat's entry.
     number: usize,
     previous: Option<Heartbeat>,
@@ -42,10 +40,12 @@ impl<'a> Monitor<'a> {
     pub(super) fn new(
         store: &'a StoreHandle,
         entropy: Arc<dyn Entropy>,
-        is_due: &'a Notify,
+        comparisons: &'a Comparisons,
     ) -> Self {
-        let number = ClientRng::draw(entropy).map_or(0, |rng| rng.below(ENTRIES));
-        Self { store, is_due, number, previous: None, repairs: 0 }
+        let rng = ClientRng::draw(entropy).ok();
+        let number = rng.as_ref().map_or(0, |rng| rng.below(ENTRIES));
+        let client = rng.and_then(|rng| rng.attempt().ok()).unwrap_or(Uuid::max());
+        Self { store, comparisons, client, number, previous: None, repairs: 0 }
     }
 
     /// Sends a heartbeat, and makes its result the handle's health.
@@ -70,45 +70,36 @@ impl<'a> Monitor<'a> {
         }
         self.number ^= 1;
         let name = &SequenceName::new(self.number.to_string()).expect("a number is a valid name");
-        let (heartbeat, is_intact) = match journal.send_heartbeat(name, previous).await {
+        let is_first = self.comparisons.is_starting();
+        let send = async {
+            // S31: an answer must follow its request, and a request must follow a first heartbeat.
+            let before = if is_first { None } else { Some(journal.read_comparison().await?) };
+            let (heartbeat, is_intact) = journal.send_heartbeat(name, previous).await?;
+            let entry = match before {
+                Some(entry) => entry,
+                None => journal.read_comparison().await?,
+            };
+            Ok::<_, StoreError>((heartbeat, is_intact, entry))
+        };
+        let (heartbeat, is_intact, entry) = match send.await {
             // Reservations do not need the store's own table of watermarks, but they need its rows.
             Err(error) if !error.is_transient() && error.watermark_place().is_none() => {
                 store.store().read_quorum(name, deadline).await?;
+                self.comparisons.set_alone();
                 return journal.send_test_heartbeat().await;
             }
             sent => sent?,
         };
         let repairs = store.auto_recoveries().iter().map(|it| it.count).sum();
-        if !is_intact || repairs != self.repairs {
-            self.is_due.notify_one();
+        let may_have_lost = if is_first { journal.has_taken_over() } else { !is_intact };
+        if may_have_lost || repairs != self.repairs {
+            self.comparisons.require();
+        }
+        if let Some(entry) = self.comparisons.step(self.client, entry) {
+            journal.write_comparison(entry).await?;
         }
         (self.previous, self.repairs) = (Some(heartbeat), repairs);
         Ok(())
-    }
-}
-
-/// [Reconciles](reconcile::reconcile) the two databases whenever that `is_due`. Runs until the
-/// future is dropped.
-pub(super) async fn keep_reconciled(catalog: &Catalog, is_due: &Notify) {
-    loop {
-        drop(timeout(MAX_PAUSE, is_due.notified()).await);
-        // S29: a reservation that overlaps a loss is claimed by then, or checks its row again.
-        // S35: no client claims in a former server any longer.
-        sleep(MIN_RESTART).await;
-        let began = Instant::now();
-        match reconcile::reconcile(catalog, &mut |_| ()).await {
-            Ok(refilled) if refilled.is_empty() => {}
-            Ok(refilled) => tracing::warn!(
-                sequences = refilled.len(),
-                "the independent store was behind, and was refilled from the store"
-            ),
-            Err(error) => {
-                tracing::warn!(%error, hint = error.hint(), "cannot compare the store with its independent store; this will be retried");
-                is_due.notify_one();
-            }
-        }
-        // An overloaded database misses heartbeats, and must not get even more work.
-        sleep(began.elapsed()).await;
     }
 }
 

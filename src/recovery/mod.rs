@@ -8,6 +8,7 @@
 mod apply;
 pub(crate) mod automatic;
 pub(crate) mod change;
+mod comparisons;
 mod concern;
 mod dropped;
 mod evidence;
@@ -24,6 +25,7 @@ pub(crate) mod reconcile;
 mod records;
 mod run;
 mod source;
+mod standing;
 mod transfer;
 
 pub use self::change::{declare, declare_replacing};

@@ -2,21 +2,22 @@
 //! the sequences and keys that nobody uses (S30, S31).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{BuildHasher as _, RandomState};
 use std::mem::take;
 use std::sync::{Arc, Mutex};
 
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
-use super::dropped;
+use super::{dropped, heartbeat};
 use crate::catalog::{Catalog, Operation, clones, dropping, inventory, moves};
 use crate::error::Error;
-use crate::evidence::{
-    Access, CLAIM_WAIT, KeySource, KeyWatermark, Verdict, WatermarkKind, WatermarkState,
-};
+use crate::evidence::{Access, CLAIM_WAIT, KeySource, KeyWatermark, Verdict, WatermarkKind};
+use crate::handle::StoreHandle;
 use crate::protocol::{Parent, Position, Protocol};
 use crate::runtime::concurrent::try_join_limited;
 use crate::runtime::{boxed, deadline, lock};
-use crate::store::{Listed, Row};
+use crate::store::pages::Pages;
+use crate::store::{Listed, Row, StoreFuture};
 use crate::values::{Key, SequenceName};
 
 /// This leaves half of the connections to a SQL database for reservations.
@@ -28,10 +29,16 @@ const BATCH: usize = 20_000;
 /// After this many timeouts, a database is unavailable, and other rows would only wait as long.
 const MAX_TIMEOUTS: usize = 2 * CONCURRENCY;
 
+/// How often a comparison in the background sends a request that fails while heartbeats succeed.
+const ATTEMPTS: u32 = 3;
+
+/// The most keys whose values a comparison remembers, with 8 bytes each.
+const MAX_LISTED: usize = 2_000_000;
+
 /// The row and the protocol of each sequence.
 type Sequences = BTreeMap<SequenceName, (Row, Protocol)>;
 
-/// The row of a sequence, or one page of the rows of its keys.
+/// The row of a sequence, or one batch of the rows of its keys.
 struct Counters<'a> {
     sequence: &'a Protocol,
     /// `None` unless the rows are keys.
@@ -45,6 +52,36 @@ struct Reconciliation {
     /// Whether the differences are removed, rather than only reported.
     writes: bool,
     failures: Mutex<Failures>,
+    /// The handle whose heartbeats show the end of an outage, if the comparison waits for that.
+    monitored: Option<StoreHandle>,
+    /// When the comparison began, or last continued after an outage.
+    resumed: Mutex<Instant>,
+}
+
+/// Hashes of the names and values of the keys that the store has listed.
+#[derive(Default)]
+struct ListedKeys {
+    hasher: RandomState,
+    hashes: Vec<u64>,
+}
+
+impl ListedKeys {
+    fn hash(&self, name: &SequenceName, row: &Row) -> u64 {
+        self.hasher.hash_one((name, row.timestamp.value))
+    }
+
+    fn add(&mut self, page: &[Listed]) {
+        for Listed { name, row } in page.iter().take(MAX_LISTED - self.hashes.len()) {
+            if let Some(row) = row.as_ref().ok().filter(|row| row.is_key()) {
+                self.hashes.push(self.hash(name, row));
+            }
+        }
+    }
+
+    /// The hashes must have been sorted.
+    fn contains(&self, name: &SequenceName, row: &Row) -> bool {
+        self.hashes.binary_search(&self.hash(name, row)).is_ok()
+    }
 }
 
 #[derive(Default)]
@@ -62,25 +99,33 @@ pub async fn reconcile(
     catalog: &Catalog,
     on_progress: &mut (dyn FnMut(u64) + Send),
 ) -> Result<Vec<SequenceName>, Error> {
+    Reconciliation::new(catalog, true).reconcile(on_progress).await
+}
+
+/// Like [`reconcile`], for a client with heartbeats. After an outage, it continues with the request
+/// that failed. Also returns when it began or last continued.
+#[boxed]
+pub(super) async fn reconcile_through_outages(
+    catalog: &Catalog,
+) -> (Result<Vec<SequenceName>, Error>, Instant) {
+    let monitored = Some(catalog.store.clone());
+    let run = Reconciliation { monitored, ..Reconciliation::new(catalog, true) };
+    let result = run.reconcile(&mut |_| ()).await;
+    (result, *lock(&run.resumed))
+}
+
+/// Examines the sequences that this host has used. Its watermarks may show that both databases
+/// have lost writes (S30).
+#[boxed]
+pub(super) async fn examine_host(catalog: &Catalog) -> Result<(), Error> {
     let run = Reconciliation::new(catalog, true);
-    let (catalog, sequences) = (&run.catalog, run.examine_all().await?);
-    if !catalog.store.locations().claims() {
-        return Ok(Vec::new());
+    let locations = run.catalog.store.locations();
+    let names = run.catalog.retry(&|until| locations.host_sequences(until)).await?;
+    if !names.is_empty() {
+        run.catalog.check_settings(Access::Read).await?;
+        run.examine_each(names).await?;
     }
-    if !sequences.is_empty() {
-        // The watermarks protect only the clients that have this scope.
-        catalog.check_settings(Access::Reserve).await?;
-    }
-    clones::record_original(catalog).await?;
-    moves::spread(catalog).await?;
-    let refilled = run.compare_rows(&sequences, u64::MAX, on_progress).await?;
-    for (row, protocol) in sequences.into_values() {
-        if row.is_per_key() && !row.is_awaiting_recovery() {
-            let parent = Arc::new(Parent::unchecked(protocol, row.definition()));
-            run.defer_failure(run.repair_keys(&parent).await)?;
-        }
-    }
-    run.finish(refilled)
+    run.finish(Vec::new()).map(drop)
 }
 
 /// Returns the sequences for which the declared independent store is behind, judging by about
@@ -88,12 +133,76 @@ pub async fn reconcile(
 #[boxed]
 pub async fn unrecorded(catalog: &Catalog, max_rows: u64) -> Result<Vec<SequenceName>, Error> {
     let run = Reconciliation::new(catalog, false);
-    run.finish(run.compare_rows(&run.examine_all().await?, max_rows, &mut |_| ()).await?)
+    let (behind, _) = run.compare_rows(&run.examine_all().await?, max_rows, &mut |_| ()).await?;
+    run.finish(behind)
 }
 
 impl Reconciliation {
     fn new(catalog: &Catalog, writes: bool) -> Self {
-        Self { catalog: catalog.for_recovery(), writes, failures: Mutex::default() }
+        let (catalog, resumed) = (catalog.for_recovery(), Mutex::new(Instant::now()));
+        Self { catalog, writes, failures: Mutex::default(), monitored: None, resumed }
+    }
+
+    #[boxed]
+    async fn reconcile(
+        &self,
+        on_progress: &mut (dyn FnMut(u64) + Send),
+    ) -> Result<Vec<SequenceName>, Error> {
+        let (catalog, sequences) = (&self.catalog, self.examine_all().await?);
+        if !catalog.store.locations().claims() {
+            return Ok(Vec::new());
+        }
+        if !sequences.is_empty() {
+            // The watermarks protect only the clients that have this scope.
+            catalog.check_settings(Access::Reserve).await?;
+        }
+        clones::record_original(catalog).await?;
+        moves::spread(catalog).await?;
+        let (refilled, listed) = self.compare_rows(&sequences, u64::MAX, on_progress).await?;
+        for (row, protocol) in sequences.into_values() {
+            if row.is_per_key() && !row.is_awaiting_recovery() {
+                let parent = Arc::new(Parent::unchecked(protocol, row.definition()));
+                self.defer_failure(self.repair_keys(&parent, &listed).await)?;
+            }
+        }
+        self.finish(refilled)
+    }
+
+    /// Returns whether to repeat a request after `error`. First waits for the end of an
+    /// outage, during which a failure does not count as one of the request's `attempts`.
+    async fn may_repeat(&self, error: Option<&Error>, attempts: &mut u32) -> bool {
+        let is_transient = error.is_some_and(|it| it.is_retryable() || it.is_unknown());
+        let Some(store) = self.monitored.as_ref().filter(|_| is_transient) else { return false };
+        *attempts += u32::from(store.outage().is_none());
+        while store.outage().is_some() {
+            sleep(heartbeat::INTERVAL).await;
+            *lock(&self.resumed) = Instant::now();
+        }
+        *attempts < ATTEMPTS
+    }
+
+    async fn next_page<T>(&self, pages: &mut Pages<'_, T, Error>) -> Result<Vec<T>, Error> {
+        let mut attempts = 0;
+        loop {
+            let page = pages.next().await;
+            if !self.may_repeat(page.as_ref().err(), &mut attempts).await {
+                return page.map(Option::unwrap_or_default);
+            }
+        }
+    }
+
+    /// Sends a request for one batch, and [defers](Self::defer_failure) its failure.
+    async fn send<'a, T>(
+        &'a self,
+        request: &(dyn Fn(Instant) -> StoreFuture<'a, T> + Sync),
+    ) -> Result<Option<T>, Error> {
+        let mut attempts = 0;
+        loop {
+            let result = self.catalog.retry(request).await;
+            if !self.may_repeat(result.as_ref().err(), &mut attempts).await {
+                return self.defer_failure(result);
+            }
+        }
     }
 
     /// Keeps the failure of one sequence or key for [`finish`](Self::finish), so that it does not
@@ -136,6 +245,11 @@ impl Reconciliation {
             return Ok(Sequences::new());
         }
         names.extend(inventory::created_names(catalog).await?);
+        self.examine_each(names).await
+    }
+
+    #[boxed]
+    async fn examine_each(&self, names: BTreeSet<SequenceName>) -> Result<Sequences, Error> {
         let reads = names.into_iter().map(|name| async move {
             let found = self.defer_failure(self.examine(&name).await)?;
             Ok::<_, Error>(found.flatten().map(|found| (name, found)))
@@ -190,15 +304,15 @@ impl Reconciliation {
         Ok(repaired)
     }
 
-    /// Returns the sequences with a row that is ahead of the independent store. A run that
-    /// `writes` raises it.
+    /// Returns the sequences with a row that is ahead of the independent store, and the keys
+    /// that were listed. A run that `writes` raises the independent store.
     #[boxed]
     async fn compare_rows(
         &self,
         sequences: &Sequences,
         max_rows: u64,
         on_progress: &mut (dyn FnMut(u64) + Send),
-    ) -> Result<Vec<SequenceName>, Error> {
+    ) -> Result<(Vec<SequenceName>, ListedKeys), Error> {
         let own = sequences.iter().map(|(name, (row, sequence))| Counters {
             sequence,
             parent_row: None,
@@ -206,14 +320,21 @@ impl Reconciliation {
         });
         let mut pending = self.keep_unrecorded(own.collect()).await?;
         let mut pages = inventory::rows_with_keys(&self.catalog);
-        let (mut done, mut found) = (0, BTreeSet::new());
+        let (mut done, mut found, mut listed) = (0, BTreeSet::new(), ListedKeys::default());
+        let batch_size = self.catalog.store.locations().batch_size();
         let mut has_more = sequences.values().any(|(row, _)| row.is_per_key());
         while has_more || !pending.is_empty() {
             while has_more && pending.iter().map(|it| it.rows.len()).sum::<usize>() < BATCH {
-                let page = pages.next().await?.unwrap_or_default();
-                done += page.len() as u64;
-                has_more = !page.is_empty() && done < max_rows;
-                pending.extend(self.keep_unrecorded(group_keys(sequences, page)).await?);
+                let mut rows = Vec::new();
+                while has_more && rows.len() < batch_size {
+                    let page = self.next_page(&mut pages).await?;
+                    done += page.len() as u64;
+                    has_more = !page.is_empty() && done < max_rows;
+                    rows.extend(page);
+                }
+                listed.add(&rows);
+                let batches = group_keys(sequences, rows, batch_size);
+                pending.extend(self.keep_unrecorded(batches).await?);
                 on_progress(done);
             }
             if !pending.is_empty() {
@@ -225,7 +346,8 @@ impl Reconciliation {
             }
             found.extend(behind.iter().map(|counters| counters.sequence.name().clone()));
         }
-        Ok(found.into_iter().collect())
+        listed.hashes.sort_unstable();
+        Ok((found.into_iter().collect(), listed))
     }
 
     /// Removes the rows that the independent store has reached.
@@ -236,7 +358,7 @@ impl Reconciliation {
         let reads = all.iter().map(|counters| async move {
             let Protocol { locations, state, .. } = counters.sequence;
             let read = |until| locations.unrecorded(&state.watermarks, &counters.rows, until);
-            self.defer_failure(self.catalog.retry(&read).await)
+            self.send(&read).await
         });
         let unrecorded = try_join_limited(CONCURRENCY, reads).await?;
         let kept = all.into_iter().zip(unrecorded).filter_map(|(counters, rows)| {
@@ -247,16 +369,9 @@ impl Reconciliation {
 
     /// Raises the independent store to the rows.
     async fn refill(&self, all: &[Counters<'_>]) -> Result<(), Error> {
-        let rows = all.iter().flat_map(|it| it.rows.iter().map(move |row| (it, row)));
-        let writes = rows.map(|(counters, (name, row))| async move {
-            let Protocol { locations, state, .. } = counters.sequence;
-            let state = match counters.parent_row {
-                Some(_) => WatermarkState::new(name.clone(), Some(state.watermarks.clone())),
-                None => state.watermarks.clone(),
-            };
-            let raise =
-                |until| locations.raise_independent(&state, row, counters.parent_row, until);
-            self.defer_failure(self.catalog.retry(&raise).await)
+        let writes = all.iter().map(|Counters { sequence, parent_row, rows }| async move {
+            let Protocol { locations, state, .. } = sequence;
+            self.send(&|until| locations.refill(&state.watermarks, *parent_row, rows, until)).await
         });
         try_join_limited(CONCURRENCY, writes).await.map(drop)
     }
@@ -264,7 +379,7 @@ impl Reconciliation {
     /// Repairs the keys that are behind the independent store. Those of a dropped sequence get
     /// their final values, from which a revival continues.
     #[boxed]
-    async fn repair_keys(&self, parent: &Arc<Parent>) -> Result<(), Error> {
+    async fn repair_keys(&self, parent: &Arc<Parent>, listed: &ListedKeys) -> Result<(), Error> {
         let (catalog, Protocol { locations, state, .. }) = (&self.catalog, &parent.protocol);
         let (_, instances) = catalog
             .retry(&|until| Box::pin(locations.instances_of(&state.watermarks, until)))
@@ -276,7 +391,13 @@ impl Reconciliation {
         sources.retain(|source| source.origin.kind == WatermarkKind::Independent);
         for KeySource { store, scope, .. } in sources {
             let mut pages = inventory::watermarks(catalog, &*store, &scope);
-            while let Some(page) = pages.next().await? {
+            loop {
+                let mut page = self.next_page(&mut pages).await?;
+                if page.is_empty() {
+                    break;
+                }
+                // A key that was listed with the value of its watermark is not behind.
+                page.retain(|(name, watermark)| !listed.contains(name, &watermark.row));
                 let repairs = page.into_iter().map(|(name, watermark)| async move {
                     let key = KeyWatermark { name, watermark };
                     self.defer_failure(self.repair_key(parent, &key).await)
@@ -298,10 +419,10 @@ impl Reconciliation {
     }
 }
 
-/// Groups the keys in one page of rows by their sequence.
-fn group_keys(sequences: &Sequences, page: Vec<Listed>) -> Vec<Counters<'_>> {
+/// Groups the keys among `rows` into batches, each of one sequence.
+fn group_keys(sequences: &Sequences, rows: Vec<Listed>, batch_size: usize) -> Vec<Counters<'_>> {
     let mut groups = BTreeMap::new();
-    for Listed { name, row } in page {
+    for Listed { name, row } in rows {
         let parent = Key::split(name.as_str()).and_then(|(name, _)| SequenceName::new(name).ok());
         if let Some((parent_row, sequence)) = parent.and_then(|name| sequences.get(&name))
             && let Some(row) = row.ok().filter(Row::is_key)
@@ -310,5 +431,8 @@ fn group_keys(sequences: &Sequences, page: Vec<Listed>) -> Vec<Counters<'_>> {
             groups.entry(sequence.name()).or_insert(empty).rows.push((name, row));
         }
     }
-    groups.into_values().collect()
+    let batches = groups.values().flat_map(|group| {
+        group.rows.chunks(batch_size).map(|rows| Counters { rows: rows.to_vec(), ..*group })
+    });
+    batches.collect()
 }

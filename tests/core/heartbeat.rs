@@ -1,5 +1,7 @@
 //! What heartbeats show about the databases, in simulated time (S31, S35).
 
+mod comparisons;
+
 use std::time::Duration;
 
 use lamport_seq::__private::admin;

@@ -4,13 +4,13 @@ use std::future::pending;
 use std::sync::Arc;
 
 use futures_util::future::{join, select};
-use tokio::sync::Notify;
 use tokio::time::sleep;
 
 use super::Automatic;
 use crate::evidence::Method;
 use crate::handle::StoreHandle;
 use crate::protocol::Follower;
+use crate::recovery::comparisons::Comparisons;
 use crate::recovery::heartbeat::{self, Monitor};
 use crate::runtime::Entropy;
 
@@ -25,8 +25,8 @@ pub fn recover_if_declared(mut follower: Follower) -> Follower {
 
 /// Watches the nodes and recovers the handle's sequences, until the future is dropped.
 pub(crate) async fn run(store: StoreHandle, entropy: Arc<dyn Entropy>) {
-    let is_due = &Notify::new();
-    let mut monitor = Monitor::new(&store, entropy.clone(), is_due);
+    let comparisons = &Comparisons::default();
+    let mut monitor = Monitor::new(&store, entropy.clone(), comparisons);
     monitor.beat().await;
     loop {
         let method = store.guard().due_method();
@@ -36,8 +36,7 @@ pub(crate) async fn run(store: StoreHandle, entropy: Arc<dyn Entropy>) {
             let Some(method) = method else { return pending().await };
             let recovery = Automatic::new(store.clone(), entropy.clone(), method);
             if method == Method::Claims {
-                join(heartbeat::keep_reconciled(&recovery.catalog(0), is_due), recovery.work())
-                    .await;
+                join(comparisons.run(&recovery.catalog(0)), recovery.work()).await;
             } else {
                 join(store.guard().watch(), recovery.work()).await;
             }

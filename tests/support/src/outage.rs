@@ -68,8 +68,12 @@ impl Databases {
 
     /// Like [`handle`](Self::handle), for a `store` that takes the place of the first database.
     pub fn handle_to(&self, store: impl Store) -> StoreHandle {
-        let options = WatermarkOptions::default().independent(Arc::new(self.independent.clone()));
-        StoreHandle::new(store).with_watermarks(options)
+        StoreHandle::new(store).with_watermarks(self.options())
+    }
+
+    /// Returns the options that name the independent store.
+    pub fn options(&self) -> WatermarkOptions {
+        WatermarkOptions::default().independent(Arc::new(self.independent.clone()))
     }
 
     /// Returns an operator's catalog.

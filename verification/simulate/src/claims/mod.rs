@@ -162,6 +162,9 @@ impl Scenario {
         } else if self.losses == Losses::InTurn && self.rng.happens(250) {
             drop(clients);
             self.lose_drop_in_turn().await?;
+        } else if self.losses == Losses::InTurn {
+            drop(clients);
+            self.lose_during_restart().await?;
         } else if self.losses == Losses::Independent && self.rng.happens(500) {
             drop(clients);
             self.check_continuity().await?;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use futures::future::{join, join_all};
+use futures::future::{join, join_all, try_join};
 use lamport_seq::__private::admin;
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::testing::simulation::Faults;
@@ -86,6 +86,39 @@ impl Scenario {
         }
         self.count("short loss");
         Ok(())
+    }
+
+    /// Replaces the only server by two others around a loss in the independent store, and later
+    /// lets the store lose the same reservation. Only a refill in between prevents a duplicate.
+    pub(super) async fn lose_during_restart(&self) -> Result<(), Error> {
+        let counter = self.pick(&[STRICT, (PER_KEY, Some("a"))]);
+        let call = async || Process::start_on(self, Role::Command, None).call(counter, true).await;
+        let serve = async |delay| {
+            sleep(delay).await;
+            let mut server = Process::start_on(self, Role::Server, None);
+            server.client().await?;
+            Ok::<_, Error>(server)
+        };
+        call().await?;
+        let old = serve(Duration::ZERO).await?;
+        sleep(SETTLING_TIME).await;
+        let [store, independent] = [&self.store, &self.independent].map(|it| it.servers().backup());
+        call().await?;
+        let delay = || self.rng.millis(0..=4000);
+        let lose = async {
+            sleep(delay()).await;
+            self.independent.servers().restore(&independent);
+            self.independent.disconnect();
+            sleep(delay()).await;
+            drop(old);
+        };
+        let (servers, ()) = join(try_join(serve(delay()), serve(delay())), lose).await;
+        let servers = servers?;
+        sleep(2 * SETTLING_TIME).await;
+        drop(servers);
+        self.store.servers().restore(&store);
+        self.count("loss during a restart");
+        call().await
     }
 
     fn degrade_networks(&self) {

@@ -1,19 +1,12 @@
 //! A sample of the simulations of claims.
 
+use std::collections::BTreeSet;
+
 use lamport_seq_simulate::claims;
 
 #[test]
 fn s29_s30_s31_s32_claim_simulations_are_deterministic_and_find_no_violations() {
-    let mut happened = std::collections::BTreeSet::new();
-    for seed in 0..32 {
-        let run = claims::run(seed);
-        assert!(run.is_clean(), "{run}");
-        if seed < 4 {
-            assert_eq!(run.happened, claims::run(seed).happened, "seed {seed}");
-        }
-        happened.extend(run.happened.into_keys());
-    }
-    for event in [
+    let mut missing = BTreeSet::from([
         "store went back",
         "store split",
         "store emptied",
@@ -32,9 +25,20 @@ fn s29_s30_s31_s32_claim_simulations_are_deterministic_and_find_no_violations() 
         "double loss",
         "short loss",
         "reserve",
-        "revival",
         "outage",
-    ] {
-        assert!(happened.contains(event), "{event} is missing from {happened:?}");
+        "loss during a restart",
+    ]);
+    // Any change to a client's requests changes what happens for a seed.
+    for seed in 0..128 {
+        let run = claims::run(seed);
+        assert!(run.is_clean(), "{run}");
+        if seed < 4 {
+            assert_eq!(run.happened, claims::run(seed).happened, "seed {seed}");
+        }
+        missing.retain(|event| !run.happened.contains_key(event));
+        if seed >= 31 && missing.is_empty() {
+            return;
+        }
     }
+    panic!("these events never happened: {missing:?}");
 }

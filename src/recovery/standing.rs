@@ -1,0 +1,140 @@
+//! Lets the clients of a store share one comparison of the two databases (S31). Performs no I/O.
+//!
+//! The clients communicate through one entry in the store. Every write raises its time by one:
+//!
+//! | Entry | Meaning | Tag |
+//! |---|---|---|
+//! | Open | A request: a client asks whether a comparison is needed | That client |
+//! | Open | A client is comparing | Nil |
+//! | Closed | An answer: nothing was lost since a complete comparison | Seconds until the next one |
+//!
+//! A client answers only after it has read the entry and then found its heartbeats intact. An
+//! answer to a request therefore covers the time up to the first heartbeat of the client that asks.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+use uuid::Uuid;
+
+use crate::evidence::Entry;
+
+/// The databases are compared this often even if nothing suggests a loss.
+pub(super) const MAX_PAUSE: Duration = Duration::from_secs(24 * 3600);
+
+/// A client compares once its own request has been the latest entry for this many heartbeats.
+const UNANSWERED_AFTER: u32 = 3;
+/// The writer of an open entry is gone once that has not changed for this many heartbeats.
+const ABANDONED_AFTER: u32 = 4;
+/// A client compares after this many heartbeats without a sign of another comparison, even if
+/// other requests keep replacing its own.
+const MAX_WAIT: u32 = 10;
+
+/// What a client knows about the losses before its latest heartbeat.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Standing {
+    /// Nothing, because it has sent no heartbeat.
+    #[default]
+    Starting,
+    Waiting(Wait),
+    /// Its own comparison is due or running.
+    Comparing,
+    /// Its own comparison is complete, and the other clients have yet to be told.
+    Compared,
+    /// Its heartbeats have been intact since a complete comparison, which counts until this time.
+    Complete(Instant),
+}
+
+/// A wait for an answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Wait {
+    /// The time that follows the first entry of this wait. Only a later answer counts.
+    asked: i64,
+    latest: Entry,
+    /// The heartbeats since the entry last changed.
+    unchanged: u32,
+    /// The heartbeats since the wait began, or since another client last said that it compares.
+    waited: u32,
+}
+
+impl Standing {
+    /// Returns the standing after a heartbeat of `client`, and the entry to write. `entry` was read
+    /// before that heartbeat, or after it if it was the first.
+    pub(super) fn step(self, client: Uuid, entry: Entry, now: Instant) -> (Self, Option<Entry>) {
+        let time = entry.time.saturating_add(1);
+        let open = |tag| Entry { time, is_open: true, tag };
+        let answer = |until: Instant| {
+            let tag = Uuid::from_u64_pair(0, until.saturating_duration_since(now).as_secs());
+            (Self::Complete(until), Some(Entry { time, is_open: false, tag }))
+        };
+        let ask = |asked, waited| {
+            let latest = open(client);
+            (Self::Waiting(Wait { asked, latest, unchanged: 0, waited }), Some(latest))
+        };
+        let compare = (Self::Comparing, Some(open(Uuid::nil())));
+        let is_comparison = entry.is_open && entry.tag.is_nil();
+        match self {
+            // The client that compares may have noticed a loss, and may not live to repair it. A
+            // request would hide its entry from the other clients.
+            Self::Starting | Self::Complete(_) if is_comparison => {
+                (Self::Waiting(Wait { asked: time, latest: entry, unchanged: 0, waited: 0 }), None)
+            }
+            Self::Starting => ask(time, 0),
+            Self::Comparing => compare,
+            Self::Compared => answer(now + MAX_PAUSE),
+            Self::Complete(until) if now >= until => ask(time, 0),
+            Self::Complete(until) if entry.is_open => answer(until),
+            Self::Complete(_) => (self, None),
+            Self::Waiting(Wait { asked, .. }) if !entry.is_open && entry.time > asked => {
+                let left = Duration::from_secs(entry.tag.as_u64_pair().1);
+                (Self::Complete(now + left.min(MAX_PAUSE)), None)
+            }
+            Self::Waiting(Wait { asked, latest, unchanged, waited }) => {
+                let unchanged = if entry == latest { unchanged + 1 } else { 0 };
+                let waited = if is_comparison && unchanged == 0 { 0 } else { waited + 1 };
+                if (entry.tag == client && unchanged >= UNANSWERED_AFTER) || waited >= MAX_WAIT {
+                    compare
+                } else if !entry.is_open || unchanged >= ABANDONED_AFTER {
+                    ask(asked, waited)
+                } else {
+                    (Self::Waiting(Wait { asked, latest: entry, unchanged, waited }), None)
+                }
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const CLIENT: Uuid = Uuid::max();
+
+    fn closed(time: i64) -> Entry {
+        Entry { time, is_open: false, tag: Uuid::from_u128(60) }
+    }
+
+    #[test]
+    fn an_answer_that_may_precede_the_first_heartbeat_does_not_count() {
+        let now = Instant::now();
+        let (waiting, _) = Standing::Starting.step(CLIENT, closed(7), now);
+        assert!(matches!(waiting.step(CLIENT, closed(8), now).0, Standing::Waiting(_)));
+        let complete = Standing::Complete(now + Duration::from_secs(60));
+        assert_eq!(waiting.step(CLIENT, closed(9), now), (complete, None));
+    }
+
+    #[test]
+    fn an_answer_does_not_postpone_the_daily_comparison() {
+        let now = Instant::now();
+        let until = now + Duration::from_secs(60);
+        let (complete, request) = (Standing::Complete(until), Entry { is_open: true, ..closed(7) });
+        assert_eq!(complete.step(CLIENT, request, now), (complete, Some(closed(8))));
+        assert!(matches!(complete.step(CLIENT, closed(8), until).0, Standing::Waiting(_)));
+    }
+
+    #[test]
+    fn requests_of_other_clients_cannot_delay_a_comparison_forever() {
+        let requests = (0..=MAX_WAIT).map(|time| Entry { is_open: true, ..closed(time.into()) });
+        let step = |standing: Standing, entry| standing.step(CLIENT, entry, Instant::now()).0;
+        assert_eq!(requests.fold(Standing::Starting, step), Standing::Comparing);
+    }
+}
