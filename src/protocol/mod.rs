@@ -314,6 +314,7 @@ impl Protocol {
                 Some(row) if self.complete(row, retry).await? => {
                     retry.check(&self.state)?;
                 }
+                _ if self.awaited_skip(found.as_ref(), retry).await? => {}
                 _ => return self.interpret(found),
             }
         }

@@ -24,6 +24,7 @@ pub(crate) use self::position::Position;
 use super::{Protocol, Retry, Start, hinted};
 use crate::error::Error;
 use crate::evidence::{Access, Declaration, Ticket, Urgency, Verdict, WatermarkReport};
+use crate::handle::SequenceState;
 use crate::runtime::boxed;
 use crate::store::{Row, StoreError, StoreErrorKind, StoreFuture};
 use crate::values::LamportTimestamp;
@@ -346,6 +347,25 @@ impl Protocol {
     pub(crate) async fn raise_unmoved(&self, row: &Row, deadline: Instant) -> Result<(), Error> {
         let raise = || self.send_raise(row, Urgency::Immediate, deadline);
         self.retry_locations(&mut Retry::until(deadline), raise).await
+    }
+
+    /// Waits and returns `true` if `found` is behind the last known position while a skip may be
+    /// due. S25: that position may end in a block that was never issued, and that the skip passes.
+    pub(super) async fn awaited_skip(
+        &self,
+        found: Option<&Row>,
+        retry: &mut Retry,
+    ) -> Result<bool, Error> {
+        let guard = self.handle.guard();
+        let admit = || guard.admit(Some(self.name()));
+        let is_due = self.parent.is_none()
+            && guard.is_declared()
+            && SequenceState::shows_loss(self.state.row().as_ref(), found)
+            && admit().is_err_and(|error| error.is_transient());
+        if is_due {
+            self.ask_guard(retry, admit).await?;
+        }
+        Ok(is_due)
     }
 
     /// Repeats a question until the guard can answer it. Only a failure counts as an outage.
