@@ -29,8 +29,9 @@ const PROGRESS: &str = "{bar:32} {msg}, {eta} left";
 /// Measure ID throughput, latency and store load
 ///
 /// Runs a trial of each mode and client count in every round, and prints the medians. Creates a
-/// temporary sequence and drops it afterward. Exits with 1 if any ID is duplicated or out of order,
-/// or if a result is 0 IDs per second. docs/guides/benchmarking.md explains the results.
+/// temporary sequence for each mode and drops them afterward. Exits with 1 if any ID is duplicated
+/// or out of order, or if a result is 0 IDs per second. docs/guides/benchmarking.md explains the
+/// results.
 #[derive(Debug, clap::Args)]
 #[command(after_help = AFTER_HELP)]
 #[expect(clippy::struct_excessive_bools, reason = "command-line flags")]
