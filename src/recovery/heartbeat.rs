@@ -71,7 +71,7 @@ impl<'a> Monitor<'a> {
         self.number ^= 1;
         let name = &SequenceName::new(self.number.to_string()).expect("a number is a valid name");
         let is_first = self.comparisons.is_starting();
-        let send = async {
+        let requests = async {
             // S31: an answer must follow its request, and a request must follow a first heartbeat.
             let before = if is_first { None } else { Some(journal.read_comparison().await?) };
             let (heartbeat, is_intact) = journal.send_heartbeat(name, previous).await?;
@@ -81,7 +81,7 @@ impl<'a> Monitor<'a> {
             };
             Ok::<_, StoreError>((heartbeat, is_intact, entry))
         };
-        let (heartbeat, is_intact, entry) = match send.await {
+        let (heartbeat, is_intact, entry) = match requests.await {
             // Reservations do not need the store's own table of watermarks, but they need its rows.
             Err(error) if !error.is_transient() && error.watermark_place().is_none() => {
                 store.store().read_quorum(name, deadline).await?;

@@ -146,7 +146,8 @@ impl WatermarkStore for SqliteStore {
         names: &'a [&'a SequenceName],
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<(SequenceName, DurableWatermark)>> {
-        let (scope, names) = (scope.to_owned(), Vec::from_iter(names.iter().copied().cloned()));
+        let scope = scope.to_owned();
+        let names: Vec<_> = names.iter().copied().cloned().collect();
         self.read_transaction(deadline, move |db| {
             let mut page = Vec::new();
             for name in &names {
