@@ -70,8 +70,8 @@ async fn s33_a_block_that_waits_respects_the_maximum_and_the_remaining_ids() {
             sequence.next_ids(100_000).await.unwrap();
             sleep(Duration::from_millis(100)).await;
         }
-        let size = sequence.statistics().block_size;
-        assert!((3 * MILLION / 2..=2 * MILLION).contains(&size), "{size}");
+        let block = sequence.statistics().block_size;
+        assert!((3 * MILLION / 2..=2 * MILLION).contains(&block), "{block}");
     }
 }
 
@@ -111,9 +111,9 @@ async fn s33_a_power_loss_at_a_million_ids_per_second_needs_no_operator() {
         for (caller, _client) in callers {
             taken.extend(caller.await.unwrap());
         }
-        taken.sort_by_key(|range| range.first());
+        taken.sort_by_key(IdRange::first);
         assert!(taken.windows(2).all(|pair| pair[0].last() < pair[1].first()), "{seconds} s");
-        let total: u64 = taken.iter().map(|range| range.len()).sum();
+        let total: u64 = taken.iter().map(IdRange::len).sum();
         assert!(total > 200 * MILLION, "{total} IDs with a crash after {seconds} s");
     }
 }

@@ -111,7 +111,9 @@ fn sources_refill_takes_few_statements_and_repairs_every_page() {
 
             // These are the first and the last name of a scan.
             let lost = [key(0), key(9999)];
-            lost.iter().for_each(|name| store.tamper(name, None));
+            for name in &lost {
+                store.tamper(name, None);
+            }
             reconcile().await;
             for name in lost {
                 let row = lamport_seq::store::Store::read(&store, &name, after(1000)).await;
