@@ -194,6 +194,10 @@ impl Locations {
             if location.upkeep() != Upkeep::Coalesced {
                 return read(location).await;
             }
+            if urgency == Urgency::Reservation && self.claims() {
+                // S29: this table only follows the independent store.
+                return Ok(Vec::new());
+            }
             if urgency == Urgency::Reservation
                 && let Some(watermarks) = state.recent_read()
             {

@@ -9,6 +9,7 @@ use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
 const LATENCY: Duration = Duration::from_millis(100);
+const SKIP: Declaration = Declaration::Skip { allows_keys: true };
 
 fn connect(databases: &Databases, declaration: Declaration) -> StoreHandle {
     match declaration {
@@ -64,9 +65,26 @@ async fn s29_with_claims_an_id_costs_a_write_a_read_and_a_claim() {
 
 #[tokio::test(start_paused = true)]
 async fn s17_s18_without_claims_an_id_also_reads_and_raises_its_watermark() {
-    for declaration in [Declaration::None, Declaration::Skip { allows_keys: true }] {
+    for declaration in [Declaration::None, SKIP] {
         assert_eq!(costs(declaration).await, [(4, [6, 0]), (4, [7, 0]), (5, [9, 0])]);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_process_reads_little_before_its_first_range() {
+    let mut found = Vec::new();
+    for declaration in [Declaration::Independent, Declaration::None, SKIP] {
+        let databases = distant_databases(declaration).await;
+        let first_range = async || {
+            let sequence = Sequence::open(&connect(&databases, declaration), "strict").await;
+            sequence.unwrap().reserve(1000).await.unwrap()
+        };
+        // The store's first client also registers its scope and its server.
+        first_range().await;
+        sleep(Duration::from_secs(5)).await;
+        found.push(cost(&databases, first_range()).await);
+    }
+    assert_eq!(found, [(11, [16, 15]), (9, [15, 0]), (9, [15, 0])]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -14,6 +14,7 @@ use lamport_seq::store::{
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::{Catalog, SequenceName, StoreHandle};
 use tokio::time::{Instant, sleep, sleep_until};
+use uuid::Uuid;
 
 use crate::{Intercepted, Interceptor, StoreResult};
 
@@ -169,6 +170,10 @@ impl Interceptor for Database {
 
     async fn read(&self, name: &SequenceName, deadline: Instant) -> StoreResult<Option<Row>> {
         self.reach(deadline).await?.read(name, deadline).await
+    }
+
+    async fn read_birth(&self, name: &SequenceName, end: Instant) -> StoreResult<Option<Uuid>> {
+        self.reach(end).await?.read_birth(name, end).await
     }
 
     async fn insert(
