@@ -26,9 +26,12 @@ pub(super) async fn recover(catalog: &Catalog, plan: &Plan) -> Result<(), Error>
     dropped::restore_decisions(&catalog, plan).await?;
     let (row, _) = catalog.read_row(name).await?;
     let stored = row.map_or(definition, |row| row.definition());
-    // If the row has changed since planning, recreating it could undo a new drop.
+    // If the row has changed since planning, recreating it could undo a new drop. That drop would
+    // have another identity, unlike a dropped row that a refill has moved (S31).
+    let planned = plan.evidence.effective_row();
+    let dropped = |row: Option<Row>| row.filter(|row| row.retired).map(|row| row.created);
     let is_recreated = matches!(plan.action, Action::Restore | Action::Revive)
-        && row == plan.evidence.effective_row();
+        && (row == planned || dropped(row).is_some_and(|it| Some(it) == dropped(planned)));
     // A sequence counts as moved until its row covers the IDs of the other store.
     let returns = is_recreated && plan.evidence.was_moved;
     if plan.stays_dropped || returns {

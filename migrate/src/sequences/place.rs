@@ -47,16 +47,25 @@ pub(crate) struct WriteMode {
 }
 
 impl Sequences {
-    /// Seeds every sequence. Those skipped because the store became unavailable yield `None`.
+    /// Seeds every sequence. Those skipped because the store became unavailable yield `None`, and
+    /// those that have turned out to be dropped since their lookup yield `Ok(None)`.
     pub(crate) async fn place<'p>(
         &self,
         planned: impl ExactSizeIterator<Item = (&'p Planned, PriorState)>,
         mode: WriteMode,
-    ) -> Vec<Option<Result<Placement, Error>>> {
+    ) -> Vec<Option<Result<Option<Placement>, Error>>> {
         let catalog = self.catalog();
         let call = |(planned, before): (&Planned, PriorState)| {
             let (catalog, planned) = (catalog.clone(), planned.clone());
-            async move { place(&catalog, &planned, before, mode).await }
+            async move {
+                match place(&catalog, &planned, before, mode).await {
+                    // If the store has lost the drop, this fails with the advice for that.
+                    Err(error) if is_dropped(&error) => {
+                        catalog.get(&planned.name).await.and(Ok(None))
+                    }
+                    placed => placed.map(Some),
+                }
+            }
         };
         run_concurrently(self, planned.map(call)).await
     }
@@ -125,6 +134,10 @@ async fn create(catalog: &Catalog, planned: &Planned) -> Result<Option<StoredSeq
 
 fn may_be_created(error: &Error) -> bool {
     matches!(error, Error::NotFound { .. }) || is_missing(error)
+}
+
+fn is_dropped(error: &Error) -> bool {
+    error.stop().is_some_and(|stop| stop.cause == StopCause::Retired)
 }
 
 /// Returns whether the error reports a creation record without a sequence row.

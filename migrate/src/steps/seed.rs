@@ -94,7 +94,15 @@ pub async fn seed(
     for (ready, result) in ready.iter().zip(results) {
         let name = &ready.planned.name;
         match result {
-            Some(Ok(placement)) => placed.push((ready, placement)),
+            Some(Ok(Some(placement))) => placed.push((ready, placement)),
+            Some(Ok(None)) => {
+                let problem = format!(
+                    "the sequence was dropped or repaired while this step ran, and it stays \
+                     dropped; unless a rollback is in progress, run {} again",
+                    Suggestion::Seed(&plan.file)
+                );
+                report.problems.push(Problem::new(name, problem));
+            }
             Some(Err(error)) => report.problems.push(Problem::from_store(name, &error)),
             None => report.problems.push(Problem::new(name, STORE_UNAVAILABLE)),
         }
