@@ -26,12 +26,10 @@ pub(super) async fn recover(catalog: &Catalog, plan: &Plan) -> Result<(), Error>
     dropped::restore_decisions(&catalog, plan).await?;
     let (row, _) = catalog.read_row(name).await?;
     let stored = row.map_or(definition, |row| row.definition());
-    // If the row has changed since planning, recreating it could undo a new drop. That drop would
-    // have another identity, unlike a dropped row that a refill has moved (S31).
-    let planned = plan.evidence.effective_row();
-    let dropped = |row: Option<Row>| row.filter(|row| row.retired).map(|row| row.created);
+    // If the row has changed since planning, recreating it could undo a new drop.
     let is_recreated = matches!(plan.action, Action::Restore | Action::Revive)
-        && (row == planned || dropped(row).is_some_and(|it| Some(it) == dropped(planned)));
+        && (row == plan.evidence.effective_row()
+            || row.is_some_and(|row| shows_known_drop(&row, &plan.evidence)));
     // A sequence counts as moved until its row covers the IDs of the other store.
     let returns = is_recreated && plan.evidence.was_moved;
     if plan.stays_dropped || returns {
@@ -57,6 +55,13 @@ pub(super) async fn recover(catalog: &Catalog, plan: &Plan) -> Result<(), Error>
     raise_to(&catalog, name, catalog.read_row(name).await?.0).await?;
     catalog.store.flush_records(catalog.timeout).await;
     Ok(())
+}
+
+/// Returns whether `row` shows a drop that the evidence already has, as it does after a refill has
+/// repaired it (S31). A later drop would follow a revival, and so have a new identity.
+fn shows_known_drop(row: &Row, evidence: &Evidence) -> bool {
+    let mut known = evidence.applicable.iter().map(|it| it.watermark.row).chain(evidence.row);
+    row.retired && evidence.decisions().is_dropped() && known.any(|it| it.created == row.created)
 }
 
 /// Widens a sequence without waiting for a skip, of which this recovery may be a part.

@@ -206,17 +206,21 @@ async fn s6_dropped_sequence_is_revived_only_on_request() {
 
 #[tokio::test(start_paused = true)]
 async fn s31_revival_continues_beyond_a_row_that_was_repaired_since_its_plan() {
-    let fixture = Fixture::new(Definition::default()).await;
-    fixture.catalog().drop("orders").await.unwrap();
-    let plan = fixture.plan(options().revive(true)).await;
-    let timestamp = LamportTimestamp::new(5_000_000, Uuid::new_v4());
-    fixture.set_row(Some(Row { timestamp, ..stored(&fixture.store).await }));
-    fixture.catalog().recover(&plan).await.unwrap();
-    assert_eq!(fixture.next_id().await.unwrap(), 5_000_001);
+    for is_missing in [false, true] {
+        let fixture = Fixture::new(Definition::default()).await;
+        fixture.catalog().drop("orders").await.unwrap();
+        let dropped = stored(&fixture.store).await;
+        fixture.set_row(Some(dropped).filter(|_| !is_missing));
+        let plan = fixture.plan(options().revive(true)).await;
+        let timestamp = LamportTimestamp::new(5_000_000, Uuid::new_v4());
+        fixture.set_row(Some(Row { timestamp, ..dropped }));
+        fixture.catalog().recover(&plan).await.unwrap();
+        assert_eq!(fixture.next_id().await.unwrap(), 5_000_001);
 
-    fixture.catalog().drop("orders").await.unwrap();
-    fixture.catalog().recover(&plan).await.unwrap_err();
-    assert!(stored(&fixture.store).await.retired);
+        fixture.catalog().drop("orders").await.unwrap();
+        fixture.catalog().recover(&plan).await.unwrap_err();
+        assert!(stored(&fixture.store).await.retired);
+    }
 }
 
 #[tokio::test(start_paused = true)]
