@@ -100,6 +100,13 @@ impl Operator {
             }
             let output = self.deployment.lseq(run.host, &command)?;
             let blockers = blockers(&output.stdout)?;
+            // A restore can undo a revival. The keys of a dropped sequence then move by the margin
+            // without a question, unless the operator has said that the evidence is complete.
+            let marks = [r#""per_key":true"#, r#""id":"dropped""#, r#""may_be_incomplete":true"#];
+            let has_margin = |line: &str| marks.iter().all(|mark| line.contains(mark));
+            if !is_dry && !run.is_answered && output.stdout.lines().any(has_margin) {
+                self.history.gapless = None;
+            }
             if output.is_success && !is_dry {
                 self.note_recovered(run);
                 return Ok(());
