@@ -8,9 +8,9 @@ use crate::recovery::{Recovery, RecoveryOptions};
 use crate::runtime::boxed;
 use crate::store::{Listed, Nodes, StoreErrorKind};
 
-const RECOVERY_HINT: &str = "follow docs/guides/recovery.md with the clients' current settings, and \
-    run this command again. If reservations are suspended, first cancel the change as \
-    docs/reference/lost-writes.md describes";
+const RECOVERY_HINT: &str = "follow docs/guides/recovery.md with the settings from before the \
+    change, and run this command again. If reservations are suspended, first cancel the change \
+    as docs/reference/lost-writes.md describes";
 
 pub(super) fn refusal(catalog: &Catalog, refusal: Refusal) -> Error {
     catalog.store.refused(match refusal {

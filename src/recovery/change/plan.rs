@@ -144,7 +144,8 @@ pub(super) fn plan(
         Declaration::None => Choice::None,
     };
     let holder = find_holder(recorded, next, former)?;
-    Ok(Transition { recorded, current, next, holder, is_kept }.steps())
+    let has_old = matches!(former, Former::Given(_));
+    Ok(Transition { recorded, current, next, holder, is_kept, has_old }.steps())
 }
 
 /// Returns the tag under which the new independent store is declared. A new tag locks out every
@@ -190,11 +191,13 @@ struct Transition<'a> {
     next: Choice,
     holder: Side,
     is_kept: bool,
+    /// Whether the operator has named a database to give up, even one that is no longer required.
+    has_old: bool,
 }
 
 impl Transition<'_> {
     fn steps(&self) -> Vec<Step> {
-        let Self { recorded, current, next, holder, is_kept } = *self;
+        let Self { recorded, current, next, holder, is_kept, has_old } = *self;
         let mut steps = Vec::new();
         if let Some(required) = recorded.required().filter(|_| holder != Side::Neither) {
             steps.push(Step::CheckSettings(holder, required));
@@ -202,7 +205,7 @@ impl Transition<'_> {
         if next.is_skip() {
             steps.push(Step::CheckNodes);
         }
-        if holder == Side::Old && !current.is_independent() {
+        if has_old && !current.is_independent() {
             // Its evidence may be incomplete, so only a recovery may act on it.
             steps.extend([Step::Watch(current.declaration()), Step::CheckNoLoss(Side::Old)]);
         }
@@ -241,7 +244,7 @@ impl Transition<'_> {
     /// Returns the steps after which the next protection covers the IDs of the current one.
     fn handover(&self) -> Vec<Step> {
         use Choice::{Independent, Skip};
-        let Self { recorded, current, next, holder, is_kept } = *self;
+        let Self { recorded, current, next, holder, is_kept, .. } = *self;
         let (register, watch) = (Step::Register(next), Step::Watch(current.declaration()));
         // Claims would repair a row from incomplete evidence, and so end its stop. What a disputing
         // independent store has beyond the rows was claimed, and can be repaired.

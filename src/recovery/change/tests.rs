@@ -209,6 +209,15 @@ fn a_registered_database_is_given_up_only_if_it_shows_no_loss() {
 }
 
 #[test]
+fn a_repeated_removal_does_not_discard_evidence_of_a_loss() {
+    let applies = |case: &Case| {
+        let has_old = matches!(case.former, Former::Given(_));
+        has_old && !case.current().is_independent() && case.steps().contains(&Step::Unregister)
+    };
+    for_all(applies, |case| case.assert_order(&[Step::CheckNoLoss(Side::Old), Step::Unregister]));
+}
+
+#[test]
 fn skipping_ends_only_after_the_due_skips_are_on_disk() {
     let applies = |case: &Case| case.current().is_skip() && !case.next().is_skip();
     for_all(applies, |case| {
