@@ -51,9 +51,11 @@ impl Proposal {
         input: &mut impl Input,
     ) -> Result<Plan, Error> {
         let plan = catalog.plan_recovery(name, options).await?;
-        // A key that has no row must not be restored as an ordinary sequence.
+        // A key that has no row must not be restored as an ordinary sequence. The watermarks of
+        // other tables may yet show that the name belongs to a dropped one.
         if let Some((parent, _)) = Key::split(name.as_str())
             && !plan.stays_dropped
+            && !plan.blockers.iter().any(|it| matches!(it, Concern::ForeignWatermark(_)))
             && let (None, None, Ok(parent)) =
                 (plan.evidence.row, plan.evidence.creation, SequenceName::new(parent))
             && catalog.is_per_key(parent).await?
