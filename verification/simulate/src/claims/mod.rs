@@ -239,9 +239,14 @@ impl Scenario {
 
     /// Replaces the store with empty tables, and later lets the independent store lose a drop.
     async fn lose_drop_in_turn(&self) -> Result<(), Error> {
+        // S30: new tables may drop a sequence only after `lseq init`, whose record may have been lost.
+        admin::reconcile(&self.catalog(), &mut |_| ()).await?;
         let before_drop = self.independent.servers().backup();
-        // This fails if a round has dropped the sequence.
-        drop(self.catalog().drop(DROPPED.0).await);
+        match self.catalog().drop(DROPPED.0).await {
+            // A round may have dropped the sequence.
+            Ok(_) | Err(Error::Stopped(_)) => {}
+            Err(error) => return Err(error),
+        }
         // The independent store first forgets the drop, and that the tables were replaced before.
         self.store.change_instance();
         admin::reconcile(&self.catalog(), &mut |_| ()).await?;
