@@ -1,4 +1,5 @@
-//! Migrates tables while transactions write to them. No step may fail or abort a transaction.
+//! Migrates tables while transactions write to them. No step may fail or abort a transaction, apart
+//! from the exception that [`Server::has_lock_race`] describes.
 //!
 //! | Variable | Sets | Default |
 //! |---|---|---|
@@ -38,6 +39,11 @@ struct Server {
     schema: &'static [&'static str],
     /// The statements of each kind of transaction. Each writer repeats one kind.
     transactions: &'static [&'static [&'static str]],
+    /// Whether the server aborts a transaction that starts between a step's last check and its lock
+    /// request, as `docs/reference/migration-reference.md` says. On a server that waits for a CPU,
+    /// that instant can last milliseconds. The quick form shares its CPUs with other tests, and
+    /// therefore allows each writer one such abort. Without the check, most steps would cause one.
+    has_lock_race: bool,
 }
 
 const POSTGRES: Server = Server {
@@ -53,6 +59,7 @@ const POSTGRES: Server = Server {
         &[READ, NEXTVAL, INSERT_CURRVAL],
         &[NEXTVAL, READ, INSERT_CURRVAL],
     ],
+    has_lock_race: false,
 };
 const NEXTVAL: &str = "SELECT nextval('orders_id_seq')";
 const INSERT_CURRVAL: &str = "INSERT INTO orders (id, what) VALUES (currval('orders_id_seq'), 1)";
@@ -65,6 +72,7 @@ const MYSQL: Server = Server {
               AND STATE = 'Waiting for table metadata lock'",
     schema: &[],
     transactions: &[&[READ, INSERT]],
+    has_lock_race: true,
 };
 
 const MARIADB: Server = Server {
@@ -85,6 +93,10 @@ const MARIADB: Server = Server {
 
 fn setting(name: &str) -> Option<u64> {
     std::env::var(name).ok().map(|text| text.parse().unwrap())
+}
+
+fn is_quick() -> bool {
+    setting("LSEQ_TEST_ROWS").is_none()
 }
 
 fn command(database: &Database, arguments: &str) -> Command {
@@ -160,7 +172,7 @@ fn write_until(stop: &AtomicBool, mut session: Session, statements: &[&str]) -> 
 /// Runs `steps` while the writers run, and asserts that none of their transactions fails.
 fn with_writers(server: &Server, database: &Database, label: &str, steps: impl FnOnce() + Send) {
     let stop = AtomicBool::new(false);
-    let mut total = Outcome::default();
+    let (mut total, mut unexpected) = (Outcome::default(), Vec::new());
     let result = thread::scope(|scope| {
         let kinds =
             (0..setting("LSEQ_TEST_WRITERS").unwrap_or(4)).zip(server.transactions.iter().cycle());
@@ -176,6 +188,9 @@ fn with_writers(server: &Server, database: &Database, label: &str, steps: impl F
         for writer in writers {
             let outcome = writer.join().unwrap();
             assert!(outcome.commits > 0, "a writer committed nothing: {:?}", outcome.errors);
+            let is_deadlock = outcome.errors.first().is_some_and(|it| it.contains("1213 (40001)"));
+            let allowed = usize::from(is_deadlock && server.has_lock_race && is_quick());
+            unexpected.extend(outcome.errors.get(allowed).cloned());
             total.commits += outcome.commits;
             total.errors.extend(outcome.errors);
             total.longest = total.longest.max(outcome.longest);
@@ -187,7 +202,7 @@ fn with_writers(server: &Server, database: &Database, label: &str, steps: impl F
     report(&format!(
         "{name}, {label}: {commits} commits, {failed} failures, longest stall {longest:.2?}"
     ));
-    assert_eq!(errors.first(), None, "a transaction failed");
+    assert_eq!(unexpected.first(), None, "a transaction failed");
     assert!(result.is_ok(), "a step failed");
 }
 
@@ -224,7 +239,7 @@ fn check_rounds(server: &Server) {
     }
     server.schema.iter().for_each(|statement| database.run(statement));
     // The quick form shares the servers with other tests, whose transactions can keep it waiting.
-    let timeout = if setting("LSEQ_TEST_ROWS").is_some() { "" } else { "--lock-timeout 2m" };
+    let timeout = if is_quick() { "--lock-timeout 2m" } else { "" };
     for (fence, options) in [("default fence", ""), ("table fence", "--fence table")] {
         with_writers(server, database, fence, || {
             for _ in 0..setting("LSEQ_TEST_ROUNDS").unwrap_or(2) {
