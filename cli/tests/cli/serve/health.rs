@@ -52,9 +52,11 @@ pub(crate) fn assert_available(env: &TestEnv, server: &Served) {
     env.ok(&["doctor"]);
 }
 
+/// This test needs the cluster to itself. If others change the schema during the drop, the nodes may
+/// never agree on it again.
 #[test]
 #[ignore = "live: needs Cassandra"]
-fn live_truncated_tables_and_a_dropped_keyspace_are_reported() {
+fn live_nodes_truncated_tables_and_a_dropped_keyspace_are_reported() {
     let live = Live::ready();
     plain(&[format!("TRUNCATE \"{}\".lseq_meta", live.keyspace())]).unwrap();
     live.env.fails(1, "no format version", &["alloc", "orders"]);
