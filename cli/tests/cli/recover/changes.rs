@@ -171,6 +171,23 @@ fn removal_in_two_steps_keeps_the_evidence() {
 }
 
 #[test]
+fn removal_is_repeated_after_a_restore_only_once_the_store_is_recovered() {
+    let env = used();
+    env.ok(&REMOVE);
+    let env = env.without(VARIABLE);
+    assert_eq!(env.ok(&["alloc", "orders"]), "6\n");
+    restore(&env, "ids");
+    let env = env.with(VARIABLE, URL);
+    env.fails(1, "it has lost writes", &REMOVE);
+    env.ok(&["recover", "--execute", "--incomplete"]);
+    env.ok(&REMOVE);
+    let env = env.without(VARIABLE);
+    for name in ["orders", "tickets:acme"] {
+        assert!(ids(env.ok(&["alloc", name]).as_bytes())[0] > 6, "{name}");
+    }
+}
+
+#[test]
 fn claims_do_not_end_while_a_sequence_is_stopped() {
     let env = used();
     restore(&env, "ids");

@@ -172,6 +172,30 @@ fn independent_store_that_a_client_has_bypassed_is_not_complete() {
     assert_eq!(next(&env, "refunds"), 1_000_002);
 }
 
+/// Replaces the store with an empty one, to which the watermarks in `witness.db` do not belong.
+fn recreate_tables(env: &TestEnv) {
+    std::fs::remove_file(env.path("ids.db")).unwrap();
+    env.ok(&["init"]);
+    // A SQLite store has no table ID, so the watermarks get another one instead.
+    let witness = rusqlite::Connection::open(env.path("witness.db")).unwrap();
+    let ids = ["00000000-0000-0000-0000-000000000000", "11111111-1111-4111-8111-111111111111"];
+    let relabel = "UPDATE watermarks SET scope = replace(scope, ?1, ?2), \
+        watermark = replace(watermark, ' ' || ?1, ' ' || ?2), lineage = replace(lineage, ?1, ?2)";
+    witness.execute(relabel, ids).unwrap();
+}
+
+#[test]
+fn dropped_sequence_of_other_tables_is_not_taken_for_a_key() {
+    let env = TestEnv::embedded().with("LSEQ_WATERMARK_STORE", "sqlite:witness.db");
+    env.ok(&["init", "--store", "sqlite:witness.db"]);
+    env.ok(&on("off", "alloc tickets:legacy --create"));
+    env.ok(&on("off", "drop tickets:legacy --yes"));
+    recreate_tables(&env);
+    env.ok(&on("off", "create tickets --per-key"));
+    env.fails(1, "--all-watermarks", &on("off", "recover --publish"));
+    env.ok(&on("off", "recover --publish --all-watermarks"));
+}
+
 #[test]
 fn watermarks_of_other_tables_must_be_accepted_or_rejected() {
     for (option, id) in [("--all-watermarks", 41), ("--own-watermarks", 11)] {
@@ -180,14 +204,7 @@ fn watermarks_of_other_tables_must_be_accepted_or_rejected() {
         env.ok(&on("off", "alloc tickets --key acme --create --count 10"));
         env.ok(&["backup", "ids.jsonl"]);
         env.ok(&on("off", "alloc tickets:acme --count 30"));
-        std::fs::remove_file(env.path("ids.db")).unwrap();
-        env.ok(&["init"]);
-        // A SQLite store has no table ID, so the watermarks get another one instead.
-        let witness = rusqlite::Connection::open(env.path("witness.db")).unwrap();
-        let ids = ["00000000-0000-0000-0000-000000000000", "11111111-1111-4111-8111-111111111111"];
-        let relabel = "UPDATE watermarks SET scope = replace(scope, ?1, ?2), \
-            watermark = replace(watermark, ' ' || ?1, ' ' || ?2), lineage = replace(lineage, ?1, ?2)";
-        witness.execute(relabel, ids).unwrap();
+        recreate_tables(&env);
 
         let command = "recover --from ids.jsonl --execute --complete";
         env.fails(1, "--all-watermarks", &on("off", command));
