@@ -185,17 +185,17 @@ impl Caller {
     }
 }
 
-/// Sleeps, then spins for the last moments, since the timer can fire a millisecond late. Always
-/// yields at least once so that the refill task can run.
+/// Sleeps, then spins for the last moments, since the timer can fire a millisecond late.
+///
+/// A caller that is late still yields now and then, so that the refill task can run. Yielding before
+/// every call would take over a microsecond, and limit the rate.
 async fn sleep_until(due: Instant) {
     const TIMER: Duration = Duration::from_millis(2);
-    loop {
-        match due.saturating_duration_since(Instant::now()).checked_sub(TIMER) {
+    tokio::task::coop::consume_budget().await;
+    while let Some(left) = due.checked_duration_since(Instant::now()) {
+        match left.checked_sub(TIMER) {
             Some(long) => tokio::time::sleep(long).await,
             None => tokio::task::yield_now().await,
-        }
-        if Instant::now() >= due {
-            return;
         }
     }
 }
@@ -215,6 +215,23 @@ mod tests {
         assert_eq!([0, 1, 2].map(|number| schedule(number).left(until)), [34, 33, 33]);
         assert_eq!(schedule(50).due(), began + Duration::from_millis(500));
         assert_eq!([99, 100, 200].map(|number| schedule(number).left(until)), [1, 0, 0]);
+    }
+
+    #[tokio::test]
+    async fn a_late_caller_yields_but_not_for_every_call() {
+        let due = Instant::now().checked_sub(Duration::from_secs(1)).unwrap();
+        let mut calls = std::pin::pin!(async {
+            for _ in 0..10_000 {
+                sleep_until(due).await;
+            }
+        });
+        let mut polls = 0;
+        let count_polls = std::future::poll_fn(|context| {
+            polls += 1;
+            calls.as_mut().poll(context)
+        });
+        count_polls.await;
+        assert!((10..1000).contains(&polls), "{polls}");
     }
 
     #[tokio::test]
