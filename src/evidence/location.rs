@@ -72,7 +72,15 @@ impl Location {
     }
 
     pub(super) fn failure(&self, error: StoreError) -> WatermarkFailure {
-        WatermarkFailure { origin: self.origin.clone(), error }
+        WatermarkFailure { origin: self.origin.clone(), error: self.attributed(error) }
+    }
+
+    /// Keeps a failure of the independent store from being reported as one of the store.
+    fn attributed(&self, error: StoreError) -> StoreError {
+        match self.origin.kind {
+            WatermarkKind::Independent => error.in_independent_store(),
+            _ => error,
+        }
     }
 
     #[boxed]
@@ -172,7 +180,7 @@ impl Location {
     /// Fails unless `error` is a permanent failure of an optional location, which then pauses.
     fn tolerate(
         &self,
-        mut error: StoreError,
+        error: StoreError,
         verb: &str,
         resume_at: &Mutex<Option<Instant>>,
     ) -> Result<(), StoreError> {
@@ -180,9 +188,7 @@ impl Location {
         if self.is_own() && error.kind() == StoreErrorKind::Gone {
             return Err(error);
         }
-        if self.origin.kind == WatermarkKind::Independent {
-            error = error.in_independent_store();
-        }
+        let error = self.attributed(error);
         let context = format!("cannot {verb} {}", self.origin);
         if error.is_transient() {
             return Err(error.context(StoreErrorKind::NotApplied, &context));

@@ -84,8 +84,11 @@ impl Locations {
 
     /// Returns whether `location` is a cluster's own table or the independent store.
     pub(super) fn is_remote(&self, location: &Location) -> bool {
-        location.upkeep() == Upkeep::Coalesced
-            || self.independent().is_some_and(|it| it.origin == location.origin)
+        location.upkeep() == Upkeep::Coalesced || self.is_independent(location)
+    }
+
+    fn is_independent(&self, location: &Location) -> bool {
+        self.independent().is_some_and(|it| it.origin == location.origin)
     }
 
     pub(crate) fn independent_store(&self) -> Option<&dyn WatermarkStore> {
@@ -300,9 +303,7 @@ impl Locations {
             // S30: a watermark that is ahead of the independent store must prove a loss there.
             self.raise_independent(state, row, parent_row, deadline).await?;
         }
-        let is_done = |it: &Location| {
-            is_ordered && self.independent().is_some_and(|done| done.origin == it.origin)
-        };
+        let is_done = |it: &Location| is_ordered && self.is_independent(it);
         // One failure does not cancel the other writes.
         let writes =
             join_all(self.all.iter().filter(|it| !is_done(it)).map(|location| async move {

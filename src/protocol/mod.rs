@@ -210,7 +210,7 @@ impl Protocol {
         });
         match swap.await {
             Ok(Swapped::Applied) => {
-                self.outage.succeeded(&self.state);
+                self.outage.store_responded(&self.state);
                 // S1: the first proof of ownership. S4: an applied write raises the position.
                 if self.repairs() {
                     self.state.raise(moved);
@@ -236,7 +236,7 @@ impl Protocol {
             }
             Ok(Swapped::NotApplied { found }) => {
                 pending.conflict();
-                self.outage.succeeded(&self.state);
+                self.outage.store_responded(&self.state);
                 retry.conflicts = retry.conflicts.saturating_add(1);
                 self.counts.conflicts.fetch_add(1, Ordering::Relaxed);
                 self.turns.lost(began.elapsed());
@@ -328,7 +328,7 @@ impl Protocol {
     ) -> Result<T, Error> {
         let deadline = retry.deadline;
         let response = self.retry_locations(retry, || read(self, deadline)).await?;
-        self.outage.succeeded(&self.state);
+        self.outage.store_responded(&self.state);
         Ok(response)
     }
 

@@ -23,7 +23,7 @@ impl Protocol {
         self.handle.outage().or_else(|| {
             let own = lock(&self.outage.current).as_deref().cloned()?;
             if self.handle.has_outlasted(&own) {
-                self.outage.succeeded(&self.state);
+                self.outage.end_if(&self.state, |_| true);
                 return None;
             }
             Some(own)
@@ -49,11 +49,21 @@ impl OutageTracker {
         }
     }
 
-    /// Records a successful request, and logs it if it ends an outage.
-    pub(crate) fn succeeded(&self, state: &SequenceState) {
-        let ended = lock(&self.current).take();
+    /// Records a response of the store, which shows nothing about the other watermark locations.
+    pub(crate) fn store_responded(&self, state: &SequenceState) {
+        self.end_if(state, |cause| cause.watermark_place().is_none());
+    }
+
+    /// Records a response of the watermark directory and the independent store.
+    pub(crate) fn locations_responded(&self, state: &SequenceState) {
+        self.end_if(state, |cause| cause.watermark_place().is_some());
+    }
+
+    fn end_if(&self, state: &SequenceState, is_over: fn(&StoreError) -> bool) {
+        let ended = lock(&self.current).take_if(|outage| is_over(&outage.cause));
         if let Some(outage) = ended {
             let SequenceState { sequence, location, .. } = state;
+            let location = outage.cause.watermark_place().unwrap_or(location);
             let lasted = outage.since.elapsed().as_millis();
             let lasted = Duration::from_millis(u64::try_from(lasted).unwrap_or(u64::MAX));
             tracing::warn!(%sequence, %location, "the store answers again after {lasted:?}");

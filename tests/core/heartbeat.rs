@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use lamport_seq::__private::admin;
 use lamport_seq::{Client, Definition, Error, Sequence, State};
-use test_support::assert_contains;
 use test_support::outage::Databases;
 use test_support::outage::Link::{Down, Frozen, ReadOnly, Refusing, Up};
+use test_support::{SharedBuffer, assert_contains};
 use tokio::time::{Instant, sleep};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -62,6 +62,25 @@ async fn an_idle_client_reports_the_start_and_the_end_of_every_outage() {
         assert!(!is_degraded(&sequence), "{outage:?}");
         sequence.next_id().await.unwrap();
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_store_does_not_end_an_outage_of_the_independent_store() {
+    let databases = databases().await;
+    let (_client, sequence) = serve(&databases).await;
+    let log = SharedBuffer::default();
+    let _guard = log.listen();
+    databases.set(Up, Down);
+    for _ in 0..10 {
+        sequence.next_id().await.unwrap_err();
+        sleep(2 * SECOND).await;
+    }
+    let error = admin::reconcile(&databases.catalog(), &mut |_| ()).await.unwrap_err();
+    assert_contains!(error.to_string(), "the watermark store was not available");
+    assert!(!log.text().contains("answers again"), "{}", log.text());
+    databases.set(Up, Up);
+    sequence.next_id().await.unwrap();
+    assert_eq!(log.text().matches("answers again").count(), 1, "{}", log.text());
 }
 
 #[tokio::test(start_paused = true)]

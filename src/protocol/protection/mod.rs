@@ -295,7 +295,11 @@ impl Protocol {
     ) -> Result<WatermarkReport, Error> {
         let deadline = retry.deadline;
         let read = || self.locations.read(&self.state.watermarks, urgency, deadline);
-        self.retry_locations(retry, read).await
+        let evidence = self.retry_locations(retry, read).await?;
+        if urgency != Urgency::Claimed {
+            self.outage.locations_responded(&self.state);
+        }
+        Ok(evidence)
     }
 
     /// Raises every durable watermark to a confirmed row (S18).
@@ -386,7 +390,7 @@ impl Protocol {
     }
 
     /// Retries a request to the watermark locations. Unlike in [`retry_read`](Self::retry_read),
-    /// success does not end an outage, because the store may not have been contacted.
+    /// success does not end an outage, because what has failed may not have been contacted.
     pub(super) async fn retry_locations<'a, T>(
         &self,
         retry: &mut Retry,
