@@ -68,6 +68,9 @@ async fn an_idle_client_reports_the_start_and_the_end_of_every_outage() {
 async fn the_store_does_not_end_an_outage_of_the_independent_store() {
     let databases = databases().await;
     let (_client, sequence) = serve(&databases).await;
+    // A client that has seen a rival reads the row before each attempt.
+    command(&databases).await.unwrap();
+    sequence.next_id().await.unwrap();
     let log = SharedBuffer::default();
     let _guard = log.listen();
     databases.set(Up, Down);

@@ -42,7 +42,7 @@ struct Server {
     /// Whether the server aborts a transaction that starts between a step's last check and its lock
     /// request, as `docs/reference/migration-reference.md` says. On a server that waits for a CPU,
     /// that instant can last milliseconds. The quick form shares its CPUs with other tests, and
-    /// therefore allows each writer one such abort. Without the check, most steps would cause one.
+    /// therefore allows each writer one such abort. Without the check, some writer gets several.
     has_lock_race: bool,
 }
 

@@ -179,7 +179,7 @@ fn removal_is_repeated_after_a_restore_only_once_the_store_is_recovered() {
     restore(&env, "ids");
     let env = env.with(VARIABLE, URL);
     env.fails(1, "it has lost writes", &REMOVE);
-    env.ok(&["recover", "--execute", "--incomplete"]);
+    env.ok(&["recover", "--execute", "--incomplete", "--without-keys"]);
     env.ok(&REMOVE);
     let env = env.without(VARIABLE);
     for name in ["orders", "tickets:acme"] {
