@@ -17,7 +17,7 @@
 //! both databases lose their record of it.** With Cassandra alone, sequences can instead skip ahead
 //! after a crash. An operator chooses once, in `lseq init`, and a [`Client`] takes part and recovers
 //! by itself. Without such a choice, a cluster with default settings can repeat IDs after a crash.
-//! [The guarantee] lists the conditions.
+//! In the source tree, `docs/guarantee.md` lists the conditions.
 //!
 //! IDs have gaps: if the ownership of a block is uncertain, the block is *burned*. They are ordered
 //! across processes only in a [strict](DefinitionBuilder::strict) sequence or a key.
@@ -40,7 +40,8 @@
 //!
 //! A client is built from [`StoreHandle`], [`Follower`] and [`Sequence::open`]. This lower level reads
 //! no settings and leaves the background work to you. [`recovery`] repairs a store that needs an
-//! operator, and [`store::Store`] is the trait for another backend. [The design] explains the safety rules.
+//! operator, and [`store::Store`] is the trait for another backend. `docs/design.md` explains the
+//! safety rules.
 //!
 //! # Features
 //!
@@ -56,9 +57,6 @@
 //! - `metrics`: reporting to the [`metrics`](https://docs.rs/metrics) facade.
 //! - `serde`: `Serialize` for [`Definition`]; `Serialize` and `Deserialize` for
 //!   [`LamportTimestamp`].
-//!
-//! [The guarantee]: https://github.com/lamport-seq/lamport-seq/blob/main/docs/guarantee.md
-//! [The design]: https://github.com/lamport-seq/lamport-seq/blob/main/docs/design.md
 
 mod catalog;
 mod client;

@@ -54,3 +54,18 @@ fn tutorial_shows_the_tested_example() {
     let (_, program) = include_str!("../examples/tutorial.rs").split_once("\nuse ").unwrap();
     assert!(include_str!("../docs/guides/tutorial.md").contains(program));
 }
+
+/// The repository is not published, so the API documentation names pages by their paths.
+#[test]
+fn api_documentation_does_not_link_to_the_repository() {
+    let crates = ["src", "bench/src", "doctor/src", "migrate/src", "serve/src"];
+    let mut pending = Vec::from(crates.map(PathBuf::from));
+    while let Some(path) = pending.pop() {
+        if path.is_dir() {
+            pending.extend(fs::read_dir(path).unwrap().map(|entry| entry.unwrap().path()));
+        } else if path.extension().is_some_and(|extension| extension == "rs") {
+            let code = fs::read_to_string(&path).unwrap();
+            assert!(!code.contains(env!("CARGO_PKG_REPOSITORY")), "{}", path.display());
+        }
+    }
+}
