@@ -174,7 +174,7 @@ pub(super) fn suggest_init(error: StoreError, table: &str) -> StoreError {
 }
 
 const GUARDRAIL_HINT: &str =
-    "a guardrail forbids this statement; change the named guardrail in cassandra.yaml";
+    "a guardrail forbids this statement; change the named guardrail in the nodes' configuration";
 
 fn attempt_failed(label: &str, kind: StoreErrorKind, error: &RequestAttemptError) -> StoreError {
     let what = match (error, kind) {
@@ -243,17 +243,18 @@ fn hint_for(error: &DbError, reason: &str) -> Option<&'static str> {
     }
     match error {
         DbError::Unprepared { .. } => Some(
-            "the node discarded the statement right after preparing it; check its log for \
-             discarded statements, and its `prepared_statements_cache_size`",
+            "the node discarded the statement right after preparing it; check its log and, on \
+             Cassandra, its `prepared_statements_cache_size`",
         ),
         DbError::Invalid if reason.starts_with("guardrail") => Some(GUARDRAIL_HINT),
         DbError::ReadFailure { .. } if mentions_tombstones(&reason) => Some(
-            "raise `tombstone_failure_threshold` in cassandra.yaml, or compact the table once the \
-             tombstones are older than its `gc_grace_seconds`",
+            "compact the table once the tombstones are older than its `gc_grace_seconds` or, on \
+             Cassandra, raise `tombstone_failure_threshold`",
         ),
-        DbError::ReadFailure { .. } => {
-            Some("check the logs of the replicas; a common cause is `tombstone_failure_threshold`")
-        }
+        DbError::ReadFailure { .. } => Some(
+            "check the logs of the replicas; on Cassandra, a common cause is \
+             `tombstone_failure_threshold`",
+        ),
         DbError::Unauthorized if is_for_administrators(&reason) => Some(
             "repeat the command as a superuser, or as another role that has this permission; \
              clients do not need it",
@@ -496,6 +497,31 @@ mod tests {
         assert!(tombstones.hint().unwrap().contains("compact"));
         let other = failure("1 failures: UNKNOWN from /10.0.0.1:7000");
         assert!(!is_tombstone_limit(&other) && is_read_failure(&other));
+    }
+
+    #[test]
+    fn hints_say_which_settings_only_cassandra_has() {
+        let read_failure = || DbError::ReadFailure {
+            consistency: Consistency::Quorum,
+            received: 0,
+            required: 2,
+            numfailures: 1,
+            data_present: false,
+        };
+        let unprepared = DbError::Unprepared { statement_id: Vec::new().into() };
+        for (error, reason) in
+            [(read_failure(), "tombstones"), (read_failure(), ""), (unprepared, "")]
+        {
+            let hint = hint_for(&error, reason).unwrap();
+            assert!(hint.contains("on Cassandra, "), "{hint}");
+        }
+        assert!(!GUARDRAIL_HINT.contains("cassandra.yaml"));
+    }
+
+    #[test]
+    fn missing_table_needs_no_restore_with_an_independent_store() {
+        let hint = hint_for(&DbError::Invalid, "unconfigured table counters").unwrap();
+        assert!(hint.contains("restores their sequences from a declared independent"), "{hint}");
     }
 
     #[test]
