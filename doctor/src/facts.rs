@@ -153,8 +153,10 @@ pub(crate) struct KeyLoss {
 pub(crate) struct UnavailableLocation {
     /// Whether clients refuse to allocate without the location.
     pub(crate) is_required: bool,
-    /// The advice for a configured directory that does not exist, which clients create instead.
-    pub(crate) if_missing: Option<String>,
+    /// Whether it is a configured directory that does not exist, which clients create instead.
+    pub(crate) is_missing: bool,
+    /// What the operator should do about it.
+    pub(crate) advice: String,
     pub(crate) cause: Unreadable,
 }
 

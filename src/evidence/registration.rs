@@ -90,8 +90,9 @@ pub(crate) fn wrong_store() -> StoreError {
     refused(
         "the store requires an independent store that this client does not use, so a crash could \
          cause duplicates",
-        "give this client the servers' LSEQ_WATERMARK_STORE. In Rust, `Client` reads that variable, \
-         but a store handle needs `WatermarkOptions::independent`. To replace that database, see \
+        "give this client the servers' LSEQ_WATERMARK_STORE, or the new URL if that database was \
+         replaced. In Rust, `Client` reads that variable, but a store handle needs \
+         `WatermarkOptions::independent`. To replace that database, see \
          docs/reference/lost-writes.md",
     )
 }

@@ -165,8 +165,9 @@ async fn connect_beside(
         }
         _ if other.file().is_some_and(|path| !Path::new(path).exists()) => refused(
             format!("{} does not exist", other.file().unwrap_or_default()),
-            "check the path and its volume. If the file is new or permanently lost, create and \
-             fill it: run the `init` command with these settings and `--protection independent`",
+            "check the path and its volume. If another independent store has replaced the file, \
+             use that one. If the file is new or permanently lost, create and fill it: run the \
+             `init` command with these settings and `--protection independent`",
         ),
         Error::Refused { location, source } => {
             Error::Refused { location, source: source.in_independent_store() }

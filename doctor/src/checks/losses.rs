@@ -101,8 +101,8 @@ pub(super) fn watermark_unavailable(facts: &Facts) -> CheckResult {
 }
 
 fn describe_location(location: &UnavailableLocation) -> Draft {
-    let UnavailableLocation { is_required, if_missing, cause } = location;
-    if let Some(advice) = if_missing {
+    let UnavailableLocation { is_required, is_missing, advice, cause } = location;
+    if *is_missing {
         let problem = format!(
             "{}; clients would create it empty, and could then miss lost writes",
             cause.reason
@@ -114,7 +114,7 @@ fn describe_location(location: &UnavailableLocation) -> Draft {
     let effect = if *is_required { "allocation fails" } else { "clients may miss lost writes" };
     let fix = match &cause.grant {
         Some(command) => Fix::run([command.clone()]),
-        None => Fix::manual("restore access to that location; see docs/reference/lost-writes.md"),
+        None => Fix::manual(advice),
     };
     Draft::new(format!("{effect}: {}", cause.reason), fix).advice_if(!is_required)
 }

@@ -17,6 +17,10 @@ use crate::facts::{Facts, KeyLoss, Loss, Losses, ReadResult, UnavailableLocation
 /// The number of sequences read at a time. Each reads many days of records concurrently.
 const CONCURRENCY: usize = 4;
 
+const RESTORE_ACCESS: &str = "restore access to that location; see docs/reference/lost-writes.md";
+const USE_REPLACEMENT: &str = "if that database was replaced, set LSEQ_WATERMARK_STORE to the new \
+    one; otherwise restore access to it";
+
 /// Reads the evidence of each sequence, and completes `facts.rows` from it.
 pub(super) async fn read(
     store: &StoreHandle,
@@ -29,9 +33,11 @@ pub(super) async fn read(
         && let Err(error) = store.check_independent_store(Instant::now() + options.timeout).await
         && error.kind() == StoreErrorKind::Refused
     {
-        let cause = Unreadable::because("cannot read the watermarks", &error).hint(error.hint());
+        let cause = Unreadable::because("cannot read the watermarks", &error);
         let unreadable = [(cause.clone(), Vec::new())].into();
-        let unavailable = vec![UnavailableLocation { is_required: true, if_missing: None, cause }];
+        let advice = error.hint().unwrap_or(USE_REPLACEMENT).to_owned();
+        let unavailable =
+            vec![UnavailableLocation { is_required: true, is_missing: false, advice, cause }];
         return Ok(Losses { unreadable, unavailable, ..Losses::default() });
     }
     let (watermarked, failures) =
@@ -43,13 +49,17 @@ pub(super) async fn read(
 
     let mut result = Losses::default();
     for WatermarkFailure { origin, error, .. } in failures {
-        let is_required = origin.is_required;
+        let (is_required, kind) = (origin.is_required, origin.kind);
         let source = Source::Watermark(origin);
         let cause = unreadable_source(store, &source, &error);
-        let if_missing =
-            is_missing(&source, &error).then(|| error.hint().unwrap_or_default().to_owned());
+        let is_missing = is_missing(&source, &error);
+        let advice = String::from(match kind {
+            _ if is_missing => error.hint().unwrap_or_default(),
+            WatermarkKind::Independent => USE_REPLACEMENT,
+            _ => RESTORE_ACCESS,
+        });
         result.unreadable.entry(cause.clone()).or_default();
-        result.unavailable.push(UnavailableLocation { is_required, if_missing, cause });
+        result.unavailable.push(UnavailableLocation { is_required, is_missing, advice, cause });
     }
 
     let mut all = Vec::new();

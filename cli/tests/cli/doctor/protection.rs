@@ -63,3 +63,22 @@ fn an_unread_independent_store_is_not_healthy() {
     let env = declared().without("LSEQ_WATERMARK_STORE");
     env.fails(1, "unseen  rolled-back, independent-behind", &["doctor"]);
 }
+
+#[test]
+fn a_replaced_independent_store_is_not_to_be_restored() {
+    let env = declared();
+    let old = "--replace-watermark-store=sqlite:independent.db";
+    env.ok(&["init", "--watermark-store=sqlite:new.db", old]);
+    let shown = env.run(&["doctor"]);
+    assert_contains!(shown, "outage  watermark-unavailable", "the new URL if that database was");
+    assert!(!shown.contains("restore"), "{shown}");
+
+    // A database that is switched off cannot show that it was replaced.
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("--watermark-store=postgres://app@{}/ids", silent.local_addr().unwrap());
+    let advice = "if that database was replaced, set LSEQ_WATERMARK_STORE to the new one";
+    env.fails(1, advice, &["doctor", "--timeout=1s", &url]);
+    std::fs::remove_file(env.path("independent.db")).unwrap();
+    env.fails(1, "has replaced the file, use that one", &["doctor"]);
+    env.ok(&["doctor", "--watermark-store=sqlite:new.db"]);
+}
