@@ -35,8 +35,9 @@ pub(super) fn commitlog_periodic(facts: &Facts) -> CheckResult {
         let found = if cluster.keyspace.has_tablets() {
             let problem = format!(
                 "on tablets, {names} {acknowledge} Paxos promises up to {period} before they are \
-                 on disk; committed rows are synced, but a crash is not proven safe"
+                 on disk; every commit is synced, so a crash loses no reservation"
             );
+            let fix = fix.after("as a precaution, sync the promises too:");
             Draft::new(problem, fix).advice_if(true)
         } else {
             let cause =

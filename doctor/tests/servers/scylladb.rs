@@ -225,6 +225,7 @@ async fn periodic_commit_log_matters_only_on_tablets() {
     let periodic = |node: &mut MockNode| node.settings(&[("commitlog_sync", "\"periodic\"")]);
     let report = examine(tablets().each(periodic)).await;
     let found = finding(&report, "commitlog-periodic", Advice);
+    assert_contains!(found.problem, "a crash loses no reservation");
     assert_contains!(found.how, "in scylla.yaml", "`commitlog_sync: batch`; then restart");
     assert_eq!(ids(&examine(vnodes().each(periodic)).await), ["vnode-topology"]);
 }
