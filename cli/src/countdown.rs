@@ -21,7 +21,7 @@ const TICK: Duration = Duration::from_millis(100);
 /// The thread that draws the countdown, which stops when the sender is dropped.
 static DRAWING: Mutex<Option<(Sender<()>, JoinHandle<()>)>> = Mutex::new(None);
 
-/// Replaces the log line about a wait with a countdown on a terminal, and with a note elsewhere.
+/// Replaces the log line about a wait with a note, and adds a countdown on a terminal.
 pub(crate) struct Countdown {
     printer: Printer,
     /// When the latest wait that was shown should end.
@@ -34,29 +34,27 @@ impl Countdown {
         (!printer.is_quiet()).then(|| Self { printer, end: Mutex::new(Instant::now()) })
     }
 
-    fn show(&self, message: String, seconds: u64) {
+    fn show(&self, message: &str, seconds: u64) {
         let (now, mut end) = (Instant::now(), lock(&self.end));
         // Several sequences can wait at once.
         if now < *end {
             return;
         }
         *end = now + Duration::from_secs(seconds);
-        let (end, mut bar) = (*end, Progress::new(self.printer, "{bar:16} {wide_msg}"));
-        if !bar.is_enabled() {
-            return self.printer.note(&format!("{message} (about {seconds} s)"));
-        }
         clear();
+        // A bar has only one line, which is too short for the message.
+        self.printer.note(&format!("{message} (about {seconds} s)"));
+        let (end, mut bar) = (*end, Progress::new(self.printer, "{bar:32} {msg} s left"));
+        if !bar.is_enabled() {
+            return;
+        }
         let (stop, stopped) = mpsc::channel();
         let draw = move || {
             while stopped.recv_timeout(TICK) == Err(RecvTimeoutError::Timeout)
                 && let Some(left) = end.checked_duration_since(Instant::now())
             {
                 let left = left.as_secs() + 1;
-                bar.update(
-                    seconds.saturating_sub(left),
-                    seconds,
-                    format!("{left} s left: {message}"),
-                );
+                bar.update(seconds.saturating_sub(left), seconds, left.to_string());
             }
         };
         *lock(&DRAWING) = thread::Builder::new().spawn(draw).ok().map(|thread| (stop, thread));
@@ -79,7 +77,7 @@ impl<S: Subscriber> Layer<S> for Countdown {
         }
         let mut wait = Wait::default();
         event.record(&mut wait);
-        self.show(wait.message, wait.seconds);
+        self.show(&wait.message, wait.seconds);
         false
     }
 }
@@ -111,6 +109,25 @@ mod tests {
     use tracing_subscriber::layer::SubscriberExt as _;
 
     use super::*;
+
+    /// Runs itself again on a terminal of 80 columns.
+    #[test]
+    #[ignore = "tools: needs `script` from util-linux"]
+    fn tools_a_long_message_is_not_cut_on_a_terminal() {
+        let message = "waiting ".repeat(12) + "for the disks";
+        if std::env::var_os("ON_TERMINAL").is_some() {
+            Countdown::new(Printer::new(false, false)).unwrap().show(&message, 2);
+            let (_stop, thread) = lock(&DRAWING).take().unwrap();
+            thread.join().unwrap();
+            return;
+        }
+        let program = std::env::current_exe().unwrap();
+        let line = format!("stty cols 80 rows 24; '{}' --ignored not_cut", program.display());
+        let mut script = std::process::Command::new("script");
+        script.args(["-qec", &line, "/dev/null"]).envs([("ON_TERMINAL", "1"), ("TERM", "xterm")]);
+        let shown = String::from_utf8(script.output().unwrap().stdout).unwrap();
+        assert!(shown.contains(&message) && shown.contains(" s left"), "{shown}");
+    }
 
     #[test]
     fn only_the_log_line_of_a_wait_is_replaced() {
