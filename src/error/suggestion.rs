@@ -18,6 +18,7 @@ use crate::values::Definition;
 pub enum Suggestion<'a> {
     Init,
     Protect,
+    AddIndependentStore,
     AllowUnsafeKeys,
     // Holds the number of nodes in each datacenter.
     CreateKeyspace(&'a BTreeMap<String, u32>),
@@ -74,6 +75,9 @@ impl Suggestion<'_> {
             Self::Init => "init".to_owned(),
             Self::CreateKeyspace(nodes) => format!("init {}", replication(nodes)),
             Self::Protect => "init --protection skip".to_owned(),
+            Self::AddIndependentStore => {
+                "init --protection independent --watermark-store URL".to_owned()
+            }
             Self::AllowUnsafeKeys => "init --protection skip --allow-unsafe-keys".to_owned(),
             Self::Adopt => "init --adopt".to_owned(),
 

@@ -1,5 +1,6 @@
 //! `lseq init`
 
+mod advice;
 mod protection;
 #[cfg(feature = "sql")]
 mod watermarks;
@@ -8,10 +9,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use lamport_seq::__private::settings::{Settings, Watermarks};
-use lamport_seq::__private::{Declaration, Suggestion, admin};
+use lamport_seq::__private::{Suggestion, admin};
 use lamport_seq::Error;
-use lamport_seq::store::cql::{CqlStore, Replication, Schema, SchemaPlan};
-use lamport_seq_doctor::before_use;
+use lamport_seq::store::cql::{Replication, Schema, SchemaPlan};
+use lamport_seq_doctor::{Finding, before_use};
 use serde_json::json;
 
 use self::protection::{ProtectionArgs, Request};
@@ -107,10 +108,13 @@ impl Args {
             }
             _ => None,
         };
-        match settings.url.strip_prefix("sqlite:") {
-            Some(path) => self.file(context, settings.clone(), Path::new(path))?,
+        let findings = match settings.url.strip_prefix("sqlite:") {
+            Some(path) => {
+                self.file(context, settings.clone(), Path::new(path))?;
+                Vec::new()
+            }
             None => self.tables(context, &settings, &request)?,
-        }
+        };
         #[cfg(feature = "sql")]
         if let Some(table) = table {
             if !self.dry_run && !request.is_replacement {
@@ -120,9 +124,11 @@ impl Args {
             }
             table.create(context.printer, self.dry_run)?;
         }
+        let wanted = request.wanted;
         if !self.dry_run {
             protection::apply(context, &settings, request)?;
         }
+        advice::on_protection(context, &settings, &findings, wanted, self.dry_run);
         Ok(())
     }
 
@@ -154,12 +160,13 @@ impl Args {
         Ok(())
     }
 
+    /// Returns the `lseq doctor` findings that do not depend on table contents.
     fn tables(
         &self,
         context: &Context,
         settings: &Settings,
         request: &Request,
-    ) -> anyhow::Result<()> {
+    ) -> anyhow::Result<Vec<Finding>> {
         let runner = context.runner(settings.timeout.unwrap_or(TIMEOUT))?;
         let store = connection::cluster(&runner, settings)?;
         let schema = runner.wait(Schema::inspect(&store, runner.remaining()))?;
@@ -174,12 +181,15 @@ impl Args {
             }
             error => anyhow::Error::from(error),
         })?;
-        for warning in warnings(&runner, &store, replication, &plan, request.wanted)? {
-            context.printer.warning(&on_the_same_store(&warning, context));
-        }
+        // Replication may be omitted only on a single-node cluster.
+        let planned = replication.unwrap_or(&Replication::Everywhere(1));
+        let planned = makes_keyspace(&plan).then_some(planned);
+        let findings = runner.wait(before_use(&store, planned, runner.remaining()))?;
+        advice::on_cluster(context, &findings);
         let has_more =
             request.wanted.is_some() || request.is_removal || request.independent.is_some();
-        self.apply(context, &runner, &schema, &plan, has_more)
+        self.apply(context, &runner, &schema, &plan, has_more)?;
+        Ok(findings)
     }
 
     fn apply(
@@ -275,39 +285,6 @@ pub(super) fn unfinished(error: Error) -> anyhow::Error {
 
 fn makes_keyspace(plan: &SchemaPlan) -> bool {
     plan.statements().any(|cql| cql.starts_with("CREATE KEYSPACE"))
-}
-
-/// Returns the `lseq doctor` findings that do not depend on table contents.
-fn warnings(
-    runner: &Runner,
-    store: &CqlStore,
-    replication: Option<&Replication>,
-    plan: &SchemaPlan,
-    protection: Option<Declaration>,
-) -> Result<Vec<String>, Error> {
-    // Replication may be omitted only on a single-node cluster.
-    let planned = replication.unwrap_or(&Replication::Everywhere(1));
-    let planned = makes_keyspace(plan).then_some(planned);
-    let findings = runner.wait(before_use(store, planned, runner.remaining()))?;
-    let covered: &[_] = match protection.unwrap_or_default() {
-        Declaration::Independent => &["commitlog-periodic", "paxos-v1", "vnode-topology"],
-        Declaration::Skip { .. } => &["commitlog-periodic"],
-        _ => &[],
-    };
-    let mut warnings: Vec<_> = findings
-        .into_iter()
-        .filter(|finding| !covered.contains(&finding.id))
-        .map(|finding| one_line(&format!("{}\n{}", finding.problem, finding.how)))
-        .collect();
-    // One unreadable table produces the same finding for several checks.
-    warnings.dedup();
-    Ok(warnings)
-}
-
-/// Joins a problem and its remediation steps into one line.
-fn one_line(text: &str) -> String {
-    let steps = text.lines().map(|step| step.trim_end_matches(';'));
-    steps.collect::<Vec<_>>().join("; ")
 }
 
 fn replicas(text: &str) -> Result<Replication, String> {

@@ -1,7 +1,7 @@
-//! `lseq init` on a mock cluster.
+//! The output of `lseq init`, mostly on a mock cluster.
 
 use insta::assert_snapshot;
-use test_support::mock_cql::{Cluster, SAFE};
+use test_support::mock_cql::{Cluster, LWT_ON_TABLETS, SAFE};
 use tokio::runtime::Runtime;
 
 use crate::env::TestEnv;
@@ -25,4 +25,60 @@ fn summary_replaces_the_statements_unless_they_are_requested() {
     let planned = env.ok(&["init", "--rf", "3", "--json", "--dry-run"]);
     let applied = env.ok(&["init", "--rf", "3", "--json"]);
     assert_eq!(applied, planned.replace(r#""dry_run":true"#, r#""dry_run":false"#));
+}
+
+/// Returns the warnings and notes that follow those about the schema.
+fn advice(cluster: Cluster, options: &[&str]) -> String {
+    let runtime = Runtime::new().unwrap();
+    let running = runtime.block_on(cluster.start());
+    let env = TestEnv::bare().with("LSEQ_STORE", &running.url());
+    let shown = env.run(&[&["init", "--rf=3"], options].concat());
+    let (_, errors) = shown.split_once("--- exit 0\n").unwrap();
+    let routine = ["note: next, ", "note: to add sequences", "note: nothing was changed"];
+    errors.split_inclusive('\n').filter(|it| !routine.iter().any(|r| it.starts_with(r))).collect()
+}
+
+fn default_cassandra() -> Cluster {
+    Cluster::new().each(|node| {
+        node.settings(&SAFE);
+        node.settings(&[("commitlog_sync", "periodic"), ("paxos_variant", "v1")]);
+    })
+}
+
+#[test]
+fn default_cluster_gets_a_choice_of_protections() {
+    assert_snapshot!(advice(default_cassandra(), &[]), @"
+    warning: a crash can cause duplicate IDs until you choose a protection
+    note: with a SQL database: `lseq init --protection independent --watermark-store URL`
+    note: with the cluster alone: `lseq init --protection skip`
+    note: docs/guarantee.md compares the two protections
+    ");
+    // These commands would fail without the keyspace.
+    assert!(!advice(default_cassandra(), &["--dry-run"]).contains("`lseq init"));
+    let skipping = advice(default_cassandra(), &["--dry-run", "--protection=skip"]);
+    assert!(skipping.contains("Paxos v1") && !skipping.contains("crash"), "{skipping}");
+}
+
+#[test]
+fn scylladb_is_warned_only_of_node_changes_on_vnodes() {
+    let scylladb = |tablets| {
+        Cluster::new().each(|node| {
+            node.scylladb(LWT_ON_TABLETS);
+            let mode = ("tablets_mode_for_new_keyspaces", tablets);
+            node.settings(&[("commitlog_sync", "periodic"), mode]);
+        })
+    };
+    assert_eq!(advice(scylladb("enabled"), &["--dry-run"]), "");
+    assert_snapshot!(advice(scylladb("disabled"), &[]), @"
+    warning: keyspace shop uses vnodes, whose Paxos state ScyllaDB does not move with the data: adding, removing or replacing a node can cause duplicate IDs
+    note: stop all clients while you add, remove or replace a node
+    note: or use a SQL database: `lseq init --protection independent --watermark-store URL`
+    ");
+}
+
+#[test]
+fn adding_an_independent_store_says_to_restart_the_clients() {
+    let add = ["init", "--protection=independent", "--watermark-store=sqlite:independent.db"];
+    let shown = TestEnv::with_sequence(&["orders"]).run(&add);
+    assert!(shown.contains("set LSEQ_WATERMARK_STORE and restart them"), "{shown}");
 }

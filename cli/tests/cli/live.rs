@@ -66,8 +66,8 @@ impl Live {
         if !topology().is_scylladb() {
             return shown;
         }
-        let is_advice =
-            |line: &str| line.contains("Paxos promises") || line.contains("uses vnodes");
+        let advice = ["uses vnodes", "stop all clients while", "or use a SQL database"];
+        let is_advice = |line: &str| advice.iter().any(|text| line.contains(text));
         let shown: String = shown.split_inclusive('\n').filter(|line| !is_advice(line)).collect();
         shown.replace("\n    AND tombstone_gc = {'mode': 'timeout'}", "")
     }

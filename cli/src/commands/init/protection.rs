@@ -2,14 +2,15 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use lamport_seq::__private::admin::{self, Former};
 use lamport_seq::__private::settings::{Config, Independent, Settings, read_password};
 use lamport_seq::__private::text;
-use lamport_seq::Error;
 use lamport_seq::recovery::Declaration;
-use lamport_seq::store::WatermarkStore;
 use lamport_seq::store::cql::CqlOptions;
+use lamport_seq::store::{Nodes, WatermarkStore};
+use lamport_seq::{Error, StoreHandle};
 use tokio::time::Instant;
 
 use crate::connection::Connection;
@@ -165,7 +166,9 @@ pub(super) fn apply(
         (Declaration::Independent, _) => {
             printer.note("every client must claim its IDs in the independent store");
         }
-        (Declaration::Skip { .. }, _) => printer.note("every client must skip ahead after a crash"),
+        (Declaration::Skip { .. }, _) => {
+            printer.note(connection.wait(describe_skip(&connection.store, connection.timeout())));
+        }
         (_, Some(path)) => printer.note(&format!(
             "created {path}, which holds no evidence yet; to fill it and make every client use it, \
              add `--protection independent`"
@@ -175,8 +178,23 @@ pub(super) fn apply(
     }
     if gives_up {
         printer.note("restart the clients one at a time with the new settings");
+    } else if wanted == Some(Declaration::Independent) {
+        printer.note(
+            "if clients are running without it, set LSEQ_WATERMARK_STORE and restart them one at \
+             a time",
+        );
     }
     Ok(())
+}
+
+/// Describes the effect of `--protection skip` on this store.
+async fn describe_skip(store: &StoreHandle, timeout: Duration) -> &'static str {
+    if let Some(poll) = store.store().nodes(&Nodes::default(), Instant::now() + timeout)
+        && poll.await.all.values().any(|node| node.is_none_or(|it| !it.sync_period.is_zero()))
+    {
+        return "every client must skip ahead after a crash";
+    }
+    "the store syncs every reservation, so a crash needs no skip; a restore needs a recovery"
 }
 
 /// Connects to the independent store that is given up, and checks that it responds.
@@ -211,4 +229,32 @@ fn unfinished(error: Error) -> anyhow::Error {
     }
     let message = "the store is initialized, but its protection may be incomplete";
     Failure::new(Exit::Unknown, message).source(error).hint("run the same command again").into()
+}
+
+#[cfg(test)]
+mod tests {
+    use test_support::mock_cql::{Cluster, LWT_ON_TABLETS};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn skipping_is_announced_only_if_a_crash_can_lose_reservations() {
+        for (is_scylladb, commit_log, expected) in [
+            (false, "periodic", "must skip ahead"),
+            (false, "batch", "needs no skip"),
+            (true, "periodic", "needs no skip"),
+        ] {
+            let cluster = Cluster::with_tables().each(|node| {
+                if is_scylladb {
+                    node.scylladb(LWT_ON_TABLETS);
+                }
+                node.change("system.local", "gossip_generation", &1_i32.to_be_bytes());
+                node.settings(&[("commitlog_sync", commit_log)]);
+            });
+            let running = cluster.start().await;
+            let store = StoreHandle::new(running.connect().await.unwrap());
+            let note = describe_skip(&store, super::super::TIMEOUT).await;
+            assert!(note.contains(expected), "{commit_log}: {note}");
+        }
+    }
 }

@@ -43,6 +43,19 @@ pub(super) fn initialized_cluster(case: &Case) {
     });
 }
 
+pub(super) fn unprotected_store(case: &Case) {
+    let mut message = String::new();
+    let cluster = Cluster::new()
+        .each(|node| node.refuse("system_views.settings", DbError::Unauthorized, "no permission"));
+    with_mock(cluster, |env| message = succeed(env, "lseq init --rf 3"));
+    // The mock cannot keep a declaration.
+    let (env, url) = (TestEnv::with_sequence(&["orders"]), "sqlite:independent.db");
+    assert_eq!(next(&env, "orders"), 1);
+    case.follow(&env, &message, Suggestion::AddIndependentStore, &[("URL", url)]);
+    fail(&env, "lseq alloc orders");
+    assert!(next(&env.with("LSEQ_WATERMARK_STORE", url), "orders") > 1);
+}
+
 #[test]
 fn missing_create_permission_is_not_blamed_on_the_grants_for_clients() {
     let reason = "User app has no CREATE permission on <all keyspaces> or any of its parents";
@@ -150,7 +163,9 @@ pub(super) fn stock_unprotected_cluster(case: &Case) {
     let (env, danger) = (&default_cluster().env, "danger  commitlog-periodic");
     let report = fail(env, "lseq doctor");
     assert_contains!(report, danger);
+    case.command(&succeed(env, "lseq init"), Suggestion::Protect, &[]);
     case.follow(env, &report, Suggestion::Protect, &[]);
+    assert!(!succeed(env, "lseq init").contains("choose a protection"));
     let (_, report) = shell(env, "lseq doctor");
     assert!(!report.contains(danger), "{report}");
 }

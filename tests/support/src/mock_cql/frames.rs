@@ -51,9 +51,12 @@ fn type_of(table: &str, column: &str) -> &'static [u16] {
         | "range_end" | "range_start" => &[BIGINT],
         "row_key" => &[BLOB],
         "[applied]" | "durable_writes" | "retired" | "strict" => &[BOOLEAN],
-        "default_time_to_live" | "gc_grace_seconds" | "initial_tablets" | "position" | "ttl_ms" => {
-            &[INT]
-        }
+        "default_time_to_live"
+        | "gc_grace_seconds"
+        | "gossip_generation"
+        | "initial_tablets"
+        | "position"
+        | "ttl_ms" => &[INT],
         "at" | "created_at" | "repair_time" | "started_at" => &[TIMESTAMP],
         "attempt" | "before_attempt" | "cf_id" | "created" | "host_id" | "id" | "node"
         | "renewal" | "schema_version" | "table_uuid" => &[UUID],
