@@ -14,7 +14,7 @@
 # ScyllaDB, one node, so `lseq init` takes no `--rf`:
 #   docker compose --profile scylla up -d --wait scylla
 #   export LSEQ_STORE=scylla://127.0.0.1:9142/shop
-#   lseq init
+#   lseq init --protection skip
 
 x-cassandra: &cassandra
   # Must match the default version in xtask/src/cluster/version.rs.
@@ -116,14 +116,14 @@ services:
       retries: 30
       start_period: 30s
 
-  # Creates the keyspace and tables, and changes nothing if they exist.
+  # Creates the keyspace and tables unless they exist, and chooses the protection for all clients.
   init:
     <<: *lseq
     profiles: [serve]
     environment:
       LSEQ_STORE: &shop cassandra://cassandra-1,cassandra-2,cassandra-3/shop?map=127.0.0.1:9042=${LSEQ_SUBNET:-10.213.77}.11:9042
       LSEQ_WATERMARK_DIR: "off"
-    command: ["init", "--rf=3"]
+    command: ["init", "--rf=3", "--protection=skip"]
 
   serve:
     <<: *lseq
@@ -132,9 +132,9 @@ services:
     hostname: serve
     environment: {LSEQ_STORE: *shop}
     # The server has no password, so its ports are published on loopback only.
-    command: ["serve", "--auto-recover", "--create=orders", "--no-password", "--http=0.0.0.0:7080", "--redis=0.0.0.0:7379", "--postgres=0.0.0.0:7432"]
+    command: ["serve", "--create=orders", "--no-password", "--http=0.0.0.0:7080", "--redis=0.0.0.0:7379", "--postgres=0.0.0.0:7432"]
     ports: ["127.0.0.1:7080:7080", "127.0.0.1:7379:7379", "127.0.0.1:7432:7432"]
-    # Host watermarks, which detect a crash or restore of the cluster.
+    # Host watermarks, which detect a restore of the cluster.
     volumes: ["watermarks:/var/lib/lseq"]
     depends_on:
       init: {condition: service_completed_successfully}
@@ -150,7 +150,7 @@ services:
     profiles: [bench]
     environment:
       LSEQ_STORE: cassandra://cassandra-1/bench?map=127.0.0.1:9042=${LSEQ_SUBNET:-10.213.77}.11:9042
-    entrypoint: ["sh", "-c", 'lseq init --rf=3 && exec lseq bench "$$@"', "bench"]
+    entrypoint: ["sh", "-c", 'lseq init --rf=3 --protection=skip && exec lseq bench "$$@"', "bench"]
     command: ["--clients=1,4", "--processes", "--duration=5s", "--html=bench.html"]
     # Passes Ctrl-C on to the benchmark.
     init: true

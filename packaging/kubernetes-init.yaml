@@ -1,5 +1,5 @@
-# Creates the keyspace and tables for kubernetes.yaml, with a role that may change the schema. It is
-# safe to repeat after an upgrade. docs/guides/containers.md has the commands.
+# Creates the keyspace and tables for kubernetes.yaml, and chooses their protection, with a role that
+# may change the schema. Repeat it after an upgrade. docs/guides/containers.md has the commands.
 #
 # The job creates no sequences. On a mistyped or lost keyspace, they would start again and issue
 # duplicate IDs.
@@ -19,7 +19,7 @@ spec:
           image: lseq:0.1.5
           args:
             - init
-            # Remove this line if you set LSEQ_WATERMARK_STORE.
+            # If you set LSEQ_WATERMARK_STORE, use --protection=independent.
             - --protection=skip
             # Three replicas in every datacenter. To choose datacenters, use --replication=dc1=3.
             - --rf=3

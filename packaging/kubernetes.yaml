@@ -36,6 +36,8 @@ spec:
           image: lseq:0.1.5
           args:
             - serve
+            # The servers follow the protection that kubernetes-init.yaml chooses. This option is
+            # for upgrades: it protects an older store until that job has run.
             - --auto-recover
             # Keep enough IDs in memory for a database outage of this length. A restart burns them.
             - --ahead=1h

@@ -120,7 +120,7 @@ fn start(client: &mut Client, commands: &[String]) -> anyhow::Result<()> {
     // The very first request must succeed.
     client.accept(&client.request()?)?;
     run_all(others)?;
-    shell(&format!("{LSEQ} doctor --auto-recover"))?;
+    shell(&format!("{LSEQ} doctor"))?;
     shell(&format!("docker compose exec serve test -f /usr/share/doc/lseq/{}", page::PATH))
 }
 

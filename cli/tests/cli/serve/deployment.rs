@@ -12,6 +12,8 @@ const JOB: &str = include_str!("../../../../packaging/kubernetes-init.yaml");
 const ALERTS: &str = include_str!("../../../../packaging/prometheus/alerts.yml");
 const MANUAL: &str = include_str!("../../../../docs/guides/containers.md");
 const RECOVERY: &str = include_str!("../../../../docs/reference/recovery-reference.md");
+const BENCHMARKING: &str = include_str!("../../../../docs/guides/benchmarking.md");
+const DOCKERFILE: &str = include_str!("../../../../packaging/Dockerfile");
 const COMPOSE: &str = include_str!("../../../../docker-compose.yml");
 
 /// Returns the rest of each line that starts with `key`.
@@ -31,6 +33,25 @@ fn arguments(manifest: &str) -> Vec<&str> {
 
 fn words(list: &str) -> Vec<String> {
     serde_json::from_str(list).unwrap()
+}
+
+#[test]
+fn every_initialization_chooses_a_protection() {
+    assert!(arguments(JOB).contains(&"--protection=skip"));
+    for file in [COMPOSE, BENCHMARKING] {
+        let is_init = |line: &&str| line.contains(r#"["init""#) || line.contains("lseq init ");
+        let commands: Vec<_> = file.lines().filter(is_init).collect();
+        assert!(!commands.is_empty());
+        assert!(commands.iter().all(|line| line.contains("--protection")), "{commands:#?}");
+    }
+}
+
+/// These files do not run `lseq init`, so after an upgrade their store may have no protection.
+#[test]
+fn upgraded_servers_keep_their_automatic_recovery() {
+    assert!(arguments(KUBERNETES).contains(&"--auto-recover"));
+    assert!(words(values(DOCKERFILE, "CMD")[0]).contains(&"--auto-recover".to_owned()));
+    assert_eq!(values(CONFIGURATION, "auto_recover = "), ["true"]);
 }
 
 #[test]
