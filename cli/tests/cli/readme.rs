@@ -48,10 +48,18 @@ fn quick_start_keeps_its_state() {
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
 fn live_cluster_example_works() {
+    // This has created the keyspace, with as many replicas as the cluster can hold.
     run(&Live::ready().env, cluster_block());
 }
 
 #[test]
 fn cluster_example_works_on_an_embedded_store() {
-    run(&TestEnv::embedded(), cluster_block());
+    run(&TestEnv::embedded(), &cluster_block().replace(" --rf 3", ""));
+}
+
+/// The other Compose profiles would compile `lseq` a second time.
+#[test]
+fn installation_starts_only_the_nodes() {
+    let section = README.split("\n## ").find(|it| it.starts_with("Install")).unwrap();
+    assert!(section.contains("`docker compose up ") && !section.contains("--profile"));
 }
