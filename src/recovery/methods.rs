@@ -119,8 +119,8 @@ impl Follower {
     /// continue from its watermarks, and clients that start without it are refused. Without one,
     /// every ordinary sequence of the store skips at least a million IDs whenever the cluster may
     /// have lost writes. A generator that has stopped in the meantime
-    /// [can be reopened](crate::Sequence::can_reopen). See `docs/guides/production.md` for the
-    /// conditions.
+    /// [can be reopened](crate::Sequence::can_reopen). See
+    /// `docs/reference/without-protection.md` for the conditions.
     ///
     /// Call this before opening sequences. The recovery runs in a task of its own until the
     /// follower is dropped, and reservations through this handle can fail after that.

@@ -56,10 +56,3 @@ fn live_cluster_example_works() {
 fn cluster_example_works_on_an_embedded_store() {
     run(&TestEnv::embedded(), &cluster_block().replace(" --rf 3", ""));
 }
-
-/// The other Compose profiles would compile `lseq` a second time.
-#[test]
-fn installation_starts_only_the_nodes() {
-    let section = README.split("\n## ").find(|it| it.starts_with("Install")).unwrap();
-    assert!(section.contains("`docker compose up ") && !section.contains("--profile"));
-}

@@ -71,7 +71,7 @@ pub(crate) struct Args {
     #[arg(long)]
     require_tls: bool,
     /// Recover sequences after a crash of the store, without an operator; see
-    /// docs/guides/production.md#automatic-recovery
+    /// docs/reference/without-protection.md
     #[arg(long)]
     auto_recover: bool,
     /// Serve only this sequence, including its keys; can be repeated [default: all]
