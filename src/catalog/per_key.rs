@@ -49,7 +49,11 @@ pub(super) async fn create(
 /// depend on this check (S21), but that key would be unusable.
 async fn check_prefix_is_free(catalog: &Catalog, parent: &SequenceName) -> Result<(), Error> {
     for name in unusable_keys(catalog, parent).await? {
-        if !catalog.get(&name).await?.retired {
+        let Operation { protocol, deadline, .. } = catalog.operation(&name).await?;
+        // S31: with claims, a refill restores a drop that the row has lost.
+        let is_dropped = catalog.store.locations().claims()
+            && protocol.read_decisions(deadline).await?.is_dropped();
+        if !is_dropped && !catalog.get(&name).await?.retired {
             return Err(Error::NotAKey { name });
         }
         tracing::warn!("`{name}` is a dropped sequence, so it cannot be a key of `{parent}`");

@@ -118,6 +118,18 @@ fn name_of_a_dropped_sequence_never_becomes_a_key() {
     }
 }
 
+#[test]
+fn lost_drop_does_not_prevent_a_per_key_sequence_with_that_prefix() {
+    for loss in ["DELETE FROM counters", "UPDATE counters SET retired = 0"] {
+        let env = declared();
+        ok(&env, "alloc tickets:acme --create");
+        ok(&env, "drop tickets:acme --yes");
+        env.execute(loss);
+        assert_eq!(ok(&env, "alloc tickets --key globex --create"), "1\n");
+        env.fails(1, "ordinary sequence", &on("off", "alloc tickets --key acme"));
+    }
+}
+
 /// Returns a store whose move has failed after `orders`, and before the keys of `tickets`.
 fn interrupted_move() -> TestEnv {
     let env = used();
