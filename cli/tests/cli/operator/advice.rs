@@ -101,8 +101,11 @@ impl Operator {
         let is_at_limit = self.is_bounded(sequence) && message.contains("`lseq alter");
         let is_about_plan =
             sequence == INVOICES && self.migration.may_be_outdated && message.contains("plan");
+        // `--incomplete` adds its margin to a rolled-back sequence too, so the source must pass that.
+        let is_about_margin = self.events.contains(&Event::AnsweredIncomplete)
+            && message.contains("advance the source past");
         ensure!(
-            self.damaged.contains(sequence) || is_at_limit || is_about_plan,
+            self.damaged.contains(sequence) || is_at_limit || is_about_plan || is_about_margin,
             "false alarm: {sequence} was refused although no data was lost"
         );
         Ok(())

@@ -6,6 +6,7 @@ use serde_json::Value;
 use super::Event;
 use super::advice::MAX_ROUNDS;
 use super::deployment::Host;
+use super::drops::RESERVED;
 use super::migration::HEADROOM;
 use super::oracle::{Client, Counter};
 use super::scenario::{KEYS, ORDINARY, Operator, TICKETS};
@@ -292,7 +293,7 @@ fn blockers(output: &str) -> Result<Vec<Blocker>> {
     for line in output.lines() {
         let plan: Value = serde_json::from_str(line)?;
         for blocker in plan["blockers"].as_array().into_iter().flatten() {
-            let mut names = ORDINARY.into_iter().chain([TICKETS]);
+            let mut names = ORDINARY.into_iter().chain([TICKETS, RESERVED]);
             let sequence = names.find(|name| plan["sequence"] == *name).context("unknown name")?;
             let text = |key: &str| blocker[key].as_str().map(str::to_owned).context("no text");
             blockers.push(Blocker { sequence, id: text("id")?, message: text("message")? });
