@@ -185,10 +185,10 @@ impl Operation {
     }
 
     /// Makes the end of the drop name the row that is now in service, which a repair looks for
-    /// (S30). Concurrent revivals each end the drop, but only one writes the row.
+    /// (S30), even if claims begin later. Concurrent revivals each end the drop, but only one writes
+    /// the row.
     pub(super) async fn confirm_revival(&self) -> Result<(), Error> {
-        if self.protocol.locations.claims()
-            && let Some(entry) = self.protocol.read_decisions(self.deadline).await?.revival()
+        if let Some(entry) = self.protocol.read_decisions(self.deadline).await?.revival()
             && let Some(Row { created: Some(created), retired: false, .. }) =
                 self.read_unchecked().await?.0
         {

@@ -102,10 +102,9 @@ impl Decisions {
         open(self.drop)
     }
 
-    /// Returns the entry that has ended the latest drop, if a repair may rely on it.
+    /// Returns the entry that has ended the latest drop.
     pub(crate) fn revival(&self) -> Option<Entry> {
-        let entry = self.without_clones().drop?.entry;
-        (self.is_complete && !self.is_dropped()).then_some(entry)
+        self.without_clones().drop.map(|found| found.entry).filter(|_| !self.is_dropped())
     }
 
     /// Returns the tag of the store that the sequence was moved to.
@@ -116,7 +115,7 @@ impl Decisions {
     /// Returns whether `seen` is the result of the latest revival, which the dropped `row` has
     /// therefore lost. The entry alone proves nothing, because it is written before the row.
     pub(super) fn is_lost_revival(&self, row: &Row, seen: &Row) -> bool {
-        let identity = self.revival().map(|entry| entry.tag);
+        let identity = self.revival().filter(|_| self.is_complete).map(|entry| entry.tag);
         row.retired
             && identity.is_some_and(|it| seen.created == Some(it) && row.created != Some(it))
     }

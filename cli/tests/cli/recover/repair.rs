@@ -206,10 +206,23 @@ fn lost_revival_is_repeated_unless_another_drop_has_followed() {
 
 #[test]
 fn simultaneous_revivals_outlast_a_restore() {
-    let (env, names) = (declared(), ["a", "b", "c", "d", "e", "f", "g", "h"]);
+    let undeclared = TestEnv::embedded().with(VARIABLE, URL);
+    ok(&undeclared, "init");
+    for env in [declared(), undeclared] {
+        revive_simultaneously(&env);
+        ok(&env, "init --protection independent");
+        restore(&env, "ids");
+        ok(&env, "init");
+        assert_eq!(count_rows(&env, "ids.db", "retired"), 0);
+    }
+}
+
+/// Backs up dropped sequences, and then revives each with three commands at once.
+fn revive_simultaneously(env: &TestEnv) {
+    let names = ["a", "b", "c", "d", "e", "f", "g", "h"];
     for name in names {
-        ok(&env, &format!("alloc {name} --create"));
-        ok(&env, &format!("drop {name} --yes"));
+        ok(env, &format!("alloc {name} --create"));
+        ok(env, &format!("drop {name} --yes"));
     }
     env.copy("ids.db", "ids.old");
     for name in names {
@@ -217,9 +230,6 @@ fn simultaneous_revivals_outlast_a_restore() {
         let outputs = [(); 3].map(|()| env.spawn(&on("off", &revive))).map(finish);
         assert!(outputs.iter().any(|output| output.status.success()), "{outputs:?}");
     }
-    restore(&env, "ids");
-    ok(&env, "init");
-    assert_eq!(count_rows(&env, "ids.db", "retired"), 0);
 }
 
 #[test]
