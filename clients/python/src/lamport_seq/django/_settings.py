@@ -12,7 +12,7 @@ from django.dispatch import receiver
 from .._client import Client
 
 APP = "lamport_seq.django"
-DOCS = "https://github.com/lamport-seq/lamport-seq/blob/main/docs"
+DOCS = "lamport-seq/docs"
 MANUAL = f"{DOCS}/guides"
 KEEP_COUNTER = f'Add the table to LSEQ["EXCLUDED_TABLES"], and follow {MANUAL}/python.md#raw-sql'
 

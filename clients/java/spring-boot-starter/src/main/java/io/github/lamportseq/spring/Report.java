@@ -18,7 +18,7 @@ record Report(
         List<Exception> causes,
         AtomicBoolean outage,
         UnaryOperator<Finding> conversion) {
-    static final String DOCS = "https://github.com/lamport-seq/lamport-seq/blob/main/docs/";
+    static final String DOCS = "lamport-seq/docs/";
     static final String GUIDES = DOCS + "guides/";
 
     record Finding(boolean isFailure, String rule, String message) {
