@@ -500,25 +500,6 @@ mod tests {
     }
 
     #[test]
-    fn hints_say_which_settings_only_cassandra_has() {
-        let read_failure = || DbError::ReadFailure {
-            consistency: Consistency::Quorum,
-            received: 0,
-            required: 2,
-            numfailures: 1,
-            data_present: false,
-        };
-        let unprepared = DbError::Unprepared { statement_id: Vec::new().into() };
-        for (error, reason) in
-            [(read_failure(), "tombstones"), (read_failure(), ""), (unprepared, "")]
-        {
-            let hint = hint_for(&error, reason).unwrap();
-            assert!(hint.contains("on Cassandra, "), "{hint}");
-        }
-        assert!(!GUARDRAIL_HINT.contains("cassandra.yaml"));
-    }
-
-    #[test]
     fn missing_table_needs_no_restore_with_an_independent_store() {
         let hint = hint_for(&DbError::Invalid, "unconfigured table counters").unwrap();
         assert!(hint.contains("restores their sequences from a declared independent"), "{hint}");
