@@ -150,6 +150,7 @@ impl<'a> Journal<'a> {
         let registration =
             async { if is_first { self.find(Kind::Registration, name).await } else { Ok(None) } };
         let (found, registration) = try_join(self.read_declarations(), registration).await?;
+        self.stop_if_removal_is_lost(found).await?;
         let entry = lock(declared).remember(found)?;
         let claimed = entry.filter(|entry| entry.choice.is_independent());
         let registered = registration.map(|it| it.entry).filter(|entry| entry.is_open);
@@ -185,6 +186,30 @@ impl<'a> Journal<'a> {
         }
         (declared.passed, declared.accepted) = (Some((began, access)), Some(entry.choice));
         Ok(())
+    }
+
+    /// S34: stops every sequence if a restore has undone a removal, because neither database has the
+    /// IDs that were issued since. Only then may the store learn of the removal again.
+    pub(crate) async fn stop_if_removal_is_lost(
+        self,
+        found: Declarations,
+    ) -> Result<(), StoreError> {
+        let remembered = lock(&self.locations.declared).entry;
+        let lost = |found| Declarations { remembered, ..found }.lost_removal();
+        let Some(removal) = lost(found) else { return Ok(()) };
+        // The store may have been read before the removal began.
+        if lost(self.read_declarations().await?).is_none() {
+            return Ok(());
+        }
+        for name in &self.locations.list_shared(self.deadline).await? {
+            self.stop(name).await?;
+        }
+        tracing::warn!(
+            hint = format!("run {} and follow docs/guides/recovery.md", Suggestion::Recover),
+            "the store was restored to a time before its independent store was removed, so every \
+             sequence was stopped"
+        );
+        self.write_declaration(removal).await
     }
 
     pub(super) async fn write_declaration(self, entry: DeclarationEntry) -> Result<(), StoreError> {

@@ -82,6 +82,19 @@ impl Locations {
         Ok((names, failures))
     }
 
+    /// Lists the sequences that the store or the independent store has a watermark for.
+    pub(super) async fn list_shared(
+        &self,
+        deadline: Instant,
+    ) -> Result<BTreeSet<SequenceName>, StoreError> {
+        let (identity, mut names) = (&self.identity(deadline).await?, BTreeSet::new());
+        for location in self.own().into_iter().chain(self.independent()) {
+            let scope = location.scope(identity, None);
+            names.extend(location.store.list_watermarks(&scope, deadline).await?);
+        }
+        Ok(names)
+    }
+
     /// Fails if the registered independent store was not read, unless `failures` already show that
     /// evidence is missing.
     async fn check_complete(

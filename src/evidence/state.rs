@@ -33,6 +33,7 @@ struct Inner {
     decisions: Option<Box<(Instant, Decisions)>>,
     /// The state of the row that the next attempt may start from without a request (S29).
     claimed: Option<LamportTimestamp>,
+    was_claimed: bool,
     /// When the latest write to the coalesced location was sent or is scheduled.
     last_write: Option<Instant>,
     deferred: Vec<DurableWatermark>,
@@ -111,7 +112,13 @@ impl WatermarkState {
 
     /// Notes that the independent store has reached `row`, and that no rival was seen.
     pub(crate) fn set_claimed(&self, row: &Row) {
-        lock(&self.inner).claimed = Some(row.timestamp);
+        let mut inner = lock(&self.inner);
+        (inner.claimed, inner.was_claimed) = (Some(row.timestamp), true);
+    }
+
+    /// Returns whether any row was [noted](Self::set_claimed).
+    pub(crate) fn was_claimed(&self) -> bool {
+        lock(&self.inner).was_claimed
     }
 
     /// Returns whether `row` was [noted](Self::set_claimed). That holds for one attempt only.

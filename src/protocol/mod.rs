@@ -299,10 +299,21 @@ impl Protocol {
         found: Option<Row>,
         deadline: Instant,
     ) -> Result<Row, Error> {
-        match self.repair_if_lost(sent, found.as_ref(), deadline).await? {
-            Some(repaired) => Ok(repaired),
-            None => Ok(self.state.check_read(sent, found)?),
+        if let Some(repaired) = self.repair_if_lost(sent, found.as_ref(), deadline).await? {
+            return Ok(repaired);
         }
+        // S4: another client may have repaired a key before the claims ended, which renews its node.
+        if let Some((sent, found)) = sent.zip(found)
+            && found.is_key()
+            && found.timestamp.value == sent.timestamp.value
+            && self.state.watermarks.was_claimed()
+        {
+            let sent = Row { timestamp: found.timestamp, ..*sent };
+            let row = self.state.check_read(Some(&sent), Some(found))?;
+            self.state.continue_from(row);
+            return Ok(row);
+        }
+        Ok(self.state.check_read(sent, found)?)
     }
 
     /// Reads the row without checking it against the known row.

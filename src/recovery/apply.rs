@@ -1,7 +1,5 @@
 //! Carries out or publishes the plan for one sequence.
 
-use uuid::Uuid;
-
 use super::{Action, Evidence, Plan, Target, dropped, parent};
 use crate::catalog::{Advance, Catalog, moves};
 use crate::error::Error;
@@ -135,8 +133,6 @@ pub(super) async fn raise_to(
 
 /// Makes every client refuse a sequence until an operator has recovered it (S25).
 pub(super) async fn stop(catalog: &Catalog, name: &SequenceName) -> Result<(), Error> {
-    if !catalog.read_entry(Kind::Margin, name).await?.is_some_and(|entry| entry.is_open) {
-        catalog.set_entry(Kind::Margin, name, true, Uuid::nil()).await?;
-    }
+    catalog.with_journal(|journal| journal.stop(name)).await?;
     notify_of_loss(catalog, name).await
 }

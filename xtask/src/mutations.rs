@@ -40,7 +40,7 @@ enum CaughtBy {
 }
 
 /// Each mutation is the patch `xtask/mutations/NAME.patch`.
-const MUTATIONS: [(&str, CaughtBy); 111] = [
+const MUTATIONS: [(&str, CaughtBy); 112] = [
     ("advance-moves-backward", CaughtBy::Simulation),
     ("canceled-block-reused", CaughtBy::Simulation),
     ("change-draws-new-tag", CaughtBy::ChangeTests),
@@ -115,6 +115,7 @@ const MUTATIONS: [(&str, CaughtBy); 111] = [
     ("lease-token-kept", CaughtBy::LeaseSimulation),
     ("lease-unfenced", CaughtBy::LeaseSimulation),
     ("lease-watched-from-request", CaughtBy::LeaseSimulation),
+    ("lost-removal-ignored", CaughtBy::RuleTests),
     ("migration-boundary-unchecked", CaughtBy::Migrations),
     ("migration-column-ignored", CaughtBy::Migrations),
     ("migration-counter-bypass-ignored", CaughtBy::Migrations),

@@ -118,6 +118,14 @@ impl Declarations {
         let has_left = !self.current()?.choice.is_independent();
         (has_left && recorded.choice.is_independent()).then_some(recorded)
     }
+
+    /// Returns the entry that has ended the claims, if the store still declares them. A removal
+    /// first suspends them on the store's disks, so the store has been restored (S34).
+    pub(in crate::evidence) fn lost_removal(&self) -> Option<DeclarationEntry> {
+        let stored = self.store.filter(|it| it.choice.is_independent() && !it.is_suspended)?;
+        let latest = later(self.remembered, self.independent)?;
+        (latest.time > stored.time && !latest.choice.is_independent()).then_some(latest)
+    }
 }
 
 /// Returns the entry with the higher stored value, or else the second.

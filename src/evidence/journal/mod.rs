@@ -178,6 +178,14 @@ impl<'a> Journal<'a> {
         self.write(kind, name, entry).await.map(|()| entry)
     }
 
+    /// Makes every client refuse a sequence until an operator has recovered it (S25).
+    pub(crate) async fn stop(self, name: &'a SequenceName) -> Result<(), StoreError> {
+        if !self.read(Kind::Margin, name).await?.is_some_and(|entry| entry.is_open) {
+            self.set(Kind::Margin, name, true, Uuid::nil()).await?;
+        }
+        Ok(())
+    }
+
     /// Writes an entry to every location that keeps its kind, unless that has a later one.
     #[boxed]
     pub(crate) async fn write(

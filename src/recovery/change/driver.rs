@@ -37,6 +37,7 @@ pub async fn change_protection(
     };
     let run = catalog.begin().await?.0.attempt()?;
     let declarations = old.with_journal(Journal::read_declarations).await?;
+    old.with_journal(|it| it.stop_if_removal_is_lost(declarations)).await?;
     let registration = old.read_entry(Kind::Registration, &Kind::Registration.name()).await?;
     let registration = registration.map(DeclarationEntry::decode);
     let mut recorded = Recorded {

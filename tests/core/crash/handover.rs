@@ -118,6 +118,26 @@ async fn s34_a_restore_during_a_removal_keeps_the_independent_store() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn s34_a_restore_to_before_a_removal_stops_the_sequences_until_they_get_a_margin() {
+    let (site, (_directory, database)) = (undeclared().await, independent().await);
+    add(&site, &database).await.unwrap();
+    let old = site.row().await;
+    let (scope, name) = ("journal/protection", &"current".parse().unwrap());
+    let claims = site.table.read_watermarks(scope, name, Instant::now() + MINUTE).await.unwrap();
+    remove(&site, &database).await.unwrap();
+    alloc(&site, 1000).await;
+    site.set_back(old);
+    site.table.clear_watermarks();
+    site.table.raise_watermark(scope, name, claims[0], Instant::now() + MINUTE).await.unwrap();
+
+    let store = connect(&site).with_watermarks(with(&database));
+    assert!(Sequence::open(&store.fresh(), orders()).await.unwrap_err().stop().is_some());
+    Recovery::new(&Catalog::new(&store), RecoveryOptions::default()).execute().await.unwrap();
+    let sequence = Sequence::open(&store.fresh(), orders()).await.unwrap();
+    assert!(sequence.next_id().await.unwrap() > 1_000_000);
+}
+
+#[tokio::test(start_paused = true)]
 async fn s34_only_a_restart_after_the_removal_causes_a_skip() {
     let (site, (_directory, database)) = (declared().await, independent().await);
     add(&site, &database).await.unwrap();

@@ -189,6 +189,56 @@ fn removal_is_repeated_after_a_restore_only_once_the_store_is_recovered() {
 }
 
 #[test]
+fn restore_to_before_a_removal_stops_every_sequence() {
+    for first in [&["alloc", "orders"][..], &["alloc", "tickets:acme"], &["doctor"], &REMOVE] {
+        let env = used();
+        // No location has evidence of the only ID that this backup lacks.
+        env.copy("ids.db", "before.db");
+        env.ok(&REMOVE);
+        let env = env.without(VARIABLE);
+        assert_eq!(env.ok(&["alloc", "orders"]), "6\n");
+        restore_from(&env, "before.db", "ids.db");
+        let env = env.with(VARIABLE, URL);
+        for output in [(); 2].map(|()| env.spawn(first)).map(finish) {
+            assert_eq!(output.status.code(), Some(1), "{first:?}: {output:?}");
+        }
+        env.fails(1, "has not been recovered", &["alloc", "orders"]);
+        env.ok(&["recover", "--execute", "--without-keys"]);
+        assert!(ids(env.ok(&["alloc", "orders"]).as_bytes())[0] > 6, "{first:?}");
+    }
+}
+
+#[test]
+fn server_continues_a_key_that_a_removal_has_repaired() {
+    let env = used();
+    let server = serve(&env, &[]);
+    let mut client = server.client();
+    assert_eq!(client.request("INCR tickets:acme"), ":6");
+    env.execute("DELETE FROM counters WHERE name = 'tickets:acme'");
+    env.ok(&REMOVE);
+    assert_eq!(client.request("INCR tickets:acme"), ":7");
+}
+
+#[test]
+fn running_server_stops_after_a_restore_to_before_a_removal() {
+    let env = used();
+    env.copy("ids.db", "before.db");
+    env.ok(&REMOVE);
+    let env = env.without(VARIABLE);
+    let server = serve(&env, &[]);
+    let mut client = server.client();
+    client.id();
+    // The server has no evidence for the key.
+    assert_eq!(env.ok(&["alloc", "tickets:acme"]), "6\n");
+    restore_from(&env, "before.db", "ids.db");
+    let env = env.with(VARIABLE, URL);
+    let store = rusqlite::Connection::open(env.path("ids.db")).unwrap();
+    let sql = "SELECT count(*) FROM watermarks WHERE scope = 'journal/margins'";
+    wait_until("both stops", || store.query_row(sql, [], |row| row.get(0)) == Ok(2));
+    env.fails(1, "has not been recovered", &["alloc", "tickets:acme"]);
+}
+
+#[test]
 fn claims_do_not_end_while_a_sequence_is_stopped() {
     let env = used();
     restore(&env, "ids");

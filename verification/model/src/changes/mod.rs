@@ -21,6 +21,8 @@ pub enum Change {
     AddAfterRestore,
     /// Like `Remove`, but the store may first be recreated with skipping. Both clients have the URL.
     RemoveOrRecreate,
+    /// Like `Remove`, but the store may then be restored to its beginning. Both clients have the URL.
+    RemoveAndRestore,
 }
 
 /// A deviation from S34.
@@ -42,14 +44,17 @@ pub enum Flaw {
     StopIgnored,
     /// A client obeys the latest declaration, whichever database has it.
     LatestObeyed,
+    /// A client obeys a removal that the store has lost.
+    LostRemovalObeyed,
 }
 
-const CHANGES: [Change; 5] = [
+const CHANGES: [Change; 6] = [
     Change::Add,
     Change::Replace,
     Change::Remove,
     Change::AddAfterRestore,
     Change::RemoveOrRecreate,
+    Change::RemoveAndRestore,
 ];
 
 /// All checks of changes.
@@ -59,7 +64,7 @@ pub const SUITE: Suite<Change> = Suite {
     sections: &[("Changes: required rules", &CASES)],
 };
 
-const CASES: [Case<Change>; 9] = [
+const CASES: [Case<Change>; 10] = [
     case(
         "old-store-untold",
         Change::Replace,
@@ -114,6 +119,12 @@ const CASES: [Case<Change>; 9] = [
         Flaw::LatestObeyed,
         "a client leaves an independent store that has not recorded the change",
     ),
+    case(
+        "lost-removal-obeyed",
+        Change::RemoveAndRestore,
+        Flaw::LostRemovalObeyed,
+        "a client continues although a restore has undone the removal",
+    ),
 ];
 
 const fn case(
@@ -154,6 +165,7 @@ impl fmt::Display for Change {
             Self::Remove => "removed",
             Self::AddAfterRestore => "added after a restore",
             Self::RemoveOrRecreate => "removed, or the store is recreated",
+            Self::RemoveAndRestore => "removed, and the store is restored",
         };
         write!(f, "2 clients, 3 IDs; the independent store is {verb}")
     }

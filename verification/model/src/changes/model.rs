@@ -74,6 +74,8 @@ pub(super) enum Action {
     Command,
     Kill,
     Recreate,
+    Restore,
+    Stop,
     Lose(Database),
 }
 
@@ -91,7 +93,7 @@ impl ChangeModel {
     fn skips(&self, index: usize) -> bool {
         match self.change {
             Change::Add | Change::AddAfterRestore => index == OLD,
-            Change::Remove | Change::RemoveOrRecreate => index == NEW,
+            Change::Remove | Change::RemoveOrRecreate | Change::RemoveAndRestore => index == NEW,
             Change::Replace => false,
         }
     }
@@ -104,8 +106,20 @@ impl ChangeModel {
             && !self.has(Flaw::LatestObeyed)
     }
 
+    /// Returns whether the store declares claims that the independent store knows to have ended.
+    fn has_lost_removal(&self, state: &State) -> bool {
+        self.change == Change::RemoveAndRestore
+            && state.store.declared == Declared::Old
+            && state.independents[OLD].declared == Declared::New
+            && !self.has(Flaw::LostRemovalObeyed)
+    }
+
     fn may_reserve(&self, state: &mut State, index: usize) -> bool {
         let declared = state.store.declared.max(state.independents[index].declared);
+        if index == NEW && self.change == Change::RemoveAndRestore {
+            let declared = declared.max(state.independents[OLD].declared);
+            return declared == Declared::New && !self.has_lost_removal(state) && !state.is_stopped;
+        }
         if index == NEW {
             return declared == Declared::New && !self.is_disputed(state);
         }
@@ -146,6 +160,7 @@ impl ChangeModel {
 
     fn step_command(&self, state: &mut State) -> (Command, &'static str) {
         let is_disputed = self.is_disputed(state);
+        let last_id = (state.issued[OLD] | state.issued[NEW]).checked_ilog2().unwrap_or(0) as u8;
         let State { store, independents: [old, new], .. } = state;
         let tells_old = !self.skips(OLD) && !self.has(Flaw::OldStoreUntold);
         match state.command {
@@ -155,7 +170,7 @@ impl ChangeModel {
                 (Command::Suspend, "is refused, and the operator declares claims again")
             }
             Command::Suspend if state.is_stopped && !self.has(Flaw::StopIgnored) => {
-                (store.value, state.is_stopped) = (LOST_ID, false);
+                (store.value, state.is_stopped) = (last_id, false);
                 state.disk = *store;
                 (Command::Suspend, "is refused, and the operator recovers the store")
             }
@@ -220,6 +235,7 @@ impl ChangeModel {
                 state.clients[index] = next;
                 format!("{} {text}.", client_name(index))
             }
+            Action::Command if self.has_lost_removal(&state) => return None,
             Action::Command => {
                 let (next, text) = self.step_command(&mut state);
                 state.command = next;
@@ -233,6 +249,15 @@ impl ChangeModel {
                 state.store = Database { value: 0, declared: Declared::New };
                 state.disk = state.store;
                 "The store is RECREATED, and declares skipping.".to_owned()
+            }
+            Action::Restore => {
+                (state.store, state.disk, state.skipped) = Default::default();
+                "The store is RESTORED.".to_owned()
+            }
+            Action::Stop => {
+                (state.store.declared, state.is_stopped) = (Declared::New, true);
+                state.disk = state.store;
+                "A client or the command stops the sequence.".to_owned()
             }
             Action::Lose(earlier) => {
                 state.store = earlier;
@@ -269,6 +294,13 @@ impl Model for ChangeModel {
             && is_protected
         {
             actions.push(Action::Recreate);
+        }
+        let is_idle = state.command == Command::Suspend && state.clients == [Client::Idle; 2];
+        if self.change == Change::RemoveAndRestore && is_idle && !is_protected {
+            actions.push(Action::Restore);
+        }
+        if self.has_lost_removal(state) {
+            actions.push(Action::Stop);
         }
         for declared in [Declared::Old, Declared::Suspended, Declared::New] {
             if (disk.declared..=store.declared).contains(&declared) {

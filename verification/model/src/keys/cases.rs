@@ -7,8 +7,9 @@ use super::property::{
 use super::setup::{Claim, Flaw, Locations, Loss, Recovery, Setup};
 use crate::checker::suite::{Case, Outcome, Section};
 
-pub(super) const SECTIONS: [Section<Setup>; 2] = [
+pub(super) const SECTIONS: [Section<Setup>; 3] = [
     ("Per-key sequences: required rules", &REQUIRED),
+    ("Per-key sequences: redundant rules", &REDUNDANT),
     ("Per-key sequences: known limitations", &LIMITATIONS),
 ];
 
@@ -244,6 +245,15 @@ const REQUIRED: [Case<Setup>; 26] = [
         outcome: Outcome::Violates(STAYS_STOPPED),
     },
 ];
+
+const REDUNDANT: [Case<Setup>; 1] = [Case {
+    name: "cached-node-ignored",
+    rule: "S4",
+    description: "a read that confirms no write is compared with a cached key by value only",
+    rules: Some(Flaw::CachedNodeIgnored),
+    setup: Setup { calls: 3, faults: 1, ..CRASHED },
+    outcome: Outcome::Holds("an eviction could have erased the cached row altogether"),
+}];
 
 const LIMITATIONS: [Case<Setup>; 6] = [
     Case {

@@ -108,7 +108,12 @@ impl KeyModel {
     fn read(&self, state: &mut State, index: usize) -> Phase {
         let client = state.clients[index];
         let (cached, row) = (client.cached[client.key], state.rows[client.key]);
-        let is_behind = |seen: Row| row.is_none_or(|row| row.value <= seen.value && row != seen);
+        let compares_node =
+            !self.has(Flaw::CachedNodeIgnored) || matches!(client.phase, Phase::Confirming(_));
+        let is_behind = |seen: Row| {
+            let is_same = |row: Row| row.value == seen.value && (row == seen || !compares_node);
+            !row.is_some_and(|row| row.value > seen.value || is_same(row))
+        };
         if cached.is_some_and(is_behind) || self.is_behind(row, client.evidence) {
             return self.detect(state, index);
         }

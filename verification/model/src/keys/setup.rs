@@ -12,6 +12,8 @@ pub enum Flaw {
     CheckedOnlyOnLoad,
     /// S17: a key row must also have the node of a watermark with the same value.
     NodeCompared,
+    /// S4: a read that confirms no write is compared with the cached row by value only.
+    CachedNodeIgnored,
     /// S17: opening the sequence does not check the key that the host raised last.
     RecentUnchecked,
     /// S18: an ID is issued without raising its key's watermarks.
