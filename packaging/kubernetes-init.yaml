@@ -16,7 +16,7 @@ spec:
       automountServiceAccountToken: false
       containers:
         - name: init
-          image: lseq:0.1.5
+          image: lseq:0.1.6
           args:
             - init
             # If you set LSEQ_WATERMARK_STORE, use --protection=independent.

@@ -4,7 +4,7 @@
 
   <groupId>io.github.lamport-seq</groupId>
   <artifactId>lamport-seq</artifactId>
-  <version>0.1.5</version>
+  <version>0.1.6</version>
 
   <name>lamport-seq</name>
   <description>Unique integer IDs from lseq serve</description>
