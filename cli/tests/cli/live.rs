@@ -283,7 +283,9 @@ fn assert_matches_sqlite(commands: &str) {
         let on_a_file = file.run(&words);
         let expected =
             on_a_file.replace("sqlite:[FOLDER]/ids.db", "cassandra://[HOSTS]/[KEYSPACE]");
-        assert_eq!(live.run(&words), expected, "{command}");
+        // Only a cluster with a periodic commit log prints this.
+        let wait = "note: waiting until the change is on the cluster's disks (about 15 s)\n";
+        assert_eq!(live.run(&words).replace(wait, ""), expected, "{command}");
     }
 }
 
