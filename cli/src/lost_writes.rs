@@ -1,6 +1,6 @@
 //! Reports the lost writes that a command has found in the state of a sequence or key.
 
-use lamport_seq::__private::Suggestion;
+use lamport_seq::__private::{Declaration, Suggestion};
 use lamport_seq::{Error, SequenceInfo, StopCause};
 use serde_json::{Value, json};
 
@@ -15,7 +15,7 @@ pub(crate) fn object(info: &SequenceInfo) -> Value {
 }
 
 /// Fails if the evidence contradicts `info`.
-pub(crate) fn check(info: &SequenceInfo) -> Result<(), Failure> {
+pub(crate) fn check(connection: &Connection, info: &SequenceInfo) -> Result<(), Failure> {
     let Some(cause) = &info.rollback else { return Ok(()) };
     let message = match cause {
         StopCause::Retired => {
@@ -24,7 +24,20 @@ pub(crate) fn check(info: &SequenceInfo) -> Result<(), Failure> {
         StopCause::AwaitingRecovery => format!("sequence `{}` has stopped: {cause}", info.name),
         _ => format!("sequence `{}` was rolled back: {cause}", info.name),
     };
-    Err(Failure::refused(message).hint(hint()))
+    let hint = if *cause == StopCause::AwaitingRecovery { hint() } else { repair_hint(connection) };
+    Err(Failure::refused(message).hint(hint))
+}
+
+/// Like [`hint`], for lost writes that an independent store repairs without a margin.
+pub(crate) fn repair_hint(connection: &Connection) -> String {
+    if connection.store.declaration() != Declaration::Independent {
+        return hint();
+    }
+    format!(
+        "run {} to repair the store from its independent store. If the problem remains, follow \
+         docs/guides/recovery.md",
+        Suggestion::Init
+    )
 }
 
 pub(crate) fn hint() -> String {

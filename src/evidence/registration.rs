@@ -91,7 +91,7 @@ pub(crate) fn wrong_store() -> StoreError {
         "the store requires an independent store that this client does not use, so a crash could \
          cause duplicates",
         "give this client the servers' LSEQ_WATERMARK_STORE, or the new URL if that database was \
-         replaced. If it was removed, the store has lost writes and needs a recovery. In \
+         replaced. If it was removed, the store has lost writes: recover it with the old URL. In \
          Rust, `Client` reads that variable, but a store handle needs \
          `WatermarkOptions::independent`. For a replacement or a removal, see \
          docs/reference/lost-writes.md",
@@ -101,6 +101,10 @@ pub(crate) fn wrong_store() -> StoreError {
 fn lost_store() -> StoreError {
     refused(
         "the independent store has lost its contents, so a crash could cause duplicates",
-        format!("to fill it again from the store, run {}", Suggestion::Init),
+        format!(
+            "to fill it again from the store, run {}. If the store has lost writes too, then follow \
+             docs/guides/recovery.md before clients reserve",
+            Suggestion::Init
+        ),
     )
 }

@@ -167,7 +167,8 @@ async fn connect_beside(
             format!("{} does not exist", other.file().unwrap_or_default()),
             "check the path and its volume. If another independent store has replaced the file, \
              use that one. If the file is new or permanently lost, create and fill it: run the \
-             `init` command with these settings and `--protection independent`",
+             `init` command with these settings and `--protection independent`. If the store has \
+             lost writes too, then follow docs/guides/recovery.md before clients reserve",
         ),
         Error::Refused { location, source } => {
             Error::Refused { location, source: source.in_independent_store() }

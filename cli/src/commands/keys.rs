@@ -64,7 +64,7 @@ impl Args {
             Printer::lines(&lines)?;
         }
         super::check_parent(&connection, &parent)?;
-        lost_writes::check(&parent)?;
+        lost_writes::check(&connection, &parent)?;
         if corrupt > 0 {
             let hint = "pass --json to see the problems, and see docs/guides/operations.md";
             return Err(Failure::refused(format!("corrupt keys: {corrupt}")).hint(hint).into());
@@ -78,7 +78,9 @@ impl Args {
                  `{key}`, which had reached {evidence}",
                 compared.outdated()
             );
-            return Err(Failure::refused(message).hint(lost_writes::hint()).into());
+            return Err(Failure::refused(message)
+                .hint(lost_writes::repair_hint(&connection))
+                .into());
         }
         if let Some(problem) = compared.errors.first() {
             let message = format!(

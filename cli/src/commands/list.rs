@@ -52,7 +52,9 @@ impl Args {
         let lost = if is_complete { count_lost(&connection)? } else { 0 };
         if behind + lost > 0 {
             let message = format!("{} rolled back or lost", subject(behind + lost));
-            return Err(Failure::refused(message).hint(lost_writes::hint()).into());
+            return Err(Failure::refused(message)
+                .hint(lost_writes::repair_hint(&connection))
+                .into());
         }
         lost_writes::check_locations(&connection)?;
         Ok(())

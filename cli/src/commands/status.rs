@@ -60,7 +60,7 @@ impl Args {
         }
         let object = definition::merge([target.object(), state(&info)]);
         let shown = context.printer.answer(text(&target, &info), &object);
-        lost_writes::check(&info)?;
+        lost_writes::check(&connection, &info)?;
         lost_writes::check_locations(&connection)?;
         let (used, full, left) = (usage(&info), fullness(&info), info.remaining());
         let message = format!(

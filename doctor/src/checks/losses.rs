@@ -25,7 +25,7 @@ pub(super) fn rolled_back(cause: &str, is_repairable: bool) -> Draft {
         return Draft::new(format!("{cause}; IDs can be reissued"), recover(Suggestion::Recover));
     }
     let fix = Fix::run([Suggestion::Init.line()])
-        .after("the next client repairs this from the independent store; to do that now:")
+        .after("a server repairs this from the independent store; to do that now:")
         .and("if the finding remains, follow docs/guides/recovery.md");
     Draft::new(format!("{cause}; IDs can be reissued if the independent store loses them too"), fix)
 }
@@ -37,7 +37,7 @@ pub(super) fn lost_writes(facts: &Facts) -> CheckResult {
     let is_unreported = |loss: &&Loss| missing.iter().all(|name| *name != loss.name.as_str());
     let mut found: Vec<_> = losses.found.iter().filter(is_unreported).map(describe).collect();
     found.extend(losses.keys.iter().map(|loss| key_data::lost_writes(loss, facts)));
-    found.extend(losses.stopped.iter().map(describe_stop));
+    found.extend(losses.stopped.iter().map(|stop| describe_stop(stop, facts.has_claims())));
     found.extend(losses.moving.iter().map(|name| {
         let problem = format!("the move of {} is unfinished", visible_name(name.as_str()));
         Draft::new(problem, Fix::manual("run the same `move` command again")).sequences(&[name])
@@ -75,13 +75,16 @@ fn describe(Loss { name, value, sources, is_repairable }: &Loss) -> Draft {
     rolled_back(&problem, *is_repairable).sequences(&[name])
 }
 
-fn describe_stop((name, cause): &(SequenceName, StopCause)) -> Draft {
-    let problem = match cause {
-        StopCause::Retired => "was dropped, but its row does not show that; IDs can be reissued",
-        _ => "may have lost writes, so clients refuse it until it is recovered",
+fn describe_stop((name, cause): &(SequenceName, StopCause), has_claims: bool) -> Draft {
+    let shown = visible_name(name.as_str());
+    let draft = if *cause == StopCause::Retired {
+        rolled_back(&format!("{shown} was dropped, but its row does not show that"), has_claims)
+    } else {
+        let problem =
+            format!("{shown} may have lost writes, so clients refuse it until it is recovered");
+        Draft::new(problem, recover(Suggestion::Recover))
     };
-    let problem = format!("{} {problem}", visible_name(name.as_str()));
-    Draft::new(problem, recover(Suggestion::Recover)).sequences(&[name])
+    draft.sequences(&[name])
 }
 
 fn position(value: Option<i64>) -> String {

@@ -59,6 +59,20 @@ fn command_repairs_a_restored_store() {
 }
 
 #[test]
+fn reports_of_a_restore_name_the_repair_that_needs_no_margin() {
+    let env = used();
+    env.ok(&["drop", "tickets", "--yes"]);
+    restore(&env, "ids");
+    for command in ["doctor", "list", "status orders", "status tickets", "backup ids.jsonl"] {
+        let shown = env.run(&on("a", command));
+        let words: Vec<_> = shown.split([' ', '`', '\n']).collect();
+        assert!(words.contains(&"init") && !words.contains(&"recover"), "{shown}");
+    }
+    env.ok(&["init"]);
+    env.ok(&["doctor"]);
+}
+
+#[test]
 fn command_repairs_an_emptied_store() {
     for statement in ["DELETE FROM counters", EMPTY] {
         let env = used();
