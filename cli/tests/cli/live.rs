@@ -285,7 +285,8 @@ fn assert_matches_sqlite(commands: &str) {
             on_a_file.replace("sqlite:[FOLDER]/ids.db", "cassandra://[HOSTS]/[KEYSPACE]");
         // Only a cluster with a periodic commit log prints this.
         let wait = "note: waiting until the change is on the cluster's disks (about 15 s)\n";
-        assert_eq!(live.run(&words).replace(wait, ""), expected, "{command}");
+        let shown = live.run(&words).replace(wait, "");
+        assert_eq!(shown.trim_end_matches("--- exit 0\n"), expected, "{command}");
     }
 }
 
