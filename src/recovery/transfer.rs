@@ -323,7 +323,11 @@ impl<I: Input> Transfer<I> {
         }
         match sequence.kept_by {
             Some(store) => target.set_entry(Kind::Move, name, false, store).await?,
-            None => moves::forget_move(target, name).await?,
+            None => {
+                // If another run has revived the row, nothing else would close this run's entry.
+                target.set_entry(Kind::Arrival, name, false, Uuid::nil()).await?;
+                moves::forget_move(target, name).await?;
+            }
         }
         if sequence.is_live && row.is_per_key() {
             target.keys_unchecked(name, definition).await?.restore().await?;

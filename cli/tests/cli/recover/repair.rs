@@ -165,6 +165,20 @@ fn target_that_loses_an_unfinished_move_keeps_its_copies_dropped() {
 }
 
 #[test]
+fn move_is_finished_even_if_another_run_revives_the_row_first() {
+    let env = used();
+    env.ok(&["init", "--store=sqlite:new.db"]);
+    env.execute_on(
+        "new.db",
+        "CREATE TRIGGER other_run AFTER INSERT ON counters WHEN NEW.name = 'tickets:acme'
+         BEGIN UPDATE counters SET retired = 0 WHERE name = 'tickets'; END",
+    );
+    ok(&env, MOVE);
+    env.execute_on("new.db", &format!("DROP TRIGGER other_run; {EMPTY}"));
+    assert_eq!(ok(&env, &format!("alloc tickets:acme {IN_TARGET}")), "6\n");
+}
+
+#[test]
 fn source_that_loses_an_unfinished_move_can_finish_only_that_move() {
     let env = used();
     fail_inserts(&env, "independent.db", "watermarks", "NEW.scope LIKE 'journal/departures/%'");
