@@ -248,7 +248,9 @@ impl Operator {
             "no-definition" | "no-evidence" => ("--", Remedy::ByName(self.describe(sequence))),
             "no-key-evidence" => {
                 let has_new_keys = KEYS.iter().any(|key| self.oracle.is_unknown_to_store(key));
-                if (run.answer == Answer::Complete || !has_new_keys) && self.rng.bool() {
+                let omits_keys =
+                    (run.answer == Answer::Complete || !has_new_keys) && self.rng.bool();
+                if omits_keys && !self.has_unlisted_keys {
                     ("--without-keys", Remedy::ByName("--without-keys".to_owned()))
                 } else {
                     ("--keys", Remedy::ByName(self.list_keys()))

@@ -198,6 +198,8 @@ impl Operator {
             self.deployment.succeed(host, "doctor")?;
         }
         self.events.push(Event::ProcedureFollowed);
+        self.has_unlisted_keys |= !self.live.contains(TICKETS)
+            && KEYS.iter().any(|key| self.oracle.is_unknown_to_store(key));
         self.oracle.complete_recovery();
         self.damaged.clear();
         self.live.clone().into_iter().try_for_each(|sequence| self.confirm_service(sequence))

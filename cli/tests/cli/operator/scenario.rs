@@ -53,6 +53,8 @@ pub(super) struct Operator {
     pub(super) are_keys_stopped: bool,
     /// Whether the operator expects a refusal, to learn how to revive a sequence.
     pub(super) is_reviving: bool,
+    /// Whether a key was lost while its sequence was dropped, so that no recovery has asked for it.
+    pub(super) has_unlisted_keys: bool,
     pub(super) bounds: BTreeMap<&'static str, Bounds>,
     pub(super) migration: Migration,
     pub(super) events: Vec<Event>,
@@ -82,6 +84,7 @@ impl Operator {
             damaged: BTreeSet::new(),
             are_keys_stopped: false,
             is_reviving: false,
+            has_unlisted_keys: false,
             bounds: [ORDERS, CREDITS].map(|name| (name, Bounds::new(FIRST_BOUND))).into(),
             migration: Migration::default(),
             events: Vec::new(),
