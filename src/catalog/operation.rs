@@ -267,7 +267,8 @@ impl Operation {
         if won {
             self.protocol.raise_watermarks(&new, self.deadline).await?;
         }
-        if is_revival {
+        // S30: a repair must also find the identity that replaces that of a revival.
+        if is_revival || self.protocol.handle.has_independent_store() {
             self.confirm_revival().await.map_err(Error::after_change)?;
         }
         Ok(won)

@@ -231,6 +231,20 @@ fn simultaneous_revivals_outlast_a_restore() {
     }
 }
 
+#[test]
+fn revival_outlasts_a_new_identity_and_a_loss_of_each_database() {
+    let env = used();
+    ok(&env, "drop tickets --yes");
+    env.copy("ids.db", "dropped.db");
+    ok(&env, "recover tickets --revive --complete --execute");
+    // This recovery gives the sequence another identity.
+    ok(&env, "recover tickets --incomplete --without-keys --execute");
+    std::fs::remove_file(env.path("independent.db")).unwrap();
+    ok(&env, "init --protection independent");
+    super::journal::restore_from(&env, "dropped.db", "ids.db");
+    assert_eq!(ok(&env, "alloc tickets:acme"), "106\n");
+}
+
 /// Backs up dropped sequences, and then revives each with three commands at once.
 fn revive_simultaneously(env: &TestEnv) {
     let names = ["a", "b", "c", "d", "e", "f", "g", "h"];
