@@ -160,7 +160,8 @@ impl ChangeModel {
 
     fn step_command(&self, state: &mut State) -> (Command, &'static str) {
         let is_disputed = self.is_disputed(state);
-        let last_id = (state.issued[OLD] | state.issued[NEW]).checked_ilog2().unwrap_or(0) as u8;
+        let issued = state.issued[OLD] | state.issued[NEW];
+        let last_id = (1..=IDS).rfind(|id| issued & (1 << id) != 0).unwrap_or(0);
         let State { store, independents: [old, new], .. } = state;
         let tells_old = !self.skips(OLD) && !self.has(Flaw::OldStoreUntold);
         match state.command {
