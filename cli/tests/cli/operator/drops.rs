@@ -42,6 +42,8 @@ impl Operator {
 
     /// Records that a command on `host` has dropped a sequence.
     pub(super) fn retire(&mut self, host: Host, sequence: &'static str) {
+        // S27: a running client can take this long to see the entry, which a restore could outrun.
+        std::thread::sleep(std::time::Duration::from_millis(100));
         self.live.remove(sequence);
         self.dropped.insert(sequence);
         let buffering = if sequence == TICKETS { Vec::new() } else { self.deployment.serving() };
