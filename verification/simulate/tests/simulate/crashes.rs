@@ -1,23 +1,25 @@
 //! A sample of the simulations of automatic recovery.
 
-use std::collections::BTreeSet;
-
 use lamport_seq_simulate::crashes::{Deployment, run, run_on};
 
-/// Asserts that the first `seeds` runs are clean, and that together they cover `events`.
+const MAX_SEEDS: u64 = 64;
+
+/// Asserts that at least the first `seeds` runs are clean, and as many more as it takes to cover
+/// `events`. Any change to a client's requests changes what happens for a seed.
 fn assert_clean(deployment: Deployment, seeds: u64, events: &[&str]) {
-    let mut happened = BTreeSet::new();
-    for seed in 0..seeds {
+    let mut missing = events.to_vec();
+    for seed in 0..MAX_SEEDS {
         let run = run_on(deployment, seed);
         assert!(run.is_clean(), "{run}");
         if seed == 0 {
             assert_eq!(run.happened, run_on(deployment, seed).happened, "not deterministic");
         }
-        happened.extend(run.happened.into_keys());
+        missing.retain(|event| !run.happened.contains_key(event));
+        if seed + 1 >= seeds && missing.is_empty() {
+            return;
+        }
     }
-    for event in events {
-        assert!(happened.contains(event), "{event} is missing from {happened:?}");
-    }
+    panic!("these events never happened: {missing:?}");
 }
 
 /// Runs each deployment with debug assertions, which the optimized tests lack.
