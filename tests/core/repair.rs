@@ -1,14 +1,15 @@
 //! Repairs from a declared independent store (S30).
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use lamport_seq::__private::admin;
-use lamport_seq::store::{Store, StoreError, StoreErrorKind, Swapped, WatermarkStore};
+use lamport_seq::store::{Change, Row, Store, StoreError, StoreErrorKind, Swapped, WatermarkStore};
 use lamport_seq::testing::MemoryStore;
-use lamport_seq::{Catalog, Definition, PerKeySequence, SequenceName};
+use lamport_seq::{Advance, Catalog, Definition, PerKeySequence, Sequence, SequenceName};
 use test_support::outage::Databases;
 use test_support::{Intercepted, Interceptor, StoreResult};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
 /// A store whose clients may reserve IDs, but not create sequences.
@@ -44,4 +45,63 @@ async fn s30_client_that_may_not_create_sequences_repairs_a_lost_one() {
         assert_eq!(tickets.next_id("acme").await.unwrap(), id);
     }
     admin::reconcile(&Catalog::new(&emptied), &mut |_| ()).await.unwrap();
+}
+
+/// A store in which each change of a row takes 10 ms.
+struct Slow(MemoryStore);
+
+impl Interceptor for Slow {
+    fn inner(&self) -> &dyn Store {
+        &self.0
+    }
+
+    fn watermarks(&self) -> Option<Arc<dyn WatermarkStore>> {
+        Some(Arc::new(self.0.clone()))
+    }
+
+    async fn swap(
+        &self,
+        name: &SequenceName,
+        expected: &Row,
+        change: Change,
+        deadline: Instant,
+    ) -> StoreResult<Swapped> {
+        sleep(Duration::from_millis(10)).await;
+        self.0.swap(name, expected, change, deadline).await
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn s30_clone_that_overtakes_every_repair_causes_no_stop() {
+    let databases = Databases::start().await;
+    databases.catalog().create_per_key("tickets", Definition::default()).await.unwrap();
+    let allocate = async |store| {
+        let tickets = PerKeySequence::open(&store, "tickets").await.unwrap();
+        let mut ids = Vec::new();
+        for _ in 0..100 {
+            ids.push(tickets.next_id("acme").await.unwrap());
+            sleep(Duration::from_millis(5)).await;
+        }
+        ids
+    };
+    let slow = databases.handle_to(Intercepted(Slow(MemoryStore::new())));
+    let (first, second) = tokio::join!(allocate(databases.handle()), allocate(slow));
+    test_support::assert_distinct([first, second].concat());
+}
+
+/// No time passes, so the client still has its reading of the drop when it reserves.
+#[tokio::test(start_paused = true)]
+async fn s27_drop_that_was_read_before_a_revival_causes_no_stop() {
+    let databases = Databases::start().await;
+    databases.catalog().create("orders", Definition::default()).await.unwrap();
+    databases.catalog().drop("orders").await.unwrap();
+    let emptied = MemoryStore::new();
+    let [client, operator] = [(); 2].map(|()| databases.handle_to(emptied.clone()));
+    let refusal = Sequence::open(&client, "orders").await.unwrap_err();
+    test_support::assert_contains!(refusal.to_string(), "it was dropped");
+
+    let revival = Advance::above(10).recreate(Definition::default());
+    Catalog::new(&operator).advance("orders", revival).await.unwrap();
+    let orders = Sequence::open(&client, "orders").await.unwrap();
+    assert_eq!(orders.next_id().await.unwrap(), 11);
 }

@@ -131,7 +131,7 @@ impl<'a> Protection<'a> {
     }
 
     /// Compares the row to write from with the watermarks, and reads it again if it is behind.
-    async fn compare(&self, start: Start, retry: &mut Retry) -> Result<Start, Error> {
+    async fn compare(&mut self, start: Start, retry: &mut Retry) -> Result<Start, Error> {
         let protocol = self.protocol;
         protocol.check_stop()?;
         let latest = protocol.state.latest(start.row);
@@ -140,6 +140,10 @@ impl<'a> Protection<'a> {
             return Ok(Start { row, ..start });
         }
         let row = protocol.read_row(retry).await?;
+        // S27: a revival or a recovery may have closed the entry since it was read.
+        if matches!(self.evidence.verdict(Some(&row)), Verdict::DropLost | Verdict::InDoubt) {
+            self.evidence.decisions = protocol.refresh_decisions(retry.deadline).await?;
+        }
         Ok(Start::fresh(protocol.repair_or_stop(&self.evidence, row, retry.deadline).await?))
     }
 

@@ -48,8 +48,8 @@ impl Protocol {
         self.check_evidence(evidence, Some(&row)).map(|()| row)
     }
 
-    /// Returns the row once it is behind neither a watermark nor the last known position. Returns
-    /// `None` unless ranges are claimed and the sequence is in service.
+    /// Returns the row once it has reached the watermarks and the last known position, as of this
+    /// call. Returns `None` unless ranges are claimed and the sequence is in service.
     pub(crate) async fn repair(&self, deadline: Instant) -> Result<Option<Row>, Error> {
         if self.repairs() { self.repair_if(|row| !row.retired, deadline).await } else { Ok(None) }
     }
@@ -91,9 +91,14 @@ impl Protocol {
             goal.created = Some(goal.created.map_or_else(|| self.rng.creation(), Ok)?);
             self.widen_parent(&goal, deadline).await?;
             let creation = if keeps_creation { creation } else { goal.created };
-            let Some(step) = Step::toward(goal, row, creation) else {
+            let own = row.filter(|row| Some(row.timestamp) == written);
+            // One move is enough. A clone can claim ranges faster than the row could follow.
+            let is_due = |step: &Step| {
+                own.is_none() || !matches!(step, Step::Change(_, Change::Move { .. }))
+            };
+            let Some(step) = Step::toward(goal, row, creation).filter(is_due) else {
                 // Raising the watermarks to another client's write would burn its claim.
-                if let Some(row) = row.filter(|row| Some(row.timestamp) == written) {
+                if let Some(row) = own {
                     self.raise_at(Urgency::Immediate, &row, deadline).await?;
                 }
                 return Ok(self.finish_repair(known, row, writes > 0));
