@@ -122,6 +122,10 @@ pub(crate) struct Losses {
     pub(crate) stopped: Vec<(SequenceName, StopCause)>,
     /// The sequences whose move from or to this store is unfinished.
     pub(crate) moving: Vec<SequenceName>,
+    /// The sequences that another store has taken over.
+    pub(crate) moved: Vec<SequenceName>,
+    /// The sequences whose lost writes, if any, clients repair from the independent store (S30).
+    pub(crate) repairable: BTreeSet<SequenceName>,
     /// The failed reads, each with the sequences that it affects.
     pub(crate) unreadable: BTreeMap<Unreadable, Vec<SequenceName>>,
     pub(crate) unavailable: Vec<UnavailableLocation>,
@@ -134,8 +138,6 @@ pub(crate) struct Loss {
     pub(crate) value: Option<i64>,
     /// The sources that contradict the row, and their values.
     pub(crate) sources: Vec<(Source, i64)>,
-    /// Whether clients repair the row from the independent store (S30).
-    pub(crate) is_repairable: bool,
 }
 
 /// A per-key sequence that needs a recovery of its keys.

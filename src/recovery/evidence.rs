@@ -60,8 +60,8 @@ pub struct Evidence {
     pub(super) has_saved_keys: bool,
     /// Whether the independent store has the furthest evidence of every key.
     pub(super) are_keys_independent: bool,
-    /// Whether the store declares skipping, so that its clients need no independent store (S34).
-    skips: bool,
+    /// The store's protection.
+    declaration: Declaration,
     /// The watermarks that belong to this sequence.
     pub(super) applicable: Vec<FoundWatermark>,
 }
@@ -107,7 +107,18 @@ impl Evidence {
             let definition = self.definition.unwrap_or_default();
             self.contradictions().all(|seen| !definition.is_beyond(seen.value, timestamp.value))
         };
-        self.skips || !has_all || !self.unreadable.is_empty()
+        // S34: clients that skip need no independent store.
+        let skips = matches!(self.declaration, Declaration::Skip { .. });
+        // S30: once a host has published, only the stop shows what the independent store has lacked.
+        skips || !has_all || self.decisions().is_in_doubt() || !self.unreadable.is_empty()
+    }
+
+    /// Returns whether clients and `lseq init` repair any lost writes without a recovery (S30).
+    #[doc(hidden)]
+    pub fn is_repairable(&self) -> bool {
+        self.declaration == Declaration::Independent
+            && !self.is_awaiting_recovery()
+            && !self.may_be_incomplete()
     }
 
     /// Returns whether a rolled-back key has stopped this per-key sequence for all clients (S19).
@@ -246,7 +257,7 @@ pub(super) async fn gather(
         has_key_values: false,
         has_saved_keys: false,
         are_keys_independent: false,
-        skips: matches!(catalog.store.declaration(), Declaration::Skip { .. }),
+        declaration: catalog.store.declaration(),
         applicable,
     };
     evidence.is_per_key = evidence.shows_per_key(options);

@@ -461,18 +461,17 @@ async fn s17_listings_skip_an_optional_location_only_if_it_does_not_exist() {
     let options = WatermarkOptions::default().optional_host(host.clone());
     let catalog = Catalog::new(&cluster.handle().with_watermarks(options));
     let tickets = catalog.create_per_key("tickets", Definition::default()).await.unwrap().name;
+    let compare_keys =
+        async || admin::compare_keys(&catalog, &mut catalog.evidence(&tickets).await?).await;
     for location in [&host, &cluster.table] {
         for kind in [StoreErrorKind::Corrupt, StoreErrorKind::Unknown, StoreErrorKind::Refused] {
             *location.read_error.lock().unwrap() = Some(kind);
-            for error in [
-                admin::compare_keys(&catalog, &tickets).await.err(),
-                admin::list_lost(&catalog).await.err(),
-            ] {
+            for error in [compare_keys().await.err(), admin::list_lost(&catalog).await.err()] {
                 assert_contains!(format!("{error:?}"), "cannot read the", "watermark in /disk");
             }
         }
         location.is_missing.store(true, Ordering::Relaxed);
-        admin::compare_keys(&catalog, &tickets).await.unwrap();
+        compare_keys().await.unwrap();
         assert_eq!(admin::list_lost(&catalog).await.unwrap(), []);
     }
 }

@@ -70,8 +70,9 @@ impl Args {
             return Err(Failure::refused(format!("corrupt keys: {corrupt}")).hint(hint).into());
         }
         // This also finds the keys that have lost their row, which the listing cannot show.
-        let compared =
-            connection.wait(admin::compare_keys(&connection.client().catalog(), &name))?;
+        let catalog = connection.client().catalog();
+        let mut evidence = connection.wait(catalog.evidence(&name))?;
+        let compared = connection.wait(admin::compare_keys(&catalog, &mut evidence))?;
         if let Some(KeyChange { key, evidence, .. }) = compared.examples.first() {
             let message = format!(
                 "sequence `{name}` was rolled back: {} of its keys are missing or behind, such as \

@@ -5,7 +5,7 @@ use lamport_seq::SequenceName;
 use lamport_seq::recovery::{KeyChange, KeyReport};
 
 use super::losses::{recover, recover_from_column, rolled_back};
-use crate::facts::{ColumnScan, Counters, Facts, KeyLoss, Unreadable};
+use crate::facts::{ColumnScan, Counters, KeyLoss, Losses, Unreadable};
 use crate::finding::Draft;
 
 const MAX_EXAMPLES: usize = 3;
@@ -26,7 +26,7 @@ fn describe(name: &SequenceName, source: &str, short_name: &str, keys: &KeyRepor
 }
 
 /// Reports keys that are behind their watermarks, or a sequence that a client stopped for that.
-pub(super) fn lost_writes(KeyLoss { name, is_stopped, keys }: &KeyLoss, facts: &Facts) -> Draft {
+pub(super) fn lost_writes(KeyLoss { name, is_stopped, keys }: &KeyLoss, losses: &Losses) -> Draft {
     let cause = if keys.outdated() > 0 {
         describe(name, "its watermarks", "watermark", keys)
     } else {
@@ -36,7 +36,7 @@ pub(super) fn lost_writes(KeyLoss { name, is_stopped, keys }: &KeyLoss, facts: &
         let problem = format!("{cause}; clients refuse it until it is recovered");
         Draft::new(problem, recover(Suggestion::Recover))
     } else {
-        rolled_back(&cause, facts.has_claims())
+        rolled_back(name, &cause, losses)
     };
     found.sequences(&[name])
 }

@@ -7,9 +7,9 @@ use lamport_seq::{SequenceName, StopCause};
 use super::privileges::missing_watermark_grants;
 use super::rows::missing_rows;
 use super::{CheckResult, applicable, key_data};
-use crate::facts::{ColumnScan, Counters, Facts, Loss, UnavailableLocation, Unreadable};
+use crate::facts::{ColumnScan, Counters, Facts, Loss, Losses, UnavailableLocation, Unreadable};
 use crate::finding::{Draft, Fix};
-use crate::format::{count, join_names};
+use crate::format::{count, join_names, join_sequences, verb};
 
 pub(crate) const DATA_AHEAD: &str = "data-ahead";
 
@@ -20,8 +20,8 @@ pub(super) fn recover(command: Suggestion<'_>) -> Fix {
 }
 
 /// Completes the description of rows that are behind their evidence.
-pub(super) fn rolled_back(cause: &str, is_repairable: bool) -> Draft {
-    if !is_repairable {
+pub(super) fn rolled_back(name: &SequenceName, cause: &str, losses: &Losses) -> Draft {
+    if !losses.repairable.contains(name) {
         return Draft::new(format!("{cause}; IDs can be reissued"), recover(Suggestion::Recover));
     }
     let fix = Fix::run([Suggestion::Init.line()])
@@ -35,9 +35,10 @@ pub(super) fn lost_writes(facts: &Facts) -> CheckResult {
     // `missing-row` reports these, and their creation records already prevent duplicates.
     let missing = missing_rows(facts).unwrap_or_default();
     let is_unreported = |loss: &&Loss| missing.iter().all(|name| *name != loss.name.as_str());
-    let mut found: Vec<_> = losses.found.iter().filter(is_unreported).map(describe).collect();
-    found.extend(losses.keys.iter().map(|loss| key_data::lost_writes(loss, facts)));
-    found.extend(losses.stopped.iter().map(|stop| describe_stop(stop, facts.has_claims())));
+    let mut found: Vec<_> =
+        losses.found.iter().filter(is_unreported).map(|loss| describe(loss, losses)).collect();
+    found.extend(losses.keys.iter().map(|loss| key_data::lost_writes(loss, losses)));
+    found.extend(losses.stopped.iter().map(|stop| describe_stop(stop, losses)));
     found.extend(losses.moving.iter().map(|name| {
         let problem = format!("the move of {} is unfinished", visible_name(name.as_str()));
         Draft::new(problem, Fix::manual("run the same `move` command again")).sequences(&[name])
@@ -61,7 +62,7 @@ pub(super) fn lost_writes(facts: &Facts) -> CheckResult {
     Ok(found)
 }
 
-fn describe(Loss { name, value, sources, is_repairable }: &Loss) -> Draft {
+fn describe(Loss { name, value, sources }: &Loss, losses: &Losses) -> Draft {
     let sources = sources.iter().map(|(source, seen)| {
         let writer = if Some(*seen) == *value { " through another reservation" } else { "" };
         format!("{seen}{writer} according to {source}")
@@ -72,13 +73,13 @@ fn describe(Loss { name, value, sources, is_repairable }: &Loss) -> Draft {
         position(*value),
         join_names(sources)
     );
-    rolled_back(&problem, *is_repairable).sequences(&[name])
+    rolled_back(name, &problem, losses).sequences(&[name])
 }
 
-fn describe_stop((name, cause): &(SequenceName, StopCause), has_claims: bool) -> Draft {
+fn describe_stop((name, cause): &(SequenceName, StopCause), losses: &Losses) -> Draft {
     let shown = visible_name(name.as_str());
     let draft = if *cause == StopCause::Retired {
-        rolled_back(&format!("{shown} was dropped, but its row does not show that"), has_claims)
+        rolled_back(name, &format!("{shown} was dropped, but its row does not show that"), losses)
     } else {
         let problem =
             format!("{shown} may have lost writes, so clients refuse it until it is recovered");
@@ -89,6 +90,20 @@ fn describe_stop((name, cause): &(SequenceName, StopCause), has_claims: bool) ->
 
 fn position(value: Option<i64>) -> String {
     value.map_or_else(|| "does not exist".to_owned(), |value| format!("is at {value}"))
+}
+
+/// Applies only to a store that a sequence has left.
+pub(super) fn moved(facts: &Facts) -> CheckResult {
+    let moved = facts.losses.iter().flatten().flat_map(|losses| &losses.moved);
+    let moved: Vec<_> = moved.map(SequenceName::as_str).collect();
+    applicable(moved.first())?;
+    let problem = format!(
+        "{} {} moved to another store, so allocation fails in this one",
+        join_sequences(&moved),
+        verb(&moved, "was", "were")
+    );
+    let fix = Fix::manual("give every client the URL of the new store, and monitor that store");
+    Ok(vec![Draft::new(problem, fix).sequences(&moved)])
 }
 
 pub(super) fn watermark_unavailable(facts: &Facts) -> CheckResult {

@@ -97,7 +97,7 @@ const fn advice(id: &'static str, evaluate: fn(&Facts) -> CheckResult) -> Check 
 }
 
 /// All checks, in report order within each level.
-pub(crate) const CHECKS: [Check; 49] = [
+pub(crate) const CHECKS: [Check; 50] = [
     danger(UNTESTED_SERVER, servers::untested_server),
     danger("two-histories", replicas::two_histories),
     danger("rolled-back", losses::lost_writes),
@@ -133,6 +133,7 @@ pub(crate) const CHECKS: [Check; 49] = [
     outage("tablets", servers::tablets),
     outage("accord-table", servers::accord_table),
     outage("consistency-refused", settings::consistency_refused),
+    advice("moved", losses::moved),
     advice("repair-old", repairs::repair_old),
     advice("vnode-topology", servers::vnode_topology),
     advice("tablet-migration", servers::tablet_migration),

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use lamport_seq::__private::Suggestion;
 use lamport_seq::__private::text::visible_name;
+use lamport_seq::SequenceName;
 use lamport_seq::store::{Listed, Row};
 
 use super::nodes::median_offset;
@@ -64,8 +65,8 @@ pub(super) fn damaged_file(facts: &Facts) -> CheckResult {
 pub(super) fn missing_rows(facts: &Facts) -> Result<Vec<&String>, SkipReason> {
     let (rows, Creations { before, .. }) = rows_and_records(facts)?;
     let mut usable: BTreeSet<_> = rows.iter().map(|row| row.name.as_str()).collect();
-    let losses = facts.losses.iter().flatten().flat_map(|losses| &losses.found);
-    usable.extend(losses.filter(|loss| loss.is_repairable).map(|loss| loss.name.as_str()));
+    let repairable = facts.losses.iter().flatten().flat_map(|losses| &losses.repairable);
+    usable.extend(repairable.map(SequenceName::as_str));
     let missing = before.iter().filter(|(name, creation)| {
         let is_settled =
             facts.cluster.is_none() || creation.at_us < facts.now_us - CREATION_GRACE_US;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use lamport_seq::__private::concurrent::join_all;
-use lamport_seq::__private::{Declaration, Suggestion, admin};
+use lamport_seq::__private::{Suggestion, admin};
 use lamport_seq::recovery::{Evidence, KeyReport, Source};
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::{Listed, StoreError, StoreErrorKind, WatermarkFailure, WatermarkKind};
@@ -78,9 +78,18 @@ pub(super) async fn read(
     }
     if let Ok(rows) = &mut facts.rows {
         add_unlisted(rows, &all);
+        restore_bounds(rows, &all);
     }
     let instances = all.iter().flat_map(related_instances).collect();
-    result.found = all.iter().filter_map(|evidence| loss(store, evidence, &instances)).collect();
+    for evidence in &mut all {
+        if evidence.is_per_key && evidence.definition.is_some() {
+            compare_keys(store, evidence, &mut result, options).await;
+        }
+        result.found.extend(loss(evidence, &instances));
+        if evidence.is_repairable() {
+            result.repairable.insert(evidence.name.clone());
+        }
+    }
     for evidence in all.iter().filter(|evidence| !evidence.is_awaiting_recovery()) {
         if evidence.is_moving {
             result.moving.push(evidence.name.clone());
@@ -88,10 +97,9 @@ pub(super) async fn read(
             evidence.problem()
         {
             result.stopped.push((evidence.name.clone(), cause));
+        } else if evidence.was_moved {
+            result.moved.push(evidence.name.clone());
         }
-    }
-    for evidence in all.iter().filter(|evidence| evidence.is_per_key && evidence.row.is_some()) {
-        compare_keys(store, evidence, &mut result, options).await;
     }
     Ok(result)
 }
@@ -99,11 +107,11 @@ pub(super) async fn read(
 /// Compares the keys of a per-key sequence with their watermarks, and adds the outcome to `result`.
 async fn compare_keys(
     store: &StoreHandle,
-    evidence: &Evidence,
+    evidence: &mut Evidence,
     result: &mut Losses,
     options: Options,
 ) {
-    let name = &evidence.name;
+    let name = &evidence.name.clone();
     // A source that is unavailable has been reported, and would cost another timeout.
     let is_unavailable = evidence.unreadable.iter().any(|failure| match &failure.source {
         Source::Watermark(origin) => origin.is_required || is_transient(&failure.error),
@@ -112,7 +120,7 @@ async fn compare_keys(
     let compared = if is_unavailable {
         Ok(KeyReport::default())
     } else {
-        admin::compare_keys(&Catalog::new(store).timeout(options.timeout), name).await
+        admin::compare_keys(&Catalog::new(store).timeout(options.timeout), evidence).await
     };
     let context = format!("cannot compare the keys of {name} with their watermarks");
     let failure = match &compared {
@@ -125,7 +133,8 @@ async fn compare_keys(
         result.unreadable.entry(cause).or_default().push(name.clone());
     }
     let (is_stopped, keys) = (evidence.is_awaiting_recovery(), compared.unwrap_or_default());
-    if is_stopped || keys.outdated() > 0 {
+    // The finding for a missing parent row covers its keys.
+    if is_stopped || (keys.outdated() > 0 && evidence.row.is_some()) {
         result.keys.push(KeyLoss { name: name.clone(), is_stopped, keys });
     }
 }
@@ -135,6 +144,18 @@ fn add_unlisted(rows: &mut Vec<Listed>, all: &[Evidence]) {
     for Evidence { name, row, .. } in all.iter().filter(|evidence| evidence.creation.is_none()) {
         if let Some(row) = row.filter(|_| rows.iter().all(|listed| listed.name != *name)) {
             rows.push(Listed { name: name.clone(), row: row.checked() });
+        }
+    }
+}
+
+/// Gives each row any lost widening that its next client restores.
+fn restore_bounds(rows: &mut [Listed], all: &[Evidence]) {
+    for Listed { name, row } in rows {
+        let evidence = all.binary_search_by(|it| it.name.cmp(name)).map(|index| &all[index]);
+        if let (Ok(row), Ok(evidence)) = (row, evidence)
+            && evidence.is_repairable()
+        {
+            row.definition = row.definition.and(evidence.definition);
         }
     }
 }
@@ -183,7 +204,7 @@ fn related_instances(evidence: &Evidence) -> impl Iterator<Item = Uuid> {
     evidence.watermarks.applicable(evidence.row.as_ref()).map(|found| found.watermark.instance)
 }
 
-fn loss(store: &StoreHandle, evidence: &Evidence, instances: &BTreeSet<Uuid>) -> Option<Loss> {
+fn loss(evidence: &Evidence, instances: &BTreeSet<Uuid>) -> Option<Loss> {
     let mut sources: Vec<_> =
         evidence.contradictions().map(|seen| (seen.source.clone(), seen.value)).collect();
     if evidence.row.is_none() && sources.is_empty() {
@@ -195,17 +216,7 @@ fn loss(store: &StoreHandle, evidence: &Evidence, instances: &BTreeSet<Uuid>) ->
         ));
     }
     let value = evidence.row.map(|row| row.timestamp.value);
-    let is_independent = |source: &Source| matches!(source, Source::Watermark(origin) if origin.kind == WatermarkKind::Independent);
-    let is_repairable = store.declaration() == Declaration::Independent
-        && sources.iter().any(|(source, _)| is_independent(source))
-        && (evidence.is_per_key || !evidence.may_be_incomplete())
-        && matches!(evidence.problem(), Some(StopCause::RolledBack { .. } | StopCause::Missing));
-    (!sources.is_empty()).then(|| Loss {
-        name: evidence.name.clone(),
-        value,
-        sources,
-        is_repairable,
-    })
+    (!sources.is_empty()).then(|| Loss { name: evidence.name.clone(), value, sources })
 }
 
 fn unreadable_row(error: &Error) -> Unreadable {

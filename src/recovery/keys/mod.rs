@@ -11,12 +11,11 @@ pub use self::advance::KeyAdvance;
 use self::advance::Mode;
 pub use self::values::KeyValues;
 pub(super) use self::watermarks::read_key_watermarks;
-use super::{Action, Concern, KeyReport, Plan, RecoveryOptions, Source, apply, parent};
+use super::{Action, Concern, Evidence, KeyReport, Plan, RecoveryOptions, Source, apply, parent};
 use crate::catalog::Catalog;
 use crate::error::{Error, invalid};
 use crate::evidence::WatermarkFailure;
 use crate::runtime::boxed;
-use crate::values::SequenceName;
 
 /// Receives the number of keys done and their total.
 type Progress<'a> = dyn FnMut(u64, u64) + Send + 'a;
@@ -32,25 +31,27 @@ pub struct KeyRecovery {
     ignore_unreadable: bool,
 }
 
-/// Compares every key of a per-key sequence with its watermarks. Changes nothing.
+/// Compares every key of a per-key sequence with its watermarks, and completes its `evidence` with
+/// the result. Changes nothing in the store.
 ///
 /// # Errors
 ///
 /// [`Error::NotPerKey`]. If no key is found to be behind, also [`Error::Refused`] or
 /// [`Error::Unavailable`] if a location cannot be read, unless it is optional and does not exist.
 #[boxed]
-pub async fn compare_keys(catalog: &Catalog, name: &SequenceName) -> Result<KeyReport, Error> {
-    let mut evidence = catalog.evidence(name).await?;
+pub async fn compare_keys(catalog: &Catalog, evidence: &mut Evidence) -> Result<KeyReport, Error> {
+    let name = &evidence.name.clone();
     let Some(definition) = evidence.definition.filter(|_| evidence.is_per_key) else {
         return Err(Error::NotPerKey { sequence: name.clone() });
     };
     let mut values = KeyValues::new(definition)?;
-    read_key_watermarks(catalog, &mut evidence, &mut values, &mut |_, _| ()).await?;
+    read_key_watermarks(catalog, evidence, &mut values, &mut |_, _| ()).await?;
     let keys = catalog.keys_unchecked(name, values.definition).await?;
     let report = values.check(&keys, KeyAdvance::default().max_jump(u64::MAX), |_, _| ()).await?;
+    evidence.are_keys_independent = values.is_independent;
     if report.outdated() == 0 {
         // Keys have no reservation records, so only the watermarks matter.
-        let failures = evidence.unreadable.into_iter().filter_map(|unreadable| {
+        let failures = evidence.unreadable.iter().cloned().filter_map(|unreadable| {
             let Source::Watermark(origin) = unreadable.source else { return None };
             Some(WatermarkFailure { origin, error: unreadable.error })
         });

@@ -184,9 +184,8 @@ impl<I: Input> Recovery<I> {
 async fn stop(catalog: &Catalog, candidate: &Candidate) -> Result<(), Error> {
     let Ok(plan) = candidate.plan() else { return Ok(()) };
     dropped::restore_decisions(catalog, plan).await?;
-    // S30: clients repair such a sequence by themselves.
-    let is_repairable = catalog.store.locations().claims() && !candidate.may_be_incomplete();
-    let is_left = !is_repairable && (!candidate.is_included() || plan.action == Action::Blocked);
+    let is_left = !plan.evidence.is_repairable()
+        && (!candidate.is_included() || plan.action == Action::Blocked);
     // A run that was killed may have closed the sequence's entry only on this host.
     let is_finished =
         plan.action == Action::Keep && plan.evidence.decisions().has_unpublished_recovery();

@@ -192,11 +192,8 @@ impl<I: Input> Recovery<I> {
     pub fn check_healthy(&self, is_exempt: impl Fn(&SequenceName) -> bool) -> Result<(), Error> {
         for candidate in self.candidates.iter().filter(|it| !is_exempt(&it.name)) {
             let plan = candidate.plan().map_err(Error::clone)?;
-            let is_stopped = self.margins.is_open(&candidate.name);
-            if candidate.shows_loss() || is_stopped {
-                let is_repairable = self.catalog.store.locations().claims()
-                    && !is_stopped
-                    && !plan.evidence.is_awaiting_recovery();
+            if candidate.shows_loss() || self.margins.is_open(&candidate.name) {
+                let is_repairable = plan.evidence.is_repairable();
                 let command = if is_repairable { Suggestion::Init } else { Suggestion::Recover };
                 return Err(plan.blocked(format_args!("it has lost writes; run {command}")));
             }

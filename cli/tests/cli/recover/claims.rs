@@ -118,8 +118,9 @@ fn two_copies_of_a_store_issue_different_ids() {
     let runs = ["sqlite:ids.db", "sqlite:copy.db"].map(|store| {
         env.spawn(&["--store", store, "alloc", "tickets:acme", "--count=50", "--block=1", "-q"])
     });
-    let issued = runs.map(|run| ids(&finish(run).stdout)).concat();
-    assert_eq!(BTreeSet::from_iter(issued).len(), 100);
+    let outputs = runs.map(finish);
+    let issued: BTreeSet<_> = outputs.iter().flat_map(|output| ids(&output.stdout)).collect();
+    assert_eq!(issued.len(), 100, "{outputs:?}");
 }
 
 #[test]
@@ -257,6 +258,74 @@ fn evidence_that_both_databases_lack_stops_every_host() {
     }
     env.ok(&on("a", "recover --execute --complete"));
     assert_continues(&env);
+}
+
+/// Each of the first commands copies the evidence of the host `a` to the independent store.
+#[test]
+fn independent_store_stays_incomplete_after_one_host_has_published() {
+    for first in ["alloc orders", "alloc tickets:acme", "recover --publish", "recover --execute"] {
+        let env = used();
+        for name in ["orders", "tickets:acme"] {
+            assert_eq!(env.ok(&on("b", &format!("alloc {name}"))), "6\n");
+        }
+        restore(&env, "ids");
+        restore(&env, "independent");
+        drop([(); 2].map(|()| env.spawn(&on("a", first))).map(finish));
+        let unanswered = finish(env.spawn(&["recover", "--execute"]));
+        assert_eq!(unanswered.status.code(), Some(1), "{first}: {unanswered:?}");
+        env.ok(&["recover", "--execute", "--incomplete", "--without-keys"]);
+        for name in ["orders", "tickets:acme"] {
+            assert!(ids(env.ok(&["alloc", name]).as_bytes())[0] > 6, "{first}: {name}");
+        }
+    }
+}
+
+#[test]
+fn published_loss_of_both_databases_stops_a_server_until_the_recovery() {
+    let env = used();
+    assert_eq!(env.ok(&on("b", "alloc orders --count 2")), "6\n7\n");
+    restore(&env, "ids");
+    restore(&env, "independent");
+    let server = serve(&env, &[]);
+    env.ok(&on("a", "recover --publish"));
+    let mut client = server.client();
+    let reply = client.request("INCR orders");
+    assert!(reply.starts_with("-ERR") && reply.contains("recovered"), "{reply}");
+    env.ok(&on("b", "recover --execute --complete"));
+    wait_until("the next ID", || client.request("INCR orders") == ":9");
+}
+
+#[test]
+fn reports_of_a_loss_in_both_databases_name_the_recovery() {
+    let env = used();
+    restore(&env, "ids");
+    restore(&env, "independent");
+    for command in ["doctor", "backup ids.jsonl"] {
+        let shown = env.run(&on("a", command));
+        let words: Vec<_> = shown.split([' ', '`', '\n']).collect();
+        assert!(words.contains(&"recover") && !words.contains(&"init"), "{shown}");
+    }
+}
+
+#[test]
+fn doctor_counts_a_widening_that_clients_restore() {
+    let env = used();
+    env.ok(&["create", "seats", "--max=2"]);
+    env.ok(&["alloc", "seats", "--count=2"]);
+    env.copy("ids.db", "narrow.db");
+    env.ok(&["alter", "seats", "--max=1000000"]);
+    restore_from(&env, "narrow.db", "ids.db");
+    env.ok(&["doctor"]);
+    assert_eq!(env.ok(&["alloc", "seats"]), "3\n");
+}
+
+#[test]
+fn doctor_does_not_call_a_moved_store_healthy() {
+    let env = used();
+    env.ok(&["move", "--to=sqlite:new.db", "--execute"]);
+    let report = env.ok(&["doctor"]);
+    assert!(report.contains("were moved") && !report.contains("healthy"), "{report}");
+    assert!(!env.ok(&["doctor", "--store=sqlite:new.db"]).contains("moved"));
 }
 
 #[test]
