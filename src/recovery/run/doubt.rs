@@ -70,7 +70,7 @@ impl<I: Input> Recovery<I> {
     }
 
     /// Returns whether the operator or an earlier run has put a sequence in doubt.
-    pub(super) fn is_declared_in_doubt(&self, name: &SequenceName, is_selected: bool) -> bool {
+    pub(super) fn is_declared_in_doubt(&self, name: &SequenceName) -> bool {
         if self.margins.is_open(name) {
             // Complete evidence makes up for a skip that automatic recovery has refused.
             return self.margins.is_unfinished(name) || self.options.answer() != Complete;
@@ -78,7 +78,7 @@ impl<I: Input> Recovery<I> {
         // A run that continues another must not move the finished sequences again.
         let tag = self.margins.tag(name);
         let is_finished = tag.is_some() && tag == self.margins.unfinished_recovery();
-        is_selected && self.options.completeness == Incomplete && !is_finished
+        self.options.completeness == Incomplete && !is_finished
     }
 
     /// Returns whether a sequence shows lost writes that no earlier run has dealt with.

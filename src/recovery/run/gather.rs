@@ -8,6 +8,7 @@ use super::{Input, Proposal, Recovery, Timeouts};
 use crate::error::Error;
 use crate::evidence::MARGIN_IDS;
 use crate::evidence::{Entry, Kind};
+use crate::recovery::options::Completeness::Incomplete;
 use crate::recovery::parent::KEY_MARGIN_IDS;
 use crate::recovery::{Inventory, RecoveryOptions};
 use crate::store::{StoreError, StoreErrorKind};
@@ -18,7 +19,8 @@ const FOLLOWER_DELAY: Duration = Duration::from_secs(5);
 
 impl<I: Input> Recovery<I> {
     /// Gathers the evidence for the selected sequences and for those that an earlier run has left
-    /// unfinished. If that shows lost writes, also examines all other sequences.
+    /// unfinished. Also examines all others if that shows lost writes, or if the operator says that
+    /// the evidence is incomplete.
     pub(super) async fn gather(&mut self, asks_servers: bool) -> Result<(), Error> {
         let mut inventory = self.catalog.inventory().await?;
         let asked = if self.names.is_empty() { &inventory.names } else { &self.names };
@@ -41,7 +43,7 @@ impl<I: Input> Recovery<I> {
         self.check_new_sequences(&inventory).await?;
 
         let others: BTreeSet<_> = inventory.names.difference(&first).cloned().collect();
-        if self.has_new_loss && !others.is_empty() {
+        if (self.has_new_loss || self.options.completeness == Incomplete) && !others.is_empty() {
             if asks_servers {
                 self.ask_servers(&others).await?;
             }
@@ -91,7 +93,7 @@ impl<I: Input> Recovery<I> {
             let mut options =
                 self.input.saved(name, options.instances(inventory.instances.clone()));
             // This is the likely result of `decide`, and saves checking the keys twice.
-            options.is_in_doubt = self.is_declared_in_doubt(name, is_selected);
+            options.is_in_doubt = self.is_declared_in_doubt(name);
             let proposal = Proposal::gather(&self.catalog, name, &options, &mut self.input).await?;
             timeouts.check(proposal.as_ref().err())?;
             // Another location may have an entry that the store has lost.
@@ -99,7 +101,7 @@ impl<I: Input> Recovery<I> {
                 proposal.as_ref().ok().and_then(|it| it.plan().evidence.decisions().margin());
             if let Some(entry) = entry.filter(|entry| entry.is_open || self.margins.is_open(name)) {
                 self.margins.0.insert(name.clone(), entry);
-                options.is_in_doubt = self.is_declared_in_doubt(name, is_selected);
+                options.is_in_doubt = self.is_declared_in_doubt(name);
             }
             let candidate = Candidate { name: name.clone(), options, is_selected, proposal };
             if candidate.stays_in_target() && !self.margins.is_open(name) {

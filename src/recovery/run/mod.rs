@@ -90,7 +90,7 @@ impl<I: Input> Recovery<I> {
     }
 
     /// Applies the options only to these sequences. Others are included with the default options
-    /// if lost writes leave them in doubt.
+    /// if lost writes leave them in doubt, or if the evidence is declared incomplete.
     #[must_use]
     pub fn only(mut self, names: impl IntoIterator<Item = SequenceName>) -> Self {
         self.names.extend(names);

@@ -81,6 +81,18 @@ fn operator_can_declare_a_loss_that_no_source_shows() {
 }
 
 #[test]
+fn declared_loss_includes_the_sequences_that_are_not_named() {
+    let env = with_lost_host("create refunds --strict");
+    let command = on("off", "recover orders --execute --incomplete --timeout 2s");
+    break_writes(&env, "refunds");
+    assert!(!env.output(&command).status.success());
+    env.execute("DROP TRIGGER fail");
+    env.fails(1, "has not been recovered", &on("off", "alloc refunds"));
+    env.ok(&command);
+    assert_eq!((next(&env, "orders"), next(&env, "refunds")), (1_000_001, 1_000_001));
+}
+
+#[test]
 fn margin_that_the_bounds_cut_short_must_be_chosen() {
     let env = with_lost_host("create refunds --max 10000");
     env.fails(1, "the default margin is only 100", &on("a", "recover --execute"));
