@@ -18,6 +18,7 @@ use crate::values::Definition;
 pub enum Suggestion<'a> {
     Init,
     Protect,
+    Refill,
     AddIndependentStore,
     AllowUnsafeKeys,
     // Holds the number of nodes in each datacenter.
@@ -75,6 +76,7 @@ impl Suggestion<'_> {
             Self::Init => "init".to_owned(),
             Self::CreateKeyspace(nodes) => format!("init {}", replication(nodes)),
             Self::Protect => "init --protection skip".to_owned(),
+            Self::Refill => "init --protection independent".to_owned(),
             Self::AddIndependentStore => {
                 "init --protection independent --watermark-store URL".to_owned()
             }

@@ -104,7 +104,7 @@ fn lost_store() -> StoreError {
         format!(
             "to fill it again from the store, run {}. If the store has lost writes too, then follow \
              docs/guides/recovery.md before clients reserve",
-            Suggestion::Init
+            Suggestion::Refill
         ),
     )
 }

@@ -171,7 +171,7 @@ fn invalid_stores() {
     error: sqlite:absent.db rejected the request
     caused by: [FOLDER]/absent.db does not exist
 
-    hint: check the path; `lseq --store sqlite:absent.db init` or creating a sequence creates the file
+    hint: check the path; `lseq --store sqlite:absent.db init` or creating a sequence creates the file. If it was lost, follow docs/guides/recovery.md instead
     ");
     assert_snapshot!(env.run(&["create", "x", "--store", "sqlite:absent/ids.db"]), @"
     --- exit 1

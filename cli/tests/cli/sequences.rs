@@ -275,7 +275,7 @@ fn list_honors_prefix_and_limit() {
     error: sqlite:ids.db rejected the request
     caused by: [FOLDER]/ids.db does not exist
 
-    hint: check the path; `lseq init` or creating a sequence creates the file
+    hint: check the path; `lseq init` or creating a sequence creates the file. If it was lost, follow docs/guides/recovery.md instead
     ");
     env.ok(&["create", "a1"]);
     env.ok(&["create", "b1", "--max", "9"]);

@@ -38,7 +38,8 @@ impl Database {
         if !location.exists && !create {
             let message = format!("{} does not exist", location.path.display());
             return Err(refused(message).with_hint(format!(
-                "check the path; {} or creating a sequence creates the file",
+                "check the path; {} or creating a sequence creates the file. If it was lost, \
+                 follow docs/guides/recovery.md instead",
                 Suggestion::Init
             )));
         }

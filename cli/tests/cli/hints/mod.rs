@@ -42,6 +42,7 @@ cases! {
     CreateKeyspace => cluster::too_many_replicas,
         #[ignore = "live: needs a Cassandra cluster"] cluster::live_missing_keyspace;
     Protect => #[ignore = "stock: needs a default Cassandra node"] cluster::stock_unprotected_cluster;
+    Refill => recovery::both_files_lost;
     AddIndependentStore => cluster::unprotected_store;
     AllowUnsafeKeys => #[ignore = "stock: needs a default Cassandra node"] cluster::stock_unsafe_keys;
     Adopt => recovery::lost_creation_record;

@@ -27,6 +27,19 @@ pub(super) fn sources_missing_watermark_table(case: &Case) {
     assert_eq!(succeed(env, alloc), "2\n");
 }
 
+/// Only the host still has the declaration, and `lseq init` does not read its directory.
+pub(super) fn both_files_lost(case: &Case) {
+    let env = &TestEnv::embedded()
+        .with("LSEQ_WATERMARK_STORE", "sqlite:independent.db")
+        .with("LSEQ_WATERMARK_DIR", "host");
+    succeed(env, "lseq init --protection independent && lseq alloc orders --create --count 5");
+    succeed(env, "/bin/rm ids.db* independent.db* && lseq init");
+    let recover = "lseq recover --all-watermarks";
+    case.follow(env, &fail(env, recover), Suggestion::Refill, &[]);
+    super::finish_recovery(env, recover);
+    assert!(next(env, "orders") > 5);
+}
+
 /// The suggestion also recovers the sequence that the failed command did not name.
 pub(super) fn rolled_back_store(case: &Case) {
     for command in [ALLOC, r#"lseq status -- "$NAME""#, "lseq list", "lseq doctor"] {

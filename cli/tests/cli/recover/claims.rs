@@ -142,7 +142,7 @@ fn init_fills_a_lost_independent_store_but_not_another() {
     let env = used();
     let independent = rusqlite::Connection::open(env.path("independent.db")).unwrap();
     independent.execute("DELETE FROM watermarks", []).unwrap();
-    env.fails(1, "run `lseq init`", &["alloc", "orders"]);
+    env.fails(1, "has lost its contents", &["alloc", "orders"]);
     env.fails(1, REQUIRED, &["init", "--watermark-store=sqlite:other.db"]);
     env.ok(&["init"]);
     restore(&env, "ids");
