@@ -27,7 +27,7 @@ pub(super) async fn recover(catalog: &Catalog, plan: &Plan) -> Result<(), Error>
     // If the row has changed since planning, recreating it could undo a new drop.
     let is_recreated = matches!(plan.action, Action::Restore | Action::Revive)
         && (row == plan.evidence.effective_row()
-            || row.is_some_and(|row| shows_known_drop(&row, &plan.evidence)));
+            || row.is_some_and(|row| row.retired && plan.evidence.explains(&row)));
     // A sequence counts as moved until its row covers the IDs of the other store.
     let returns = is_recreated && plan.evidence.was_moved;
     if plan.stays_dropped || returns {
@@ -53,13 +53,6 @@ pub(super) async fn recover(catalog: &Catalog, plan: &Plan) -> Result<(), Error>
     raise_to(&catalog, name, catalog.read_row(name).await?.0).await?;
     catalog.store.flush_records(catalog.timeout).await;
     Ok(())
-}
-
-/// Returns whether `row` shows a drop that the evidence already has, as it does after a refill has
-/// repaired it (S31). A later drop would follow a revival, and so have a new identity.
-fn shows_known_drop(row: &Row, evidence: &Evidence) -> bool {
-    let mut known = evidence.applicable.iter().map(|it| it.watermark.row).chain(evidence.row);
-    row.retired && evidence.decisions().is_dropped() && known.any(|it| it.created == row.created)
 }
 
 /// Widens a sequence without waiting for a skip, of which this recovery may be a part.
@@ -96,7 +89,7 @@ pub(super) async fn publish(catalog: &Catalog, plan: &Plan) -> Result<(), Error>
     let has_lost_keys =
         plan.keys.as_ref().is_some_and(|keys| keys.lost > 0) && !plan.evidence.has_key_values;
     if (has_lost_keys || !rows.is_empty())
-        && catalog.store.locations().claims()
+        && plan.evidence.has_claims()
         && plan.evidence.may_be_incomplete()
     {
         fresh.with_journal(|journal| journal.of(instances).stop(name)).await?;

@@ -116,9 +116,7 @@ impl Evidence {
     /// Returns whether clients and `lseq init` repair any lost writes without a recovery (S30).
     #[doc(hidden)]
     pub fn is_repairable(&self) -> bool {
-        self.declaration == Declaration::Independent
-            && !self.is_awaiting_recovery()
-            && !self.may_be_incomplete()
+        self.has_claims() && !self.is_awaiting_recovery() && !self.may_be_incomplete()
     }
 
     /// Returns whether a rolled-back key has stopped this per-key sequence for all clients (S19).
@@ -137,6 +135,10 @@ impl Evidence {
     #[doc(hidden)]
     pub fn moved_to(&self) -> Option<Uuid> {
         self.moved.map(|entry| entry.tag)
+    }
+
+    pub(super) fn has_claims(&self) -> bool {
+        self.declaration == Declaration::Independent
     }
 
     pub(super) fn verdict(&self) -> Verdict<'_> {
@@ -160,6 +162,13 @@ impl Evidence {
     pub(super) fn effective_row(&self) -> Option<Row> {
         let is_lost = self.verdict() == Verdict::DropLost;
         self.row.map(|row| if is_lost { row.changed(Change::Retire) } else { row })
+    }
+
+    /// Returns whether a later `row` may only have been repaired from this evidence (S31). A second
+    /// drop would follow a revival, and so have a new identity.
+    pub(super) fn explains(&self, row: &Row) -> bool {
+        let mut known = self.applicable.iter().map(|it| it.watermark.row).chain(self.row);
+        row.retired == self.decisions().is_dropped() && known.any(|it| it.created == row.created)
     }
 
     /// Returns whether the store has lost a drop, which an unfinished move does not explain.

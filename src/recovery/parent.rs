@@ -51,8 +51,11 @@ pub(super) async fn recover(catalog: &Catalog, plan: &Plan, target: Target) -> R
         _ => plan.is_behind() || plan.evidence.is_awaiting_recovery(),
     };
     let state = |row: Option<Row>| row.map(|row| (row.created, row.retired));
+    let is_repaired = plan.evidence.has_claims()
+        && plan.evidence.row.is_none()
+        && row.is_some_and(|row| plan.evidence.explains(&row) && !row.is_awaiting_recovery());
     // Restoring the row now could undo a new drop or hide a new truncation.
-    if state(row) != state(plan.evidence.effective_row())
+    if (state(row) != state(plan.evidence.effective_row()) && !is_repaired)
         || (!is_renewed && row.is_some_and(|row| row.is_awaiting_recovery()))
     {
         return Err(changed(name));

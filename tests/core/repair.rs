@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lamport_seq::__private::admin;
+use lamport_seq::recovery::RecoveryOptions;
 use lamport_seq::store::{Change, Row, Store, StoreError, StoreErrorKind, Swapped, WatermarkStore};
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::{Advance, Catalog, Definition, PerKeySequence, Sequence, SequenceName};
@@ -104,4 +105,25 @@ async fn s27_drop_that_was_read_before_a_revival_causes_no_stop() {
     Catalog::new(&operator).advance("orders", revival).await.unwrap();
     let orders = Sequence::open(&client, "orders").await.unwrap();
     assert_eq!(orders.next_id().await.unwrap(), 11);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s31_recovery_of_keys_continues_after_a_repair_but_not_after_a_new_drop() {
+    for (was_dropped, is_dropped_later) in [(false, false), (true, false), (false, true)] {
+        let databases = Databases::start().await;
+        databases.catalog().create_per_key("tickets", Definition::default()).await.unwrap();
+        if was_dropped {
+            databases.catalog().drop("tickets").await.unwrap();
+        }
+        let catalog = Catalog::new(&databases.handle_to(MemoryStore::new()));
+        let options = RecoveryOptions::default().revive(was_dropped).complete(true);
+        let plan = catalog.plan_recovery("tickets", &options).await.unwrap();
+        admin::reconcile(&catalog, &mut |_| ()).await.unwrap();
+        if is_dropped_later {
+            catalog.drop("tickets").await.unwrap();
+        }
+        let recovered = catalog.recover(&plan).await;
+        assert_eq!(recovered.is_err(), is_dropped_later, "{recovered:?}");
+        assert_eq!(catalog.get("tickets").await.unwrap().retired, is_dropped_later);
+    }
 }
