@@ -4,7 +4,9 @@ mod code_size;
 mod lints;
 mod live;
 
+use std::panic::resume_unwind;
 use std::process::Command;
+use std::thread;
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 use clap::ValueEnum;
@@ -110,6 +112,13 @@ const LONG: [Suite; 7] = [
     Suite::Long,
 ];
 
+/// A suite that needs no server and does not depend on timing, with the function that runs it.
+type Computation = (Suite, fn() -> anyhow::Result<usize>);
+
+/// These run during `Clients`, which leaves processor time unused and never waits for Cargo's lock.
+const BESIDE_CLIENTS: [Computation; 2] =
+    [(Suite::Lints, lints::run), (Suite::Simulation, simulate)];
+
 impl Suite {
     /// Returns the suite's name on the command line.
     fn name(self) -> String {
@@ -156,25 +165,55 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     }
     let mut cluster = cluster::Guard::new(&options.cluster, options.keep)?;
     let mut report = Report::default();
+    let mut beside_clients = Vec::new();
+    if suites.contains(&Suite::Clients) && Suite::Clients.skip_reason(options).is_none() {
+        beside_clients.extend(BESIDE_CLIENTS.into_iter().filter(|it| suites.contains(&it.0)));
+        suites.retain(|suite| beside_clients.iter().all(|it| it.0 != *suite));
+    }
     for suite in suites {
-        let name = suite.name();
         if let Some(reason) = suite.skip_reason(options) {
-            report.skipped.push(format!("{name} ({reason})"));
+            report.skipped.push(format!("{} ({reason})", suite.name()));
             continue;
         }
         if suite <= Suite::Sources {
             cluster.release();
         }
-        let started = Instant::now();
-        let count = run_suite(suite, &mut cluster, &mut report.skipped)
-            .map_err(|error| error.context(format!("`cargo xtask test {name}` failed")))?;
-        let passed = format!("{name} ({count} in {} s)", started.elapsed().as_secs());
-        out::result(format_args!("\nsuite passed: {passed}"));
-        report.passed.push(passed);
+        let others = if suite == Suite::Clients { &beside_clients[..] } else { &[] };
+        let run = || run_suite(suite, &mut cluster, &mut report.skipped);
+        report.passed.extend(run_beside(others, || timed(suite, run))?);
     }
     drop(cluster);
     out::result(format_args!("\n{}", report.line()));
     Ok(())
+}
+
+/// Runs a suite, and meanwhile `others` at the lowest priority. Returns the summary of each.
+fn run_beside(
+    others: &[Computation],
+    run: impl FnOnce() -> anyhow::Result<String>,
+) -> anyhow::Result<Vec<String>> {
+    thread::scope(|scope| {
+        let others = scope.spawn(|| -> anyhow::Result<Vec<String>> {
+            // On Linux, this affects only the current thread and the processes that it starts.
+            if cfg!(target_os = "linux") {
+                rustix::process::setpriority_process(None, 19)?;
+            }
+            others.iter().map(|&(suite, run)| timed(suite, run)).collect()
+        });
+        let mut passed = vec![run()?];
+        passed.extend(others.join().unwrap_or_else(|panic| resume_unwind(panic))?);
+        Ok(passed)
+    })
+}
+
+/// Calls `run`, and returns a summary with the suite's number of checks and its duration.
+fn timed(suite: Suite, run: impl FnOnce() -> anyhow::Result<usize>) -> anyhow::Result<String> {
+    let (name, started) = (suite.name(), Instant::now());
+    let count =
+        run().map_err(|error| error.context(format!("`cargo xtask test {name}` failed")))?;
+    let passed = format!("{name} ({count} in {} s)", started.elapsed().as_secs());
+    out::result(format_args!("\nsuite passed: {passed}"));
+    Ok(passed)
 }
 
 /// Runs one suite and returns the number of checks that passed.
@@ -285,6 +324,16 @@ mod tests {
         let workflow = crate::paths::workspace().join(".github/workflows/ci.yml");
         let suites = format!("suite: [{}]", LONG.map(Suite::name).join(", "));
         assert!(std::fs::read_to_string(workflow).unwrap().contains(&suites), "expected {suites}");
+    }
+
+    #[test]
+    fn a_suite_in_the_background_is_reported_and_can_fail_the_run() {
+        let priority = || rustix::process::getpriority_process(None).unwrap();
+        let (before, run) = (priority(), || Ok("clients".to_owned()));
+        assert_eq!(run_beside(&[(Suite::Lints, || Ok(4))], run).unwrap().len(), 2);
+        let error = run_beside(&[(Suite::Lints, || anyhow::bail!("a warning"))], run).unwrap_err();
+        assert_eq!(format!("{error:#}"), "`cargo xtask test lints` failed: a warning");
+        assert_eq!(priority(), before);
     }
 
     #[test]
