@@ -36,6 +36,9 @@ jobs:
       fail-fast: false
       matrix:
         suite: [features, optimized-all, secured, crashes, data-loss, compat, long]
+        # With the oldest and the newest version of each framework.
+        include:
+          - suite: clients
     # The `crashes` suite drops packets with nftables.
     container:
       image: rust:1.95.0-bookworm
