@@ -61,6 +61,8 @@ pub struct RecoveryOptions {
     pub(super) definition: Option<Definition>,
     pub(super) instances: BTreeSet<Uuid>,
     pub(super) margin: Option<u64>,
+    /// Whether `margin` was chosen for another sequence, and so must not reduce the default.
+    pub(super) is_margin_shared: bool,
     pub(super) key_margin: Option<u64>,
     pub(super) completeness: Completeness,
     pub(super) wait: Option<Duration>,

@@ -363,14 +363,16 @@ impl Plan {
         let may_lack_ids = !is_complete && (self.is_in_doubt || evidence.may_be_incomplete());
         // A row that stays dropped issues no IDs, so even a small margin is no reason to block it.
         let issues_ids = remaining > 0 && !self.stays_dropped;
-        if options.margin.is_none() && limit < usual && may_lack_ids && issues_ids {
+        let chosen =
+            options.margin.filter(|ids| !options.is_margin_shared || is_complete || *ids >= usual);
+        if chosen.is_none() && limit < usual && may_lack_ids && issues_ids {
             self.blockers.push(Concern::SmallMargin(limit.max(minimum)));
         }
-        let margin = options.margin.unwrap_or(if is_complete { 0 } else { usual.min(limit) });
+        let margin = chosen.unwrap_or(if is_complete { 0 } else { usual.min(limit) });
         let is_cut = margin > remaining || (remaining == 0 && may_lack_ids);
         let margin = margin.max(minimum).min(remaining);
         // S12: only the part of the jump that rests on the operator's input needs confirmation.
-        let jump = definition.remaining(trusted) - remaining + options.margin.map_or(0, |_| margin);
+        let jump = definition.remaining(trusted) - remaining + chosen.map_or(0, |_| margin);
         if jump > definition.max_unconfirmed_jump(trusted).max(options.max_jump) {
             self.blockers.push(Concern::LargeJump(jump));
         }

@@ -119,6 +119,7 @@ impl<I: Input> Recovery<I> {
         let given = &self.options;
         RecoveryOptions {
             margin: given.margin.filter(|ids| *ids > MARGIN_IDS),
+            is_margin_shared: true,
             key_margin: given.key_margin.or(given.margin).filter(|ids| *ids > KEY_MARGIN_IDS),
             max_jump: given.max_jump,
             all_watermarks: given.all_watermarks,

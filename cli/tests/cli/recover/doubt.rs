@@ -93,6 +93,16 @@ fn declared_loss_includes_the_sequences_that_are_not_named() {
 }
 
 #[test]
+fn margin_of_a_named_sequence_only_enlarges_those_of_the_others() {
+    let env = with_lost_host("create refunds");
+    env.ok(&on("a", "alloc busy --create --count 1000000 --range"));
+    env.ok(&on("a", "recover orders --execute --incomplete --margin 2000000"));
+    assert_eq!((next(&env, "orders"), next(&env, "refunds")), (2_000_501, 2_000_001));
+    // Its default margin is ten times its block.
+    assert_eq!(next(&env, "busy"), 11_000_001);
+}
+
+#[test]
 fn margin_that_the_bounds_cut_short_must_be_chosen() {
     let env = with_lost_host("create refunds --max 10000");
     env.fails(1, "the default margin is only 100", &on("a", "recover --execute"));
