@@ -49,9 +49,13 @@ impl Args {
         }
         // A sequence that was created after a backup has no row to list.
         let is_complete = prefix.is_empty() && self.limit.is_none();
-        let lost = if is_complete { count_lost(&connection)? } else { 0 };
-        if behind + lost > 0 {
-            let message = format!("{} rolled back or lost", subject(behind + lost));
+        let lost = if is_complete { list_lost(&connection)? } else { Vec::new() };
+        let affected = behind + lost.len() as u64;
+        if affected > 0 {
+            let example =
+                lost.first().map(|name| format!("; only a watermark is left of `{name}`"));
+            let message =
+                format!("{} rolled back or lost{}", subject(affected), example.unwrap_or_default());
             return Err(Failure::refused(message)
                 .hint(lost_writes::repair_hint(&connection))
                 .into());
@@ -61,10 +65,10 @@ impl Args {
     }
 }
 
-/// Counts the sequences of which only a watermark is left.
-fn count_lost(connection: &Connection) -> Result<u64, Error> {
+/// Returns the sequences of which only a watermark is left.
+fn list_lost(connection: &Connection) -> Result<Vec<SequenceName>, Error> {
     let catalog = connection.client().catalog();
-    Ok(connection.wait(admin::list_lost(&catalog))?.len() as u64)
+    connection.wait(admin::list_lost(&catalog))
 }
 
 impl Listed for SequenceInfo {

@@ -59,7 +59,11 @@ fn list_of_a_rolled_back_store_is_not_taken_as_final() {
 fn list_reports_a_sequence_of_which_only_a_watermark_is_left() {
     let env = TestEnv::with_sequence(&["orders"]);
     sql(&env, "DELETE FROM counters; DELETE FROM sequences");
-    env.fails(1, "1 sequence is rolled back or lost", &["list"]);
+    env.fails(
+        1,
+        "1 sequence is rolled back or lost; only a watermark is left of `orders`",
+        &["list"],
+    );
 }
 
 #[test]
