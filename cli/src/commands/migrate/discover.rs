@@ -30,8 +30,8 @@ use crate::printer::Printer;
 /// gives it a sequence.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-Exits with 1 if a column cannot be read or migrated, or a key, counter or routine needs a decision. The plan is
-still written, with those problems marked MISSING.
+Exits with 1 if a column cannot be read or migrated, or a key, counter or routine needs a decision.
+The plan is still written, with those problems marked MISSING.
 With --json, prints one object per sequence, and writes the plan only if -o is given:
 {\"sequence\":..,\"source\":..,\"furthest\":..,\"start_value\":..,\"remarks\":[..]}")]
 pub(crate) struct Args {

@@ -77,8 +77,8 @@ pub(crate) struct Args {
     /// Serve only this sequence, including its keys; can be repeated [default: all]
     #[arg(long, value_name = "NAME")]
     only: Vec<SequenceName>,
-    /// Make nextval('NAME') allocate a block of IDS IDs from SEQUENCE, for an ORM that pools IDs
-    /// that assign IDs from a block locally
+    /// Make nextval('NAME') allocate a block of IDS IDs from SEQUENCE, for an ORM that assigns the
+    /// IDs of a block itself
     #[arg(long, value_name = "NAME=SEQUENCE:IDS", value_parser = view, hide_short_help = true)]
     view: Vec<View>,
     /// Create this sequence with default settings if it does not exist (for development)
