@@ -10,6 +10,7 @@ use crate::cluster::{self, BackendKind, CONTACT_POINTS, ClusterSpec, Guard};
 use crate::compatibility::subset::Subset;
 use crate::databases::Databases;
 use crate::soak::Soak;
+use crate::tools::{self, Tool};
 use crate::{cargo, paths, step};
 
 /// The path of xtask, through which tests kill, pause and restart nodes.
@@ -96,6 +97,7 @@ pub(super) fn soak(cluster: &mut Guard) -> anyhow::Result<()> {
 
 /// Runs the tests that need authentication, TLS and client certificates.
 pub(super) fn secured(cluster: &mut Guard) -> anyhow::Result<usize> {
+    tools::require(&[Tool::Psql, Tool::RedisCli])?;
     let spec = ClusterSpec::secured(cluster.plain.kind, cluster.plain.network);
     cluster.up(&spec)?;
     step::run_tests(

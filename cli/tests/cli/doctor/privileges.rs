@@ -135,7 +135,9 @@ fn secured_doctor_fixes_under_replicated_system_auth() {
 #[ignore = "secured: needs a Cassandra with password and TLS"]
 fn secured_revoking_access_to_reservation_records_loses_no_ids() {
     prepared();
-    let client = env("lseq_client", "change me").with("RUST_LOG", "lamport_seq=warn");
+    // The role cannot read the nodes' settings, so the guard warns that the store has no protection.
+    let filter = "lamport_seq=warn,lamport_seq::evidence::guard=error";
+    let client = env("lseq_client", "change me").with("RUST_LOG", filter);
     let mut lseq = client.spawn(&["alloc", "orders", "--count", "3000", "--block", "1"]);
     let ids = BufReader::new(lseq.stdout.take().unwrap()).lines();
     let mut ids = ids.map(|id| id.unwrap().parse::<i64>().unwrap());
