@@ -42,6 +42,6 @@ fn live_commands_continue_after_every_table_was_truncated() {
     env.ok(&["alter", "tickets", "--max=3"]);
     let tables = ["counters", "sequences", "watermarks", "lseq_meta"];
     plain(&tables.map(|table| format!("TRUNCATE \"{}\".{table}", live.keyspace()))).unwrap();
-    live.new_env().fails(1, "no format version", &["alloc", "tickets", "--key=acme", "--create"]);
+    live.new_env().fails(1, "were truncated", &["alloc", "tickets", "--key=acme", "--create"]);
     assert_eq!(env.ok(&["alloc", "tickets:acme"]), "3\n");
 }

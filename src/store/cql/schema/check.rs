@@ -160,11 +160,11 @@ pub(super) fn require_supported(
 ) -> Result<(), StoreError> {
     match format {
         Some(FORMAT) => Ok(()),
-        // A majority lacks the row: it was never written, or new replicas have not been repaired.
+        // A majority lacks the row: it was never written, was truncated, or has not been repaired.
         None => {
             Err(refused("the tables have no format version").after_data_loss().with_hint(format!(
-                "if replicas were added, replaced or restored, first run {}. Otherwise {} did not \
-             finish; run it again",
+                "if replicas were added, replaced or restored, first run {}. Otherwise the tables \
+                 were truncated, or their initialization did not finish; run {}",
                 repair_instruction(&executor.tables.keyspace, executor.distribution()),
                 Suggestion::Init
             )))
