@@ -231,7 +231,7 @@ fn three_nodes_files_harmless_faults_cause_no_skip() {
     assert!(deployment.last(SMALL_BLOCKS, "s1") < 500_000);
 }
 
-/// Measures the table in `docs/guides/production.md`.
+/// Measures the losses that `docs/reference/verification.md` reports.
 #[test]
 #[ignore = "crashes: needs three Cassandra nodes with default settings"]
 fn three_nodes_files_which_failures_lose_reservations() {
