@@ -184,7 +184,8 @@ fn search_and_replace_cannot_move_a_seeded_boundary() {
     let env = planned(TABLES);
     env.ok(&SEED);
     env.ok(&["alloc", "orders", "--count", "3"]);
-    env.edit_plan("6001", "6002");
+    // Without the space, this could also match the random UUID that identifies a sequence.
+    env.edit_plan(" 6001", " 6002");
     env.fails(
         1,
         "orders: the sequence already exists and may have issued IDs from 6001 to 6",
