@@ -46,7 +46,8 @@ pub(crate) struct Args {
     ])]
     pub(super) publish: bool,
     /// Every client host has published, all clients have used an intact independent store since the
-    /// backup, or no client or command has run since the backup was started; keys continue without a gap
+    /// backup, or no client or command has run since the backup was started; keys continue without
+    /// a gap
     #[arg(long, conflicts_with = "incomplete")]
     pub(super) complete: bool,
     /// Some evidence may be lost; moves every sequence and key by the margin
