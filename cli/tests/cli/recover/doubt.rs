@@ -93,13 +93,23 @@ fn declared_loss_includes_the_sequences_that_are_not_named() {
 }
 
 #[test]
-fn margin_of_a_named_sequence_only_enlarges_those_of_the_others() {
+fn margin_for_a_named_sequence_does_not_reduce_a_larger_default() {
     let env = with_lost_host("create refunds");
     env.ok(&on("a", "alloc busy --create --count 1000000 --range"));
     env.ok(&on("a", "recover orders --execute --incomplete --margin 2000000"));
     assert_eq!((next(&env, "orders"), next(&env, "refunds")), (2_000_501, 2_000_001));
     // Its default margin is ten times its block.
     assert_eq!(next(&env, "busy"), 11_000_001);
+}
+
+#[test]
+fn margin_for_a_named_sequence_is_no_consent_for_a_nearly_full_one() {
+    let env = with_lost_host("create refunds");
+    env.ok(&on("a", "create busy --max 101000000"));
+    env.ok(&on("a", "alloc busy --count 1000000 --range"));
+    let command = on("a", "recover orders --execute --incomplete --margin 2000000");
+    env.fails(1, "the default margin is only 1000000", &command);
+    env.fails(1, "has not been recovered", &on("off", "alloc busy"));
 }
 
 #[test]
