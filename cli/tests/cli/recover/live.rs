@@ -42,6 +42,8 @@ fn live_commands_continue_after_every_table_was_truncated() {
     env.ok(&["alter", "tickets", "--max=3"]);
     let tables = ["counters", "sequences", "watermarks", "lseq_meta"];
     plain(&tables.map(|table| format!("TRUNCATE \"{}\".{table}", live.keyspace()))).unwrap();
-    live.new_env().fails(1, "were truncated", &["alloc", "tickets", "--key=acme", "--create"]);
+    for expected in ["no format version", "were truncated"] {
+        live.new_env().fails(1, expected, &["alloc", "tickets", "--key=acme", "--create"]);
+    }
     assert_eq!(env.ok(&["alloc", "tickets:acme"]), "3\n");
 }
