@@ -67,7 +67,10 @@ fn rule_numbers(text: &str) -> impl Iterator<Item = &str> {
 
 /// Checks the builds that use other features than the workspace, and returns their count.
 pub(super) fn features() -> anyhow::Result<usize> {
-    let mut checks = vec![clippy(&["--package=lamport-seq-cli", "--no-default-features"])];
+    let mut checks = vec![
+        clippy(&["--package=lamport-seq-cli", "--no-default-features"]),
+        clippy(&["--package=lamport-seq-bench", "--bench=hot_path"]),
+    ];
     checks.extend(FEATURES.map(|feature| {
         clippy(&["--package=lamport-seq", "--no-default-features", "--features", feature])
     }));
