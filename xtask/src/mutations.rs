@@ -58,7 +58,7 @@ const MUTATIONS: [(&str, CaughtBy); 112] = [
     ("crash-creation-unsynced", CaughtBy::CrashSimulation),
     ("crash-declaration-ignored", CaughtBy::RuleTests),
     ("crash-declaration-unsynced", CaughtBy::RuleTests),
-    ("crash-drop-record-ignored", CaughtBy::CrashSimulation),
+    ("crash-drop-record-ignored", CaughtBy::RuleTests),
     ("crash-keys-without-consent", CaughtBy::RuleTests),
     ("crash-lost-checkpoint-trusted", CaughtBy::RuleTests),
     ("crash-old-skip-accepted", CaughtBy::CrashSimulation),

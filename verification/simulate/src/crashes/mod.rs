@@ -6,7 +6,7 @@
 //! - no ID is issued twice;
 //! - every server can reserve from every sequence after the faults end, unless it cannot skip;
 //! - no sequence skips ahead, unless the cluster can lose writes and there is no independent store;
-//! - a sequence whose drop was lost issues no further ID, and no recovery moves it.
+//! - a sequence that was dropped before a crash issues no further ID, and no recovery moves it.
 
 mod commands;
 mod monitor;
