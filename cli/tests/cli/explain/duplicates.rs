@@ -26,7 +26,9 @@ fn live_long_files_explain_names_both_clients_of_duplicates() {
     copy(&data, &snapshot);
     drop(node);
 
-    let allocate = || live.env.ok(&["alloc", "orders", "--count", "100", "--range"]);
+    // A host watermark would prevent the duplicates.
+    let allocate =
+        || live.env.ok(&["alloc", "orders", "--count", "100", "--range", "--watermark-dir=off"]);
     let first_down = Fault::kill(1);
     assert_eq!(allocate(), "21 120\n");
     let restored = Fault::kill(3);
