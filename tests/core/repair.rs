@@ -90,6 +90,54 @@ async fn s30_clone_that_overtakes_every_repair_causes_no_stop() {
     test_support::assert_distinct([first, second].concat());
 }
 
+/// A store that changes a row at once, but takes the given time to respond.
+struct Late(MemoryStore, Duration);
+
+impl Interceptor for Late {
+    fn inner(&self) -> &dyn Store {
+        &self.0
+    }
+
+    fn watermarks(&self) -> Option<Arc<dyn WatermarkStore>> {
+        Some(Arc::new(self.0.clone()))
+    }
+
+    async fn swap(
+        &self,
+        name: &SequenceName,
+        expected: &Row,
+        change: Change,
+        deadline: Instant,
+    ) -> StoreResult<Swapped> {
+        let swapped = self.0.swap(name, expected, change, deadline).await;
+        sleep(self.1).await;
+        swapped
+    }
+}
+
+/// One client finishes its repair after another has written the next range, but before the claim.
+#[tokio::test(start_paused = true)]
+async fn s30_repair_does_not_overtake_a_claim() {
+    let (databases, memory) = (Databases::start().await, MemoryStore::new());
+    databases.catalog().create("orders", Definition::default()).await.unwrap();
+    let open = async |seconds| {
+        let store = Late(memory.clone(), Duration::from_secs(seconds));
+        Sequence::open(&databases.handle_to(Intercepted(store)), "orders").await.unwrap()
+    };
+    let (orders, name) = (open(0).await, SequenceName::new("orders").unwrap());
+    let backup = memory.read(&name, Instant::now() + Duration::from_secs(1)).await.unwrap();
+    assert_eq!(orders.reserve(1).await.unwrap().first(), 1);
+    memory.tamper(&name, backup);
+
+    // This client yields to the repair for two seconds, and then writes.
+    let reserve = async {
+        sleep(Duration::from_millis(100)).await;
+        open(2).await.reserve(1).await.unwrap()
+    };
+    let (_, reserved) = tokio::join!(open(3), reserve);
+    assert_eq!(reserved.first(), 3, "only the repair may skip an ID");
+}
+
 /// No time passes, so the client still has its reading of the drop when it reserves.
 #[tokio::test(start_paused = true)]
 async fn s27_drop_that_was_read_before_a_revival_causes_no_stop() {

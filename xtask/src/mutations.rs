@@ -140,7 +140,7 @@ const MUTATIONS: [(&str, CaughtBy); 112] = [
     ("repair-omits-bounds", CaughtBy::ClaimSimulation),
     ("repair-omits-revival", CaughtBy::ClaimSimulation),
     ("repair-omitted", CaughtBy::ClaimSimulation),
-    ("repair-overtakes", CaughtBy::ClaimSimulation),
+    ("repair-overtakes", CaughtBy::RuleTests),
     ("repair-skips-key", CaughtBy::ClaimSimulation),
     ("reserve-filled-once", CaughtBy::ClaimSimulation),
     ("reserve-ignores-idle", CaughtBy::ClaimSimulation),
