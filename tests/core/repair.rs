@@ -48,8 +48,8 @@ async fn s30_client_that_may_not_create_sequences_repairs_a_lost_one() {
     admin::reconcile(&Catalog::new(&emptied), &mut |_| ()).await.unwrap();
 }
 
-/// A store in which each change of a row takes 10 ms.
-struct Slow(MemoryStore);
+/// A store in which each change of a row takes 10 ms, and its response the given time.
+struct Slow(MemoryStore, Duration);
 
 impl Interceptor for Slow {
     fn inner(&self) -> &dyn Store {
@@ -68,7 +68,9 @@ impl Interceptor for Slow {
         deadline: Instant,
     ) -> StoreResult<Swapped> {
         sleep(Duration::from_millis(10)).await;
-        self.0.swap(name, expected, change, deadline).await
+        let swapped = self.0.swap(name, expected, change, deadline).await;
+        sleep(self.1).await;
+        swapped
     }
 }
 
@@ -85,34 +87,9 @@ async fn s30_clone_that_overtakes_every_repair_causes_no_stop() {
         }
         ids
     };
-    let slow = databases.handle_to(Intercepted(Slow(MemoryStore::new())));
+    let slow = databases.handle_to(Intercepted(Slow(MemoryStore::new(), Duration::ZERO)));
     let (first, second) = tokio::join!(allocate(databases.handle()), allocate(slow));
     test_support::assert_distinct([first, second].concat());
-}
-
-/// A store that changes a row at once, but takes the given time to respond.
-struct Late(MemoryStore, Duration);
-
-impl Interceptor for Late {
-    fn inner(&self) -> &dyn Store {
-        &self.0
-    }
-
-    fn watermarks(&self) -> Option<Arc<dyn WatermarkStore>> {
-        Some(Arc::new(self.0.clone()))
-    }
-
-    async fn swap(
-        &self,
-        name: &SequenceName,
-        expected: &Row,
-        change: Change,
-        deadline: Instant,
-    ) -> StoreResult<Swapped> {
-        let swapped = self.0.swap(name, expected, change, deadline).await;
-        sleep(self.1).await;
-        swapped
-    }
 }
 
 /// One client finishes its repair after another has written the next range, but before the claim.
@@ -121,7 +98,7 @@ async fn s30_repair_does_not_overtake_a_claim() {
     let (databases, memory) = (Databases::start().await, MemoryStore::new());
     databases.catalog().create("orders", Definition::default()).await.unwrap();
     let open = async |seconds| {
-        let store = Late(memory.clone(), Duration::from_secs(seconds));
+        let store = Slow(memory.clone(), Duration::from_secs(seconds));
         Sequence::open(&databases.handle_to(Intercepted(store)), "orders").await.unwrap()
     };
     let (orders, name) = (open(0).await, SequenceName::new("orders").unwrap());
