@@ -251,18 +251,24 @@ fn drop_beside_a_move_holds_in_the_target_or_fails() {
         let mover = env.spawn(&on("off", MOVE));
         // The move creates the target after it has read the sequences for the first time.
         wait_until("the move has begun", || round == 0 || env.path("new.db").exists());
-        let expected = match env.output(&["drop", "orders", "--yes"]).status.code() {
-            Some(0) => ["", "2\n"],
-            Some(1) => ["2\n", "2\n"],
+        let output = env.output(&["drop", "orders", "--yes"]);
+        let message = String::from_utf8(output.stderr).unwrap();
+        let allowed: &[&str] = match output.status.code() {
+            Some(0) => &[""],
+            // S28: each can see the other's entry, and the drop then holds although it has failed.
+            Some(1) if message.contains("is being moved") => &["", "2\n"],
+            Some(1) => &["2\n"],
             exit => panic!("the drop exited with {exit:?}"),
         };
         match finish(mover).status.code() {
             Some(0) => {}
             // The drop has interrupted the move.
-            Some(1) if expected[0].is_empty() => drop(env.ok(&on("off", MOVE))),
+            Some(1) if allowed.contains(&"") => drop(env.ok(&on("off", MOVE))),
             exit => panic!("the move exited with {exit:?}"),
         }
-        assert_eq!(issued(&env, "sqlite:new.db"), expected);
+        let [orders, tickets] = issued(&env, "sqlite:new.db");
+        assert!(allowed.contains(&orders.as_str()), "issued {orders:?} after: {message}");
+        assert_eq!(tickets, "2\n");
         assert_dropped(&env, "off");
     }
 }
