@@ -263,7 +263,7 @@ fn drop_beside_a_move_holds_in_the_target_or_fails() {
         match finish(mover).status.code() {
             Some(0) => {}
             // The drop has interrupted the move.
-            Some(1) if allowed.contains(&"") => drop(env.ok(&on("off", MOVE))),
+            Some(1) if output.status.success() => drop(env.ok(&on("off", MOVE))),
             exit => panic!("the move exited with {exit:?}"),
         }
         let [orders, tickets] = issued(&env, "sqlite:new.db");
