@@ -120,7 +120,7 @@ pub mod __private {
     pub use crate::error::Suggestion;
     pub use crate::error::exhausted::widening_hint;
     pub use crate::error::missing::KnownNames;
-    pub use crate::evidence::Declaration;
+    pub use crate::evidence::{Declaration, MIN_IDS_TO_SKIP};
     pub use crate::handle::{AutoRecovered, Space, Volume};
     pub use crate::runtime::clock::{monotonic, since_boot};
     pub use crate::runtime::{BoxFuture, boxed, concurrent, lock};

@@ -15,6 +15,9 @@ use crate::values::SequenceName;
 
 /// The fewest IDs that a skip leaves out.
 pub(crate) const MARGIN_IDS: u64 = 1_000_000;
+/// The fewest remaining IDs with which a sequence skips ahead. A skip would take more than a tenth
+/// of a smaller sequence, so that one stops and leaves the decision to an operator.
+pub const MIN_IDS_TO_SKIP: u64 = 10 * MARGIN_IDS;
 /// How far a row may move before its checkpoint is renewed, so that steady use never waits.
 const RENEWAL_IDS: u64 = MARGIN_IDS / 10;
 /// How many seconds a view may be behind the nodes' clocks, given its age and its rounding.

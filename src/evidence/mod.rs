@@ -28,6 +28,7 @@ mod suspension;
 mod verdict;
 
 pub(crate) use self::checkpoint::MARGIN_IDS;
+pub use self::checkpoint::MIN_IDS_TO_SKIP;
 pub(crate) use self::claims::CLAIM_WAIT;
 pub(crate) use self::decisions::Decisions;
 pub use self::declaration::Declaration;
