@@ -20,7 +20,7 @@ spec:
           args:
             - init
             # If you set LSEQ_WATERMARK_STORE, use --protection=independent.
-            - --protection=skip
+            - --protection=skip-ahead
             # Three replicas in every datacenter. To choose datacenters, use --replication=dc1=3.
             - --rf=3
           env:

@@ -75,12 +75,12 @@ impl Suggestion<'_> {
         let arguments = match *self {
             Self::Init => "init".to_owned(),
             Self::CreateKeyspace(nodes) => format!("init {}", replication(nodes)),
-            Self::Protect => "init --protection skip".to_owned(),
+            Self::Protect => "init --protection skip-ahead".to_owned(),
             Self::Refill => "init --protection independent".to_owned(),
             Self::AddIndependentStore => {
                 "init --protection independent --watermark-store URL".to_owned()
             }
-            Self::AllowUnsafeKeys => "init --protection skip --allow-unsafe-keys".to_owned(),
+            Self::AllowUnsafeKeys => "init --protection skip-ahead --allow-unsafe-keys".to_owned(),
             Self::Adopt => "init --adopt".to_owned(),
 
             Self::Create(name) => on("create", name),

@@ -40,13 +40,13 @@ const FIRST_SEQUENCE_NOTE: &str = if cfg!(feature = "migrate") {
 ///
 /// If --watermark-store names a PostgreSQL, MySQL or MariaDB database, also creates the table
 /// `lseq_watermarks` there, fills it from the store, and reports that on standard error. Clients
-/// without that database are then refused. `--watermark-store off --protection skip` lifts this
+/// without that database are then refused. `--watermark-store off --protection skip-ahead` lifts this
 /// requirement. Clients can keep running while you add, replace or remove that database; restart
 /// them afterward, as docs/reference/lost-writes.md describes.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"Examples:
   lseq init --store sqlite:ids.db
-  lseq init --store cassandra://10.0.0.1/ids --rf 3 --protection skip
+  lseq init --store cassandra://10.0.0.1/ids --rf 3 --protection skip-ahead
 
 With --json:
   {"statement":"CQL","dry_run":..} for each statement.

@@ -50,12 +50,12 @@ fn default_cluster_gets_a_choice_of_protections() {
     assert_snapshot!(advice(default_cassandra(), &[]), @"
     warning: a crash can cause duplicate IDs until you choose a protection
     note: with a SQL database: `lseq init --protection independent --watermark-store URL`
-    note: with the cluster alone: `lseq init --protection skip`
+    note: with the cluster alone: `lseq init --protection skip-ahead`
     note: docs/guarantee.md compares the two protections
     ");
     // These commands would fail without the keyspace.
     assert!(!advice(default_cassandra(), &["--dry-run"]).contains("`lseq init"));
-    let skipping = advice(default_cassandra(), &["--dry-run", "--protection=skip"]);
+    let skipping = advice(default_cassandra(), &["--dry-run", "--protection=skip-ahead"]);
     assert!(skipping.contains("Paxos v1") && !skipping.contains("crash"), "{skipping}");
 }
 

@@ -29,7 +29,7 @@ pub(super) struct ProtectionArgs {
     /// if --watermark-store names a SQL server, otherwise unchanged]
     #[arg(long, value_name = "KIND", value_enum)]
     protection: Option<Protection>,
-    /// With `--protection skip`, accept that a crash can repeat the numbers of keys
+    /// With `--protection skip-ahead`, accept that a crash can repeat the numbers of keys
     #[arg(long, requires = "protection")]
     allow_unsafe_keys: bool,
     /// Copy the independent store at this URL to --watermark-store, which replaces it. Pass `lost`
@@ -46,7 +46,8 @@ enum Protection {
     /// Claim every range in the independent store
     Independent,
     /// Skip ahead after a crash of the cluster
-    Skip,
+    #[value(alias = "skip")]
+    SkipAhead,
     /// Leave it to the settings of each client
     Off,
 }
@@ -97,11 +98,11 @@ impl ProtectionArgs {
         };
         let implied = self.replace_watermark_store.as_ref().map(|_| Protection::Independent);
         match self.protection.or(implied) {
-            Some(Protection::Skip) => {
+            Some(Protection::SkipAhead) => {
                 Ok(Some(Declaration::Skip { allows_keys: self.allow_unsafe_keys }))
             }
             _ if self.allow_unsafe_keys => {
-                let message = "--allow-unsafe-keys applies only to `--protection skip`";
+                let message = "--allow-unsafe-keys applies only to `--protection skip-ahead`";
                 Err(Failure::usage(message).hint("nothing was changed; omit that option"))
             }
             Some(Protection::Independent) if !is_sql && !is_file => {
@@ -187,7 +188,7 @@ pub(super) fn apply(
     Ok(())
 }
 
-/// Describes the effect of `--protection skip` on this store.
+/// Describes the effect of `--protection skip-ahead` on this store.
 async fn describe_skip(store: &StoreHandle, timeout: Duration) -> &'static str {
     if let Some(poll) = store.store().nodes(&Nodes::default(), Instant::now() + timeout)
         && poll.await.all.values().any(|node| node.is_none_or(|it| !it.sync_period.is_zero()))

@@ -37,7 +37,7 @@ fn words(list: &str) -> Vec<String> {
 
 #[test]
 fn every_initialization_chooses_a_protection() {
-    assert!(arguments(JOB).contains(&"--protection=skip"));
+    assert!(arguments(JOB).contains(&"--protection=skip-ahead"));
     for file in [COMPOSE, BENCHMARKING] {
         let is_init = |line: &&str| line.contains(r#"["init""#) || line.contains("lseq init ");
         let commands: Vec<_> = file.lines().filter(is_init).collect();

@@ -30,7 +30,7 @@ fn periodic_commit_log() {
         "in cassandra.yaml of 10.0.0.3: `commitlog_sync: batch`, and delete the line \
          `commitlog_sync_period` or `commitlog_sync_period_in_ms`; then restart it\n\
          or name an independent SQL database in LSEQ_WATERMARK_STORE, and run `lseq init`\n\
-         or make every client skip ahead after a crash with `lseq init --protection skip`"
+         or make every client skip ahead after a crash with `lseq init --protection skip-ahead`"
     );
     assert_eq!(finding.mend, ["commitlog_sync: batch"]);
     assert_eq!(finding.remove, ["commitlog_sync_period", "commitlog_sync_period_in_ms"]);
