@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use test_support::assert_contains;
 
 use super::server::Database;
-use super::{SEED, VERIFY, high_water_marks};
+use super::{CUTOVER, FENCE, ROLLBACK, SEED, VERIFY, high_water_marks};
 use crate::env::{TestEnv, finish, wait_until};
 
 /// One paragraph of SQL per ID source, with its expected name and high-water mark.
@@ -364,4 +364,20 @@ fn sources_dynamic_nextval_default_is_not_treated_as_application_assigned() {
         "{plan}"
     );
     assert_contains!(plan, "counter = [\"public\", \"orders_id_seq\"]");
+}
+
+#[test]
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_steps_cause_no_server_warnings() {
+    let database = Database::postgres_with("CREATE TABLE orders (id serial PRIMARY KEY)");
+    database.env.plan_and_seed("10");
+
+    for step in [&FENCE[..], &CUTOVER, &ROLLBACK] {
+        let output = database.env.command(step).env("RUST_LOG", "sqlx=debug").output().unwrap();
+        let log = String::from_utf8_lossy(&output.stderr);
+
+        assert!(output.status.success(), "{log}");
+        assert!(log.contains("pg_try_advisory_xact_lock"), "the driver logs nothing: {log}");
+        assert!(!log.contains("sqlx::postgres::notice"), "{log}");
+    }
 }

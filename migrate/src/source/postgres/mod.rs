@@ -28,6 +28,8 @@ const LOCK_KEY: i64 = 0x6c73_6571;
 pub(super) struct Postgres {
     connection: Connection<Engine>,
     timeout: Duration,
+    /// Whether this connection has taken the lock of a step, and so has an open transaction.
+    holds_lock: bool,
 }
 
 impl Postgres {
@@ -36,7 +38,8 @@ impl Postgres {
         timeout: Duration,
     ) -> Result<Self, Error> {
         let options = options.application_name("lseq migrate");
-        Ok(Self { connection: Connection::connect(&options, timeout).await?, timeout })
+        let connection = Connection::connect(&options, timeout).await?;
+        Ok(Self { connection, timeout, holds_lock: false })
     }
 
     /// Runs a query in a read-only transaction.
@@ -200,15 +203,20 @@ impl Catalog for Postgres {
 
     /// Leaves a transaction open, because a pooler would pass a session's lock on to other clients.
     async fn try_lock(&mut self) -> Result<bool, Error> {
-        let sql = format!(
-            "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL idle_in_transaction_session_timeout = \
-             0; SELECT pg_try_advisory_xact_lock({LOCK_KEY})"
-        );
-        let is_held: bool = get(&self.connection.row(sql).await?, 0)?;
-        if !is_held {
+        // A step calls this again to check its lock, and a second BEGIN would cause a warning.
+        let begin = if self.holds_lock {
+            ""
+        } else {
+            "BEGIN ISOLATION LEVEL READ COMMITTED; \
+             SET LOCAL idle_in_transaction_session_timeout = 0; "
+        };
+        let sql = format!("{begin}SELECT pg_try_advisory_xact_lock({LOCK_KEY})");
+        self.holds_lock = get(&self.connection.row(sql).await?, 0)?;
+
+        if !self.holds_lock {
             self.connection.run("ROLLBACK".to_owned()).await?;
         }
-        Ok(is_held)
+        Ok(self.holds_lock)
     }
 
     fn about_limits(&self) -> &'static str {
