@@ -3,7 +3,8 @@
 //!
 //! A [`Plan`] sets a boundary for each ID column. The source database issues IDs up to the
 //! boundary, and the target sequence issues those beyond it. Each function below implements one
-//! `lseq migrate` step; `docs/guides/migration.md` walks through an example.
+//! `lseq migrate` step; `docs/guides/moving-to-cassandra.md` has the procedure, and the example
+//! `from_autoincrement` follows it.
 //!
 //! | Step | Source | Store |
 //! |---|---|---|
@@ -61,10 +62,10 @@ pub use self::supply::{ColumnPath, CounterPath, Fence, Supply};
 /// Items for `lseq`. They are not covered by the compatibility policy.
 #[doc(hidden)]
 pub mod __private {
-    pub use crate::plan::{is_clock, source_ends};
+    pub use crate::plan::{is_clock, source_ends, stated_rows};
     pub use crate::rules::{assumptions, is_enforced, tables};
     pub use crate::source::locks;
-    pub use crate::steps::{extension_warnings, is_low, rollback_warnings};
+    pub use crate::steps::{extension_warnings, is_low, rollback_warnings, verify_with_warnings};
 }
 
 /// Parser entry points for the fuzz targets in `verification/fuzz/`.

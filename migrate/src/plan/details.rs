@@ -3,13 +3,13 @@
 use super::{Plan, Planned};
 use crate::source::CounterTable;
 
-/// What happens to the rows while the application switches to target IDs.
+/// Whether the source's tables will ever store an ID from the target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Rows {
-    /// They stay in the source, which must accept target IDs.
+    /// They will, because the rows stay in the source or are written to both databases.
     Stay,
-    /// They move to another database, so the source never stores target IDs.
+    /// They never will, because rows with target IDs go only to another database.
     Move,
 }
 
@@ -58,4 +58,9 @@ impl Plan {
 /// Returns whether the IDs of a plan entry come from a clock.
 pub fn is_clock(plan: &Plan, planned: &Planned) -> bool {
     plan.details(planned).is_clock
+}
+
+/// Returns what the plan states about its rows, if anything.
+pub fn stated_rows(plan: &Plan) -> Option<Rows> {
+    plan.rows
 }

@@ -5,11 +5,11 @@ use std::time::Duration;
 use lamport_seq::__private::Suggestion;
 use lamport_seq::__private::text::{self, atomic_write};
 use lamport_seq::SequenceName;
-use toml_edit::{Array, DocumentMut, Item, Table};
+use toml_edit::{Array, DocumentMut, Item, Table, Value};
 
-use super::{MAX_PLAN_BYTES, Plan, Planned, Review, SeedRecord, Seeded, file};
+use super::{MAX_PLAN_BYTES, Plan, Planned, Review, Rows, SeedRecord, Seeded, file};
 use crate::error::Error;
-use crate::supply::ColumnPath;
+use crate::supply::{ColumnPath, Fence};
 
 /// Earlier releases locate `[seeded]` by this exact comment.
 const SEEDED_COMMENT: &str = "# Written by `lseq migrate seed`: where the sequences live. Every \
@@ -70,6 +70,36 @@ impl Plan {
         Ok(())
     }
 
+    /// Sets `rows = "stay"`, and leaves the entries in `opened` with only a counter fence.
+    pub(crate) fn save_rows_stay(
+        &mut self,
+        opened: &[SequenceName],
+        timeout: Duration,
+    ) -> Result<(), Error> {
+        let mut sequences = self.sequences.clone();
+        for planned in sequences.iter_mut().filter(|planned| opened.contains(&planned.name)) {
+            planned.fence = Fence::Counter;
+        }
+
+        let edit = |document: &mut DocumentMut| {
+            replace_value(document.get_mut("rows"), "stay");
+            for name in opened {
+                let entry = table(document, "sequences")?.get_mut(name.as_str());
+                replace_value(entry.and_then(|entry| entry.get_mut("fence")), "counter");
+            }
+            Ok(())
+        };
+        self.rewrite(edit, &sequences, self.seeded.as_ref(), timeout).map_err(|problem| {
+            Error::refused(format!("cannot correct {}: {problem}", self.file.display())).with_hint(
+                "nothing was changed: check that the plan is a writable file, then retry",
+            )
+        })?;
+
+        self.rows = Some(Rows::Stay);
+        self.sequences = sequences;
+        Ok(())
+    }
+
     /// Replaces the contents of `[seeded]`.
     pub(crate) fn save_seeded(&mut self, seeded: Seeded, timeout: Duration) -> Result<(), Error> {
         if self.seeded.as_ref() == Some(&seeded) {
@@ -102,11 +132,7 @@ impl Plan {
             return Err("not a regular file".into());
         }
         let mut document: DocumentMut = text::read(&self.file, MAX_PLAN_BYTES, timeout)?.parse()?;
-        if let Some(version) = document.get_mut("version").and_then(Item::as_value_mut) {
-            let decor = version.decor().clone();
-            *version = i64::from(file::VERSION).into();
-            *version.decor_mut() = decor;
-        }
+        replace_value(document.get_mut("version"), i64::from(file::VERSION));
         edit(&mut document)?;
         let edited = document.to_string();
         let plan = Self::parse(&edited)?;
@@ -119,6 +145,15 @@ impl Plan {
         }
         let original = std::fs::read(&self.file)?;
         Ok(atomic_write::replace(&self.file, &text::saved_like(&original, &edited))?)
+    }
+}
+
+/// Replaces a value if it exists, and keeps the comments around it.
+fn replace_value(item: Option<&mut Item>, new: impl Into<Value>) {
+    if let Some(value) = item.and_then(Item::as_value_mut) {
+        let decor = value.decor().clone();
+        *value = new.into();
+        *value.decor_mut() = decor;
     }
 }
 

@@ -16,7 +16,7 @@ use lamport_seq::__private::text;
 use lamport_seq::{Definition, SequenceName};
 
 pub(crate) use self::details::{Details, ShardPosition};
-pub use self::details::{Rows, Sharding, is_clock};
+pub use self::details::{Rows, Sharding, is_clock, stated_rows};
 pub(crate) use self::file::{acceptance, render};
 pub(crate) use self::review::Review;
 pub use self::seeded::source_ends;

@@ -49,17 +49,38 @@ async fn fence_statements(
     if *fence == Fence::Table || source.is_postgres() || source.generates_ids(supply) {
         return source.statements(supply, *fence, limit).await;
     }
+
     // These tables generate no IDs, so they need no triggers and may hold target IDs already.
-    // Closing or extending them removes any table fence that the entry had before.
+    // Any table fence that the entry had before is removed once the counter is bounded.
     let counter = supply.without_columns();
     let mut statements = source.statements(&counter, *fence, limit).await?;
     let limit = match limit {
         Limit::Close(_) => Limit::Close(NO_BOUNDARY),
         Limit::Extend { boundary, .. } => Limit::Reopen { last: i64::MIN, boundary },
+        Limit::Fence(boundary) if has_former_table_fence(source, planned, boundary).await => {
+            Limit::Reopen { last: i64::MIN, boundary }
+        }
         _ => return Ok(statements),
     };
     statements.extend(source.statements(&supply.without_counter(), *fence, limit).await?);
     Ok(statements)
+}
+
+/// Returns whether a table still rejects target IDs, although the entry relies on its open counter.
+async fn has_former_table_fence(source: &mut Database, planned: &Planned, boundary: i64) -> bool {
+    // The operator's word alone never removes a fence.
+    if planned.accepted.is_some() {
+        return false;
+    }
+
+    for column in &planned.supply.columns {
+        if source.holds(&Supply::of(column.clone()), Fence::Table, Limit::Fence(boundary)).await {
+            // The tables of a closed counter keep their triggers until `cutover` replaces them.
+            let counter = planned.supply.without_columns();
+            return !source.holds(&counter, Fence::Counter, Limit::Close(boundary)).await;
+        }
+    }
+    false
 }
 
 /// Fails unless the database alone can enforce the entry's fence.

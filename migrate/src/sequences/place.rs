@@ -151,8 +151,10 @@ pub(crate) fn check_definition(
     planned: &Planned,
     before: PriorState,
 ) -> Result<(), Error> {
-    // Behind a table fence, the source stores no target IDs.
-    let may_be_wider = before == PriorState::Seeded || planned.fence == Fence::Table;
+    // Behind a table fence, the source stores no target IDs. A seeded or dropped sequence cannot be
+    // narrowed, so `verify` compares its next ID with the columns instead.
+    let may_be_wider =
+        planned.fence == Fence::Table || matches!(before, PriorState::Seeded | PriorState::Dropped);
     if suits(&found.definition, planned)
         && (may_be_wider || is_compatible(&found.definition, &planned.definition))
     {

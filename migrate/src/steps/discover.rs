@@ -4,6 +4,9 @@ use std::io;
 use std::path::Path;
 use std::time::Duration;
 
+use lamport_seq::__private::boxed;
+
+use super::correction::correct_rows;
 use super::draft::Draft;
 use super::shard::Shard;
 use crate::error::Error;
@@ -117,6 +120,9 @@ pub async fn extend(
 
 /// Like [`extend()`], with the operator's answers about keys that have no known counter.
 ///
+/// With [`Rows::Stay`](crate::Rows::Stay), it also corrects a plan that was seeded with
+/// [`Rows::Move`](crate::Rows::Move). Call [`fence()`](crate::fence()) to apply that to the source.
+///
 /// # Errors
 ///
 /// Also [`Invalid`](crate::ErrorKind::Invalid) if an answer names an unknown key or counter.
@@ -126,15 +132,35 @@ pub async fn extend_with(
     options: &Discover,
     decisions: &Decisions,
 ) -> Result<Discovery, Error> {
-    if decisions.rows.is_some_and(|rows| Some(rows) != plan.rows)
-        || decisions.sharding.is_some_and(|sharding| Some(sharding) != plan.sharding)
-    {
-        return Err(Error::invalid("--rows or --shards differs from what the plan states")
-            .with_hint(
-            "nothing was added: leave it out, or use another plan for these tables. To move rows \
-             that have stayed so far, see \"Finishing\" in docs/guides/migration.md",
-));
+    if decisions.sharding.is_some_and(|sharding| Some(sharding) != plan.sharding) {
+        return Err(Error::invalid("--shards differs from what the plan states")
+            .with_hint("nothing was added: leave it out, or use another plan for these tables"));
     }
+    let Some(rows) = decisions.rows.filter(|rows| Some(*rows) != plan.rows) else {
+        return add_entries(plan, source, options, decisions).await;
+    };
+
+    let mut problems = correct_rows(plan, source, rows).await?;
+    let interrupted = |error: Error| error.after("the plan now says that the rows stay");
+    let mut added = add_entries(plan, source, options, decisions).await.map_err(interrupted)?;
+
+    // Without their table fences, the existing entries need a review of the stored code too.
+    let shards = Shard::all(plan, source).await.map_err(interrupted)?;
+    problems.extend(shards.iter().flat_map(Shard::coverage_problems).map(|own| own.to_string()));
+    problems.retain(|problem| !added.missing().contains(problem));
+
+    added.review.missing.extend(problems);
+    Ok(added)
+}
+
+/// Adds the ID columns that the plan lacks, and returns their entries.
+#[boxed]
+async fn add_entries(
+    plan: &mut Plan,
+    source: &mut Source,
+    options: &Discover,
+    decisions: &Decisions,
+) -> Result<Discovery, Error> {
     let (mut added, columns) = Draft::new(plan, source, options, decisions).await?.finish().await?;
     plan.add(&added.plan, &columns, &added.review, source.options().timeout)?;
     added.review.missing.extend(shard_problems(plan, &added, source).await?);

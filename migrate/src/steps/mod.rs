@@ -2,6 +2,7 @@
 
 mod change;
 mod checks;
+mod correction;
 mod cutover;
 mod discover;
 mod draft;
@@ -28,7 +29,7 @@ pub use self::headroom::{Extended, Headroom, add_headroom};
 pub use self::measure::Measured;
 pub use self::rollback::{Returned, rollback};
 pub use self::seed::{Seed, Seeded, seed};
-pub use self::verify::{Verified, verify};
+pub use self::verify::{Verified, verify, verify_with_warnings};
 pub use self::warnings::{extension_warnings, rollback_warnings};
 pub use self::watch::{Watched, is_low, watch};
 pub use crate::error::Problem;

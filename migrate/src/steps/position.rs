@@ -12,7 +12,7 @@ use super::measure::Measured;
 use super::shard::Shard;
 use super::watch::Watched;
 use crate::error::EntryError;
-use crate::plan::Planned;
+use crate::plan::{Planned, Rows};
 use crate::rules::limits::{has_fence, is_closed, pending_statements};
 use crate::rules::{Counter, State};
 use crate::source::Limit;
@@ -176,12 +176,20 @@ impl Shard<'_> {
         let planned = &self.plan.sequences[entry];
         let limit = Limit::Fence(planned.last_of_source());
         let pending = pending_statements(self.source, planned, limit).await?;
-        // A table fence, which the first release always installed, is stricter and also suffices.
-        if pending.is_empty() || self.source.holds(&planned.supply, Fence::Table, limit).await {
+        if pending.is_empty() {
             return Ok(());
         }
-        let fence = Suggestion::Fence(&self.plan.file);
-        Err(EntryError(format!("the source is not fenced, or only in part; run {fence}")))
+
+        let has_table_fence = self.source.holds(&planned.supply, Fence::Table, limit).await;
+        let problem = match (has_table_fence, self.plan.rows) {
+            (false, _) => "the source is not fenced, or only in part",
+            (true, Some(Rows::Stay)) => {
+                "the source still has a table fence, which rejects target IDs"
+            }
+            // A table fence, which the first release always installed, is stricter and also suffices.
+            (true, _) => return Ok(()),
+        };
+        Err(EntryError(format!("{problem}; run {}", Suggestion::Fence(&self.plan.file))))
     }
 
     /// Reads the database again, and fails unless a step has left it as `limit` requires.

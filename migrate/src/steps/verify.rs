@@ -40,10 +40,25 @@ pub async fn verify(
     source: &mut Source,
     store: &StoreHandle,
 ) -> Result<Report<Verified>, Error> {
+    let (report, warnings) = verify_with_warnings(plan, source, store).await?;
+    for warning in warnings {
+        tracing::warn!("{warning}");
+    }
+    Ok(report)
+}
+
+/// Like [`verify()`], but returns its warnings instead of logging them.
+pub async fn verify_with_warnings(
+    plan: &Plan,
+    source: &mut Source,
+    store: &StoreHandle,
+) -> Result<(Report<Verified>, Vec<String>), Error> {
     let mut shards = Shard::all(plan, source).await?;
     let sequences = Sequences::checked(store, &shards[0].source.options).await?;
     let problems = shards.iter().flat_map(Shard::coverage_problems).collect();
     let mut report = Report { done: Vec::new(), problems };
+    let mut warnings = Vec::new();
+
     // Check the fences first, so that the readings include every ID issued before they existed.
     let mut fences = vec![Vec::new(); plan.sequences.len()];
     for shard in &mut shards {
@@ -51,6 +66,7 @@ pub async fn verify(
             fences.push(shard.check_fence(entry).await);
         }
     }
+
     report.problems.extend(sequences.orphaned(plan).await);
     let checked = check_entries(&mut shards, plan, &sequences, Duration::ZERO).await?;
     for (entry, (checked, fences)) in checked.into_iter().zip(fences).enumerate() {
@@ -62,54 +78,74 @@ pub async fn verify(
                 let checked = fence.and(check_shard(shard, entry, *measured, &target).await);
                 checks.push(checked.map_err(|why| shard.locate(why)));
             }
-            collect_all(checks)?;
+            warnings.extend(collect_all(checks)?.into_iter().flatten());
             check_sharding(&mut shards, entry).await?;
-            let (value, furthest) = (target.timestamp.value, furthest(planned, &measured));
+
+            let value = target.timestamp.value;
+            let furthest = furthest(planned, &measured);
             Ok::<_, EntryError>(Verified { sequence: planned.name.clone(), value, furthest })
         };
         let verified = verified.await;
         report.add(&planned.name, verified);
     }
-    Ok(report)
+
+    // Shards with the same schema give the same warning.
+    warnings.dedup();
+    Ok((report, warnings))
 }
 
-/// Checks the next IDs of both sides against one database.
+/// Checks the next IDs of both sides against one database, and returns any warning.
 async fn check_shard(
     shard: &mut Shard<'_>,
     entry: usize,
     measured: Measured,
     target: &SequenceInfo,
-) -> Result<(), EntryError> {
+) -> Result<Option<String>, EntryError> {
     let position = shard.position(entry, measured).await;
-    let source = shard.audit_position(entry, &position).await;
+    let source = shard.audit_position(entry, &position).await.map(|()| None);
+
     // After the cutover, the rows may have moved to another database.
-    let target = if position.is_closed { Ok(()) } else { check_target(shard, entry, target).await };
-    collect_all([source, target]).map(drop)
+    let target =
+        if position.is_closed { Ok(None) } else { check_target(shard, entry, target).await };
+
+    Ok(collect_all([source, target])?.into_iter().flatten().next())
 }
 
-/// Fails if a table that stores target IDs cannot hold the next ones.
+/// Fails if a table that stores target IDs cannot hold the next one. Returns a warning if it cannot
+/// hold later ones.
 async fn check_target(
     shard: &mut Shard<'_>,
     entry: usize,
     target: &SequenceInfo,
-) -> Result<(), EntryError> {
+) -> Result<Option<String>, EntryError> {
     let planned = &shard.plan.sequences[entry].clone();
     // Of shards with separate ranges, the one with the last range is checked.
     if planned.fence == Fence::Table || shard.has_own_range(entry) {
-        return Ok(());
+        return Ok(None);
     }
-    let (direction, end) = (planned.direction(), end_of_columns(planned, &shard.survey));
+
+    let direction = planned.direction();
+    let next = direction.after(target.timestamp.value, 1);
     let last = direction.furthest(target.definition.min_value(), target.definition.max_value());
-    if direction.is_beyond(last, end) {
+    let end = end_of_columns(planned, &shard.survey);
+    let is_wider = direction.is_beyond(last, end);
+
+    if is_wider && direction.is_beyond(next, end) {
         return Err(EntryError(format!(
-            "the sequence ends at {last}, but its columns at {end}: widen them, or cut over and \
-             move the rows"
+            "the sequence's next ID is {next}, but its columns in the source end at {end}: widen \
+             them, or cut over and stop writing to the source"
         )));
     }
-    match shard.plan.rows {
-        Some(Rows::Stay) => {
-            shard.check_accepts(planned, direction.after(target.timestamp.value, 1)).await
-        }
-        _ => Ok(()),
+    if shard.plan.rows == Some(Rows::Stay) {
+        shard.check_accepts(planned, next).await?;
     }
+
+    Ok(is_wider.then(|| {
+        format!(
+            "{}: its columns in the source end at {end}, so they can hold only the next {} IDs of \
+             the sequence; before then, widen them or stop writing to the source",
+            planned.name,
+            direction.distance(target.timestamp.value, end)
+        )
+    }))
 }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use lamport_seq::__private::Suggestion;
+use lamport_seq_migrate::__private::stated_rows;
 use lamport_seq_migrate::{
     Decisions, Discover, Discovery, Fence, Plan, Planned, Rows, Scope, Sharding, discover_with,
     extend_with,
@@ -43,10 +44,12 @@ pub(crate) struct Args {
     /// Include only this table, as NAME or SCHEMA.NAME (repeatable)
     #[arg(long = "table", value_name = "NAME")]
     tables: Vec<String>,
-    /// Whether the rows stay in the source, which then stores target IDs, or move out of it
+    /// Will the source's tables ever store an ID from a sequence? `stay` if so, as with dual writes
     ///
-    /// With `move`, the tables reject target IDs, stored code needs no review, and every sequence is
-    /// a bigint.
+    /// Choose `move` only if rows with such IDs go to the new database alone. The tables then reject
+    /// those IDs, stored code needs no review, and every sequence is a bigint.
+    ///
+    /// With --add-to, `stay` corrects a plan that was seeded with `move`.
     #[arg(long, value_name = "WHAT", value_parser = ["stay", "move"], conflicts_with = "fence")]
     rows: Option<String>,
     /// How the shards, one for each --source, divide their IDs
@@ -109,25 +112,14 @@ impl Args {
             Some(file) => Some(Plan::read(file, context.timeout()?)?),
             None => None,
         };
+        let former_rows = plan.as_ref().and_then(stated_rows);
+
         let hint = self.hint();
-        let (mut source, runner) = self.source.connect(context)?;
-        let counters = self.counters.iter().flat_map(|(keys, counter)| {
-            keys.split(',').map(|key| (key.to_owned(), counter.clone()))
-        });
-        let clocks = self.clocks.iter();
-        let clocks =
-            clocks.flat_map(|(keys, last)| keys.split(',').map(|key| (key.to_owned(), *last)));
-        let mut decisions = Decisions::default();
-        (decisions.counters, decisions.clocks) = (counters.collect(), clocks.collect());
-        (decisions.independent, decisions.ignored) = (self.independent, self.ignored);
-        (decisions.pool_size, decisions.strict) = (self.pool_size, self.strict);
-        decisions.sharding = self
-            .shards
-            .map(|how| if how == "ranges" { Sharding::Ranges } else { Sharding::Interleaved });
-        decisions.rows = self.rows.map(|rows| if rows == "stay" { Rows::Stay } else { Rows::Move });
-        decisions.fence = if self.fence == "table" { Fence::Table } else { Fence::Counter };
+        let decisions = self.decisions();
         let scope = Scope { schemas: self.schemas, tables: self.tables, ignored: Vec::new() };
         let options = Discover { scope, head_room: self.head_room, measure: self.measure };
+
+        let (mut source, runner) = self.source.connect(context)?;
         let discovery = match &mut plan {
             Some(plan) => runner.wait(extend_with(plan, &mut source, &options, &decisions))?,
             None => runner.wait(discover_with(&mut source, &options, &decisions))?,
@@ -135,6 +127,7 @@ impl Args {
         if let Some(file) = &self.output {
             discovery.write(file).map_err(|error| unwritable(file, error))?;
         }
+
         let is_written = self.output.is_some() || plan.is_some();
         let mut outcome = Outcome::new(context, is_written);
         if is_written || printer.is_json() {
@@ -142,11 +135,17 @@ impl Args {
         } else {
             outcome.print(|| Printer::lines(&discovery.to_toml()));
         }
-        if decisions.rows == Some(Rows::Move) {
-            printer.note(
-                "the sequences are bigints, so the columns that receive their IDs must be too; \
-                 rollback refuses a sequence that has outgrown its column in the source",
-            );
+
+        let is_corrected = stated_rows(&discovery.plan) != former_rows;
+        match &self.add_to {
+            Some(file) if is_corrected => printer.note(&format!(
+                "the plan now lets the source store IDs from the sequences{}, but the source is \
+                 unchanged: run {}. If you had already cut over, then repeat the cutover",
+                cutover_condition(&discovery.plan),
+                Suggestion::Fence(file)
+            )),
+            Some(_) => {}
+            None => printer.note(&explain_rows(&discovery.plan, &decisions)),
         }
         if discovery.plan.sequences.iter().any(|planned| !planned.definition.is_strict()) {
             printer.note(
@@ -154,6 +153,7 @@ impl Args {
                  set `strict = true` in its entry before you seed the plan",
             );
         }
+
         for hidden in &discovery.hidden {
             printer.warning(hidden);
         }
@@ -161,6 +161,30 @@ impl Args {
             outcome.error(problem);
         }
         outcome.exit("the plan is incomplete", &hint)
+    }
+
+    /// Returns the operator's answers.
+    fn decisions(&self) -> Decisions {
+        let mut decisions = Decisions::default();
+
+        decisions.counters = for_each_key(&self.counters);
+        decisions.clocks = for_each_key(&self.clocks);
+        decisions.independent.clone_from(&self.independent);
+        decisions.ignored.clone_from(&self.ignored);
+        decisions.strict.clone_from(&self.strict);
+        decisions.pool_size = self.pool_size;
+
+        decisions.sharding = self.shards.as_deref().map(|how| match how {
+            "ranges" => Sharding::Ranges,
+            _ => Sharding::Interleaved,
+        });
+        decisions.rows = self.rows.as_deref().map(|rows| match rows {
+            "stay" => Rows::Stay,
+            _ => Rows::Move,
+        });
+        decisions.fence = if self.fence == "table" { Fence::Table } else { Fence::Counter };
+
+        decisions
     }
 
     /// Says how to continue with an incomplete plan.
@@ -175,6 +199,47 @@ impl Args {
              options to {}",
             Suggestion::AddToPlan { plan: file, has_table_fence, headroom }
         )
+    }
+}
+
+/// Repeats each answer for every key in its comma-separated list.
+fn for_each_key<T: Clone>(answers: &[(String, T)]) -> Vec<(String, T)> {
+    answers
+        .iter()
+        .flat_map(|(keys, answer)| keys.split(',').map(|key| (key.to_owned(), answer.clone())))
+        .collect()
+}
+
+/// Explains the fences of a new plan by the question that decides them.
+fn explain_rows(plan: &Plan, decisions: &Decisions) -> String {
+    let condition = cutover_condition(plan);
+    let answer = match (decisions.rows, decisions.fence) {
+        (Some(Rows::Stay), _) => {
+            format!(
+                "This plan says yes, as dual writes require, so they accept such IDs{condition}"
+            )
+        }
+        (Some(Rows::Move), _) => "This plan says no, so they reject such IDs, and dual writes \
+            would fail; for those, choose `--rows stay`. The sequences are bigints, so the columns \
+            that receive their IDs must be too"
+            .to_owned(),
+        (None, Fence::Table) => "This plan assumes not, so they reject such IDs, and dual writes \
+            would fail; for those, choose `--rows stay`"
+            .to_owned(),
+        (None, Fence::Counter) => format!(
+            "This plan assumes so, and those without a table fence accept such IDs{condition}. \
+             Answer with `--rows stay` for yes, as with dual writes, or `--rows move` for no"
+        ),
+    };
+
+    format!("will the source's tables ever store an ID from a sequence? {answer}")
+}
+
+/// Returns the restriction for sources in which an explicit ID moves the table's counter.
+fn cutover_condition(plan: &Plan) -> &'static str {
+    match plan.source.kind.as_str() {
+        "postgresql" | "csv" => "",
+        _ => " (auto-increment tables only after the cutover)",
     }
 }
 

@@ -28,7 +28,7 @@ use crate::runner::Runner;
 /// Migrate auto-increment columns from PostgreSQL, MySQL, MariaDB or SQLite
 ///
 /// `discover` writes a plan file to review and commit; all other steps read it. See
-/// docs/guides/migration.md for a walkthrough.
+/// docs/guides/moving-to-cassandra.md for a walkthrough.
 #[derive(Debug, Subcommand)]
 #[command(disable_help_subcommand = true)]
 pub(crate) enum Command {

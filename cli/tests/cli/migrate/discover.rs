@@ -16,6 +16,7 @@ fn the_plan_is_human_readable() {
     customers: starts at 1000001, main.customers.id has reached 0
     orders: starts at 1005001, main.orders.id has reached 5000
     --- exit 0
+    note: will the source's tables ever store an ID from a sequence? This plan assumes so, and those without a table fence accept such IDs (auto-increment tables only after the cutover). Answer with `--rows stay` for yes, as with dual writes, or `--rows move` for no
     note: a newer row can get a smaller ID; if code sorts by a key to find the newest row, set `strict = true` in its entry before you seed the plan
     ");
     assert_snapshot!(env.filtered(&env.plan()), @r#"
@@ -202,6 +203,7 @@ fn a_csv_file_is_a_source() {
     {"sequence":"orders","source":"orders.id","furthest":60,"start_value":71,"remarks":[]}
     {"sequence":"a,b","source":"a,b.id","furthest":7,"start_value":18,"remarks":[]}
     --- exit 1
+    {"note":"will the source's tables ever store an ID from a sequence? This plan assumes so, and those without a table fence accept such IDs. Answer with `--rows stay` for yes, as with dual writes, or `--rows move` for no"}
     {"note":"a newer row can get a smaller ID; if code sorts by a key to find the newest row, set `strict = true` in its entry before you seed the plan"}
     {"error":"full.id: the source is at 2147483647 of 2147483647, so a headroom of 10 leaves no IDs for the target; with `--rows move`, the target is a bigint","causes":[],"hint":null,"exit":1}
     {"error":"the plan is incomplete: 1 problem","causes":[],"hint":"fix the errors above and discover again, or resolve them in the plan","exit":1}

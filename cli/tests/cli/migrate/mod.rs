@@ -5,6 +5,7 @@ mod applications;
 mod busy;
 mod cluster;
 mod copied_fences;
+mod correction;
 mod counter_rows;
 mod derived_keys;
 mod discover;

@@ -37,12 +37,18 @@ fn sources_target_outgrows_an_int_key() {
 
 #[test]
 #[ignore = "sources: needs PostgreSQL"]
-fn sources_only_a_table_fence_allows_a_wider_target() {
+fn sources_only_a_table_fence_allows_ids_beyond_the_column() {
     for (fence, status) in [("table", 0), ("counter", 1)] {
         let shop = Shop::new(Engine::Postgres, ORDERS);
         shop.env().plan_with("10", &["--fence", fence]);
         shop.env().seed_and_fence();
         shop.env().ok(&["alter", "orders", "--type", "bigint"]);
+        shop.env().ok(&["advance", "orders", "--above", &(INT_MAX - 1).to_string(), "--yes"]);
+        shop.env().ok(&VERIFY);
+        let is_warned = shop.env().run(&VERIFY).contains("can hold only the next 1 IDs");
+        assert_eq!(is_warned, fence == "counter");
+
+        assert_eq!(shop.alloc("orders", 1), [INT_MAX]);
         assert_eq!(shop.env().output(&VERIFY).status.code(), Some(status));
     }
 }
