@@ -35,7 +35,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        suite: [features, optimized-all, secured, crashes, data-loss, compat, long]
+        suite: [features, optimized-all, secured, crashes, data-loss, moving-rows, compat, long]
         # With the oldest and the newest version of each framework.
         include:
           - suite: clients

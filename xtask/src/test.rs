@@ -36,8 +36,8 @@ pub(crate) struct Options {
     /// Skip the suites that need Cassandra or a SQL server
     #[arg(long)]
     no_cluster: bool,
-    /// Also run the `features`, `optimized-all`, `secured`, `crashes`, `data-loss`, `compat` and
-    /// `long` suites
+    /// Also run the `features`, `optimized-all`, `secured`, `crashes`, `data-loss`, `moving-rows`,
+    /// `compat` and `long` suites
     #[arg(long, conflicts_with = "no_cluster")]
     long: bool,
     /// Leave the last cluster running for debugging
@@ -87,6 +87,8 @@ enum Suite {
     Crashes,
     /// Restores and node changes of three such nodes, with an independent store in SQL
     DataLoss,
+    /// The guides' move from PostgreSQL and MySQL to three such nodes, and a recovery from the rows
+    MovingRows,
     /// Basic tests on one Cassandra 4.1 node with default durability settings
     Compat,
     /// Tests that kill and pause nodes
@@ -102,12 +104,13 @@ enum Suite {
 }
 
 /// The suites that are too slow for the gate. The `long` job of .github/workflows/ci.yml runs them.
-const LONG: [Suite; 7] = [
+const LONG: [Suite; 8] = [
     Suite::Features,
     Suite::OptimizedAll,
     Suite::Secured,
     Suite::Crashes,
     Suite::DataLoss,
+    Suite::MovingRows,
     Suite::Compat,
     Suite::Long,
 ];
@@ -139,6 +142,7 @@ impl Suite {
             _ if options.is_short() && LONG.contains(&self) => Some("needs --long"),
             Self::CodeSize if !code_size::IS_SUPPORTED => Some("needs Linux on x86-64"),
             Self::Privileged if !rustix::process::geteuid().is_root() => Some("needs root"),
+            Self::MovingRows => None,
             _ if (Self::Secured..=Self::Soak).contains(&self) => {
                 cluster::external().map(|_| "external cluster")
             }
@@ -261,6 +265,7 @@ fn run_suite(
                 + live::stock(cluster, 3, &filters, &lseq)?)
         }
         Suite::DataLoss => live::data_loss(cluster),
+        Suite::MovingRows => live::moving_rows(cluster),
         Suite::Compat => matrix::single_node(cluster),
         Suite::Nodes => live::with_node_faults(cluster, "live_nodes", skipped),
         Suite::Long => live::with_node_faults(cluster, "live_long", skipped),

@@ -88,6 +88,23 @@ pub(super) fn data_loss(cluster: &mut Guard) -> anyhow::Result<usize> {
     step::run_tests(command.arg("--nocapture").env(CONTACT_POINTS, spec.contact_points()))
 }
 
+/// Follows the guides from each SQL server to the cluster. The tests mostly wait, so they run at once.
+pub(super) fn moving_rows(cluster: &mut Guard) -> anyhow::Result<usize> {
+    let databases = Databases::find()?;
+    let mut command = cargo::ignored_tests("::moving_rows::", 2);
+    command.arg("--show-output").envs(databases.variables.clone());
+
+    if let Some(hosts) = cluster::external() {
+        command.env(CONTACT_POINTS, hosts).env("LSEQ_TEST_TIDY", "1");
+    } else {
+        let spec = ClusterSpec { kind: BackendKind::Maven, stock: true, ..cluster.plain };
+        cluster.up(&spec)?;
+        command.env(CONTACT_POINTS, spec.contact_points());
+    }
+
+    step::run_tests(&mut command)
+}
+
 pub(super) fn soak(cluster: &mut Guard) -> anyhow::Result<()> {
     let lseq = cargo::build_optimized("lseq")?;
     let spec = cluster.plain.clone();

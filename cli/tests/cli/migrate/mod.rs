@@ -21,6 +21,8 @@ mod ids_first;
 mod interrupted;
 mod invalid_input;
 mod mariadb;
+#[cfg(all(unix, feature = "serve"))]
+mod moving_rows;
 mod other_writers;
 mod output_errors;
 mod ownership;

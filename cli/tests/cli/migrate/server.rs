@@ -49,7 +49,11 @@ impl Database {
     }
 
     pub(super) fn mysql() -> Self {
-        Self::shared(TestEnv::embedded(), MYSQL, false)
+        Self::mysql_in(TestEnv::embedded())
+    }
+
+    pub(super) fn mysql_in(env: TestEnv) -> Self {
+        Self::shared(env, MYSQL, false)
     }
 
     /// Yields a MariaDB database and then a MySQL database.
