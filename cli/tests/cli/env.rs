@@ -22,6 +22,11 @@ pub(crate) fn lock_schema() -> MutexGuard<'static, ()> {
     SCHEMA.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+/// Returns whether this run was given a cluster. Otherwise, each test has a store of its own.
+fn has_shared_cluster() -> bool {
+    std::env::var_os("LSEQ_TEST_CASSANDRA").is_some()
+}
+
 /// Gives child processes the default action for SIGINT even if the test runner inherited it as
 /// ignored, as shell background jobs do. `exec` resets a handled signal, but not an ignored one.
 fn reset_sigint() {
@@ -98,7 +103,8 @@ impl TestEnv {
     }
 
     pub(crate) fn output(&self, arguments: &[&str]) -> Output {
-        let _schema_lock = (arguments.first() == Some(&"init")).then(lock_schema);
+        let changes_schema = arguments.first() == Some(&"init") && has_shared_cluster();
+        let _schema_lock = changes_schema.then(lock_schema);
         self.command(arguments).output().unwrap()
     }
 
