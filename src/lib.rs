@@ -124,7 +124,7 @@ pub mod __private {
     pub use crate::handle::{AutoRecovered, Space, Volume};
     pub use crate::runtime::clock::{monotonic, since_boot};
     pub use crate::runtime::{BoxFuture, boxed, concurrent, lock};
-    pub use crate::sequence::{Call, CallQueue, MAX_BLOCK_TIME};
+    pub use crate::sequence::{Call, CallQueue, MAX_BLOCK_TIME, wait_for_room};
     pub use crate::server;
     pub use crate::store::address;
     #[cfg(feature = "cassandra")]

@@ -16,6 +16,8 @@ use crate::progress::Progress;
 
 /// The field in which the library logs the expected length of a wait.
 const SECONDS: &str = "wait_seconds";
+/// The field that marks a wait which also holds up other clients.
+const DELAYS_OTHERS: &str = "delays_others";
 const TICK: Duration = Duration::from_millis(100);
 
 /// The thread that draws the countdown, which stops when the sender is dropped.
@@ -34,10 +36,11 @@ impl Countdown {
         (!printer.is_quiet()).then(|| Self { printer, end: Mutex::new(Instant::now()) })
     }
 
-    fn show(&self, message: &str, seconds: u64) {
-        let (now, mut end) = (Instant::now(), lock(&self.end));
+    fn show(&self, Wait { message, seconds, delays_others }: Wait) {
+        let now = Instant::now();
+        let mut end = lock(&self.end);
         // Several sequences can wait at once.
-        if now < *end {
+        if now < *end && !delays_others {
             return;
         }
         *end = now + Duration::from_secs(seconds);
@@ -77,7 +80,7 @@ impl<S: Subscriber> Layer<S> for Countdown {
         }
         let mut wait = Wait::default();
         event.record(&mut wait);
-        self.show(&wait.message, wait.seconds);
+        self.show(wait);
         false
     }
 }
@@ -87,12 +90,19 @@ impl<S: Subscriber> Layer<S> for Countdown {
 struct Wait {
     message: String,
     seconds: u64,
+    delays_others: bool,
 }
 
 impl Visit for Wait {
     fn record_u64(&mut self, field: &Field, value: u64) {
         if field.name() == SECONDS {
             self.seconds = value;
+        }
+    }
+
+    fn record_bool(&mut self, field: &Field, value: bool) {
+        if field.name() == DELAYS_OTHERS {
+            self.delays_others = value;
         }
     }
 
@@ -116,7 +126,11 @@ mod tests {
     fn tools_a_long_message_is_not_cut_on_a_terminal() {
         let message = "waiting ".repeat(12) + "for the disks";
         if std::env::var_os("ON_TERMINAL").is_some() {
-            Countdown::new(Printer::new(false, false)).unwrap().show(&message, 2);
+            Countdown::new(Printer::new(false, false)).unwrap().show(Wait {
+                message,
+                seconds: 2,
+                ..Wait::default()
+            });
             let (_stop, thread) = lock(&DRAWING).take().unwrap();
             thread.join().unwrap();
             return;

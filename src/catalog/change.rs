@@ -78,6 +78,9 @@ pub(super) async fn advance(
             let row = operation.existing().await?;
             operation.check_ordinary(row.created)?;
             operation.start_history(&row);
+            if must_wait {
+                warn_if_others_wait(&owned, operation.protocol.name(), &row, advance).await;
+            }
             operation.advance(advance).await?
         };
         if !advance.dry_run {
@@ -95,6 +98,23 @@ pub(super) async fn advance(
         entered.cover(name).await?;
     }
     Ok(advanced)
+}
+
+/// Warns if an advance from `row` will make the other clients wait for the disks.
+async fn warn_if_others_wait(catalog: &Catalog, name: &SequenceName, row: &Row, advance: Advance) {
+    let definition = row.definition();
+    let ids = definition.ids_between(row.timestamp.value, advance.above);
+    let allowed = definition.max_unconfirmed_jump(row.timestamp.value);
+    if ids > allowed.max(advance.max_jump.unwrap_or(0)) {
+        // The advance will be refused.
+        return;
+    }
+
+    let guard = catalog.store.guard();
+    let shared = guard.read_synced(name, row).await;
+    if guard.room(name, row, shared).is_some_and(|room| room.is_used_up_by(ids)) {
+        guard.warn_that_others_wait(name, ids);
+    }
 }
 
 /// Fails unless clients would accept the sequence after `advance`. Repeats a drop that the row

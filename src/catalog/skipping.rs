@@ -7,7 +7,7 @@ use tokio::time::{Instant, timeout};
 use super::disk::{await_sync, log_wait, not_on_disk};
 use super::{CONCURRENT_READS, Catalog};
 use crate::error::Error;
-use crate::evidence::{Access, Ticket};
+use crate::evidence::{Access, NotOnDisk, Ticket};
 use crate::runtime::concurrent::try_join_limited;
 use crate::runtime::{self, boxed};
 use crate::store::Row;
@@ -132,8 +132,8 @@ impl Admission {
         let row = row.map_err(Error::after_change)?.ok_or_else(|| not_on_disk(catalog))?;
         self.await_creation(name, row).await?;
         let guard = catalog.store.guard();
-        let is_covered = guard.cover(ticket, name, &row).await && !guard.is_outdated(ticket);
-        if is_covered { Ok(()) } else { Err(not_on_disk(catalog)) }
+        guard.cover(ticket, name, &row).await.map_err(|NotOnDisk| not_on_disk(catalog))?;
+        if guard.is_outdated(ticket) { Err(not_on_disk(catalog)) } else { Ok(()) }
     }
 
     /// S33: waits until the creation or revival of `row` is on disk. The wait has a task of its own,
@@ -143,8 +143,8 @@ impl Admission {
         let (owned, name) = (catalog.clone(), name.clone());
         let deadline = Instant::now() + catalog.timeout + catalog.store.guard().max_wait();
         let wait = async move {
-            let is_on_disk = owned.store.guard().await_creation(ticket, &name, &row).await;
-            if is_on_disk { Ok(()) } else { Err(not_on_disk(&owned)) }
+            let awaited = owned.store.guard().await_creation(ticket, &name, &row).await;
+            awaited.map_err(|NotOnDisk| not_on_disk(&owned))
         };
         runtime::detached(catalog.store.location_arc(), deadline, wait).await
     }
@@ -170,5 +170,5 @@ pub(crate) async fn await_disk(
     });
     let rows = try_join_limited(CONCURRENT_READS, reads).await?;
     let rows: Vec<_> = rows.into_iter().flatten().collect();
-    if guard.await_disk(ticket, &rows).await { Ok(()) } else { Err(not_on_disk(catalog)) }
+    guard.await_disk(ticket, &rows).await.map_err(|NotOnDisk| not_on_disk(catalog))
 }

@@ -3,6 +3,7 @@
 //! A crash never sets a row back behind a value that is on disk, so the skip passes every ID within
 //! the margin of that value. Clients share such values in the journal.
 
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
@@ -11,21 +12,23 @@ use super::guard::{Guard, POLL_INTERVAL, POLL_TIMEOUT, Ticket, View};
 use super::journal::{Checkpoint, Kind, name_of};
 use crate::runtime::boxed;
 use crate::store::Row;
-use crate::values::SequenceName;
+use crate::values::{Definition, SequenceName};
 
 /// The fewest IDs that a skip leaves out.
 pub(crate) const MARGIN_IDS: u64 = 1_000_000;
 /// The fewest remaining IDs with which a sequence skips ahead. A skip would take more than a tenth
 /// of a smaller sequence, so that one stops and leaves the decision to an operator.
 pub const MIN_IDS_TO_SKIP: u64 = 10 * MARGIN_IDS;
-/// How far a row may move before its checkpoint is renewed, so that steady use never waits.
+/// A row within this many IDs of the disk needs no new checkpoint, so light use causes no requests.
 const RENEWAL_IDS: u64 = MARGIN_IDS / 10;
+/// The least progress that is worth a new checkpoint.
+const RENEWAL_STEP: u64 = MARGIN_IDS / 100;
 /// How many seconds a view may be behind the nodes' clocks, given its age and its rounding.
 const VIEW_AGE: i64 = 4;
 
 impl Checkpoint {
     /// Returns the latest value that is on disk, and whether a later one is on its way there.
-    fn on_disk(self, view: &View) -> (i64, bool) {
+    pub(super) fn on_disk(self, view: &View) -> (i64, bool) {
         let age = u64::try_from(view.time - VIEW_AGE - self.time).unwrap_or(0);
         // A crash may have lost the pending value, and kept this entry.
         if self.time <= view.disturbed + VIEW_AGE {
@@ -38,15 +41,49 @@ impl Checkpoint {
     }
 }
 
-impl Guard {
-    /// Estimates how many IDs `row` is beyond the value that is on disk. Returns 0 if this handle
-    /// knows no such value. Only block sizes depend on the result.
-    pub(crate) fn unsynced(&self, name: &SequenceName, row: &Row) -> u64 {
-        let remaining = |value| row.definition().remaining(value);
-        self.synced(name)
-            .map_or(0, |it| remaining(it).saturating_sub(remaining(row.timestamp.value)))
+/// What a store handle knows about the writes of one sequence that have reached the disks.
+#[derive(Debug, Default)]
+pub(super) struct SyncProgress {
+    /// A value of the row that is on disk.
+    pub(super) synced: Option<i64>,
+    /// Later values that this handle has confirmed, oldest first. The checkpoint holds only one, so
+    /// by itself it would lag by up to two sync times.
+    pending: VecDeque<Confirmed>,
+}
+
+/// A value that a row had at a known time.
+#[derive(Clone, Copy, Debug)]
+struct Confirmed {
+    value: i64,
+    /// When it was confirmed, on the client's clock.
+    time: Duration,
+    /// Changes with every possible loss, which may have included this value.
+    ticket: Ticket,
+}
+
+impl SyncProgress {
+    fn add(&mut self, definition: Definition, confirmed: Confirmed) {
+        let is_progress =
+            |last: &Confirmed| definition.ids_between(last.value, confirmed.value) >= RENEWAL_STEP;
+        if self.pending.back().is_none_or(is_progress) {
+            self.pending.push_back(confirmed);
+        }
     }
 
+    /// Returns the latest confirmed value that `view` shows to be on disk, and forgets earlier ones.
+    pub(super) fn latest_on_disk(&mut self, ticket: Ticket, view: &View) -> Option<i64> {
+        self.pending.retain(|confirmed| confirmed.ticket == ticket);
+        let latest = self.pending.iter().rposition(|confirmed| view.is_synced(confirmed.time))?;
+        self.pending.drain(..latest);
+        Some(self.pending[0].value)
+    }
+}
+
+/// A crash may have lost the awaited write, or the nodes have not shown otherwise in time.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct NotOnDisk;
+
+impl Guard {
     /// Waits until the creation or revival of `row` is on disk, which any checkpoint of it shows. A
     /// crash could otherwise leave no row to skip. Fails like [`await_disk`](Self::await_disk).
     #[boxed]
@@ -55,10 +92,19 @@ impl Guard {
         ticket: Ticket,
         name: &SequenceName,
         row: &Row,
-    ) -> bool {
-        if self.max_wait().is_zero() || self.read_checkpoint(name, row).await.is_some() {
-            return true;
+    ) -> Result<(), NotOnDisk> {
+        if self.max_wait().is_zero() {
+            return Ok(());
         }
+        if let Some(checkpoint) = self.read_checkpoint(name, row).await {
+            // A skip needs this value to tell a lost range, which this client may just have read,
+            // from a restore.
+            if self.synced(name).is_none() {
+                self.raise_synced(name, row, checkpoint.synced);
+            }
+            return Ok(());
+        }
+
         tracing::warn!(
             target: "lamport_seq::watermarks", sequence = %name,
             wait_seconds = self.sync_time().as_secs(),
@@ -67,71 +113,135 @@ impl Guard {
         self.await_disk(ticket, &[(name.clone(), *row)]).await
     }
 
-    /// Waits until a skip would pass the confirmed `row`. Returns `false` if a crash may have lost
-    /// the row before that, or if the nodes do not show otherwise in time.
+    /// Waits until a skip would pass the confirmed `row`.
+    pub(crate) async fn cover(
+        &self,
+        ticket: Ticket,
+        name: &SequenceName,
+        row: &Row,
+    ) -> Result<(), NotOnDisk> {
+        let on_wait = || {
+            self.begin_wait(name);
+            tracing::warn!(
+                target: "lamport_seq::watermarks", sequence = %name,
+                wait_seconds = self.sync_time().as_secs(),
+                "waiting for the cluster's disks, because a crash could lose over a million IDs"
+            );
+        };
+        self.await_within(MARGIN_IDS, ticket, name, row, &on_wait).await
+    }
+
+    /// Waits until the confirmed `row` is at most `limit` IDs beyond a value that is on disk. Calls
+    /// `on_wait` unless it is already. `ticket` must be from before the row was confirmed.
     #[boxed]
-    pub(crate) async fn cover(&self, ticket: Ticket, name: &SequenceName, row: &Row) -> bool {
-        let (definition, value) = (row.definition(), row.timestamp.value);
-        let beyond = |from| definition.remaining(from).saturating_sub(definition.remaining(value));
-        // A checkpoint beyond the row may be from before a restore.
-        let is_behind = |synced: &i64| !definition.is_beyond(*synced, value);
-        let mut synced = self.synced(name).filter(is_behind).unwrap_or(definition.initial_value());
-        if self.max_wait().is_zero() || beyond(synced) <= RENEWAL_IDS {
-            return true;
+    pub(super) async fn await_within(
+        &self,
+        limit: u64,
+        ticket: Ticket,
+        name: &SequenceName,
+        row: &Row,
+        on_wait: &(dyn Fn() + Sync),
+    ) -> Result<(), NotOnDisk> {
+        let value = row.timestamp.value;
+        let unsynced = |synced| row.definition().ids_between(synced, value);
+        let mut synced = self.synced_behind(name, row);
+        if self.max_wait().is_zero() || unsynced(synced) <= RENEWAL_IDS.min(limit) {
+            return Ok(());
         }
-        let (confirmed, end) = (self.clock.elapsed(), Instant::now() + self.max_wait());
-        let mut is_logged = false;
+
+        let confirmed = Confirmed { value, time: self.clock.elapsed(), ticket };
+        self.with_progress(name, |progress| progress.add(row.definition(), confirmed));
+
+        let end = Instant::now() + self.max_wait();
+        let mut on_wait = Some(on_wait);
         while Instant::now() < end && !self.is_outdated(ticket) {
-            let checkpoint = self.read_checkpoint(name, row).await;
-            if let Some(view) = self.view(ticket) {
-                let (found, is_renewed) =
-                    checkpoint.map_or((synced, false), |it| it.on_disk(&view));
-                if view.is_synced(confirmed) {
-                    synced = value;
-                    self.save_checkpoint(name, row, synced, &view).await;
-                } else if is_behind(&found) {
-                    synced = definition.furthest(synced, found);
-                }
-                if !is_renewed && beyond(synced) > RENEWAL_IDS {
-                    self.save_checkpoint(name, row, synced, &view).await;
-                }
-                self.set_synced(name, synced);
+            synced = self.renew_checkpoint(name, row, confirmed, synced).await;
+            if unsynced(synced) <= limit {
+                return Ok(());
             }
-            if beyond(synced) <= MARGIN_IDS {
-                return true;
-            }
-            if !std::mem::replace(&mut is_logged, true) {
-                self.begin_wait(name);
-                tracing::warn!(
-                    target: "lamport_seq::watermarks", sequence = %name,
-                    wait_seconds = self.sync_time().as_secs(),
-                    "waiting for the cluster's disks, because a crash could lose over a million IDs"
-                );
+            if let Some(on_wait) = on_wait.take() {
+                on_wait();
             }
             sleep(POLL_INTERVAL).await;
         }
-        false
+        Err(NotOnDisk)
+    }
+
+    /// Returns the furthest value up to `row` that is on disk, given that `known` is. Tells the other
+    /// clients if their checkpoint lags.
+    async fn renew_checkpoint(
+        &self,
+        name: &SequenceName,
+        row: &Row,
+        confirmed: Confirmed,
+        known: i64,
+    ) -> i64 {
+        let definition = row.definition();
+        let checkpoint = self.read_checkpoint(name, row).await;
+        let Some(view) = self.view(confirmed.ticket) else { return known };
+
+        let (shared, has_pending) = checkpoint.map_or((known, false), |it| it.on_disk(&view));
+        let own = if view.is_synced(confirmed.time) {
+            Some(confirmed.value)
+        } else {
+            self.with_progress(name, |progress| progress.latest_on_disk(confirmed.ticket, &view))
+        };
+        let synced = own
+            .into_iter()
+            .chain([shared])
+            .filter(|value| has_reached(row, *value))
+            .fold(known, |furthest, value| definition.furthest(furthest, value));
+        self.raise_synced(name, row, synced);
+
+        let is_news = definition.ids_between(shared, synced) >= RENEWAL_STEP;
+        let needs_pending =
+            !has_pending && definition.ids_between(synced, confirmed.value) > RENEWAL_IDS;
+        if is_news || needs_pending || view.is_synced(confirmed.time) {
+            self.save_checkpoint(name, row, synced, &view).await;
+        }
+        synced
     }
 
     /// Waits until the writes so far are on disk, and records that for `rows`.
-    /// Returns `false` after a possible loss, or if the nodes do not rule one out in time.
-    pub(crate) async fn await_disk(&self, ticket: Ticket, rows: &[(SequenceName, Row)]) -> bool {
+    pub(crate) async fn await_disk(
+        &self,
+        ticket: Ticket,
+        rows: &[(SequenceName, Row)],
+    ) -> Result<(), NotOnDisk> {
         let written = self.clock.elapsed();
         let end = Instant::now() + self.sync_timeout();
         while Instant::now() < end && !self.is_outdated(ticket) {
             if let Some(view) = self.view(ticket).filter(|view| view.is_synced(written)) {
                 for (name, row) in rows {
+                    self.raise_synced(name, row, row.timestamp.value);
                     self.save_checkpoint(name, row, row.timestamp.value, &view).await;
                 }
-                return !self.is_outdated(ticket);
+                return if self.is_outdated(ticket) { Err(NotOnDisk) } else { Ok(()) };
             }
             self.changed().await;
         }
-        false
+        Err(NotOnDisk)
+    }
+
+    /// Returns the furthest value up to `row` that this handle knows to be on disk.
+    pub(super) fn synced_behind(&self, name: &SequenceName, row: &Row) -> i64 {
+        let synced = self.synced(name).filter(|synced| has_reached(row, *synced));
+        synced.unwrap_or(row.definition().initial_value())
+    }
+
+    fn raise_synced(&self, name: &SequenceName, row: &Row, value: i64) {
+        if has_reached(row, value) {
+            let furthest = row.definition().furthest(self.synced_behind(name, row), value);
+            self.with_progress(name, |progress| progress.synced = Some(furthest));
+        }
     }
 
     /// Returns `None` after a failure too, because the client then only waits longer.
-    async fn read_checkpoint(&self, name: &SequenceName, row: &Row) -> Option<Checkpoint> {
+    pub(super) async fn read_checkpoint(
+        &self,
+        name: &SequenceName,
+        row: &Row,
+    ) -> Option<Checkpoint> {
         let journal = self.locations.journal(Instant::now() + POLL_TIMEOUT);
         journal.read(Kind::Checkpoint, &entry_name(name, row)).await.ok()?.map(Checkpoint::decode)
     }
@@ -143,6 +253,12 @@ impl Guard {
             tracing::debug!(%error, sequence = %name, "cannot record what is on disk");
         }
     }
+}
+
+/// Returns whether `row` is at or beyond `value`. A value further on may be from before a restore,
+/// and then says nothing about the disks.
+pub(super) fn has_reached(row: &Row, value: i64) -> bool {
+    !row.definition().is_beyond(value, row.timestamp.value)
 }
 
 /// Names a checkpoint after the row's identity, which a revival changes. An adopted row has none.

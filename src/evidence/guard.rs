@@ -12,6 +12,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 use uuid::Uuid;
 
+use super::checkpoint::SyncProgress;
 use super::declaration::refused;
 use super::restarts::Restarts;
 use super::{Declaration, Locations};
@@ -115,8 +116,8 @@ struct State {
     view: Option<View>,
     /// Why the nodes cannot be watched.
     refusal: Option<StoreError>,
-    /// A value of each sequence that is on disk (S33).
-    synced: BTreeMap<SequenceName, i64>,
+    /// How far each sequence is on disk (S33).
+    synced: BTreeMap<SequenceName, SyncProgress>,
     /// When each sequence last began to wait for the disk.
     waits: BTreeMap<SequenceName, Instant>,
     losses: u64,
@@ -305,11 +306,21 @@ impl Guard {
     }
 
     pub(crate) fn synced(&self, name: &SequenceName) -> Option<i64> {
-        lock(&self.state).synced.get(name).copied()
+        lock(&self.state).synced.get(name)?.synced
     }
 
-    pub(super) fn set_synced(&self, name: &SequenceName, value: i64) {
-        lock(&self.state).synced.insert(name.clone(), value);
+    pub(super) fn with_progress<T>(
+        &self,
+        name: &SequenceName,
+        apply: impl FnOnce(&mut SyncProgress) -> T,
+    ) -> T {
+        apply(lock(&self.state).synced.entry(name.clone()).or_default())
+    }
+
+    /// Returns the latest view, however old it is. It suffices only for estimates.
+    pub(super) fn latest_view(&self) -> Option<(Ticket, View)> {
+        let state = lock(&self.state);
+        state.view.map(|view| (state.ticket, view))
     }
 
     /// Returns when a reservation of this sequence last began to wait for the disk (S33).

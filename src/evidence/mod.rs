@@ -22,13 +22,14 @@ mod registration;
 mod repair;
 mod report;
 mod restarts;
+mod room;
 mod server;
 mod state;
 mod suspension;
 mod verdict;
 
-pub(crate) use self::checkpoint::MARGIN_IDS;
 pub use self::checkpoint::MIN_IDS_TO_SKIP;
+pub(crate) use self::checkpoint::{MARGIN_IDS, NotOnDisk};
 pub(crate) use self::claims::CLAIM_WAIT;
 pub(crate) use self::decisions::Decisions;
 pub use self::declaration::Declaration;
@@ -49,5 +50,6 @@ pub(crate) use self::repair::{Repair, Step};
 pub use self::report::{
     FoundWatermark, WatermarkFailure, WatermarkKind, WatermarkOrigin, WatermarkReport,
 };
+pub(crate) use self::room::Room;
 pub(crate) use self::state::{KeyWatermark, WatermarkState};
 pub(crate) use self::verdict::Verdict;

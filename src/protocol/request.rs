@@ -14,6 +14,18 @@ pub(crate) enum Plan<T> {
     Keep(T),
 }
 
+impl<T> Plan<T> {
+    /// Converts the output, and keeps the write.
+    pub(super) fn map<U>(self, convert: impl FnOnce(T) -> U) -> Plan<U> {
+        match self {
+            Self::Move { value, output, fields } => {
+                Plan::Move { value, output: convert(output), fields }
+            }
+            Self::Keep(output) => Plan::Keep(convert(output)),
+        }
+    }
+}
+
 /// A request for a range of IDs.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Request {

@@ -9,9 +9,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::Sequence;
-use super::block_size::{
-    Adaptive, BlockPolicy, Fixed, LookaheadPolicy, MAX_BLOCK_TIME, MIN_LOOKAHEAD,
-};
+use super::block_size::{Adaptive, BlockPolicy, Fixed, LookaheadPolicy, MAX_BLOCK_TIME};
+use super::demand::MIN_LOOKAHEAD;
 use super::generator::{Generator, Policy};
 use super::reserve::Reserve;
 use super::supervisor::{Successor, Supervisor, prioritize, recovering};
@@ -40,6 +39,7 @@ pub struct SequenceBuilder {
     prefetch: bool,
     ahead: Duration,
     timeout: Duration,
+    room_wait: Duration,
     verify: Verify,
     max_jump: Option<u64>,
     not_below: Option<i64>,
@@ -83,6 +83,7 @@ impl SequenceBuilder {
             prefetch: true,
             ahead: MIN_LOOKAHEAD,
             timeout: TIMEOUT,
+            room_wait: Duration::ZERO,
             verify: Verify::default(),
             max_jump: None,
             not_below: None,
@@ -132,8 +133,9 @@ impl SequenceBuilder {
     /// Within these limits, [`Adaptive`] sizes each block to last ten seconds. Raise the maximum if
     /// a process issues more than 100,000 IDs per second.
     ///
-    /// In a store that skips after a crash, a block that must wait for the cluster's disks is sized
-    /// to last through the next wait. It can exceed the default maximum, but not one that you set.
+    /// In a store that skips ahead after a crash, blocks stay small enough not to delay other clients.
+    /// Above about 50,000 IDs per second, they must wait for the cluster's disks, and are sized to last
+    /// through the next wait. They can then exceed the default maximum, but not one that you set.
     pub fn block_sizes(mut self, ids: RangeInclusive<u64>) -> Self {
         self.blocks = BlockSizing::Between(ids);
         self
@@ -157,7 +159,8 @@ impl SequenceBuilder {
     /// to 24 hours.
     ///
     /// Up to a minute, the generator prefetches as it is used. A short burst then leaves at most four
-    /// times its size buffered, plus one minimum block.
+    /// times its size buffered, plus one minimum block. In a store that skips ahead after a crash, it
+    /// also buffers enough for a wait for the cluster's disks: 25 seconds with default settings.
     ///
     /// Above a minute, it keeps a *reserve* in the background from the moment it is opened: enough
     /// for `time` at the recent rate, and at least one ID per second. A sequence with few IDs left
@@ -312,10 +315,10 @@ impl SequenceBuilder {
         let ahead = if self.reserve_sizes().is_some() { MAX_BLOCK_TIME } else { ahead };
         let blocks = self.blocks.policy(ahead)?;
         let supervisor = self.supervisor.clone();
-        let max_waiting_block = self.blocks.limits().map_or(0, |sizes| *sizes.end());
         Ok(Policy {
             blocks,
-            max_waiting_block,
+            sizes: self.blocks.limits(),
+            room_wait: self.room_wait,
             prefetch,
             ahead,
             timeout,
@@ -415,6 +418,12 @@ impl BlockSizing {
             Self::Policy(policy) => Ok(policy.clone()),
         }
     }
+}
+
+/// Lets each range wait this long, beyond its timeout, rather than delay other clients. A longer
+/// timeout would do the same, but would also make a command hang during an outage.
+pub fn wait_for_room(builder: SequenceBuilder, room_wait: Duration) -> SequenceBuilder {
+    SequenceBuilder { room_wait, ..builder }
 }
 
 impl IntoFuture for SequenceBuilder {

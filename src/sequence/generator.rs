@@ -1,14 +1,16 @@
 //! The state shared by all clones of a [`Sequence`](crate::Sequence), and the checks that guard its
 //! buffer. See `refill.rs` for the slow path.
 
+use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use uuid::Uuid;
 
-use super::block_size::{BlockPolicy, DemandTracker, Fixed};
+use super::block_size::{BlockPolicy, Fixed};
 use super::buffer::{Blocks, Buffer, BufferGuard};
+use super::demand::DemandTracker;
 use super::in_flight::InFlight;
 use super::metrics::Metrics;
 use super::reserve::Reserve;
@@ -25,9 +27,11 @@ use crate::values::LamportTimestamp;
 #[derive(Clone, Debug)]
 pub(crate) struct Policy {
     pub(crate) blocks: Arc<dyn BlockPolicy>,
-    /// The largest size to which a block that waits for the disk is raised (S33). It is 0 if
+    /// The limits within which a block is adjusted to the room in the margin (S33), or `None` if
     /// `blocks` alone decides.
-    pub(crate) max_waiting_block: u64,
+    pub(crate) sizes: Option<RangeInclusive<u64>>,
+    /// How long a range may wait for that room, if it is longer than one wait for the disks.
+    pub(crate) room_wait: Duration,
     /// Whether to reserve before a caller has to wait.
     pub(crate) prefetch: bool,
     /// How long prefetched IDs should last, apart from a reserve.
@@ -79,7 +83,7 @@ impl Generator {
         let (tracker, locals) = (Mutex::new(DemandTracker::new()), AtomicU32::new(0));
         // S15: reserve exactly one ID per caller waiting when the write is sent.
         let policy = if is_strict {
-            Policy { blocks: Arc::new(Fixed(1)), max_waiting_block: 0, ..policy }
+            Policy { blocks: Arc::new(Fixed(1)), sizes: None, ..policy }
         } else {
             policy
         };

@@ -7,11 +7,13 @@ mod block_size;
 mod buffer;
 mod builder;
 mod call_queue;
+mod demand;
 mod generator;
 mod in_flight;
 mod local;
 mod metrics;
 mod per_key;
+mod range;
 mod refill;
 mod reserve;
 mod state;
@@ -23,12 +25,12 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-pub(crate) use self::block_size::MIN_LOOKAHEAD;
 pub use self::block_size::{Adaptive, BlockPolicy, MAX_BLOCK_TIME, Usage};
 use self::buffer::Blocks;
-pub use self::builder::SequenceBuilder;
 pub(crate) use self::builder::check_ahead;
+pub use self::builder::{SequenceBuilder, wait_for_room};
 pub use self::call_queue::{Call, CallQueue};
+pub(crate) use self::demand::MIN_LOOKAHEAD;
 use self::generator::Generator;
 pub use self::local::LocalSequence;
 pub use self::per_key::{PerKeySequence, PerKeySequenceBuilder};
@@ -212,6 +214,11 @@ impl Sequence {
     /// The range is durable and exclusive. To keep this generator's IDs monotonic, its buffered IDs
     /// are burned, so use a separate generator for bulk ranges. Each call makes one reservation,
     /// whose cost is described under [`next_id`](Self::next_id).
+    ///
+    /// In a store that skips ahead after a crash, a range of 10,001 to 800,000 IDs first waits for
+    /// earlier reservations to reach the cluster's disks, if it would otherwise delay other clients.
+    /// It reserves regardless after about 25 seconds plus half of the
+    /// [timeout](SequenceBuilder::timeout), so give a batch job a timeout of some minutes.
     ///
     /// # Errors
     ///

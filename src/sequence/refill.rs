@@ -1,4 +1,4 @@
-//! The slow path: waiting for IDs, refilling the buffer and reserving dedicated ranges.
+//! The slow path: waiting for IDs, and refilling the buffer.
 //!
 //! Callers that find the buffer empty join the prefetch in flight, or start a reservation if there
 //! is none. See `protocol/mod.rs` for the algorithm and its rules.
@@ -6,21 +6,22 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use tokio::sync::oneshot;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::Instant;
 use tracing::Instrument as _;
 
 use super::block_size::{self, BlockPolicy, REMAINING_DIVISOR};
 use super::buffer::Blocks;
+use super::demand::Limits;
 use super::generator::Generator;
 use super::in_flight::{Joined, Outcome, Permit, Share};
 use super::timeout::Timeout;
 use crate::error::Error;
+use crate::evidence::Room;
 use crate::protocol::Request;
 use crate::recording::Recorded;
-use crate::runtime::{self, GRACE, boxed};
+use crate::runtime::boxed;
 use crate::store::{RecordKind, Row};
-use crate::values::{IdRange, Reservation};
+use crate::values::Reservation;
 
 impl Generator {
     /// Returns the next ID from the buffer or, for a strict sequence, from a reservation sent after
@@ -159,16 +160,33 @@ impl Generator {
         if self.is_strict() {
             permit.wait_for_joiners().await;
         }
-        let (began, issued) = (Instant::now(), self.lock()?.issued());
+        let began = Instant::now();
+        let issued = self.lock()?.issued();
         self.tracker().begin(issued);
-        let conflicts = self.protocol.counts.conflicts.load(Ordering::Relaxed);
-        let request = |row: &Row| self.block_request(row, permit, blocks);
+
+        // A block that seems to have no room grows with the demand, so fast use must know the room.
+        let wait = self.protocol.handle.guard().max_wait();
+        let largest = self.tracker().waiting_block(wait);
+        let shared = self.read_synced_for(largest).await;
+
+        let earlier_conflicts = self.protocol.counts.conflicts.load(Ordering::Relaxed);
+        let request = |row: &Row| self.block_request(row, permit, blocks, shared);
         let block = self.protocol.reserve(request, deadline).await?;
-        let conflicts = self.protocol.counts.conflicts.load(Ordering::Relaxed) - conflicts;
+        let conflicts = self.protocol.counts.conflicts.load(Ordering::Relaxed) - earlier_conflicts;
         tracing::debug!(range = %block.range, conflicts, "reserved");
+
         let starved_at = self.starved_at(permit, began);
-        self.tracker().end(block.range.len(), conflicts, starved_at);
+        let buffered = self.peek().len();
+        self.tracker().end(block.range.len(), buffered, conflicts, starved_at);
         Ok(self.put(block, permit))
+    }
+
+    /// Reads the value that is on disk, if the room in the margin matters to a reservation of `ids`.
+    pub(super) async fn read_synced_for(&self, ids: u64) -> Option<i64> {
+        if ids <= Room::SMALL_REQUEST {
+            return None;
+        }
+        self.protocol.handle.guard().read_synced(self.protocol.name(), &self.known_row()).await
     }
 
     /// Returns the total issued, if the IDs have run out in a wait for the disk since `began`.
@@ -179,30 +197,48 @@ impl Generator {
         (is_awaited || buffer.len() == 0).then(|| buffer.issued())
     }
 
-    /// Sizes the next block, given the current `row`.
-    fn block_request(&self, row: &Row, permit: &Permit, blocks: &dyn BlockPolicy) -> Request {
-        let (definition, value) = (row.definition(), row.timestamp.value);
+    /// Sizes the next block, given the current `row` and the `shared` value that is on disk.
+    fn block_request(
+        &self,
+        row: &Row,
+        permit: &Permit,
+        blocks: &dyn BlockPolicy,
+        shared: Option<i64>,
+    ) -> Request {
+        let definition = row.definition();
+        let value = row.timestamp.value;
         let floor = self.peek().last().value;
         let left = definition.remaining(definition.furthest(value, floor));
+
         let usage = self.tracker().usage(left);
         let demand = permit.demand();
+        let awaited = demand.total(left);
         let limit = definition.max_unconfirmed_jump(value);
-        let wanted = block_size::size(blocks, &usage, demand.total(left), limit);
-        let wanted = wanted.max(self.size_for_wait(row, wanted, left)).min(limit);
-        // S12: `wanted` needs no confirmation, and the jump to the floor was checked when it was
-        // set.
-        let (least, max_jump) = (demand.least(), Some(u64::MAX));
-        Request { wanted, least, floor: Some(floor), max_jump, is_issued: self.is_strict() }
-    }
+        let preferred = block_size::size(blocks, &usage, awaited, limit);
 
-    /// Returns the size to which a block of `wanted` IDs is raised if it waits for the disk (S33).
-    fn size_for_wait(&self, row: &Row, wanted: u64, left: u64) -> u64 {
         let guard = self.protocol.handle.guard();
-        let unsynced = guard.unsynced(self.protocol.name(), row).saturating_add(wanted);
-        // S25: a skip is refused if ten such blocks exceed 1% of the IDs that remain by then.
-        let max = self.policy.max_waiting_block.min(left / (2 * REMAINING_DIVISOR));
-        let wait = guard.max_wait();
-        self.tracker().prepare_for_wait(wait, unsynced, max)
+        let room = guard.room(self.protocol.name(), row, shared);
+        let limits = room.zip(self.policy.sizes.as_ref()).map(|(room, sizes)| {
+            let outruns_disks = self.reserve.as_ref().is_some_and(|it| it.outruns_disks());
+            let least = if outruns_disks { preferred } else { awaited.max(*sizes.start()) };
+            Limits {
+                room,
+                wait: guard.max_wait(),
+                least: least.min(preferred),
+                most: (*sizes.end()).min(left / REMAINING_DIVISOR),
+            }
+        });
+        let wanted = self.tracker().fit(preferred, self.policy.ahead, limits);
+
+        Request {
+            wanted: wanted.min(limit),
+            least: demand.least(),
+            floor: Some(floor),
+            // S12: `wanted` needs no confirmation, and the jump to the floor was checked when it
+            // was set.
+            max_jump: Some(u64::MAX),
+            is_issued: self.is_strict(),
+        }
     }
 
     /// Buffers a block or, for a strict sequence, returns it for the waiting callers.
@@ -220,85 +256,5 @@ impl Generator {
         }
         buffer.put(block);
         Share::default()
-    }
-
-    /// Reserves exactly `count` IDs for one caller, bypassing the buffer.
-    pub(crate) async fn reserve(self: &Arc<Self>, count: u64) -> Result<IdRange, Error> {
-        let began = self.protocol.recording.now();
-        let mut timeout = Timeout::new(&self.protocol, Instant::now(), self.policy.timeout);
-        loop {
-            let deadline = timeout.deadline;
-            let (reply, reserved) = oneshot::channel();
-            let generator = self.clone();
-            // S11: use a separate task, so a canceled or unpolled caller cannot block the others.
-            self.policy.spawn(Box::pin(async move {
-                generator.reserve_in_turn(count, deadline, began, reply).await;
-            }));
-            // S33: a range that has been reserved in time may still wait for the disk.
-            let end = deadline + self.protocol.handle.guard().max_wait();
-            match timeout_at(end + GRACE, reserved).await {
-                Ok(Ok(reserved)) => return reserved.map_err(|error| self.classify(error)),
-                // The task panicked, which is safe to retry, or timed out waiting for a permit.
-                Ok(Err(_)) => timeout.pause().await?,
-                Err(_) => return Err(runtime::abandoned(&self.protocol.state.location)),
-            }
-        }
-    }
-
-    /// Waits for a permit and reserves the range. Then refills the buffer for any callers that
-    /// joined, so that back-to-back range requests cannot starve them.
-    #[boxed]
-    async fn reserve_in_turn(
-        &self,
-        count: u64,
-        deadline: Instant,
-        began: u64,
-        reply: oneshot::Sender<Result<IdRange, Error>>,
-    ) {
-        let Some(permit) = self.in_flight.acquire(deadline).await else { return };
-        if !reply.is_closed() {
-            permit.extend(self.protocol.handle.guard().max_wait());
-            let reserved = self.reserve_range(count, deadline, began).await;
-            if let Err(Ok(range)) = reply.send(reserved) {
-                self.peek().lose(range.len());
-            }
-        }
-        if Instant::now() < deadline && permit.demand().total(u64::MAX) > 0 {
-            self.refill(permit, &*self.policy.blocks, deadline).await;
-        } else {
-            permit.finish(Ok(Share::default()));
-        }
-    }
-
-    async fn reserve_range(
-        &self,
-        count: u64,
-        deadline: Instant,
-        began: u64,
-    ) -> Result<IdRange, Error> {
-        loop {
-            let (floor, max_jump) = (Some(self.lock()?.last().value), self.policy.max_jump);
-            let (wanted, least, is_issued) = (count, count, true);
-            let request = Request { wanted, least, floor, max_jump, is_issued };
-            let reserved = self.protocol.reserve(|_| request, deadline).await?;
-            if self.hand_over(reserved, began)? {
-                return Ok(reserved.range);
-            }
-        }
-    }
-
-    /// Issues a reserved range. Returns `false` if a floor observed in the meantime invalidates it
-    /// (S14).
-    fn hand_over(&self, reserved: Reservation, began: u64) -> Result<bool, Error> {
-        let mut buffer = self.lock()?;
-        buffer.count(reserved.range.len());
-        let is_issued =
-            if self.is_strict() { buffer.grant(reserved) } else { buffer.bypass(reserved) };
-        if is_issued {
-            self.protocol.recording.issued(&reserved.range, began);
-        } else {
-            buffer.report_unused(RecordKind::Skipped, reserved);
-        }
-        Ok(is_issued)
     }
 }

@@ -12,9 +12,9 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::block_size::{BURST_WINDOW, Fixed, REMAINING_DIVISOR, ceil_to_u64, per_second};
 use super::generator::Generator;
-use crate::evidence::MARGIN_IDS;
-use crate::runtime::{boxed, lock};
-use crate::store::{RecordKind, RecordPage, day};
+use crate::evidence::{MARGIN_IDS, Room};
+use crate::runtime::{Tag, boxed, lock};
+use crate::store::{Record, RecordKind, RecordPage, day};
 
 /// How often the buffer is compared with the demand.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -25,6 +25,8 @@ const MIN_RATE: f64 = 1.0;
 const BURN_PERIOD: Duration = Duration::from_secs(100 * 24 * 3600);
 /// Twice the time for which a default Cassandra node can lose an acknowledged write.
 const LOSS_WINDOW: Duration = Duration::from_secs(30);
+/// The highest rate in IDs per second that a default Cassandra cluster sustains within the margin.
+const MAX_RATE_WITHIN_MARGIN: f64 = 50_000.0;
 /// How long a reserve may stay too short before each warning.
 const WARNING_INTERVAL: Duration = Duration::from_secs(600);
 /// How many reservation records show the load on other servers.
@@ -77,6 +79,12 @@ impl Reserve {
     #[expect(clippy::cast_precision_loss, reason = "the time is an estimate")]
     pub(super) fn time_of(&self, ids: u64) -> Duration {
         Duration::from_secs(ceil_to_u64(ids as f64 / self.rate()))
+    }
+
+    /// Returns whether the callers leave no room in the margin, so that only blocks that wait for the
+    /// disks can fill the reserve (S33).
+    pub(super) fn outruns_disks(&self) -> bool {
+        self.rate() > MAX_RATE_WITHIN_MARGIN
     }
 
     fn rate(&self) -> f64 {
@@ -141,9 +149,6 @@ impl Reserve {
             // S25: what all servers reserve just before a crash must stay within the margin.
             let is_due = lock(&self.state).added.is_none_or(|at| at.elapsed() >= LOSS_WINDOW);
             if is_due { MARGIN_IDS / 10 } else { 0 }
-        } else if statistics.buffered < MARGIN_IDS / 4 {
-            // S33: a larger block may wait for the disk, and callers need IDs in the meantime.
-            MARGIN_IDS / 3
         } else {
             u64::MAX
         };
@@ -173,6 +178,15 @@ impl Generator {
         if reserve.next_block(self) == 0 && !has_moved {
             return None;
         }
+
+        // Nobody waits for this block, so it takes only the room that other clients can spare.
+        let may_wait = !self.protocol.handle.guard().max_wait().is_zero();
+        if may_wait && reserve.next_block(self) > Room::SMALL_REQUEST && !reserve.outruns_disks() {
+            self.protocol
+                .await_room(Room::AMPLE, Instant::now() + self.policy.timeout, &|| ())
+                .await;
+        }
+
         let is_in_use = lock(&reserve.state).ids_per_second > 0.0;
         let slot = self.protocol.handle.background_slots(is_in_use).acquire();
         let _slot = timeout_at(end, slot).await.ok()?;
@@ -210,7 +224,20 @@ impl Generator {
         // A range that went to one caller says nothing about the load.
         found.retain(|it| it.kind == RecordKind::Reserved && it.given != it.last && it.at >= since);
         let step = definition.increment_by().unsigned_abs();
-        found.iter().map(|it| it.last.abs_diff(it.first) / step).max()
+        let size = |record: &Record| record.last.abs_diff(record.first) / step;
+        let largest = found.iter().map(size).max()?;
+        if self.protocol.handle.guard().max_wait().is_zero() {
+            return Some(largest);
+        }
+
+        // Here, a reserve is filled in many small blocks (S33). Elsewhere, the same client would have
+        // reserved their total in two.
+        let total_of = |client: &Record| {
+            let own =
+                found.iter().filter(|record| Tag::of(record.attempt) == Tag::of(client.attempt));
+            own.map(size).fold(0, u64::saturating_add)
+        };
+        Some(largest.max(found.iter().map(total_of).max()? / 2))
     }
 }
 

@@ -144,6 +144,11 @@ impl Definition {
         range::steps_between(base, self.end(), self.increment_by)
     }
 
+    /// Returns how many IDs `to` is beyond `from`, or 0 if it is not.
+    pub(crate) fn ids_between(&self, from: i64, to: i64) -> u64 {
+        self.remaining(from).saturating_sub(self.remaining(to))
+    }
+
     /// Returns the percentage of the [capacity](Self::capacity) used when `remaining` IDs are left.
     pub fn used_percent(&self, remaining: u64) -> f64 {
         percent_consumed(self.capacity(), remaining)

@@ -2,6 +2,7 @@
 
 mod disk;
 mod handover;
+mod room;
 mod steady;
 
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::Relaxed};
@@ -11,8 +12,8 @@ use std::time::Duration;
 use lamport_seq::__private::BoxFuture;
 use lamport_seq::recovery::{Declaration, Recovery, RecoveryOptions, Source, declare};
 use lamport_seq::store::{
-    DurableWatermark, NodeStatus, Nodes, Row, Store, StoreError, StoreErrorKind, StoreFuture,
-    WatermarkOptions, WatermarkStore,
+    DurableWatermark, NodeStatus, Nodes, Records, Row, Store, StoreError, StoreErrorKind,
+    StoreFuture, WatermarkOptions, WatermarkStore,
 };
 use lamport_seq::testing::{MemoryStore, SimulatedClock};
 use lamport_seq::{
@@ -37,6 +38,7 @@ struct Site {
     polls: AtomicI64,
     syncs_every_write: AtomicBool,
     syncs_transactions: AtomicBool,
+    keeps_records: AtomicBool,
     is_proxy: AtomicBool,
     is_silent: AtomicBool,
     is_slow: AtomicBool,
@@ -89,6 +91,10 @@ impl Interceptor for Node {
 
     fn watermarks(&self) -> Option<Arc<dyn WatermarkStore>> {
         Some(Arc::new(self.0.table.clone()))
+    }
+
+    fn records(&self) -> Option<&dyn Records> {
+        self.0.rows.records().filter(|_| self.0.keeps_records.load(Relaxed))
     }
 
     fn nodes(&self) -> Option<BoxFuture<'_, Nodes>> {
@@ -310,6 +316,54 @@ async fn s32_a_command_skips_once_and_leaves_no_task_behind() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn s25_a_skip_is_a_million_ids_whatever_was_reserved_before() {
+    let site = declared().await;
+    site.keeps_records.store(true, Relaxed);
+    let store = connect(&site);
+    Sequence::open(&store, orders()).await.unwrap().reserve(3_000_000).await.unwrap();
+    assert!(store.flush_records(MINUTE).await);
+    drop(store);
+
+    site.restart();
+    assert_eq!(alloc(&site, 1).await, (4_000_001, 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn s25_a_sequence_skips_if_ten_million_ids_remain() {
+    for (max, expected) in [(10_000_000, Some(1_000_001)), (9_999_999, None)] {
+        let site = declared().await;
+        let definition = Definition::builder().max_value(max).build().unwrap();
+        Catalog::new(&connect(&site)).create("receipts", definition).await.unwrap();
+        site.restart();
+
+        let opened = Sequence::open(&connect(&site), "receipts").await;
+        match expected {
+            Some(id) => assert_eq!(opened.unwrap().next_id().await.unwrap(), id),
+            None => {
+                assert_eq!(opened.unwrap_err().stop().unwrap().cause, StopCause::AwaitingRecovery);
+            }
+        }
+    }
+}
+
+/// The range ends beyond the skip, so the client finds the row behind what it has read.
+#[tokio::test(start_paused = true)]
+async fn s25_a_client_that_has_only_read_a_lost_range_does_not_stop() {
+    let site = declared().await;
+    sleep(MINUTE).await;
+    let old = site.row().await;
+    timeout(Duration::from_secs(5), alloc(&site, 3_000_000)).await.unwrap_err();
+    let reader = Sequence::open(&connect(&site), orders()).timeout(MINUTE).await.unwrap();
+
+    site.is_silent.store(true, Relaxed);
+    sleep(MINUTE).await;
+    site.set_back(old);
+    site.restart();
+    site.is_silent.store(false, Relaxed);
+    assert!(reader.next_id().await.unwrap() > 3_000_000);
+}
+
+#[tokio::test(start_paused = true)]
 async fn s32_a_running_client_obeys_each_new_declaration() {
     let site = undeclared().await;
     let sequence = Sequence::open(&connect(&site), orders()).timeout(MINUTE).await.unwrap();
@@ -388,7 +442,7 @@ async fn s24_nodes_that_hide_their_restarts_are_refused_with_the_cause() {
 #[tokio::test(start_paused = true)]
 async fn s33_only_a_range_or_a_burst_beyond_the_margin_waits() {
     let site = declared().await;
-    for (count, waits) in [(2_000_000, 1), (600_000, 0), (400_000, 0), (1, 1), (1, 0)] {
+    for (count, waits) in [(2_000_000, 1), (1_000_000, 0), (1, 1), (1, 0)] {
         assert_eq!(alloc(&site, count).await.1, waits, "{count}");
     }
     for _ in 0..30 {

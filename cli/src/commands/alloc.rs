@@ -4,7 +4,7 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use lamport_seq::__private::admin;
+use lamport_seq::__private::{Declaration, admin, wait_for_room};
 use lamport_seq::{Definition, Error, IdRange, Key, PerKeySequence, Sequence};
 use serde_json::json;
 
@@ -22,6 +22,10 @@ use crate::target::{Target, TargetArgs};
 
 /// The default for `--block`.
 const DEFAULT_BLOCK: u64 = 1_000_000;
+/// The default in a store that skips ahead, where a million IDs at once would delay other clients.
+const DEFAULT_BLOCK_WITHIN_MARGIN: u64 = 400_000;
+/// How long a large range waits behind those of other jobs before it delays all clients instead.
+const ROOM_WAIT: Duration = Duration::from_secs(120);
 const MAX_BLOCK: u64 = 1 << 30;
 /// How long to wait for reservation records to be written after printing the IDs.
 const RECORD_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
@@ -48,7 +52,7 @@ pub(crate) struct Args {
     #[arg(long, value_name = "N", default_value_t = 1)]
     #[arg(value_parser = super::count, allow_negative_numbers = true)]
     count: u64,
-    /// Number of IDs per reservation [default: all, up to a million]
+    /// Number of IDs per reservation [default: all, up to a million, or 400,000 with skip-ahead]
     #[arg(long, value_name = "N", conflicts_with = "range")]
     #[arg(value_parser = block, allow_negative_numbers = true)]
     block: Option<u64>,
@@ -153,7 +157,7 @@ impl Job<'_> {
             return self.connection.wait(self.open_per_key(timeout)?.key(key.as_str()));
         }
         let mut builder = self.connection.client().sequence(&self.target.name).timeout(timeout);
-        builder = builder.max_jump(super::max_jump(self.args.yes));
+        builder = wait_for_room(builder, ROOM_WAIT).max_jump(super::max_jump(self.args.yes));
         if let Some(history) = &self.history {
             builder = builder.record(&history.recorder);
         }
@@ -185,8 +189,13 @@ impl Job<'_> {
         }
         let mut out = IdWriter::new(io::stdout().lock(), context.printer.is_json());
         let mut progress = Progress::of_count(context.printer);
-        let block = self.args.block.unwrap_or(DEFAULT_BLOCK);
-        let (mut left, mut request) = (wanted, block.min(wanted));
+        let block = self.args.block.unwrap_or(match self.connection.store.declaration() {
+            Declaration::Skip { .. } => DEFAULT_BLOCK_WITHIN_MARGIN,
+            _ => DEFAULT_BLOCK,
+        });
+
+        let mut left = wanted;
+        let mut request = block.min(wanted);
         loop {
             let range = match self.reserve(&sequence, request) {
                 Ok(range) => range,

@@ -13,6 +13,7 @@ mod lost_keys;
 mod position;
 mod publish;
 mod repair;
+mod room;
 
 use futures_util::future::try_join;
 use tokio::time::Instant;
@@ -164,7 +165,7 @@ impl<'a> Protection<'a> {
         // S33: wait first, because the watermark of a lost range this large would prevent the skip.
         let (guard, began) = (self.protocol.handle.guard(), Instant::now());
         if let Some(ticket) = self.ticket
-            && !guard.cover(ticket, self.protocol.name(), row).await
+            && guard.cover(ticket, self.protocol.name(), row).await.is_err()
         {
             return Err(self.burned());
         }

@@ -3,7 +3,7 @@
 use super::{Automatic, Outcome, keep_dropped, objection};
 use crate::catalog::Catalog;
 use crate::error::Error;
-use crate::evidence::{FoundWatermark, Losses, MARGIN_IDS};
+use crate::evidence::{FoundWatermark, Journal, Losses, MARGIN_IDS, MIN_IDS_TO_SKIP};
 use crate::recovery::plan::{margin_for, max_margin};
 use crate::recovery::{Action, Plan, RecoveryOptions, apply, records};
 use crate::runtime::Tag;
@@ -12,6 +12,40 @@ use crate::values::{LamportTimestamp, SequenceName};
 
 /// How many of the latest records are searched for the largest block, on each of two days.
 const RECORDS_PER_DAY: u32 = 100;
+
+/// How far a row skips.
+#[derive(Clone, Copy)]
+enum Margin {
+    /// Another client has already skipped for this loss.
+    Skipped,
+    /// The store declares skipping, so no client has issued IDs further beyond the disks (S33).
+    Declared,
+    /// Nothing limits the loss in other stores, so this many IDs are estimated from recent blocks.
+    Estimated(u64),
+}
+
+impl Margin {
+    fn ids(self) -> u64 {
+        match self {
+            Self::Skipped => 0,
+            Self::Declared => MARGIN_IDS,
+            Self::Estimated(ids) => ids,
+        }
+    }
+
+    /// Returns why a sequence with `remaining` IDs cannot afford this margin, if it cannot.
+    fn objection(self, remaining: u64) -> Option<&'static str> {
+        match self {
+            Self::Declared if remaining < MIN_IDS_TO_SKIP => {
+                Some("it is too small to skip ahead, with fewer than 10 million IDs left")
+            }
+            Self::Estimated(ids) if ids > max_margin(remaining) => {
+                Some("the margin exceeds 1% of its remaining IDs")
+            }
+            _ => None,
+        }
+    }
+}
 
 impl Automatic {
     /// Skips the margin, unless another client has done so since the latest loss.
@@ -29,12 +63,14 @@ impl Automatic {
             Err(Error::IsKey { .. }) => return Ok(Outcome::Ignored),
             plan => plan?,
         };
+
         // S25: read this after the row, which a client that has finished may have moved again.
         let is_synced = self.was_recovered_elsewhere(name, losses).await?;
         if is_synced && plan.action != Action::Keep {
             // The row may have been read before that client's skip.
             plan = catalog.plan_recovery(name, &options.clone().complete(true)).await?;
         }
+
         if keep_dropped(&catalog, &plan).await? {
             return Ok(Outcome::Ignored);
         }
@@ -43,22 +79,27 @@ impl Automatic {
         if row.is_per_key() {
             return Ok(Outcome::Ignored);
         }
+
         let last_skip = Tag::of(row.timestamp.node).recovery_time();
         let is_skipped = is_synced || last_skip.is_some_and(|time| losses.is_covered_by(time));
-        let margin = if is_skipped { 0 } else { margin(&catalog, &plan).await? };
+        let margin =
+            if is_skipped { Margin::Skipped } else { self.margin(&catalog, &plan).await? };
         // S4: a skip that ends behind the last known position would stop this client.
-        let unsynced = self.lost_unsynced(name, &row).filter(|ids| *ids >= margin);
-        let jump = unsynced.map_or(margin, |ids| ids.saturating_add(MARGIN_IDS));
+        let unsynced = self.lost_unsynced(name, &row).filter(|ids| *ids >= margin.ids());
+        let jump = unsynced.map_or(margin.ids(), |ids| ids.saturating_add(MARGIN_IDS));
         if jump > 0 {
             let options = RecoveryOptions { is_in_doubt: true, ..options }.complete(false);
             plan = Plan::new(plan.evidence, None, &options.margin(jump).max_jump(jump));
         }
         // A client that has not opted in may keep moving the row, and must not prevent the skip.
         plan.is_conditional = !is_last_attempt;
-        let refusal = if lost_writes(&plan, &row).iter().any(|it| !it.is_skip && it.ids > margin) {
+
+        let exceeds_margin = |write: &LostWrite| !write.is_skip && write.ids > margin.ids();
+        let remaining = row.definition().remaining(row.timestamp.value);
+        let refusal = if lost_writes(&plan, &row).iter().any(exceeds_margin) {
             Some("it has lost more IDs than the margin".to_owned())
-        } else if jump > max_margin(row.definition().remaining(row.timestamp.value)) {
-            Some("the margin exceeds 1% of its remaining IDs".to_owned())
+        } else if let Some(reason) = margin.objection(remaining) {
+            Some(reason.to_owned())
         } else if plan.action == Action::Restore {
             Some("its row does not match its creation record".to_owned())
         } else {
@@ -72,6 +113,22 @@ impl Automatic {
             None if plan.action == Action::Keep => Ok(Outcome::Kept { is_synced }),
             None => apply(&catalog, &plan).await,
         }
+    }
+
+    /// Returns the margin of a row that has yet to skip.
+    async fn margin(&self, catalog: &Catalog, plan: &Plan) -> Result<Margin, Error> {
+        if self.guard().is_declared() {
+            // While `lseq init` declares skipping, its handle already follows the declaration. The
+            // clients whose writes were lost did not.
+            let recorded = catalog.with_journal(Journal::read_declarations).await?.current();
+            if recorded.is_some_and(|it| it.choice.is_skip()) {
+                return Ok(Margin::Declared);
+            }
+        }
+
+        // The block of the busiest client need not be the latest.
+        let recent = records::recent(catalog, &plan.evidence, RECORDS_PER_DAY).await?;
+        Ok(Margin::Estimated(margin_for(&recent, plan.evidence.definition.unwrap_or_default())))
     }
 
     /// Returns how far `row` is behind the last known position, if it has lost only reservations
@@ -147,10 +204,4 @@ fn lost_writes(plan: &Plan, row: &Row) -> Vec<LostWrite> {
         is_skip: Tag::of(node).recovery_time().is_some(),
     });
     writes.collect()
-}
-
-/// Returns the default margin for the busiest client, whose block need not be the latest.
-async fn margin(catalog: &Catalog, plan: &Plan) -> Result<u64, Error> {
-    let recent = records::recent(catalog, &plan.evidence, RECORDS_PER_DAY).await?;
-    Ok(margin_for(&recent, plan.evidence.definition.unwrap_or_default()))
 }

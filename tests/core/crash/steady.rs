@@ -8,13 +8,13 @@ const CALLS_PER_SECOND: u32 = 10;
 const MILLION: u64 = 1_000_000;
 
 /// Opens the sequence on a new host.
-fn open(site: &Arc<Site>) -> SequenceBuilder {
+pub(super) fn open(site: &Arc<Site>) -> SequenceBuilder {
     Sequence::open(&connect(site), orders())
 }
 
 /// Takes `rate` IDs per second for five minutes, and fails if a call waits after the first one.
 /// A caller that `catches_up` makes the calls that it has missed during a wait.
-async fn assert_served(sequence: &Sequence, rate: u64, catches_up: bool) {
+pub(super) async fn assert_served(sequence: &Sequence, rate: u64, catches_up: bool) {
     let (began, pause) = (Instant::now(), Duration::from_secs(1) / CALLS_PER_SECOND);
     let mut due = began;
     while began.elapsed() < 5 * MINUTE {
@@ -30,13 +30,29 @@ async fn assert_served(sequence: &Sequence, rate: u64, catches_up: bool) {
 #[tokio::test(start_paused = true)]
 async fn s33_no_call_waits_after_the_first_minute() {
     // In seconds, the library looks 3 ahead, a server 60, and a reserve further.
-    let defaults = [MILLION, 200_000, 50_000, 25_000].map(|rate| (rate, 3));
+    let defaults = [MILLION, 200_000, 70_000, 50_000, 25_000].map(|rate| (rate, 3));
     for (rate, ahead) in defaults.into_iter().chain([(MILLION, 60), (MILLION, 3600)]) {
         for catches_up in [false, true] {
             let builder = open(&declared().await).ahead(Duration::from_secs(ahead));
             assert_served(&builder.await.unwrap(), rate, catches_up).await;
         }
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn s33_a_caller_at_forty_million_ids_per_second_waits_twice() {
+    let sequence = open(&declared().await).await.unwrap();
+    let began = Instant::now();
+    let mut waits = Vec::new();
+    while began.elapsed() < 2 * MINUTE {
+        let called = Instant::now();
+        sequence.next_ids(200_000).await.unwrap();
+        if !called.elapsed().is_zero() {
+            waits.push(called - began);
+        }
+        sleep(Duration::from_millis(5)).await;
+    }
+    assert_eq!(waits.len(), 2, "{waits:?}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -55,14 +71,16 @@ async fn s33_blocks_stay_small_where_nothing_waits() {
         assert_served(&sequence, rate, false).await;
         let statistics = sequence.statistics();
         assert!(statistics.block_size <= (11 * rate).min(1 << 20), "{statistics:?}");
-        assert!(statistics.buffered <= 14 * rate, "{statistics:?}");
+        // Unless the nodes sync every write, the buffer also lasts through a wait of 25 seconds.
+        let seconds = if is_synced { 14 } else { 37 };
+        assert!(statistics.buffered <= seconds * rate, "{statistics:?}");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn s33_a_block_that_waits_respects_the_maximum_and_the_remaining_ids() {
     let site = declared().await;
-    let bounded = Definition::builder().max_value(4_096_000_000).build().unwrap();
+    let bounded = Definition::builder().max_value(2_048_000_000).build().unwrap();
     let few_left = Sequence::open(&connect(&site), "bounded").create_if_missing(bounded);
     for builder in [open(&site).block_sizes(1..=2 * MILLION), few_left] {
         let sequence = builder.await.unwrap();

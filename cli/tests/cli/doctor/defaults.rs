@@ -18,7 +18,11 @@ fn unread_settings_fail_until_the_operator_says_otherwise() {
     let shown = env.run(&["doctor", "--fail-on=danger", "--metrics=lseq.prom"]);
     assert_contains!(shown, "danger  commitlog-periodic", "danger  paxos-v1", "--- exit 1");
     assert_contains!(env.read("lseq.prom"), r#"{id="commitlog-periodic",level="danger"} 1"#);
-    assert_contains!(env.run(&["init"]), "a crash can cause duplicate IDs", "--protection skip-ahead");
+    assert_contains!(
+        env.run(&["init"]),
+        "a crash can cause duplicate IDs",
+        "--protection skip-ahead"
+    );
 
     let passes = |options: &[&str]| {
         env.ok(&[&["doctor", "--fail-on=danger", "--accept=paxos-v1"], options].concat())

@@ -7,7 +7,7 @@ use lamport_seq::{Advance, Definition, Error, Sequence};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::server::{RECOVERY_TIME, connect};
-use super::{BULK, REVIVED, Scenario};
+use super::{BULK, REVIVED, STEADY, Scenario};
 use crate::rng::ChanceExt as _;
 
 /// Runs commands until the faults have ended, and then until one succeeds.
@@ -28,6 +28,24 @@ pub(super) async fn repeat(scenario: Arc<Scenario>, name: &'static str) {
             }
             Err(_) => sleep(rng.millis(500..=1_500)).await,
         }
+    }
+}
+
+/// Takes IDs at about the rate that the margin allows until the faults have ended. Unlike a command,
+/// this client lives long enough to see its own blocks reach the disks.
+pub(super) async fn import_steadily(scenario: Arc<Scenario>) {
+    let Scenario { rng, monitor, .. } = &*scenario;
+    let handle = connect(&scenario, None).0;
+    let open = Sequence::open(&handle, STEADY).entropy(Arc::new(rng.clone()));
+    let Ok(sequence) = open.await else { return };
+
+    let count = rng.number(20_000..=150_000);
+    while !monitor.is_healed() {
+        for range in sequence.next_ids(count).await.unwrap_or_default() {
+            monitor.issued_range(STEADY, range);
+            scenario.count("steady import");
+        }
+        sleep(rng.millis(500..=2_500)).await;
     }
 }
 

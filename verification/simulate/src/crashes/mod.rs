@@ -43,6 +43,8 @@ const BOUNDED: &str = "seats";
 const DROPPED: &str = "retired";
 /// Issues large ranges to commands, if the store declares skipping.
 const BULK: &str = "imports";
+/// Is shared by a busy client and small commands, if the store declares skipping.
+const STEADY: &str = "events";
 /// Is created, dropped and revived during the faults, if the store declares skipping.
 const REVIVED: &str = "drafts";
 
@@ -113,9 +115,10 @@ async fn simulate(deployment: Deployment, seed: u64) -> Run {
         {
             monitor.report(format!("cannot declare the protection: {error}"));
         }
-        for name in [BUFFERED, BULK, BULK] {
+        for name in [BUFFERED, BULK, BULK, STEADY] {
             jobs.spawn(commands::repeat(scenario.clone(), name));
         }
+        jobs.spawn(commands::import_steadily(scenario.clone()));
         jobs.spawn(commands::drop_and_revive(scenario.clone()));
         sleep(scenario.rng.millis(0..=20_000)).await;
     } else {
@@ -166,8 +169,8 @@ impl Scenario {
     }
 
     async fn create(&self) -> Result<(), Error> {
-        let bulk = (self.deployment == Deployment::Declared).then_some(BULK);
-        for name in self.sequences().iter().copied().chain(bulk) {
+        let bulk = (self.deployment == Deployment::Declared).then_some([BULK, STEADY]);
+        for name in self.sequences().iter().copied().chain(bulk.into_iter().flatten()) {
             let increment = self.rng.choose(&[1, 1, 3, -1, -2]).copied().unwrap_or(1);
             let definition = Definition::builder().increment_by(increment).strict(name == STRICT);
             let definition = match name {

@@ -68,6 +68,7 @@ fn s33_commands_and_large_ranges_survive_power_losses_in_a_declared_store() {
         "power loss",
         "command",
         "large range",
+        "steady import",
         "revived sequence used",
         "recovered automatically",
     ];

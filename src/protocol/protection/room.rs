@@ -1,0 +1,77 @@
+//! Lets a large reservation wait for room in the margin before it writes (S33).
+//!
+//! After the write, the same wait would also hold up every client that reserves next.
+
+use std::sync::atomic::Ordering;
+
+use tokio::time::{Instant, sleep};
+
+use super::Purpose;
+use crate::error::Error;
+use crate::evidence::{NotOnDisk, POLL_INTERVAL, Room};
+use crate::handle::SequenceState;
+use crate::protocol::{Plan, Protocol, Request, Retry};
+use crate::runtime::boxed;
+use crate::store::Row;
+use crate::values::Reservation;
+
+impl Protocol {
+    /// Like [`reserve`](Self::reserve), but writes nothing and returns the objection of `check` if it
+    /// has one. It is asked before each attempt, because the winner of a conflict has taken room.
+    pub(crate) async fn reserve_if<E>(
+        &self,
+        request: Request,
+        check: impl Fn(&Row) -> Result<(), E>,
+        deadline: Instant,
+    ) -> Result<Result<Reservation, E>, Error> {
+        let plan = |row: &Row| {
+            let planned = request.plan(&self.state, row)?;
+            Ok(match check(row) {
+                Ok(()) => planned.map(Ok),
+                Err(objection) => Plan::Keep(Err(objection)),
+            })
+        };
+        self.raise_outstanding(deadline).await?;
+        let moved = self.move_row(plan, Purpose::Reserve, deadline).await;
+        let (range, timestamp) = self.propagate_stop(moved, deadline).await?;
+
+        if range.is_ok() {
+            self.counts.reservations.fetch_add(1, Ordering::Relaxed);
+        }
+        Ok(range.map(|range| Reservation { range, node: timestamp.node }))
+    }
+
+    /// Waits until there is the `needed` room beyond the row's present value, and calls `on_wait`
+    /// unless there is already. Other clients may take that room meanwhile.
+    ///
+    /// A failure ends the wait early, and is left for the next reservation to report.
+    #[boxed]
+    pub(crate) async fn await_room(
+        &self,
+        needed: Room,
+        deadline: Instant,
+        on_wait: &(dyn Fn() + Sync),
+    ) {
+        let guard = self.handle.active_guard(self.rng.entropy());
+        let awaited = async {
+            // Take the ticket before the read, so that a crash that loses the value outdates it.
+            let mut retry = Retry::until(deadline);
+            let ticket = self.ask_guard(&mut retry, || guard.admit(Some(self.name()))).await;
+            let Ok(Some(ticket)) = ticket else { return Err(NotOnDisk) };
+
+            let known = self.state.row();
+            let row = self.store.read(self.name(), deadline).await;
+            let Ok(Some(row)) = row else { return Err(NotOnDisk) };
+            // A row that was restored or revived since must get no checkpoint from this client.
+            let is_same = known.is_some_and(|known| known.created == row.created);
+            if !is_same || SequenceState::shows_loss(known.as_ref(), Some(&row)) {
+                return Err(NotOnDisk);
+            }
+
+            guard.await_room(needed, ticket, self.name(), &row, on_wait).await
+        };
+        if awaited.await.is_err() {
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+}

@@ -1,0 +1,176 @@
+//! Measures a generator's demand, and decides from it when to prefetch.
+//!
+//! Where reservations can wait for the cluster's disks (S33), the demand also adjusts the size of a
+//! block. Uniqueness depends on none of this.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::block_size::{BURST_WINDOW, Usage, ceil_to_u64, per_second};
+use crate::evidence::{MARGIN_IDS, Room};
+
+/// What constrains a block in a store whose reservations can wait for the disks.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Limits {
+    pub(super) room: Room,
+    /// The longest wait for the disks.
+    pub(super) wait: Duration,
+    /// The size below which the block must not be cut.
+    pub(super) least: u64,
+    /// The size beyond which it must not be raised.
+    pub(super) most: u64,
+}
+
+/// Measures one generator's demand and reservation latency.
+#[derive(Debug)]
+pub(crate) struct DemandTracker {
+    /// When the last reservation began.
+    began: Instant,
+    /// When the rate was last measured, and the total issued at that time.
+    measured: (Instant, u64),
+    ids_per_second: f64,
+    /// The start of the current burst window, and the total issued at that time.
+    window: (Instant, u64),
+    /// The total issued at the start of the previous burst window.
+    previous_window: u64,
+    recently_issued: u64,
+    last_block: u64,
+    conflicts: u64,
+    /// A decaying maximum of reservation latency.
+    slowest: Duration,
+    /// Whether callers ran out of IDs while the last block waited for the disk.
+    was_starved: bool,
+    /// The IDs to keep buffered for a wait for the disks, which another client can cause at any time.
+    lead: u64,
+    /// The lead once the current reservation has succeeded.
+    next_lead: u64,
+}
+
+/// Prefetching starts when the buffer would last this many times the reservation latency.
+const REFILLS_AHEAD: u32 = 4;
+/// The minimum and default lookahead.
+pub(crate) const MIN_LOOKAHEAD: Duration = Duration::from_secs(3);
+/// The maximum ratio of a block that waits for the disks to the recently issued IDs. Other blocks grow
+/// more slowly, but here each step takes a whole wait.
+const MAX_GROWTH_PER_WAIT: u64 = 64;
+
+impl DemandTracker {
+    pub(crate) fn new() -> Self {
+        let now = Instant::now();
+        Self {
+            began: now,
+            measured: (now, 0),
+            ids_per_second: 0.0,
+            window: (now, 0),
+            previous_window: 0,
+            recently_issued: 0,
+            last_block: 0,
+            conflicts: 0,
+            slowest: Duration::ZERO,
+            was_starved: false,
+            lead: 0,
+            next_lead: 0,
+        }
+    }
+
+    /// Records the start of a reservation. `issued` is the total number of IDs issued so far.
+    pub(crate) fn begin(&mut self, issued: u64) {
+        let now = Instant::now();
+        self.began = now;
+
+        let (since, before) = self.measured;
+        let time = now - since;
+        let ids = issued.saturating_sub(before);
+        // A few IDs over a short interval are too small a sample.
+        let is_usable = time >= Duration::from_secs(1) || ids > self.last_block / 4;
+        if is_usable && !time.is_zero() {
+            self.ids_per_second = per_second(ids, time);
+            self.measured = (now, issued);
+        }
+
+        if now - self.window.0 >= BURST_WINDOW {
+            (_, self.previous_window) = std::mem::replace(&mut self.window, (now, issued));
+        }
+        self.recently_issued = issued.saturating_sub(self.previous_window);
+    }
+
+    pub(crate) fn usage(&self, left: u64) -> Usage {
+        let Self { last_block, ids_per_second, conflicts, recently_issued, .. } = *self;
+        Usage { last_block, ids_per_second, conflicts, left, recently_issued }
+    }
+
+    /// Returns the size of the next block, given the `preferred` one, and plans the lead that follows.
+    pub(super) fn fit(&mut self, preferred: u64, ahead: Duration, limits: Option<Limits>) -> u64 {
+        let Some(Limits { room, wait, least, most }) = limits else {
+            self.next_lead = 0;
+            return preferred;
+        };
+
+        // Smaller blocks must not shorten the application's lookahead.
+        let lookahead = self.ids_for(ahead).min(preferred);
+        let full_lead = (self.waiting_block(wait) / 2).max(lookahead).min(most);
+
+        let size = preferred.min(room.share().max(Room::SMALL_REQUEST)).max(least);
+        if !room.holds(size) {
+            // This block waits whatever its size, so it may as well make the next wait unnoticeable.
+            self.next_lead = full_lead;
+            return size.max(self.waiting_block(wait).min(most));
+        }
+
+        // The lead grows no faster than callers take IDs, so that a burst leaves little buffered. It
+        // is at least half a block, because the rate is unknown until the second reservation.
+        let growth = if room >= Room::AMPLE { size / 2 } else { 0 };
+        self.next_lead = full_lead.min(self.lead + growth).max(size.min(Room::SMALL_REQUEST) / 2);
+        size
+    }
+
+    /// Returns the size of a block that lasts for two waits for the disks.
+    pub(super) fn waiting_block(&self, wait: Duration) -> u64 {
+        let burst_limit = self.recently_issued.saturating_mul(MAX_GROWTH_PER_WAIT).max(MARGIN_IDS);
+        self.ids_for(2 * wait).min(burst_limit)
+    }
+
+    /// Returns how many IDs the callers take within `time`.
+    fn ids_for(&self, time: Duration) -> u64 {
+        ceil_to_u64(self.ids_per_second * time.as_secs_f64())
+    }
+
+    /// Records that the current reservation has added `size` IDs to the `buffered` ones.
+    ///
+    /// If it has left callers without IDs during a wait for the disk, `starved_at` is the total
+    /// issued. That time says nothing about their demand, so the measurement starts over.
+    pub(crate) fn end(
+        &mut self,
+        size: u64,
+        buffered: u64,
+        conflicts: u64,
+        starved_at: Option<u64>,
+    ) {
+        self.last_block = size;
+        self.conflicts = conflicts;
+        // A buffer that starts below its low-water mark is not checked again until it is half empty.
+        self.lead = self.next_lead.min(buffered.saturating_add(size - size.div_ceil(8)));
+
+        self.was_starved = starved_at.is_some();
+        if let Some(issued) = starved_at {
+            self.measured = (Instant::now(), issued);
+        }
+        self.slowest = self.began.elapsed().max(self.slowest.mul_f64(0.9));
+    }
+
+    pub(crate) fn last_block(&self) -> u64 {
+        self.last_block
+    }
+
+    /// Returns the buffer level below which to prefetch: enough IDs for `ahead`, or for several
+    /// reservations if that is longer. It is capped at one block, or every call would prefetch,
+    /// unless it takes more to last through a wait for the disk.
+    pub(crate) fn low_water(&self, ahead: Duration) -> u64 {
+        let refills = self.slowest.saturating_mul(REFILLS_AHEAD).max(MIN_LOOKAHEAD);
+        // Callers that were starved show their demand by taking the first half of the block.
+        let is_whole = ahead > refills && !self.was_starved;
+        let limit = if is_whole { self.last_block } else { self.last_block / 2 };
+        self.ids_for(ahead.max(refills)).min(limit).max(self.lead)
+    }
+}

@@ -1,0 +1,178 @@
+//! Reserves a range of IDs for one caller, bypassing the buffer.
+
+use std::sync::{Arc, Once};
+
+use tokio::sync::oneshot;
+use tokio::time::{Instant, timeout_at};
+
+use super::generator::Generator;
+use super::in_flight::Share;
+use super::timeout::Timeout;
+use crate::error::Error;
+use crate::evidence::Room;
+use crate::protocol::Request;
+use crate::runtime::{self, GRACE, boxed};
+use crate::store::{RecordKind, Row};
+use crate::values::{IdRange, Reservation};
+
+/// A caller's request for a range.
+#[derive(Clone, Copy)]
+struct RangeRequest {
+    count: u64,
+    /// The room in the margin without which the caller would rather wait than reserve.
+    needed: Option<Room>,
+    /// When the call began, for the history.
+    began: u64,
+}
+
+enum Outcome {
+    Issued(IdRange),
+    /// Nothing was reserved, because the range would have made other clients wait for the disks.
+    NoRoom {
+        needed: Room,
+    },
+}
+
+impl Generator {
+    /// Reserves exactly `count` IDs for one caller.
+    pub(crate) async fn reserve(self: &Arc<Self>, count: u64) -> Result<IdRange, Error> {
+        let began = self.protocol.recording.now();
+        let mut request = RangeRequest { count, needed: Room::for_range(count), began };
+        let called = Instant::now();
+        let mut timeout = Timeout::new(&self.protocol, called, self.policy.timeout);
+        let original_deadline = timeout.deadline;
+
+        loop {
+            let needed = match self.try_reserve(request, &mut timeout).await? {
+                Outcome::Issued(range) => return Ok(range),
+                Outcome::NoRoom { needed } => needed,
+            };
+
+            // The wait gets time of its own, and then up to half of the timeout. It holds no permit,
+            // so this generator's other callers go on reserving.
+            let extra_time = self.policy.room_wait.max(self.protocol.handle.guard().max_wait());
+            let end = called + extra_time + (original_deadline - called) / 2;
+            let on_wait = || self.log_wait_for_room();
+            let _ =
+                timeout_at(end, self.protocol.await_room(needed, timeout.deadline, &on_wait)).await;
+            timeout.deadline = original_deadline + called.elapsed().min(extra_time);
+
+            // Making the others wait is better than failing.
+            if Instant::now() >= end {
+                request.needed = None;
+            }
+        }
+    }
+
+    fn log_wait_for_room(&self) {
+        tracing::warn!(
+            target: "lamport_seq::watermarks", sequence = %self.protocol.name(),
+            wait_seconds = self.protocol.handle.guard().sync_time().as_secs(),
+            "waiting until earlier reservations are on the cluster's disks, so that this range does \
+             not delay other clients"
+        );
+    }
+
+    async fn try_reserve(
+        self: &Arc<Self>,
+        request: RangeRequest,
+        timeout: &mut Timeout<'_>,
+    ) -> Result<Outcome, Error> {
+        loop {
+            // S11: use a separate task, so a canceled or unpolled caller cannot block the others.
+            let deadline = timeout.deadline;
+            let (reply, outcome) = oneshot::channel();
+            let generator = self.clone();
+            self.policy.spawn(Box::pin(async move {
+                generator.reserve_in_turn(request, deadline, reply).await;
+            }));
+
+            // S33: a range that has been reserved in time may still wait for the disk.
+            let end = deadline + self.protocol.handle.guard().max_wait();
+            match timeout_at(end + GRACE, outcome).await {
+                Ok(Ok(outcome)) => return outcome.map_err(|error| self.classify(error)),
+                // The task panicked, which is safe to retry, or timed out waiting for a permit.
+                Ok(Err(_)) => timeout.pause().await?,
+                Err(_) => return Err(runtime::abandoned(&self.protocol.state.location)),
+            }
+        }
+    }
+
+    /// Waits for a permit and reserves the range. Then refills the buffer for any callers that
+    /// joined, so that back-to-back range requests cannot starve them.
+    #[boxed]
+    async fn reserve_in_turn(
+        &self,
+        request: RangeRequest,
+        deadline: Instant,
+        reply: oneshot::Sender<Result<Outcome, Error>>,
+    ) {
+        let Some(permit) = self.in_flight.acquire(deadline).await else { return };
+        if !reply.is_closed() {
+            permit.extend(self.protocol.handle.guard().max_wait());
+            let outcome = self.reserve_range(request, deadline).await;
+            if let Err(Ok(Outcome::Issued(range))) = reply.send(outcome) {
+                self.peek().lose(range.len());
+            }
+        }
+
+        if Instant::now() < deadline && permit.demand().total(u64::MAX) > 0 {
+            self.refill(permit, &*self.policy.blocks, deadline).await;
+        } else {
+            permit.finish(Ok(Share::default()));
+        }
+    }
+
+    async fn reserve_range(
+        &self,
+        RangeRequest { count, needed, began }: RangeRequest,
+        deadline: Instant,
+    ) -> Result<Outcome, Error> {
+        let guard = self.protocol.handle.guard();
+        let name = self.protocol.name();
+        let shared = self.read_synced_for(count).await;
+        let warning = Once::new();
+        let check_room = |row: &Row| match (guard.room(name, row, shared), needed) {
+            (None, _) => Ok(()),
+            (Some(room), Some(needed)) if room < needed => Err(Outcome::NoRoom { needed }),
+            (Some(room), _) => {
+                if room.is_used_up_by(count) {
+                    warning.call_once(|| guard.warn_that_others_wait(name, count));
+                }
+                Ok(())
+            }
+        };
+
+        loop {
+            let request = Request {
+                wanted: count,
+                least: count,
+                floor: Some(self.lock()?.last().value),
+                max_jump: self.policy.max_jump,
+                is_issued: true,
+            };
+            let reserved = match self.protocol.reserve_if(request, check_room, deadline).await? {
+                Ok(reserved) => reserved,
+                Err(no_room) => return Ok(no_room),
+            };
+            if self.hand_over(reserved, began)? {
+                return Ok(Outcome::Issued(reserved.range));
+            }
+        }
+    }
+
+    /// Issues a reserved range. Returns `false` if a floor observed in the meantime invalidates it
+    /// (S14).
+    fn hand_over(&self, reserved: Reservation, began: u64) -> Result<bool, Error> {
+        let mut buffer = self.lock()?;
+        buffer.count(reserved.range.len());
+        let is_issued =
+            if self.is_strict() { buffer.grant(reserved) } else { buffer.bypass(reserved) };
+        if is_issued {
+            self.protocol.recording.issued(&reserved.range, began);
+        } else {
+            buffer.report_unused(RecordKind::Skipped, reserved);
+        }
+        Ok(is_issued)
+    }
+}
