@@ -4,6 +4,8 @@
 //! old. In `cargo xtask test`, the `stock` suite runs the `stock_` tests on one node, `power-loss`
 //! runs the first of them on three nodes, and `crashes` runs every test on three nodes.
 
+mod week;
+
 use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::thread::{self, sleep};
