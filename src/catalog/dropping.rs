@@ -50,6 +50,7 @@ pub(crate) async fn retire(
         catalog.notify(protocol, deadline).await;
     }
     let (info, is_first) = result?;
+
     // Of a drop and a move at the same time, at least one sees the other's entry.
     let decisions = protocol.read_decisions(deadline).await.map_err(Error::after_change)?;
     if target.is_nil()
@@ -59,8 +60,10 @@ pub(crate) async fn retire(
                 .await?
                 .is_some_and(|it| it.is_open))
     {
+        // The move may have seen this drop too, so either result is possible in the new store.
         let message = format!("`{}` is being moved to another store", info.name);
-        let hint = "it is dropped in this store only; finish the move, then drop it in the new one";
+        let hint = "it is dropped in this store, but the unfinished move may still put it into \
+            service in the new one; finish the move, then repeat the drop there";
         return Err(catalog.store.refused(refused(message, hint)));
     }
     Ok(info)
