@@ -122,6 +122,7 @@ pub mod __private {
     pub use crate::error::missing::KnownNames;
     pub use crate::evidence::{Declaration, MIN_IDS_TO_SKIP};
     pub use crate::handle::{AutoRecovered, Space, Volume};
+    pub use crate::recovery::source::ScannedColumn;
     pub use crate::runtime::clock::{monotonic, since_boot};
     pub use crate::runtime::{BoxFuture, boxed, concurrent, lock};
     pub use crate::sequence::{Call, CallQueue, MAX_BLOCK_TIME, wait_for_room};
@@ -167,6 +168,7 @@ pub mod __private {
     pub use crate::text;
     #[cfg(feature = "__spelling")]
     pub use crate::values::spelling;
+    pub use crate::values::{ColumnType, NarrowColumn};
 }
 
 #[cfg(doctest)]

@@ -44,7 +44,7 @@ Configuration file (no default location; paths are relative to the working direc
   source = "postgres://shop@db/shop" Source of `lseq migrate`
   [serve]                            Options of `lseq serve`, with _ in place of -
   [doctor]                           accept = ["ID", ...] lists accepted `lseq doctor` findings
-  [columns]                          orders = "shop.orders.id" names a column for --scan
+  [columns]                          orders = "shop.orders.id" names a column to scan
 
 Exit codes:
   0  Success

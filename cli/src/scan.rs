@@ -1,6 +1,7 @@
 //! Options for scanning application data, shared by `lseq doctor` and `lseq recover`.
 
 use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
 
 use clap::{ArgGroup, ValueEnum, value_parser};
 use lamport_seq::SequenceName;
@@ -12,6 +13,9 @@ use crate::context::Context;
 use crate::failure::Failure;
 use crate::printer::Printer;
 use crate::progress::Progress;
+
+/// How often a scan reports its progress if it cannot draw a bar.
+const REPORT_INTERVAL: Duration = Duration::from_secs(30);
 
 #[derive(Debug, clap::Args)]
 #[command(group = ArgGroup::new("scanning").multiple(true))]
@@ -79,11 +83,18 @@ impl ScanArgs {
     }
 }
 
-/// Returns a callback that draws a progress bar until it is dropped.
+/// Returns a callback that draws a progress bar until it is dropped. Without a terminal, it prints
+/// notes instead.
 pub(crate) fn progress_bar(printer: Printer) -> impl FnMut(ScanProgress<'_>) + Send {
     let mut bar = Progress::new(printer, "{bar:32} {percent}% of {msg}, {eta} left");
+    let mut reported = Instant::now();
+
     move |ScanProgress { column, done, total, rows, .. }| {
         bar.update(done, total, format!("{column}, {rows} rows"));
+        if !bar.is_enabled() && reported.elapsed() >= REPORT_INTERVAL {
+            printer.note(&format!("scanning {column}: {}%, {rows} rows", done * 100 / total));
+            reported = Instant::now();
+        }
     }
 }
 

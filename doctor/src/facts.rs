@@ -9,7 +9,7 @@ use lamport_seq::__private::{Declaration, Space};
 use lamport_seq::recovery::{KeyReport, Source};
 use lamport_seq::store::cql::scan::{Column, ScanSummary};
 use lamport_seq::store::{Listed, Row, WatermarkOrigin};
-use lamport_seq::{SequenceName, StopCause};
+use lamport_seq::{Definition, SequenceName, StopCause};
 use uuid::Uuid;
 
 use crate::checks::spellings::Spellings;
@@ -173,7 +173,7 @@ pub(crate) struct ColumnScan {
 #[derive(Clone, Debug)]
 pub(crate) enum Counters {
     Row(Option<Row>),
-    Keys(KeyReport),
+    Keys(KeyReport, Definition),
 }
 
 /// Creation records by name, read before and after the rows to allow for concurrent creation.

@@ -176,7 +176,7 @@ fn is_incomplete_scan(finding: &Finding) -> bool {
 fn describe_scan(ColumnScan { sequence, column, result }: &ColumnScan) -> Option<String> {
     let (summary, counters) = result.as_ref().ok()?;
     let keys = match counters {
-        Counters::Keys(keys) => format!("; keys: {keys}"),
+        Counters::Keys(keys, _) => format!("; keys: {keys}"),
         Counters::Row(_) => String::new(),
     };
     Some(format!("{column} for {}: {summary}{keys}", visible_name(sequence.as_str())))

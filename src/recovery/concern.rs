@@ -2,7 +2,7 @@
 
 use super::source::Unreadable;
 use crate::catalog::{MOVED, MOVING};
-use crate::values::Definition;
+use crate::values::{Definition, NarrowColumn};
 
 /// A condition that blocks a recovery or is reported with it. Messages quote the flags of `lseq recover`.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -119,6 +119,32 @@ pub enum Concern {
     /// The recovery depends on whether the evidence is complete, which nothing shows.
     #[error("the evidence may be incomplete; pass --complete or --incomplete")]
     Unanswered,
+    /// The sequence or a column has room for a default margin of only this many IDs.
+    #[doc(hidden)]
+    #[error(
+        "the sequence or its columns have room for a default margin of only {0}, which may not cover \
+         a day of reserves (--ahead), ranges and skips; if clients may hold or have used IDs beyond \
+         the new value, name the sequence and pass a larger --margin"
+    )]
+    ReducedMargin(u64),
+    /// The default margin takes the IDs beyond 32 bits, and no column is known.
+    #[doc(hidden)]
+    #[error(
+        "after this margin, the IDs no longer fit in 32 bits; if an int column stores them, pass it \
+         with --column, or choose a smaller --margin"
+    )]
+    MarginPastInt,
+    /// A scanned column cannot hold all the IDs that remain after the recovery.
+    #[doc(hidden)]
+    #[error("{0}; {remedy}", remedy = NarrowColumn::REMEDY)]
+    NarrowColumn(NarrowColumn),
+    /// The sequence is created from the application's data, with an assumed definition.
+    #[doc(hidden)]
+    #[error(
+        "only the data knows this sequence, so it starts as a new one; if it has existed before, \
+         pass its original `lseq create` flags and --incomplete"
+    )]
+    NewSequence,
 }
 
 impl Concern {
@@ -151,6 +177,10 @@ impl Concern {
             Self::SmallMargin(_) => "small-margin",
             Self::ListNotFinal => "list-not-final",
             Self::Unanswered => "unanswered",
+            Self::ReducedMargin(_) => "reduced-margin",
+            Self::MarginPastInt => "margin-past-int",
+            Self::NarrowColumn(_) => "narrow-column",
+            Self::NewSequence => "new-sequence",
         }
     }
 }

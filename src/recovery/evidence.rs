@@ -5,7 +5,7 @@ use uuid::Uuid;
 use super::Plan;
 use super::options::{RecoveryOptions, SavedSequence};
 use super::records::RecordSearch;
-use super::source::{Observation, Source, Unreadable};
+use super::source::{Observation, ScannedColumn, Source, Unreadable};
 use crate::catalog::{Catalog, moves};
 use crate::error::{Error, StopCause};
 use crate::evidence::{
@@ -52,6 +52,8 @@ pub struct Evidence {
     pub is_moving: bool,
     /// The entry of that move.
     pub(super) moved: Option<Entry>,
+    /// The application's columns that were scanned.
+    pub(super) columns: Vec<ScannedColumn>,
     /// The target of a move that only a backup shows.
     pub(super) saved_move: Option<Uuid>,
     /// Whether the caller has supplied the last IDs of keys.
@@ -137,6 +139,13 @@ impl Evidence {
         self.moved.map(|entry| entry.tag)
     }
 
+    /// Returns whether nothing but the application's data suggests that the sequence has existed.
+    pub(super) fn has_no_history(&self) -> bool {
+        self.row.is_none()
+            && self.creation.is_none()
+            && self.observations.iter().all(|seen| matches!(seen.source, Source::Data(_)))
+    }
+
     pub(super) fn has_claims(&self) -> bool {
         self.declaration == Declaration::Independent
     }
@@ -174,6 +183,15 @@ impl Evidence {
     /// Returns whether the store has lost a drop, which an unfinished move does not explain.
     pub(super) fn has_lost_drop(&self) -> bool {
         self.verdict() == Verdict::DropLost && !self.is_moving
+    }
+
+    /// Returns whether a running drop would explain the evidence. It writes the journal before the
+    /// row, and looks like a lost drop in between.
+    pub(super) fn may_be_dropping(&self) -> bool {
+        self.has_lost_drop()
+            && self.row.is_some()
+            && !self.was_moved
+            && self.contradictions().next().is_none()
     }
 
     /// Returns whether the row exists, and the sequence is dropped.
@@ -262,6 +280,7 @@ pub(super) async fn gather(
         was_moved: moved.is_some(),
         is_moving: moved.is_some_and(|entry| entry.is_open),
         moved,
+        columns: Vec::new(),
         saved_move,
         has_key_values: false,
         has_saved_keys: false,

@@ -16,6 +16,7 @@ pub(crate) mod heartbeat;
 mod inventory;
 mod key_report;
 pub(crate) mod keys;
+mod margin;
 mod methods;
 mod move_lock;
 mod options;
@@ -24,7 +25,7 @@ mod plan;
 pub(crate) mod reconcile;
 mod records;
 mod run;
-mod source;
+pub(crate) mod source;
 mod standing;
 mod transfer;
 

@@ -77,6 +77,8 @@ pub struct RecoveryOptions {
     pub(super) has_lost_writes: bool,
     /// Whether the sequence may have lost writes that no source shows.
     pub(super) is_in_doubt: bool,
+    /// Whether the operator has selected the sequence by its name.
+    pub(super) is_named: bool,
 }
 
 impl RecoveryOptions {
@@ -147,10 +149,13 @@ impl RecoveryOptions {
     /// Sets the number of IDs to skip beyond the evidence. A margin of 0 declares the evidence
     /// [complete](Self::complete).
     ///
-    /// The default is a million IDs or ten times the last recorded block, whichever is larger, but
-    /// at most 1% of the remaining IDs. For each key of a per-key sequence it is 100 IDs, but at
-    /// most 1% of the capacity. A `Recovery` gives keys and strict sequences none if an independent
-    /// store has all their evidence.
+    /// If the evidence may be incomplete, the default is a billion IDs or 100 times the last
+    /// recorded block, whichever is larger. Otherwise it is a million IDs or ten such blocks. Both
+    /// are limited to 1% of the remaining IDs.
+    ///
+    /// For each key of a per-key sequence, the default is 100 IDs, but at most 1% of the capacity.
+    /// A `Recovery` gives keys and strict sequences none if an independent store has all their
+    /// evidence.
     pub fn margin(mut self, ids: u64) -> Self {
         self.margin = Some(ids);
         self
@@ -198,6 +203,11 @@ impl RecoveryOptions {
     pub fn ignore_unreadable(mut self, enabled: bool) -> Self {
         self.ignore_unreadable = enabled;
         self
+    }
+
+    /// Returns whether the operator has accepted a jump of any size, as `--yes` does.
+    pub(super) fn is_confirmed(&self) -> bool {
+        self.max_jump == u64::MAX
     }
 
     /// Returns whether the operator has declared the evidence complete or incomplete, directly or

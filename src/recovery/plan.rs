@@ -3,7 +3,7 @@
 use super::concern::Concern;
 use super::evidence::{Evidence, same_direction};
 use super::key_report::KeyReport;
-use super::options::Completeness::Complete;
+use super::margin::Margin;
 use super::options::{RecoveryOptions, SavedSequence};
 use super::source::{Observation, Source};
 use crate::error::Error;
@@ -118,7 +118,10 @@ impl Plan {
             is_conditional: false,
         };
         plan.block_on(|_| !options.ignore_unreadable);
-        match plan.decide(options) {
+
+        let decision = plan.decide(options);
+        plan.check_columns(options);
+        match decision {
             Ok(action) if plan.blockers.is_empty() => plan.action = action,
             Ok(_) => {}
             Err(blocker) => plan.blockers.push(blocker),
@@ -302,6 +305,9 @@ impl Plan {
             (Some(_), None) => return Ok(false),
             (Some(_), Some(_)) => return Err(Concern::DroppedInList),
             (None, Some(_)) => (Concern::Dropped, true),
+            (None, None) if options.definition.is_none() && self.evidence.has_no_history() => {
+                (Concern::NewSequence, false)
+            }
             (None, None) => (Concern::MayBeDropped, false),
         };
         self.warnings.push(fact);
@@ -341,7 +347,9 @@ impl Plan {
             }
             return Ok(Target { value: current, margin: 0, definition });
         }
-        let (mut furthest, mut trusted) = (current, current);
+
+        let mut furthest = current;
+        let mut trusted = current;
         for observation in &evidence.observations {
             furthest = definition.furthest(furthest, observation.value);
             match observation.source {
@@ -354,28 +362,22 @@ impl Plan {
         if definition.is_beyond(furthest, definition.end()) {
             return Err(Concern::OutOfBounds(furthest));
         }
-        let remaining = definition.remaining(furthest);
+
         // S17: clients refuse a row that has a watermark's value but another node.
         let minimum = u64::from(evidence.row.is_some() || !evidence.applicable.is_empty());
-        let (usual, limit) =
-            (margin_for(evidence.record.as_slice(), definition), max_margin(remaining));
-        let is_complete = options.answer() == Complete;
-        let may_lack_ids = !is_complete && (self.is_in_doubt || evidence.may_be_incomplete());
-        // A row that stays dropped issues no IDs, so even a small margin is no reason to block it.
-        let issues_ids = remaining > 0 && !self.stays_dropped;
-        let chosen =
-            options.margin.filter(|ids| !options.is_margin_shared || is_complete || *ids >= usual);
-        if chosen.is_none() && limit < usual && may_lack_ids && issues_ids {
-            self.blockers.push(Concern::SmallMargin(limit.max(minimum)));
-        }
-        let margin = chosen.unwrap_or(if is_complete { 0 } else { usual.min(limit) });
-        let is_cut = margin > remaining || (remaining == 0 && may_lack_ids);
+        let remaining = definition.remaining(furthest);
+        let choice = self.choose_margin(definition, furthest, options);
+        let (Margin::Given(margin) | Margin::Default(margin)) = choice;
+        let is_cut = margin > remaining || (remaining == 0 && self.may_lack_ids(options));
         let margin = margin.max(minimum).min(remaining);
+
         // S12: only the part of the jump that rests on the operator's input needs confirmation.
-        let jump = definition.remaining(trusted) - remaining + chosen.map_or(0, |_| margin);
+        let given_margin = if matches!(choice, Margin::Given(_)) { margin } else { 0 };
+        let jump = definition.remaining(trusted) - remaining + given_margin;
         if jump > definition.max_unconfirmed_jump(trusted).max(options.max_jump) {
             self.blockers.push(Concern::LargeJump(jump));
         }
+
         let last = definition.ids_after(furthest, margin).map_or(furthest, |ids| ids.last());
         let value = definition.furthest(current, definition.align(last).unwrap_or(current));
         if is_cut {
@@ -384,11 +386,32 @@ impl Plan {
         Ok(Target { value, margin, definition })
     }
 
+    /// Reports the scanned columns that cannot hold the IDs that follow the recovery.
+    fn check_columns(&mut self, options: &RecoveryOptions) {
+        let Some(target) = self.target.filter(|_| !self.stays_dropped) else { return };
+        let definition = target.definition;
+        let key_margin = if self.is_behind() { target.margin } else { 0 };
+
+        for column in &self.evidence.columns {
+            // The parent row of a per-key sequence holds no ID, so the furthest key takes its place.
+            let value = match column.furthest.filter(|_| self.evidence.is_per_key) {
+                Some(id) => definition.ids_after(id, key_margin).map_or(id, |ids| ids.last()),
+                None => target.value,
+            };
+            match column.column_type.compare(&column.name, definition, value) {
+                Some(narrow) if narrow.is_full() && !options.is_confirmed() => {
+                    self.blockers.push(Concern::NarrowColumn(narrow));
+                }
+                Some(narrow) => self.warnings.push(Concern::NarrowColumn(narrow)),
+                None => {}
+            }
+        }
+    }
+
     /// Reports a margin that does not fit within the bounds. The lost writes may include a widening,
     /// and repeating that would then reissue IDs.
     pub(super) fn report_cut_margin(&mut self, concern: Concern, options: &RecoveryOptions) {
-        let is_confirmed = options.max_jump == u64::MAX;
-        if self.is_in_doubt && !self.stays_dropped && !is_confirmed {
+        if self.is_in_doubt && !self.stays_dropped && !options.is_confirmed() {
             self.blockers.push(concern);
         } else if self.evidence.is_per_key {
             self.warnings.push(concern);
@@ -401,10 +424,15 @@ pub(super) fn max_margin(remaining: u64) -> u64 {
     remaining / 100
 }
 
-/// Returns the default margin, which covers ten times the largest block in `records`.
+/// Returns the margin for a crash, which covers ten times the largest block in `records`.
 pub(super) fn margin_for(records: &[Record], definition: Definition) -> u64 {
+    largest_block(records, definition).saturating_mul(MARGIN_BLOCKS).max(MARGIN_IDS)
+}
+
+/// Returns the number of IDs in the largest reservation in `records`.
+pub(super) fn largest_block(records: &[Record], definition: Definition) -> u64 {
     let step = definition.increment_by().unsigned_abs();
     let blocks = records.iter().filter(|record| record.kind != RecordKind::Advanced);
     let blocks = blocks.map(|record| (record.last.abs_diff(record.first) / step).saturating_add(1));
-    blocks.max().unwrap_or(0).saturating_mul(MARGIN_BLOCKS).max(MARGIN_IDS)
+    blocks.max().unwrap_or(0)
 }

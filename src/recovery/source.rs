@@ -5,6 +5,7 @@ use std::fmt;
 
 use crate::evidence::{WatermarkFailure, WatermarkOrigin};
 use crate::store::StoreError;
+use crate::values::ColumnType;
 
 /// A source of evidence that IDs were reserved.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,6 +56,17 @@ pub struct Observation {
     pub source: Source,
     /// The largest ID, or the smallest for a descending sequence.
     pub value: i64,
+}
+
+/// A column of the application's data that was read completely.
+#[derive(Clone, Debug)]
+pub struct ScannedColumn {
+    /// The column's qualified name.
+    pub name: String,
+    /// Its type, which limits the IDs that the application can store.
+    pub column_type: ColumnType,
+    /// Its furthest ID, under any key.
+    pub furthest: Option<i64>,
 }
 
 /// A source that could not be read completely.

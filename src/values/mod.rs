@@ -1,5 +1,6 @@
 //! Core value types: names, keys, definitions, ID ranges and timestamps.
 
+mod column;
 mod definition;
 mod key;
 mod name;
@@ -9,6 +10,7 @@ mod reservation;
 pub mod spelling;
 mod timestamp;
 
+pub use self::column::{ColumnType, NarrowColumn};
 pub(crate) use self::definition::SMALL_JUMP;
 pub use self::definition::{Definition, DefinitionBuilder, InvalidDefinition};
 pub use self::key::{InvalidKey, Key};

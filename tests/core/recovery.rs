@@ -152,8 +152,8 @@ async fn s3_only_confirmed_records_are_evidence() {
 #[tokio::test(start_paused = true)]
 async fn default_margin_grows_with_the_block_size() {
     let fixture = Fixture::rolled_back(Definition::default()).await;
-    fixture.store.memory.tamper_records(|records| records[0].1.last = 500_000);
-    assert_eq!(fixture.recover(options()).await.target.unwrap().value, 5_500_000);
+    fixture.store.memory.tamper_records(|records| records[0].1.last = 50_000_000);
+    assert_eq!(fixture.recover(options()).await.target.unwrap().value, 5_050_000_000);
 }
 
 #[tokio::test(start_paused = true)]
@@ -303,5 +303,5 @@ async fn whole_recovery_protects_a_sequence_that_has_no_evidence() {
     let recovery = run.await.unwrap().unwrap();
     assert!(recovery.plans().all(|(_, plan)| plan.unwrap().action == Action::Advance));
     let refunds = Sequence::open(&handle(), "refunds").await.unwrap();
-    assert_eq!(refunds.next_id().await.unwrap(), 1_000_001);
+    assert_eq!(refunds.next_id().await.unwrap(), 1_000_000_001);
 }

@@ -50,7 +50,7 @@ pub(super) fn outdated_keys(scan: &ColumnScan, keys: &KeyReport) -> Option<Draft
 
 /// Reports the keys that could not be compared, which makes the scan incomplete.
 pub(super) fn failed_keys(ColumnScan { column, result, .. }: &ColumnScan) -> Option<Draft> {
-    let Ok((_, Counters::Keys(KeyReport { failed, total, errors, .. }))) = result else {
+    let Ok((_, Counters::Keys(KeyReport { failed, total, errors, .. }, _))) = result else {
         return None;
     };
     let first = errors.first()?;

@@ -154,7 +154,7 @@ fn compare(scan: &ColumnScan) -> Option<Draft> {
         Some(Draft::unreadable(&Unreadable { reason, ..cause.clone() }))
     };
     let (id, value) = match result {
-        Ok((_, Counters::Keys(keys))) => return key_data::outdated_keys(scan, keys),
+        Ok((_, Counters::Keys(keys, _))) => return key_data::outdated_keys(scan, keys),
         Ok((summary, Counters::Row(Some(row)))) => {
             let (value, is_ascending) = (row.timestamp.value, row.definition().increment_by() > 0);
             let is_ahead = |id: &i64| if is_ascending { *id > value } else { *id < value };

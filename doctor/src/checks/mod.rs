@@ -1,5 +1,6 @@
 //! The checks: pure functions from [`Facts`] to findings.
 
+mod columns;
 mod commit_log;
 mod forwarding;
 mod key_data;
@@ -97,7 +98,7 @@ const fn advice(id: &'static str, evaluate: fn(&Facts) -> CheckResult) -> Check 
 }
 
 /// All checks, in report order within each level.
-pub(crate) const CHECKS: [Check; 50] = [
+pub(crate) const CHECKS: [Check; 51] = [
     danger(UNTESTED_SERVER, servers::untested_server),
     danger("two-histories", replicas::two_histories),
     danger("rolled-back", losses::lost_writes),
@@ -123,6 +124,7 @@ pub(crate) const CHECKS: [Check; 50] = [
     outage("expiring-row", replicas::expiring_row),
     outage("future-write", rows::future_write),
     outage("exhaustion", rows::exhaustion),
+    outage("narrow-column", columns::narrow_column),
     outage("watermark-unavailable", losses::watermark_unavailable),
     outage("watermark-space", volumes::watermark_space),
     outage("node-away", nodes::node_away),

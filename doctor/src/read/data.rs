@@ -58,7 +58,7 @@ async fn read_keys(
     let summary = summary.map_err(|error| scan_failed(store, column, &error))?;
     let keys = catalog.keys_unchecked(sequence, definition).await.map_err(failed)?;
     let report = values.check(&keys, KeyAdvance::default().max_jump(u64::MAX), |_, _| ()).await;
-    Ok((summary, Counters::Keys(report.map_err(failed)?)))
+    Ok((summary, Counters::Keys(report.map_err(failed)?, definition)))
 }
 
 fn scan_failed(store: &CqlStore, column: &Column, error: &StoreError) -> Unreadable {

@@ -3,13 +3,13 @@
 use std::error::Error as _;
 use std::sync::Arc;
 
-use lamport_seq::store::cql::scan::{Column, ScanOptions, ScanProgress, scan};
+use lamport_seq::__private::NarrowColumn;
+use lamport_seq::store::cql::scan::{Column, ScanOptions, ScanProgress, ScanSummary, scan};
 use lamport_seq::store::cql::scylla::client::session::Session;
 use lamport_seq::store::cql::scylla::statement::Consistency;
 use lamport_seq::{SequenceName, StoreHandle};
 
 use super::Sequences;
-use crate::direction::Direction;
 use crate::error::{EntryError, Problem};
 use crate::plan::Plan;
 use crate::source::{Progress, SourceOptions};
@@ -40,6 +40,26 @@ impl Target {
             _ => Err(usage()),
         }
     }
+
+    /// Like [`verify_targets`], and also returns the warnings.
+    #[doc(hidden)]
+    pub async fn verify_all(
+        targets: &[Self],
+        plan: &Plan,
+        session: &Arc<Session>,
+        store: &StoreHandle,
+        options: &SourceOptions,
+    ) -> TargetReport {
+        let sequences = Sequences::new(store, options);
+        let mut report = TargetReport::default();
+        for target in targets {
+            match sequences.check_target(target, plan, session, &mut report.warnings).await {
+                Ok(targeted) => report.verified.push(targeted),
+                Err(problem) => report.problems.push(problem),
+            }
+        }
+        report
+    }
 }
 
 /// The result of scanning a target table.
@@ -53,7 +73,19 @@ pub struct Targeted {
     pub furthest: Option<i64>,
 }
 
-/// Checks that no target table contains an ID beyond its sequence's last reservation.
+/// The results of scanning all target tables.
+#[derive(Debug, Default)]
+pub struct TargetReport {
+    /// The targets that have passed.
+    pub verified: Vec<Targeted>,
+    /// The targets that have failed.
+    pub problems: Vec<Problem>,
+    /// The columns that can hold the next ID, but not all later ones.
+    pub warnings: Vec<String>,
+}
+
+/// Checks that no target table contains an ID beyond its sequence's last reservation, and that each
+/// column's type can hold the next ID.
 ///
 /// `session` must connect to the cluster that stores the sequences. Each table is scanned in full.
 pub async fn verify_targets(
@@ -63,15 +95,8 @@ pub async fn verify_targets(
     store: &StoreHandle,
     options: &SourceOptions,
 ) -> (Vec<Targeted>, Vec<Problem>) {
-    let sequences = Sequences::new(store, options);
-    let (mut verified, mut problems) = (Vec::new(), Vec::new());
-    for target in targets {
-        match sequences.check_target(target, plan, session).await {
-            Ok(targeted) => verified.push(targeted),
-            Err(problem) => problems.push(problem),
-        }
-    }
-    (verified, problems)
+    let report = Target::verify_all(targets, plan, session, store, options).await;
+    (report.verified, report.problems)
 }
 
 impl Sequences {
@@ -80,34 +105,46 @@ impl Sequences {
         target: &Target,
         plan: &Plan,
         session: &Arc<Session>,
+        warnings: &mut Vec<String>,
     ) -> Result<Targeted, Problem> {
         let name = &target.sequence;
         let planned = plan.sequences.iter().find(|planned| planned.name == *name);
         let planned = planned
             .ok_or_else(|| Problem::new(name, "the target's sequence is not in the plan"))?;
         self.check_locations().await.map_err(|error| Problem::new(name, error))?;
+
         let direction = planned.direction();
-        let furthest = self.furthest(session, target, direction).await;
-        let furthest = furthest.map_err(|problem| Problem::new(name, problem))?;
+        let summary =
+            self.scan(session, target).await.map_err(|error| Problem::new(name, error))?;
+        let furthest = summary.furthest(direction.unit() > 0);
+
         // Read the sequence after the table, so that its value covers every row that was scanned.
         let info = self.catalog().get(name).await;
-        let value = info.map_err(|error| Problem::from_store(name, &error))?.timestamp.value;
+        let info = info.map_err(|error| Problem::from_store(name, &error))?;
+        let value = info.timestamp.value;
         if let Some(furthest) = furthest.filter(|id| direction.is_beyond(*id, value)) {
             let problem = format!(
                 "the target table contains ID {furthest}, but only IDs up to {value} were reserved"
             );
             return Err(Problem::new(name, problem));
         }
+
+        let column = target.column.to_string();
+        if let Some(narrow) = summary.column_type.compare(&column, info.definition, value) {
+            let message = format!("{narrow}; {}", NarrowColumn::REMEDY);
+            if narrow.is_full() {
+                return Err(Problem::new(name, message));
+            }
+            warnings.push(format!("{name}: {message}"));
+        }
         Ok(Targeted { sequence: name.clone(), value, furthest })
     }
 
-    /// Returns the table's high-water mark, or `None` if it is empty.
-    async fn furthest(
+    async fn scan(
         &self,
         session: &Arc<Session>,
         target: &Target,
-        direction: Direction,
-    ) -> Result<Option<i64>, EntryError> {
+    ) -> Result<ScanSummary, EntryError> {
         // QUORUM reads see every write that a quorum acknowledged.
         let options = ScanOptions::default()
             .consistency(Consistency::Quorum)
@@ -125,7 +162,7 @@ impl Sequences {
         if summary.ignored > 0 {
             return Err("the target table contains an ID outside the bigint range".into());
         }
-        Ok(summary.furthest(direction.unit() > 0))
+        Ok(summary)
     }
 }
 

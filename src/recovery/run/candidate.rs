@@ -1,5 +1,6 @@
 //! One sequence's part in a recovery.
 
+use super::data;
 use super::input::Input;
 use crate::catalog::Catalog;
 use crate::error::Error;
@@ -50,7 +51,7 @@ impl Proposal {
         options: &RecoveryOptions,
         input: &mut impl Input,
     ) -> Result<Plan, Error> {
-        let plan = catalog.plan_recovery(name, options).await?;
+        let mut plan = catalog.plan_recovery(name, options).await?;
         // A key that has no row must not be restored as an ordinary sequence. The watermarks of
         // other tables may yet show that the name belongs to a dropped one.
         if let Some((parent, _)) = Key::split(name.as_str())
@@ -62,16 +63,9 @@ impl Proposal {
         {
             return Err(Error::IsKey { name: name.clone() });
         }
-        let definition = plan.evidence.definition.filter(|_| !plan.evidence.is_per_key);
-        let found = definition.map(|definition| input.data(name, definition)).unwrap_or_default();
-        if found.is_empty() {
-            return Ok(plan);
-        }
-        let mut evidence = plan.evidence;
-        evidence.add(found);
-        // S17: read the row last, or a concurrent reservation would look like a loss.
-        (evidence.row, evidence.creation) = catalog.read_row(name).await?;
-        Ok(Plan::new(evidence, None, options))
+
+        data::add(catalog, &mut plan, options, input).await?;
+        Ok(plan)
     }
 
     /// Moves the row or the keys as planned.
@@ -129,6 +123,14 @@ impl Candidate {
 
     pub(super) fn may_be_incomplete(&self) -> bool {
         self.plan().map_or(true, |plan| plan.evidence.may_be_incomplete())
+    }
+
+    /// Scans any columns of an ordinary sequence that its options now call for.
+    pub(super) async fn add_data(&mut self, catalog: &Catalog, input: &mut impl Input) {
+        if let Ok(Proposal::Row(plan)) = &mut self.proposal {
+            let added = data::add(catalog, plan, &self.options, input).await;
+            self.keep_error(added);
+        }
     }
 
     /// Plans again from the same evidence, after the options have changed.

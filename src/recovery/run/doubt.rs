@@ -43,6 +43,10 @@ impl<I: Input> Recovery<I> {
             } else if candidate.plan().is_ok_and(is_strict) && !candidate.may_be_incomplete() {
                 candidate.options.completeness = Complete;
             }
+            if candidate.options.is_in_doubt {
+                // Its own evidence may have seemed complete, so that its data was not scanned.
+                candidate.add_data(&self.catalog, &mut self.input).await;
+            }
             candidate.revise(&self.input).await;
         }
         self.candidates = candidates;

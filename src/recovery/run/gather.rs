@@ -92,6 +92,7 @@ impl<I: Input> Recovery<I> {
             let options = if is_selected { self.options.clone() } else { self.shared_options() };
             let mut options =
                 self.input.saved(name, options.instances(inventory.instances.clone()));
+            options.is_named = self.names.contains(name);
             // This is the likely result of `decide`, and saves checking the keys twice.
             options.is_in_doubt = self.is_declared_in_doubt(name);
             let proposal = Proposal::gather(&self.catalog, name, &options, &mut self.input).await?;

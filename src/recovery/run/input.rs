@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::error::Error;
+use crate::recovery::source::ScannedColumn;
 use crate::recovery::{Evidence, KeyValues, Observation, RecoveryOptions, Source, Unreadable};
 use crate::store::StoreError;
 use crate::values::{Definition, SequenceName};
@@ -20,13 +21,18 @@ pub trait Input {
         options
     }
 
-    /// Returns the furthest ID in each source of an ordinary sequence's data.
-    fn data(&mut self, name: &SequenceName, definition: Definition) -> Vec<Found> {
+    /// Asks for all known columns of a sequence, because its other evidence may be incomplete.
+    /// Otherwise, [`data`](Self::data) and [`keys`](Self::keys) scan only those that the operator
+    /// has requested.
+    fn request_data(&mut self, name: &SequenceName) {}
+
+    /// Scans the columns of an ordinary sequence that no earlier call has scanned.
+    fn data(&mut self, name: &SequenceName, definition: Option<Definition>) -> Vec<Found> {
         Vec::new()
     }
 
-    /// Adds the known keys of a per-key sequence to `values`, and returns the sources that could
-    /// not be read. An error ends the run before it has changed anything.
+    /// Adds the known keys of a per-key sequence to `values`, and returns the result of each
+    /// scan. An error ends the run before it has changed anything.
     fn keys(&mut self, name: &SequenceName, values: &mut KeyValues) -> Result<Vec<Found>, Error> {
         Ok(Vec::new())
     }
@@ -42,16 +48,22 @@ pub trait Input {
 
 impl Input for () {}
 
-/// A source, and its furthest ID or the reason why it could not be read.
-type Found = (Source, Result<i64, StoreError>);
+/// The result of scanning a column.
+type Found = Result<ScannedColumn, (Source, StoreError)>;
 
 impl Evidence {
     /// Adds what an input has found.
     pub(super) fn add(&mut self, found: Vec<Found>) {
-        for (source, result) in found {
+        for result in found {
             match result {
-                Ok(value) => self.observations.push(Observation { source, value }),
-                Err(error) => self.unreadable.push(Unreadable { source, error }),
+                Ok(column) => {
+                    if let Some(value) = column.furthest.filter(|_| !self.is_per_key) {
+                        let source = Source::Data(column.name.clone());
+                        self.observations.push(Observation { source, value });
+                    }
+                    self.columns.push(column);
+                }
+                Err((source, error)) => self.unreadable.push(Unreadable { source, error }),
             }
         }
     }

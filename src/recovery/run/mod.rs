@@ -2,6 +2,7 @@
 
 mod apply;
 mod candidate;
+mod data;
 mod doubt;
 mod gather;
 mod hosts;
@@ -195,8 +196,18 @@ impl<I: Input> Recovery<I> {
             if candidate.shows_loss() || self.margins.is_open(&candidate.name) {
                 let is_repairable = plan.evidence.is_repairable();
                 let command = if is_repairable { Suggestion::Init } else { Suggestion::Recover };
-                return Err(plan.blocked(format_args!("it has lost writes; run {command}")));
+                let is_stopped = self.margins.is_open(&candidate.name);
+                let reason = if plan.evidence.may_be_dropping() && !is_stopped {
+                    format!(
+                        "its drop is unfinished; wait for the drop, then run this command again. If \
+                         this error remains, the drop was interrupted or lost, so run {command}"
+                    )
+                } else {
+                    format!("it has lost writes; run {command}")
+                };
+                return Err(plan.blocked(reason));
             }
+
             if let Some(unreadable) = plan.evidence.unreadable.first() {
                 return Err(plan.blocked(unreadable));
             }

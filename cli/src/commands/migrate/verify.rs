@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use lamport_seq::store::cql::scylla::client::session::Session;
 use lamport_seq_migrate::__private::assumptions;
-use lamport_seq_migrate::{Target, Targeted, Verified, verify, verify_targets};
+use lamport_seq_migrate::{Target, Targeted, Verified, verify};
 use serde_json::json;
 
 use super::{Context, Outcome, PlanArgs};
@@ -24,7 +24,8 @@ pub(crate) struct Args {
     plan: PlanArgs,
     /// Also check that a target table has no ID that its sequence has not reserved (repeatable)
     ///
-    /// Scans the whole table, which must be in the same cluster as the sequences.
+    /// Scans the whole table, which must be in the same cluster as the sequences. Fails if the
+    /// column's type cannot hold the next ID, and warns if it cannot hold later ones.
     #[arg(long = "target", value_name = "SEQUENCE=KEYSPACE.TABLE.COLUMN")]
     #[arg(value_parser = Target::parse)]
     targets: Vec<Target>,
@@ -46,11 +47,20 @@ impl Args {
             outcome.answer(format!("{sequence}: at {value}, the source at {furthest}"), &object);
         }
         if let Some(session) = session {
-            let tables =
-                verify_targets(&self.targets, &plan, &session, &connection.store, source.options());
-            let (tables, problems) = connection.wait(tables);
-            outcome.problems(&problems);
-            for Targeted { sequence, value, furthest } in &tables {
+            let tables = Target::verify_all(
+                &self.targets,
+                &plan,
+                &session,
+                &connection.store,
+                source.options(),
+            );
+            let tables = connection.wait(tables);
+            outcome.problems(&tables.problems);
+            for warning in &tables.warnings {
+                context.printer.warning(warning);
+            }
+
+            for Targeted { sequence, value, furthest } in &tables.verified {
                 let Some(furthest) = furthest else {
                     context.printer.note(&format!("{sequence}: its table is empty"));
                     continue;

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use clap::builder::Resettable;
 use lamport_seq::recovery::{RecoveryOptions, Source};
 
 use crate::definition::DefinitionArgs;
@@ -14,10 +15,13 @@ use crate::scan::ScanArgs;
 /// Recover sequences after a crash, a restore or the loss of a store
 ///
 /// Compares each sequence and key with its watermarks, its reservation records and any evidence you
-/// add, and moves it past that evidence. If the store has lost writes and the evidence may be
-/// incomplete, every sequence moves by a margin, even one that was not named. Changes nothing
-/// without --execute, and is safe to repeat or interrupt. See docs/guides/recovery.md for the
-/// procedure.
+/// add, and moves it past that evidence. If the evidence may be incomplete, it also scans the
+/// columns listed under `[columns]` in the configuration file. If the store has then lost writes,
+/// every sequence moves by a margin, even one that was not named.
+///
+/// Without --execute or --publish, this is a dry run. --publish writes to the store, and stops the
+/// sequences that have lost writes. The command is safe to repeat or interrupt. See
+/// docs/guides/recovery.md for the procedure.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"With --json, one object per sequence:
   {"sequence":..,"action":..,"before":..,"after":..,"next":..,"margin":..,"changed":..,
@@ -29,7 +33,7 @@ code 1.
 A per-key sequence has no before, after, next or evidence, and adds "per_key":true and "keys":
 null, or the counts and lists of `lseq import` plus "unchecked".
 With --publish: {"sequence":..,"published":..,"sources":[..],"blockers":[..]}."#)]
-#[command(mut_args = summarize)]
+#[command(mut_args = summarize, mut_args = allow_without_scan)]
 #[expect(clippy::struct_excessive_bools, reason = "independent command-line flags")]
 pub(crate) struct Args {
     /// Sequence names [default: every sequence that any source knows]
@@ -74,8 +78,8 @@ pub(crate) struct Args {
     /// Use an ID that you know was issued as evidence
     #[arg(long, value_name = "ID", allow_negative_numbers = true)]
     above: Option<i64>,
-    /// IDs to skip beyond the evidence [default: the larger of a million and ten blocks, at most 1%
-    /// of those remaining; 100 for a key]; 0 implies --complete
+    /// IDs to skip beyond the evidence [default if it is incomplete: the larger of a billion and 100
+    /// blocks, at most 1% of those remaining; 100 for a key]; 0 implies --complete
     #[arg(long, value_name = "N", allow_negative_numbers = true, hide_short_help = true)]
     margin: Option<u64>,
     /// IDs to skip in each key [default: --margin]
@@ -95,7 +99,7 @@ pub(crate) struct Args {
     #[arg(long, hide_short_help = true)]
     pub(super) ignore_unreadable: bool,
     /// Confirm that your evidence or margin may skip more than a million IDs and 1% of those
-    /// remaining, or all of them
+    /// remaining, or all that fit the sequence or a scanned column
     #[arg(long)]
     yes: bool,
     /// Time for running servers to publish their evidence, and afterward to discard their buffers
@@ -105,6 +109,9 @@ pub(crate) struct Args {
     wait: Option<Duration>,
     #[command(flatten)]
     pub(super) scan: ScanArgs,
+    /// Do not scan the columns in the configuration file, even if the evidence may be incomplete
+    #[arg(long, conflicts_with = "scan")]
+    pub(super) no_scan: bool,
     #[command(flatten)]
     pub(super) definition: DefinitionArgs,
     /// Restore a per-key sequence, if no source knows its kind
@@ -117,6 +124,12 @@ pub(crate) struct Args {
 /// Leaves the options that describe a definition or a key list to `--help`.
 fn summarize(option: clap::Arg) -> clap::Arg {
     if option.get_help_heading().is_some() { option.hide_short_help(true) } else { option }
+}
+
+/// Accepts the options that tune a scan without `--scan`, since this command scans by itself.
+fn allow_without_scan(option: clap::Arg) -> clap::Arg {
+    let tunes_scan = option.get_id().as_str().starts_with("scan_");
+    if tunes_scan { option.requires(Resettable::Reset) } else { option }
 }
 
 impl Args {

@@ -6,24 +6,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use lamport_seq::recovery::{Input, KeyValues, RecoveryOptions, SavedSequence, Source};
-use lamport_seq::store::cql::CqlStore;
-use lamport_seq::store::cql::scan::{Column, ScanSummary, scan, scan_keys};
-use lamport_seq::store::{StoreError, StoreErrorKind};
+use lamport_seq::store::StoreError;
+use lamport_seq::store::cql::scan::Column;
 use lamport_seq::{Definition, Error, SequenceName};
 #[cfg(feature = "migrate")]
 use lamport_seq_migrate::{__private::source_ends, Plan};
-use tokio::task::block_in_place;
 
 use super::args::Args;
+use super::columns::{Columns, Found};
 use crate::backup::{self, Backup};
 use crate::connection::Connection;
 use crate::context::Context;
 use crate::key_list::KeyFile;
 use crate::key_report::Console;
 use crate::printer::Printer;
-use crate::scan::progress_bar;
-
-type Found = Vec<(Source, Result<i64, StoreError>)>;
 
 /// One sequence's entry in a backup or a saved list.
 struct ListEntry {
@@ -38,7 +34,8 @@ pub(super) struct Files {
     saved_keys: Vec<(SequenceName, KeyValues)>,
     /// The last ID that a migration has given its source, for each sequence.
     source_ends: Vec<(SequenceName, i64)>,
-    columns: BTreeSet<(SequenceName, Column)>,
+    /// The columns from `--column` and `--scan`.
+    pub(super) columns: BTreeSet<(SequenceName, Column)>,
 }
 
 impl Files {
@@ -63,16 +60,13 @@ impl Files {
         let seeded = self.source_ends.iter().map(|(name, _)| name);
         self.saved.keys().chain(seeded).chain(self.columns.iter().map(|(name, _)| name))
     }
-
-    fn columns(&self, name: &SequenceName) -> impl Iterator<Item = &Column> {
-        self.columns.iter().filter(move |(owner, _)| owner == name).map(|(_, column)| column)
-    }
 }
 
 /// Everything that the operator has supplied.
 pub(super) struct Inputs<'a> {
     pub(super) args: &'a Args,
     pub(super) files: Files,
+    pub(super) columns: Columns<'a>,
     pub(super) connection: &'a Connection,
     pub(super) printer: Printer,
     /// The problem with a key list that has ended the run.
@@ -83,7 +77,7 @@ impl<'a> Inputs<'a> {
     /// Returns the files and columns that were read for a sequence.
     pub(super) fn sources(&self, name: &SequenceName) -> impl Iterator<Item = Source> {
         let lists = self.args.from.iter().chain(self.key_lists(name));
-        let columns = self.files.columns(name).map(|column| Source::Data(column.to_string()));
+        let columns = self.columns.sources(name);
         lists.map(|path| Source::Saved(path.display().to_string())).chain(columns)
     }
 
@@ -101,37 +95,13 @@ impl<'a> Inputs<'a> {
         }
         Ok(())
     }
-
-    /// Scans one column. Only the IDs that `definition` can issue count.
-    fn scan(&self, column: &Column, definition: Definition) -> Result<ScanSummary, StoreError> {
-        let options = self.args.scan.options(self.connection).definition(definition);
-        let session = self.cluster()?.session();
-        self.connection.wait(scan(session, column, options, &mut progress_bar(self.printer)))
-    }
-
-    /// Scans one column of a per-key sequence into `values`.
-    fn scan_keys(
-        &self,
-        column: &Column,
-        values: &mut KeyValues,
-    ) -> Result<ScanSummary, StoreError> {
-        let options = self.args.scan.options(self.connection);
-        let session = self.cluster()?.session();
-        let (definition, mut bar) = (values.definition(), progress_bar(self.printer));
-        let mut add = |key: &_, id| values.add(key, id);
-        self.connection.wait(scan_keys(session, column, options, definition, &mut add, &mut bar))
-    }
-
-    fn cluster(&self) -> Result<&CqlStore, StoreError> {
-        let message = "the store is not a Cassandra or ScyllaDB cluster";
-        let cluster = self.connection.store.downcast();
-        cluster.ok_or_else(|| StoreError::new(StoreErrorKind::Refused, message))
-    }
 }
 
 impl Input for Inputs<'_> {
     fn names(&self) -> Vec<SequenceName> {
-        self.files.names().cloned().collect()
+        // A sequence that was created in the lost writes may survive only in the configuration.
+        let configured = self.columns.names().filter(|_| !self.args.complete);
+        self.files.names().chain(configured).cloned().collect()
     }
 
     fn saved(&self, name: &SequenceName, mut options: RecoveryOptions) -> RecoveryOptions {
@@ -144,23 +114,19 @@ impl Input for Inputs<'_> {
         for (_, id) in self.files.source_ends.iter().filter(|(owner, _)| owner == name) {
             options = options.observed(Source::Operator, *id);
         }
-        let has_keys =
-            !self.key_lists(name).is_empty() || self.files.columns(name).any(Column::has_keys);
+        let has_keys = !self.key_lists(name).is_empty() || self.columns.has_keys(name);
         if has_keys { options.per_key(true) } else { options }
     }
 
-    fn data(&mut self, name: &SequenceName, definition: Definition) -> Found {
-        let scan = |column: &Column| {
-            let furthest = block_in_place(|| self.scan(column, definition)).map(|summary| {
-                self.printer.note(&format!("scanned {column}: {summary}"));
-                summary.furthest(definition.increment_by() > 0)
-            });
-            Some((Source::Data(column.to_string()), furthest.transpose()?))
-        };
-        self.files.columns(name).filter(|column| !column.has_keys()).filter_map(scan).collect()
+    fn request_data(&mut self, name: &SequenceName) {
+        self.columns.request(name);
     }
 
-    fn keys(&mut self, name: &SequenceName, values: &mut KeyValues) -> Result<Found, Error> {
+    fn data(&mut self, name: &SequenceName, definition: Option<Definition>) -> Vec<Found> {
+        self.columns.scan(name, definition)
+    }
+
+    fn keys(&mut self, name: &SequenceName, values: &mut KeyValues) -> Result<Vec<Found>, Error> {
         for (_, saved) in self.files.saved_keys.extract_if(.., |(owner, _)| owner == name) {
             values.add_saved(&saved)?;
         }
@@ -169,14 +135,7 @@ impl Input for Inputs<'_> {
             self.error.set(Some(error));
             return Err(Error::InvalidOption(message));
         }
-        let mut failed = Vec::new();
-        for column in self.files.columns(name) {
-            match block_in_place(|| self.scan_keys(column, values)) {
-                Ok(summary) => self.printer.note(&format!("scanned {column}: {summary}")),
-                Err(error) => failed.push((Source::Data(column.to_string()), Err(error))),
-            }
-        }
-        Ok(failed)
+        Ok(self.columns.scan_keys(name, values))
     }
 
     fn progress(&self) -> Box<dyn FnMut(u64, u64) + Send> {

@@ -1,6 +1,7 @@
 //! `lseq recover`
 
 mod args;
+mod columns;
 mod inputs;
 mod output;
 mod summary;
@@ -13,6 +14,7 @@ use lamport_seq::store::StoreError;
 use lamport_seq::{Error, Key, SequenceName};
 
 pub(crate) use self::args::Args;
+use self::columns::Columns;
 use self::inputs::Inputs;
 use crate::connection::Connection;
 use crate::context::Context;
@@ -25,21 +27,32 @@ impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let names = self.names.iter().map(|name| super::name(name));
         let names: BTreeSet<_> = names.collect::<Result<_, _>>()?;
-        let (options, files) = (self.options()?, inputs::Files::read(&self, context)?);
+        let options = self.options()?;
+        let files = inputs::Files::read(&self, context)?;
         if self.publish && (files.names().next().is_some() || self.definition.is_given()) {
             let message = "--publish copies only watermarks, and takes no other evidence";
             return Err(Failure::usage(message).hint("pass that evidence with --execute").into());
         }
+
         let connection = &context.connect_existing()?;
         let catalog = connection.client().catalog();
-        let inputs =
-            Inputs { args: &self, files, connection, printer: context.printer, error: None.into() };
+        let columns = Columns::new(&files.columns, &self, context, connection)?;
+        let inputs = Inputs {
+            args: &self,
+            files,
+            columns,
+            connection,
+            printer: context.printer,
+            error: None.into(),
+        };
+
         let mut recovery = Recovery::with_input(&catalog, options, inputs).only(names.clone());
         let result = match (self.publish, self.execute) {
             (true, _) => connection.wait(recovery.publish()),
             (_, true) => connection.wait(recovery.execute()),
             _ => connection.wait(recovery.plan()),
         };
+
         match recovery.input().error.take() {
             Some(error) if error.is::<Failure>() => return Err(error),
             Some(error) => {

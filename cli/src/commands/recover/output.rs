@@ -68,6 +68,11 @@ fn remedy(plan: &Plan, concern: &Concern) -> Option<String> {
             "for a key list, run {} with the same options",
             Suggestion::RecoverKeys(name)
         )),
+        Concern::NarrowColumn(narrow) if narrow.is_full() && plan.action == Action::Blocked => Some(
+            "if only the margin does not fit, name the sequence and choose a smaller --margin; if \
+             the column receives no new IDs, pass --yes"
+                .to_owned(),
+        ),
         Concern::DroppedInList => Some(format!("to drop it, run {}", Suggestion::Drop(name))),
         _ => None,
     }

@@ -30,6 +30,7 @@ impl Run<'_> {
         }
         if !args.publish {
             self.list_hosts()?;
+            self.suggest_columns();
             if recovery.is_unanswered() && args.execute {
                 let message = "the store has lost writes, and the evidence may be incomplete";
                 let hint = format!("no sequence was advanced; {QUESTION}");
@@ -80,6 +81,34 @@ impl Run<'_> {
             });
         }
         Ok(())
+    }
+
+    /// Says how to name the columns of the sequences whose data may show more than their evidence.
+    fn suggest_columns(&self) {
+        if self.args.complete || self.args.no_scan {
+            return;
+        }
+
+        let columns = &self.recovery.input().columns;
+        let needs_data = |plan: &Plan| {
+            let is_dropped = plan.evidence.row.is_some_and(|row| row.retired);
+            !is_dropped && (self.recovery.is_in_doubt() || may_lack_evidence(plan))
+        };
+        let mut unscanned = self
+            .recovery
+            .plans()
+            .filter(|(name, plan)| columns.is_missing_for(name) && plan.is_ok_and(needs_data));
+        let Some((first, _)) = unscanned.next() else { return };
+        let others = match unscanned.count() {
+            0 => String::new(),
+            count => format!(" and {count} more"),
+        };
+
+        self.note(&format!(
+            "no table was scanned for `{first}`{others}; to start from the IDs in your data, pass \
+             --column SEQUENCE=KEYSPACE.TABLE.COLUMN, or list the columns under [columns] in the \
+             file that --config names"
+        ));
     }
 
     fn advise(&self, failures: usize) {

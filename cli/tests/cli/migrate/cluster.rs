@@ -76,3 +76,23 @@ fn live_killed_seed_can_be_resumed() {
     assert_eq!(env.ok(&["list", "--json"]).lines().count(), 10);
     assert_eq!(["t8", "t9"].map(|name| env.ok(&["alloc", name])), ["1009\n", "1010\n"]);
 }
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_target_column_must_hold_the_next_id() {
+    let live = Live::ready();
+    let env = planned(&live, 1);
+    env.ok(&SEED);
+    env.ok(&FENCE);
+    let keyspace = live.keyspace();
+    plain(&[format!("CREATE TABLE \"{keyspace}\".orders (id int PRIMARY KEY)")]).unwrap();
+    let target = format!("t0={keyspace}.orders.id");
+    let verify = [&VERIFY[..], &["--target", &target]].concat();
+
+    env.ok(&["advance", "t0", "--above=2147483646"]);
+    let report = env.run(&verify);
+    assert!(report.contains("exit 0") && report.contains("can hold only 1 more"), "{report}");
+
+    env.ok(&["alloc", "t0"]);
+    env.fails(1, "has type int, which cannot hold the next ID, 2147483648", &verify);
+}

@@ -73,19 +73,19 @@ fn rollback_waits_for_the_recovery_of_any_evidence() {
     }
 }
 
-/// The default headroom is as large as the default margin.
+/// The headroom is as large as the default margin.
 #[test]
 fn margin_starts_after_a_lost_range_of_the_source() {
     for is_second_plan in [false, true] {
         let env = shop(ORDERS);
-        env.plan_and_fence("1000000");
+        env.plan_and_fence("1000000000");
         env.ok(&["alloc", "orders"]);
         env.copy("ids.db", "backup.db");
         let recover = "lseq recover --execute --incomplete --migration plan.toml";
         if is_second_plan {
             env.ok(&ROLLBACK);
             std::fs::remove_file(env.path("plan.toml")).unwrap();
-            env.plan_with("1000000", &[]);
+            env.plan_with("1000000000", &[]);
             env.fails(1, "was not seeded", &arguments(recover));
             env.seed_and_fence();
         } else {
@@ -114,7 +114,7 @@ fn recovery_asks_for_a_sequence_that_only_the_plan_knows() {
     run(&env, &format!("{recover} users --above 10 --start 6"));
     run(&env, ADOPT);
     env.ok(&VERIFY);
-    assert_eq!(env.ok(&["alloc", "orders"]), "1000021\n");
+    assert_eq!(env.ok(&["alloc", "orders"]), "1000000021\n");
 }
 
 #[test]

@@ -72,7 +72,7 @@ fn dropped_sequence_moves_past_its_evidence_and_stays_dropped() {
     assert!(env.run(&["drop", "orders", "--yes"]).contains("was rolled back"));
     env.ok(&["recover", "--execute"]);
     let status = env.json(&["status", "orders"]);
-    assert_eq!((&status["value"], &status["retired"]), (&1_000_050.into(), &true.into()));
+    assert_eq!((&status["value"], &status["retired"]), (&1_000_000_050.into(), &true.into()));
 }
 
 #[test]

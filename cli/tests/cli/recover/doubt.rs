@@ -52,7 +52,7 @@ fn later_run_finishes_a_recovery_whose_proof_is_gone() {
         env.execute("DROP TRIGGER fail");
         env.fails(1, "it has lost writes", &on("a", "backup ids.jsonl"));
         env.ok(&on("a", command));
-        assert_eq!((next(&env, "orders"), next(&env, "refunds")), (1_000_501, 1_000_001));
+        assert_eq!((next(&env, "orders"), next(&env, "refunds")), (1_000_000_501, 1_000_000_001));
     }
 }
 
@@ -68,7 +68,7 @@ fn consecutive_numbers_get_no_gap_without_an_answer() {
     // The evidence was published, so no other host can erase the proof.
     env.fails(1, "has stopped", &on("off", "alloc orders"));
     env.ok(&on("a", "recover --execute --incomplete"));
-    assert_eq!(next(&env, "refunds"), 1_000_001);
+    assert_eq!(next(&env, "refunds"), 1_000_000_001);
 }
 
 #[test]
@@ -89,17 +89,17 @@ fn declared_loss_includes_the_sequences_that_are_not_named() {
     env.execute("DROP TRIGGER fail");
     env.fails(1, "has not been recovered", &on("off", "alloc refunds"));
     env.ok(&command);
-    assert_eq!((next(&env, "orders"), next(&env, "refunds")), (1_000_001, 1_000_001));
+    assert_eq!((next(&env, "orders"), next(&env, "refunds")), (1_000_000_001, 1_000_000_001));
 }
 
 #[test]
 fn margin_for_a_named_sequence_does_not_reduce_a_larger_default() {
     let env = with_lost_host("create refunds");
-    env.ok(&on("a", "alloc busy --create --count 1000000 --range"));
-    env.ok(&on("a", "recover orders --execute --incomplete --margin 2000000"));
-    assert_eq!((next(&env, "orders"), next(&env, "refunds")), (2_000_501, 2_000_001));
-    // Its default margin is ten times its block.
-    assert_eq!(next(&env, "busy"), 11_000_001);
+    env.ok(&on("a", "alloc busy --create --count 30000000 --range"));
+    env.ok(&on("a", "recover orders --execute --incomplete --margin 2000000000"));
+    assert_eq!((next(&env, "orders"), next(&env, "refunds")), (2_000_000_501, 2_000_000_001));
+    // Its default margin is 100 times its block.
+    assert_eq!(next(&env, "busy"), 3_030_000_001);
 }
 
 #[test]
@@ -113,11 +113,26 @@ fn margin_for_a_named_sequence_is_no_consent_for_a_nearly_full_one() {
 }
 
 #[test]
+fn sequence_without_room_for_the_whole_margin_is_recovered_with_a_warning() {
+    let env = with_lost_host("create refunds --type int");
+    let report = env.ok(&on("a", "recover --execute"));
+    assert_eq!(report.matches("may not cover a day of reserves").count(), 1, "{report}");
+    assert_eq!(next(&env, "refunds"), 21_474_837);
+}
+
+#[test]
+fn margin_that_outgrows_32_bits_is_announced() {
+    let env = with_lost_host("create refunds --start 1500000000");
+    let plan = env.ok(&on("a", "recover"));
+    assert_eq!(plan.matches("no longer fit in 32 bits").count(), 1, "{plan}");
+}
+
+#[test]
 fn margin_that_the_bounds_cut_short_must_be_chosen() {
     let env = with_lost_host("create refunds --max 10000");
     env.fails(1, "the default margin is only 100", &on("a", "recover --execute"));
     env.ok(&on("a", "recover --execute --margin 600"));
-    assert_eq!((next(&env, "orders"), next(&env, "refunds")), (1_000_501, 601));
+    assert_eq!((next(&env, "orders"), next(&env, "refunds")), (1_000_000_501, 601));
 }
 
 #[test]
@@ -142,7 +157,7 @@ fn incomplete_evidence_needs_all_keys_and_moves_each_once() {
     let command = "recover tickets --execute --incomplete --key-margin 20 --keys";
     env.fails(1, "the given keys lack 1", &on("a", &format!("{command} partial.csv")));
     env.ok(&on("a", &format!("{command} keys.csv")));
-    for (name, id) in [("orders", 1_000_002), ("tickets:acme", 56), ("tickets:new", 28)] {
+    for (name, id) in [("orders", 1_000_000_002), ("tickets:acme", 56), ("tickets:new", 28)] {
         assert_eq!(next(&env, name), id, "{name}");
     }
 }
@@ -201,7 +216,7 @@ fn independent_store_that_a_client_has_bypassed_is_not_complete() {
     env.ok(&["alloc", "orders"]);
     env.execute("UPDATE counters SET value = 1");
     env.ok(&["recover", "--execute", "--watermark-store=sqlite:witness.db"]);
-    assert_eq!(next(&env, "refunds"), 1_000_002);
+    assert_eq!(next(&env, "refunds"), 1_000_000_002);
 }
 
 /// Replaces the store with an empty one, to which the watermarks in `witness.db` do not belong.
@@ -271,12 +286,14 @@ fn run_that_stops_before_noting_a_sequence_still_moves_it() {
     assert!(!env.output(&command).status.success());
     env.execute("DROP TRIGGER fail");
     env.ok(&command);
-    assert_eq!((next(&env, "orders"), next(&env, "refunds")), (1_000_001, 1_000_001));
+    assert_eq!((next(&env, "orders"), next(&env, "refunds")), (1_000_000_001, 1_000_000_001));
 }
 
 #[test]
 fn margin_for_a_named_sequence_only_enlarges_that_of_the_others() {
-    for (margin, id) in [(5, 1_000_001), (2_000_000, 2_000_001)] {
+    for (margin, id) in
+        [(5, 1_000_000_001), (2_000_000, 1_000_000_001), (2_000_000_000, 2_000_000_001)]
+    {
         let env = with_lost_host("create refunds");
         env.ok(&on("a", &format!("recover orders --execute --margin {margin}")));
         assert_eq!(next(&env, "refunds"), id);

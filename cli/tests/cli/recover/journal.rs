@@ -245,30 +245,39 @@ fn simultaneous_moves_to_the_same_target_leave_no_gap() {
 }
 
 #[test]
+fn move_does_not_take_a_running_drop_for_lost_writes() {
+    let env = used(TestEnv::embedded(), "off");
+    // A drop writes the journal first, and then the row.
+    env.ok(&["drop", "orders", "--yes"]);
+    env.execute("UPDATE counters SET retired = 0 WHERE name = 'orders'");
+    env.fails(1, "its drop is unfinished", &on("off", MOVE));
+
+    env.execute("UPDATE counters SET retired = 1 WHERE name = 'orders'");
+    env.ok(&on("off", MOVE));
+    assert_eq!(issued(&env, "sqlite:new.db"), ["", "2\n"]);
+}
+
+#[test]
 fn drop_beside_a_move_holds_in_the_target_or_fails() {
     for round in 0..RACES {
         let env = used(TestEnv::embedded(), "off");
         let mover = env.spawn(&on("off", MOVE));
         // The move creates the target after it has read the sequences for the first time.
         wait_until("the move has begun", || round == 0 || env.path("new.db").exists());
-        let output = env.output(&["drop", "orders", "--yes"]);
-        let message = String::from_utf8(output.stderr).unwrap();
-        let allowed: &[&str] = match output.status.code() {
-            Some(0) => &[""],
-            // S28: each can see the other's entry, and the drop then holds although it has failed.
-            Some(1) if message.contains("is being moved") => &["", "2\n"],
-            Some(1) => &["2\n"],
-            exit => panic!("the drop exited with {exit:?}"),
-        };
-        match finish(mover).status.code() {
-            Some(0) => {}
-            // The drop has interrupted the move.
-            Some(1) if output.status.success() => drop(env.ok(&on("off", MOVE))),
-            exit => panic!("the move exited with {exit:?}"),
+        let dropped = env.run(&["drop", "orders", "--yes"]);
+        let output = finish(mover);
+
+        if !output.status.success() {
+            let message = env.snapshot(&output);
+            assert!(message.contains("its drop is unfinished"), "{message}");
+            env.ok(&on("off", MOVE));
         }
-        let [orders, tickets] = issued(&env, "sqlite:new.db");
-        assert!(allowed.contains(&orders.as_str()), "issued {orders:?} after: {message}");
-        assert_eq!(tickets, "2\n");
+        if dropped.contains("--- exit 1") {
+            assert!(dropped.contains("finish the move, then repeat the drop there"), "{dropped}");
+            env.ok(&["drop", "orders", "--yes", "--store=sqlite:new.db"]);
+        }
+
+        assert_eq!(issued(&env, "sqlite:new.db"), ["", "2\n"], "{dropped}");
         assert_dropped(&env, "off");
     }
 }

@@ -5,6 +5,7 @@ mod backups;
 mod changes;
 mod claims;
 mod commands;
+mod data;
 pub(crate) mod docs;
 mod doubt;
 mod hosts;
@@ -46,12 +47,12 @@ fn only_execute_changes_a_sequence_and_only_once() {
       row         10
       conflict    50 from the store watermark in sqlite:[FOLDER]/ids.db
       conflict    50 from the reservation records
-      new value   1000050 (margin 1000000, next ID 1000051)
+      new value   1000000050 (margin 1000000000, next ID 1000000051)
     orders: would advance
       row         10
       conflict    50 from the store watermark in sqlite:[FOLDER]/ids.db
       conflict    50 from the reservation records
-      new value   1000050 (margin 1000000, next ID 1000051)
+      new value   1000000050 (margin 1000000000, next ID 1000000051)
     --- exit 0
     note: no host has published its evidence
     note: host web-1: has reserved IDs, but has not published
@@ -71,14 +72,14 @@ fn corrupt_row_does_not_block_other_sequences() {
     let env = rolled_back();
     sql(&env, "UPDATE counters SET value = -5 WHERE name = 'invoices'");
     env.fails(1, "1 of 2 sequences", &["recover", "--execute"]);
-    assert_eq!(env.ok(&["alloc", "orders"]), "1000051\n");
+    assert_eq!(env.ok(&["alloc", "orders"]), "1000000051\n");
 }
 
 #[test]
 fn closed_pipe_does_not_end_the_recovery() {
     let env = rolled_back();
     env.run_into(closed_pipe(), &["recover", "--execute"]);
-    assert_eq!(env.ok(&["alloc", "orders"]), "1000051\n");
+    assert_eq!(env.ok(&["alloc", "orders"]), "1000000051\n");
 }
 
 #[test]
@@ -93,7 +94,7 @@ fn unreadable_evidence_blocks_the_recovery() {
         env.fails(1, "has stopped", &["alloc", "orders"]);
     }
     env.ok(&["recover", "--execute", scan, "--ignore-unreadable"]);
-    assert_eq!(env.ok(&["alloc", "orders"]), "1000051\n");
+    assert_eq!(env.ok(&["alloc", "orders"]), "1000000051\n");
 }
 
 #[test]
@@ -138,5 +139,5 @@ fn mistakes_change_nothing() {
     }
     assert_eq!(env.ok(&["--json", "list"]), before);
     env.ok(&["recover", "--execute", "orders", "--above=2000000000", "--yes"]);
-    assert_eq!(env.ok(&["alloc", "orders"]), "2001000001\n");
+    assert_eq!(env.ok(&["alloc", "orders"]), "2001474837\n");
 }

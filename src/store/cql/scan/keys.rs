@@ -44,7 +44,8 @@ pub fn scan_keys<'a>(
                 refused(error.to_string()).with_hint(hint)
             })
         };
-        for_each_page(session, column, options, on_progress, &mut on_page).await?;
+        summary.column_type =
+            for_each_page(session, column, options, on_progress, &mut on_page).await?;
         Ok(summary)
     })
 }

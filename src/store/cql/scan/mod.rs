@@ -38,6 +38,7 @@ use self::reader::{Cursor, Reader};
 pub use self::summary::ScanSummary;
 use crate::runtime::boxed;
 use crate::store::{StoreError, StoreErrorKind, refused};
+use crate::values::ColumnType;
 
 /// Enough for the highest concurrency and for smooth progress, yet quick on a small table.
 const TOKEN_RANGES: u64 = 256;
@@ -82,14 +83,16 @@ pub fn scan<'a>(
             }
             Ok(())
         };
-        for_each_page(session, column, options, on_progress, &mut on_page).await?;
+        summary.column_type =
+            for_each_page(session, column, options, on_progress, &mut on_page).await?;
         Ok(summary)
     })
 }
 
 type OnPage<'a> = dyn FnMut(&[Row]) -> Result<(), StoreError> + Send + 'a;
 
-/// Reads all token ranges. Each row starts with the ID, followed by any key columns.
+/// Reads all token ranges, and returns the column's type. Each row starts with the ID, followed by
+/// any key columns.
 #[boxed]
 async fn for_each_page(
     session: &Arc<Session>,
@@ -97,7 +100,7 @@ async fn for_each_page(
     options: ScanOptions,
     on_progress: &mut (dyn FnMut(ScanProgress<'_>) + Send),
     on_page: &mut OnPage<'_>,
-) -> Result<(), StoreError> {
+) -> Result<ColumnType, StoreError> {
     let reader = Arc::new(Reader::new(session.clone(), column, options).await?);
     let read = |cursor| reader.clone().read(cursor);
     let mut ranges = (0..TOKEN_RANGES).map(token_range);
@@ -119,7 +122,7 @@ async fn for_each_page(
             pages.spawn(read(cursor));
         }
     }
-    Ok(())
+    Ok(reader.column_type)
 }
 
 /// Returns a cursor at the start of a token range. Murmur3 never yields `i64::MIN`, so excluding

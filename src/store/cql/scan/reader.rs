@@ -11,13 +11,13 @@ use tokio::time::{Instant, sleep};
 
 use super::column::Column;
 use super::options::ScanOptions;
-use super::summary::INTEGER_TYPES;
 use crate::store::cql::executor::{Values, decoded};
 use crate::store::cql::failure::{self, is_read_failure};
 use crate::store::cql::rows::OwnedRow;
 use crate::store::cql::statements::apply_safe_defaults;
 use crate::store::cql::tables::quoted;
 use crate::store::{StoreError, StoreErrorKind, refused};
+use crate::values::ColumnType;
 
 const LABEL: &str = "scanning the table";
 /// Smaller than the driver's default, because a server may load whole rows to return one column.
@@ -43,6 +43,7 @@ pub(super) struct Reader {
     select: String,
     /// The comma-separated partition key columns.
     key: String,
+    pub(super) column_type: ColumnType,
 }
 
 impl Reader {
@@ -57,22 +58,24 @@ impl Reader {
                    WHERE keyspace_name = ? AND table_name = ?";
         let mut columns: Vec<(i32, String, String, String)> =
             system_rows(&session, cql, &(&column.keyspace, &column.table), options.timeout).await?;
-        let check = |name: &str, types: &[&str], problem: &str| {
+
+        // Returns the index of a column's type in `types`.
+        let find_type = |name: &str, types: &[&str], problem: &str| {
             let column = Column::new(&column.keyspace, &column.table, name);
-            match columns.iter().find(|(_, found, ..)| found == name) {
-                Some((.., cql_type)) if types.contains(&cql_type.as_str()) => Ok(()),
-                Some((.., cql_type)) => {
-                    Err(refused(format!("column {column} {problem}: its type is {cql_type}"))
-                        .with_hint(format!("supported types: {}", types.join(", "))))
-                }
-                None => Err(refused(format!("column {column} does not exist")).with_hint(
-                    "check the spelling; names with uppercase letters need double quotes",
-                )),
-            }
+            let Some((.., cql_type)) = columns.iter().find(|(_, found, ..)| found == name) else {
+                let hint = "check the spelling; names with uppercase letters need double quotes";
+                return Err(refused(format!("column {column} does not exist")).with_hint(hint));
+            };
+            types.iter().position(|supported| supported == cql_type).ok_or_else(|| {
+                refused(format!("column {column} {problem}: its type is {cql_type}"))
+                    .with_hint(format!("supported types: {}", types.join(", ")))
+            })
         };
-        check(&column.name, &INTEGER_TYPES, "is not an integer")?;
+        let integer_types = ColumnType::ALL.map(ColumnType::name);
+        let column_type =
+            ColumnType::ALL[find_type(&column.name, &integer_types, "is not an integer")?];
         for key in &column.keys {
-            check(key, &KEY_TYPES, "cannot be part of a key")?;
+            find_type(key, &KEY_TYPES, "cannot be part of a key")?;
         }
 
         columns.retain(|(_, _, kind, _)| kind == "partition_key");
@@ -92,7 +95,7 @@ impl Reader {
             None => name,
         };
         let select = format!("SELECT {selection} FROM {}", column.table());
-        Ok(Self { session, options, select, key })
+        Ok(Self { session, options, select, key, column_type })
     }
 
     /// Returns the page at `cursor`, and the next cursor unless the range is complete.
@@ -100,7 +103,7 @@ impl Reader {
         self: Arc<Self>,
         cursor: Cursor,
     ) -> Result<(Vec<Row>, Option<Cursor>), StoreError> {
-        let Self { session, options, select, key } = &*self;
+        let Self { session, options, select, key, .. } = &*self;
         let Cursor { start, end, state, mut page_size } = cursor;
         // Unprepared, because preparing waits for every node, including a stalled one (S13).
         let mut statement = Statement::new(format!(

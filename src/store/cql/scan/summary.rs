@@ -4,10 +4,7 @@ use std::fmt;
 
 use scylla::value::CqlValue;
 
-use crate::values::Definition;
-
-/// The CQL types that [`integer`] decodes.
-pub(super) const INTEGER_TYPES: [&str; 5] = ["tinyint", "smallint", "int", "bigint", "varint"];
+use crate::values::{ColumnType, Definition};
 
 /// The result of a complete scan.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -22,6 +19,9 @@ pub struct ScanSummary {
     pub min: Option<i64>,
     /// The largest ID, if there is one.
     pub max: Option<i64>,
+    /// The type of the column.
+    #[doc(hidden)]
+    pub column_type: ColumnType,
 }
 
 impl ScanSummary {
@@ -117,6 +117,9 @@ mod tests {
         for id in [7, 3, 50, 101, -1, 5] {
             summary.add_row(Some(&CqlValue::Int(id)), odd);
         }
-        assert_eq!(summary, ScanSummary { rows: 8, ignored: 3, min: Some(3), max: Some(7) });
+        assert_eq!(
+            summary,
+            ScanSummary { rows: 8, ignored: 3, min: Some(3), max: Some(7), ..summary }
+        );
     }
 }

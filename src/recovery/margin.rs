@@ -1,0 +1,79 @@
+//! Chooses how far an ordinary sequence moves beyond its evidence.
+
+use super::options::Completeness::Complete;
+use super::plan::{largest_block, margin_for, max_margin};
+use super::{Concern, Plan, RecoveryOptions};
+use crate::values::{ColumnType, Definition};
+
+/// The IDs that clients may reserve between two daily backups.
+///
+/// With `--ahead 1h`, a process holds up to 90 minutes of its demand, and burns that when it exits.
+/// At 5,000 IDs per second, a day issues 432 million IDs, and 16 deployments burn as many again.
+/// That leaves 136 million for ranges and skips.
+const DAILY_IDS: u64 = 1_000_000_000;
+/// The same 48 hours of demand for a busier client, which refills its reserve with blocks that last
+/// for half an hour.
+const DAILY_BLOCKS: u64 = 100;
+
+/// The number of IDs to skip, and who has chosen it.
+#[derive(Clone, Copy)]
+pub(super) enum Margin {
+    Given(u64),
+    Default(u64),
+}
+
+impl Plan {
+    /// Returns whether clients may have reserved IDs that no source shows.
+    pub(super) fn may_lack_ids(&self, options: &RecoveryOptions) -> bool {
+        options.answer() != Complete && (self.is_in_doubt || self.evidence.may_be_incomplete())
+    }
+
+    /// Chooses the margin that follows the `furthest` evidence, and reports a default that falls short.
+    pub(super) fn choose_margin(
+        &mut self,
+        definition: Definition,
+        furthest: i64,
+        options: &RecoveryOptions,
+    ) -> Margin {
+        if options.answer() == Complete {
+            return options.margin.map_or(Margin::Default(0), Margin::Given);
+        }
+
+        // A smaller margin than that of an automatic skip needs the operator's consent.
+        let records = self.evidence.record.as_slice();
+        let required = margin_for(records, definition);
+        let is_new = self.evidence.has_no_history() && !self.is_in_doubt;
+        let wanted = if self.may_lack_ids(options) && !is_new {
+            largest_block(records, definition).saturating_mul(DAILY_BLOCKS).max(DAILY_IDS)
+        } else {
+            required
+        };
+
+        // A column that is already full receives no more IDs, whatever the margin.
+        let remaining = definition.remaining(furthest);
+        let columns = self.evidence.columns.iter();
+        let rooms = columns.map(|column| column.column_type.room(definition, furthest));
+        let room = rooms.filter(|ids| *ids > 0).min().unwrap_or(remaining);
+        let usual = wanted.min(max_margin(room)).max(required);
+
+        if let Some(ids) = options.margin.filter(|ids| !options.is_margin_shared || *ids >= usual) {
+            return Margin::Given(ids);
+        }
+        let ids = usual.min(max_margin(remaining));
+
+        // A row that stays dropped issues no IDs, so even a small margin is no reason to block it.
+        if self.may_lack_ids(options) && remaining > 0 && !self.stays_dropped {
+            if ids < required {
+                self.blockers.push(Concern::SmallMargin(ids.max(1)));
+            } else if ids < wanted {
+                self.warnings.push(Concern::ReducedMargin(ids));
+            }
+
+            let room_in_int = ColumnType::Int.room(definition, furthest);
+            if self.evidence.columns.is_empty() && (1..=ids).contains(&room_in_int) {
+                self.warnings.push(Concern::MarginPastInt);
+            }
+        }
+        Margin::Default(ids)
+    }
+}

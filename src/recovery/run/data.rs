@@ -1,0 +1,80 @@
+//! Adds the application's data to the evidence of a sequence.
+
+use super::Input;
+use crate::catalog::Catalog;
+use crate::error::Error;
+use crate::recovery::options::Completeness::{Complete, Incomplete, Unstated};
+use crate::recovery::{Action, Evidence, Plan, RecoveryOptions};
+use crate::values::Definition;
+
+/// Revises a plan with the columns that have yet to be scanned. Those of a per-key sequence are only
+/// requested here, and are scanned when its keys are read.
+pub(super) async fn add(
+    catalog: &Catalog,
+    plan: &mut Plan,
+    options: &RecoveryOptions,
+    input: &mut impl Input,
+) -> Result<(), Error> {
+    let name = &plan.evidence.name;
+    if is_needed(catalog, plan, options) {
+        input.request_data(name);
+    }
+    if plan.evidence.is_per_key {
+        return Ok(());
+    }
+    let found = input.data(name, plan.evidence.definition);
+    if found.is_empty() {
+        return Ok(());
+    }
+
+    let mut evidence = plan.evidence.clone();
+    evidence.add(found);
+    // S17: read the row last, or a concurrent reservation would look like a loss.
+    (evidence.row, evidence.creation) = catalog.read_row(name).await?;
+
+    if let Some(definition) = new_definition(&evidence, options) {
+        // Reservation records can be searched only with a definition, and may yet show a history.
+        let assumed = catalog.plan_recovery(name, &options.clone().definition(definition)).await?;
+        if assumed.evidence.has_no_history() && assumed.evidence.unreadable.is_empty() {
+            evidence.definition = Some(definition);
+        }
+    }
+
+    *plan = Plan::new(evidence, None, options);
+    Ok(())
+}
+
+/// Returns whether the data may show IDs that the other evidence lacks.
+fn is_needed(catalog: &Catalog, plan: &Plan, options: &RecoveryOptions) -> bool {
+    // Another system may have continued a dropped sequence, and its IDs are no sign of lost writes.
+    if plan.stays_dropped || plan.action == Action::Skip {
+        return false;
+    }
+    if options.is_in_doubt || plan.evidence.has_no_history() {
+        return true;
+    }
+
+    match options.answer() {
+        Complete => false,
+        Incomplete => true,
+        // The keys have not been compared with the independent store yet. If it lacks any, the
+        // sequence is blocked until a run has the application's keys.
+        Unstated if plan.evidence.is_per_key => !catalog.store.has_independent_store(),
+        Unstated => plan.evidence.may_be_incomplete(),
+    }
+}
+
+/// Returns the definition with which to start a sequence for an existing table: the default one,
+/// within the type of the narrowest column.
+///
+/// A lost sequence may have had another increment or direction, so nothing is assumed after a loss,
+/// or unless the operator has named the sequence.
+fn new_definition(evidence: &Evidence, options: &RecoveryOptions) -> Option<Definition> {
+    let is_new = evidence.definition.is_none() && options.is_named && !options.is_in_doubt;
+    if !is_new || evidence.observations.iter().any(|seen| seen.value < 0) {
+        return None;
+    }
+
+    let narrowest = evidence.columns.iter().map(|column| column.column_type).min()?;
+    Definition::builder().max_value(*narrowest.ids().end()).build().ok()
+}
