@@ -102,7 +102,8 @@ impl Operator {
         let is_about_plan =
             sequence == INVOICES && self.migration.may_be_outdated && message.contains("plan");
         // `--incomplete` adds its margin to a rolled-back sequence too, so the source must pass that.
-        let is_about_margin = self.events.contains(&Event::AnsweredIncomplete)
+        let is_about_margin = sequence == INVOICES
+            && self.migration.may_be_past_source
             && message.contains("advance the source past");
         ensure!(
             self.damaged.contains(sequence) || is_at_limit || is_about_plan || is_about_margin,

@@ -24,9 +24,15 @@ pub(super) struct Migration {
     plans: usize,
     /// Whether the store has lost data or moved since the plan was seeded.
     pub(super) may_be_outdated: bool,
+    /// Whether a recovery has added its margin since the rollback, and the source has yet to pass it.
+    pub(super) may_be_past_source: bool,
 }
 
 impl Migration {
+    pub(super) fn is_rolled_back(&self) -> bool {
+        self.plans > 0 && self.phase == Phase::NoPlan
+    }
+
     fn plan(&self) -> String {
         format!("plan{}.toml", self.plans)
     }
@@ -76,6 +82,7 @@ impl Operator {
         let (before, _) = message.split_once(", but the source").context("no IDs are named")?;
         let last: i64 = before.rsplit(' ').next().unwrap().parse()?;
         self.deployment.sql(SOURCE, &format!("UPDATE sqlite_sequence SET seq = {last}"))?;
+        self.migration.may_be_past_source = false;
         self.deployment.remove(&self.migration.plan())?;
         self.discover(host)
     }
@@ -102,6 +109,7 @@ impl Operator {
             self.start_servers(&hosts);
         }
         self.insist(host, INVOICES, &self.migration.command("fence --measure 1ms"))?;
+        self.migration.may_be_past_source = false;
         self.migration.phase = Phase::Fenced;
         Ok(())
     }

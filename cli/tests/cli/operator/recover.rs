@@ -13,7 +13,7 @@ use super::scenario::{KEYS, ORDINARY, Operator, TICKETS};
 
 /// The application's data lacks at most this many of a counter's last IDs.
 const MAX_UNSTORED: i64 = 40;
-const DEFAULT_MARGIN: i64 = 1_000_000;
+const DEFAULT_MARGIN: i64 = 1_000_000_000;
 const DEFAULT_KEY_MARGIN: i64 = 100;
 const KEY_LIST: &str = "data.csv";
 
@@ -105,7 +105,13 @@ impl Operator {
             // without a question, unless the operator has said that the evidence is complete.
             let marks = [r#""per_key":true"#, r#""id":"dropped""#, r#""may_be_incomplete":true"#];
             let has_margin = |line: &str| marks.iter().all(|mark| line.contains(mark));
-            if !is_dry && !run.is_answered && output.stdout.lines().any(has_margin) {
+            let may_have_lost_revival =
+                self.history.revived.contains(TICKETS) && self.damaged.contains(TICKETS);
+            if !is_dry
+                && !run.is_answered
+                && may_have_lost_revival
+                && output.stdout.lines().any(has_margin)
+            {
                 self.history.gapless = None;
             }
             if output.is_success && !is_dry {
@@ -169,6 +175,7 @@ impl Operator {
         }));
         if run.answer == Answer::Incomplete {
             self.history.gapless = None;
+            self.migration.may_be_past_source |= run.is_answered && self.migration.is_rolled_back();
         }
     }
 
