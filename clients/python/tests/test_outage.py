@@ -1,5 +1,8 @@
 """Calls while the servers run, but one of their databases is down."""
 
+import re
+import socket
+
 import pytest
 
 from conftest import Clock
@@ -47,3 +50,19 @@ def test_a_recent_reason_explains_a_timeout(clock: Clock) -> None:
     clock.advance(60)
     with pytest.raises(Unavailable, match=r"\(timed out\)"):
         buffer.wait(clock.now)
+
+
+def test_a_server_learns_the_timeout_and_can_name_its_wait() -> None:
+    waiting = http({"kind": "unavailable", "detail": "waiting for the cluster's disks"}, 503)
+    requests = []
+
+    def respond(peer: socket.socket) -> bool:
+        requests.append(server.last_request)
+        return sends(waiting)(peer)
+
+    with Scripted(respond) as server, pytest.raises(Unavailable, match=r"disks\); try again"):
+        Client(server.url, timeout=PATIENT).sequence("orders").next_id()
+
+    header = re.search(rb"\r\nLseq-Timeout-Ms: ([0-9]+)\r\n", requests[0])
+    assert header
+    assert PATIENT / 2 < int(header[1]) / 1000 <= PATIENT

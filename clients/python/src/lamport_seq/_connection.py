@@ -17,7 +17,7 @@ from secrets import token_hex
 from time import monotonic
 from urllib.parse import urlsplit
 
-from ._protocol import Response, echoed_nonces, nonce_headers, parse_response
+from ._protocol import Response, echoed_nonces, nonce_headers, parse_response, timeout_header
 
 # The most idle connections to one address. The rest of a burst's connections are closed.
 _MAX_IDLE = 8
@@ -109,8 +109,10 @@ class _Exchange:
         self._is_released = False
 
     def send(self, head: str, deadline: float) -> None:
-        self._connection.settimeout(_remaining(deadline))
-        self._connection.sendall(f"{head}{nonce_headers(self.nonce)}\r\n".encode())
+        seconds = _remaining(deadline)
+        headers = nonce_headers(self.nonce) + timeout_header(seconds)
+        self._connection.settimeout(seconds)
+        self._connection.sendall(f"{head}{headers}\r\n".encode())
 
     def receive(self, deadline: float) -> Response:
         """Waits for the response. After a TimeoutError, another call continues to wait."""

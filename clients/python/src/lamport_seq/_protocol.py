@@ -117,6 +117,11 @@ def nonce_headers(nonce: str) -> str:
     return f"Lseq-Nonce: {nonce}\r\nX-Request-Id: lseq-{nonce}\r\n"
 
 
+def timeout_header(seconds: float) -> str:
+    """Returns the header that lets a server explain a long wait before the client gives up."""
+    return f"Lseq-Timeout-Ms: {int(seconds * 1000)}\r\n"
+
+
 def echoed_nonces(response: Response) -> set[str]:
     """Returns the nonces that a response names. Any but the request's own shows a replay."""
     if response.nonce is not None:

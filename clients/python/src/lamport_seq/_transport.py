@@ -21,6 +21,7 @@ MAX_REQUESTS = 64
 _PAUSE = 0.05
 # For this many seconds, a server's reason for a failure also explains calls that time out.
 _REPORT_AGE = 60.0
+_RETRY = "try again, which can only leave a gap"
 
 
 class Transport(Protocol):
@@ -113,12 +114,13 @@ class HttpTransport:
                 f"cannot verify the server's certificate ({reasons}); check that it is valid for "
                 "the host in the URL, and pass the certificate of its issuer as `ca_file`"
             )
-        raise unavailable(name, reasons if is_explained else self.explain(reasons or "timed out"))
+        if is_explained:
+            raise Unavailable(f"cannot get an ID from {name!r} ({reasons}); {_RETRY}")
+        raise unavailable(name, self.explain(reasons or "timed out"))
 
 
 def unavailable(name: str, reason: str) -> Unavailable:
-    """Returns the error for a call that no server completed."""
+    """Returns the error for a call that no server has completed or explained."""
     return Unavailable(
-        f"cannot get an ID from {name!r} ({reason}); "
-        "check that `lseq serve` is ready and try again, which can only leave a gap"
+        f"cannot get an ID from {name!r} ({reason}); check that `lseq serve` is ready and {_RETRY}"
     )

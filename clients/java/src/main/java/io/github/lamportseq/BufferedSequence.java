@@ -9,6 +9,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.Lock;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.Supplier;
 
 /**
  * Issues IDs from the current block, while one background task keeps further blocks in reserve.
@@ -39,6 +40,7 @@ final class BufferedSequence implements Sequence {
     private final String name;
     private final Sequence unbuffered;
     private final Source source;
+    private final Supplier<String> explainTimeout;
     private final Scheduler scheduler;
     private final Duration timeout;
     private final long maxAgeNanos;
@@ -65,12 +67,14 @@ final class BufferedSequence implements Sequence {
             String name,
             Sequence unbuffered,
             Source source,
+            Supplier<String> explainTimeout,
             Scheduler scheduler,
             Duration timeout,
             Duration maxAge) {
         this.name = name;
         this.unbuffered = unbuffered;
         this.source = source;
+        this.explainTimeout = explainTimeout;
         this.scheduler = scheduler;
         this.timeout = timeout;
         maxAgeNanos = maxAge.toNanos();
@@ -122,7 +126,7 @@ final class BufferedSequence implements Sequence {
                     switchBlock();
                 } else if (changed.awaitNanos(deadline.nanosLeft()) <= 0) {
                     throw new IdException.Unavailable("the buffer of `" + name + "` is empty, and"
-                            + " no server answered in time; check the servers, then try again");
+                            + " no server answered in time" + explainTimeout.get());
                 }
             }
         } catch (InterruptedException interrupted) {

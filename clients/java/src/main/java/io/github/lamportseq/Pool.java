@@ -52,7 +52,7 @@ final class Pool {
         if (!permits.tryAcquire(deadline.nanosLeft(), NANOSECONDS)) {
             throw new SocketTimeoutException("all connections are busy; see `maxConnections`");
         }
-        Request request = new Request(method, path, headers);
+        Request request = new Request(method, path, headers, deadline);
         int index = addressIndex;
         boolean twoPermits = false;
         try {
@@ -137,16 +137,22 @@ final class Pool {
         private final String method;
         private final String path;
         private final String headers;
+        private final Deadline end;
 
-        Request(String method, String path, String headers) {
+        Request(String method, String path, String headers, Deadline end) {
             this.method = method;
             this.path = path;
             this.headers = headers;
+            this.end = end;
         }
 
         void start(Connection connection) {
+            // This lets the server explain a long wait before the client gives up.
+            long millisLeft = Math.max(0, NANOSECONDS.toMillis(end.nanosLeft()));
+            String all = headers + "Lseq-Timeout-Ms: " + millisLeft + "\r\n";
+
             try {
-                var response = responses.submit(() -> connection.exchange(method, path, headers));
+                var response = responses.submit(() -> connection.exchange(method, path, all));
                 pending.put(response, connection);
             } catch (IdException clientClosed) {
                 connection.close();

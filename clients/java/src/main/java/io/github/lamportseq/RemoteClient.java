@@ -103,8 +103,8 @@ final class RemoteClient implements IdClient, BufferedSequence.Scheduler {
     private BufferedSequence newBuffer(String name) {
         BufferedSequence.Source source =
                 (count, deadline) -> servers.allocate(name, null, count, deadline);
-        return new BufferedSequence(
-                name, sequence(name), source, this, settings.timeout(), settings.maxAge());
+        return new BufferedSequence(name, sequence(name), source, servers::explainTimeout, this,
+                settings.timeout(), settings.maxAge());
     }
 
     @Override

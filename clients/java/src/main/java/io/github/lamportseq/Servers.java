@@ -135,12 +135,14 @@ final class Servers {
         }
         boolean explained = failures.values().stream().anyMatch(Outage.class::isInstance);
         throw new IdException.Unavailable("no server " + goal + " in time" + describe(failures)
-                + (explained ? "" : recentReport()) + "; check the servers, then try again");
+                + (explained ? "; try again" : explainTimeout()));
     }
 
-    private String recentReport() {
+    /** Returns the end of the message for a timeout, with what a server has recently reported. */
+    String explainTimeout() {
         Report report = lastReport;
-        return report != null && report.expiry().nanosLeft() > 0 ? " (" + report.text() + ")" : "";
+        boolean recent = report != null && report.expiry().nanosLeft() > 0;
+        return (recent ? " (" + report.text() + ")" : "") + "; check the servers, then try again";
     }
 
     /** Restores the thread's interrupt status, and returns the exception for its caller. */

@@ -52,6 +52,22 @@ class ServersTest {
     }
 
     @Test
+    void aServerLearnsTheTimeoutAndCanNameItsWait() throws IOException {
+        String waiting = "{\"kind\":\"unavailable\",\"detail\":\"waiting for the disks\"}";
+        var responses = List.of(response(503, PROBLEM, waiting), GOOD).iterator();
+        try (var server = new StubServer(responses::next)) {
+            Settings settings = IdClient.builder(server.url()).timeout(PATIENT).settings();
+            try (var client = new RemoteClient(settings)) {
+                Servers servers = new Servers(settings, client);
+                servers.allocate("a", null, 1, Deadline.after(PATIENT));
+                assertTrue(servers.explainTimeout().contains("waiting for the disks"));
+            }
+            assertTrue(server.received.stream()
+                    .anyMatch(line -> line.matches("Lseq-Timeout-Ms: [0-9]{5,6}")));
+        }
+    }
+
+    @Test
     void responsesThatAProxyHasRewrittenAreAccepted() throws IOException {
         String body = body(range(7, 7, 1));
         List<String> responses = List.of(

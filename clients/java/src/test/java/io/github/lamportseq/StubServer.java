@@ -21,6 +21,9 @@ final class StubServer implements AutoCloseable {
             new ServerSocket(0, 50, InetAddress.getByName("127.0.0.1"));
     private final List<Socket> connections = new CopyOnWriteArrayList<>();
 
+    /** The lines of all requests so far. */
+    final List<String> received = new CopyOnWriteArrayList<>();
+
     StubServer(Supplier<String> responses) throws IOException {
         Thread thread = new Thread(() -> {
             while (!listener.isClosed()) {
@@ -54,6 +57,7 @@ final class StubServer implements AutoCloseable {
         String line;
         do {
             line = request.readLine();
+            received.add(line);
         } while (line != null && !line.isEmpty());
         String response = responses.get();
         connection.getOutputStream().write(response.replace(STALL, "").getBytes(UTF_8));
