@@ -49,7 +49,7 @@ pub(crate) trait Listed: Sized {
 #[derive(Default)]
 pub(crate) struct Problems {
     pub(crate) corrupt: u64,
-    pub(crate) behind: u64,
+    pub(crate) behind: Vec<SequenceName>,
 }
 
 /// Prints up to `limit` items whose names start with `prefix`.
@@ -83,7 +83,9 @@ pub(crate) fn print<L: Listed>(
             }
             printed += 1;
             problems.corrupt += u64::from(row.is_err());
-            problems.behind += u64::from(row.as_ref().is_ok_and(L::is_behind));
+            if row.as_ref().is_ok_and(L::is_behind) {
+                problems.behind.push(name.clone());
+            }
             let shown = visible_name(name.as_str());
             match row {
                 Ok(listed) if is_json => writeln!(lines, "{}", listed.object())?,

@@ -1,7 +1,8 @@
 //! Reports the lost writes that a command has found in the state of a sequence or key.
 
-use lamport_seq::__private::{Declaration, Suggestion};
-use lamport_seq::{Error, SequenceInfo, StopCause};
+use lamport_seq::__private::{Declaration, Suggestion, admin};
+use lamport_seq::recovery::Evidence;
+use lamport_seq::{Error, SequenceInfo, SequenceName, StopCause};
 use serde_json::{Value, json};
 
 use crate::connection::Connection;
@@ -24,15 +25,35 @@ pub(crate) fn check(connection: &Connection, info: &SequenceInfo) -> Result<(), 
         StopCause::AwaitingRecovery => format!("sequence `{}` has stopped: {cause}", info.name),
         _ => format!("sequence `{}` was rolled back: {cause}", info.name),
     };
-    let hint = if *cause == StopCause::AwaitingRecovery { hint() } else { repair_hint(connection) };
-    Err(Failure::refused(message).hint(hint))
+    Err(Failure::refused(message).hint(hint_for_all(connection, [&info.name])))
 }
 
-/// Like [`hint`], for lost writes that an independent store repairs without a margin.
-pub(crate) fn repair_hint(connection: &Connection) -> String {
-    if connection.store.declaration() != Declaration::Independent {
-        return hint();
-    }
+/// Returns the remedy for the lost writes that `evidence` shows. Its keys must have been compared.
+pub(crate) fn hint_for(evidence: &Evidence) -> String {
+    if evidence.is_repairable() { repair_hint() } else { hint() }
+}
+
+/// Reads the evidence of sequences that have lost writes, and returns a remedy for all of them.
+pub(crate) fn hint_for_all<'a>(
+    connection: &Connection,
+    names: impl IntoIterator<Item = &'a SequenceName>,
+) -> String {
+    let catalog = connection.client().catalog();
+    let is_repairable = |name| {
+        let mut evidence = connection.wait(catalog.evidence(name))?;
+        // This reads every key, which is pointless without an independent store.
+        if evidence.is_per_key && connection.store.declaration() == Declaration::Independent {
+            connection.wait(admin::compare_keys(&catalog, &mut evidence))?;
+        }
+        Ok::<_, Error>(evidence.is_repairable())
+    };
+
+    // A recovery also reports why evidence cannot be read.
+    let are_repairable = names.into_iter().all(|name| is_repairable(name).unwrap_or(false));
+    if are_repairable { repair_hint() } else { hint() }
+}
+
+fn repair_hint() -> String {
     format!(
         "run {} to repair the store from its independent store. If the problem remains, follow \
          docs/guides/recovery.md",

@@ -73,15 +73,13 @@ impl Args {
         let catalog = connection.client().catalog();
         let mut evidence = connection.wait(catalog.evidence(&name))?;
         let compared = connection.wait(admin::compare_keys(&catalog, &mut evidence))?;
-        if let Some(KeyChange { key, evidence, .. }) = compared.examples.first() {
+        if let Some(KeyChange { key, evidence: reached, .. }) = compared.examples.first() {
             let message = format!(
                 "sequence `{name}` was rolled back: {} of its keys are missing or behind, such as \
-                 `{key}`, which had reached {evidence}",
+                 `{key}`, which had reached {reached}",
                 compared.outdated()
             );
-            return Err(Failure::refused(message)
-                .hint(lost_writes::repair_hint(&connection))
-                .into());
+            return Err(Failure::refused(message).hint(lost_writes::hint_for(&evidence)).into());
         }
         if let Some(problem) = compared.errors.first() {
             let message = format!(

@@ -50,14 +50,14 @@ impl Args {
         // A sequence that was created after a backup has no row to list.
         let is_complete = prefix.is_empty() && self.limit.is_none();
         let lost = if is_complete { list_lost(&connection)? } else { Vec::new() };
-        let affected = behind + lost.len() as u64;
+        let affected = (behind.len() + lost.len()) as u64;
         if affected > 0 {
             let example =
                 lost.first().map(|name| format!("; only a watermark is left of `{name}`"));
             let message =
                 format!("{} rolled back or lost{}", subject(affected), example.unwrap_or_default());
             return Err(Failure::refused(message)
-                .hint(lost_writes::repair_hint(&connection))
+                .hint(lost_writes::hint_for_all(&connection, behind.iter().chain(&lost)))
                 .into());
         }
         lost_writes::check_locations(&connection)?;

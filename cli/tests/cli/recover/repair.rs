@@ -204,7 +204,7 @@ fn lost_revival_is_repeated_unless_another_drop_has_followed() {
     ok(&env, "recover tickets --revive --complete --execute");
     for repair in ["init", "recover --execute --complete"] {
         restore(&env, "ids");
-        env.fails(1, "lseq recover", &["status", "tickets"]);
+        env.fails(1, "lseq init", &["status", "tickets"]);
         ok(&env, repair);
         assert_eq!(count_rows(&env, "ids.db", "retired"), 0, "{repair}");
     }
