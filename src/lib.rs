@@ -120,7 +120,7 @@ pub mod __private {
     pub use crate::error::Suggestion;
     pub use crate::error::exhausted::widening_hint;
     pub use crate::error::missing::KnownNames;
-    pub use crate::evidence::{Declaration, MIN_IDS_TO_SKIP};
+    pub use crate::evidence::{Declaration, MIN_IDS_TO_SKIP, SkipObstacle};
     pub use crate::handle::{AutoRecovered, Space, Volume};
     pub use crate::recovery::source::ScannedColumn;
     pub use crate::runtime::clock::{monotonic, since_boot};
@@ -136,15 +136,19 @@ pub mod __private {
     pub use crate::store::watermark::{Claim, Claimed, Claims};
     /// The operations on a [`Catalog`](crate::Catalog) that only the commands and the server use.
     pub mod admin {
+        pub use crate::catalog::creation::{Created, Creation, CreationReport};
         pub use crate::catalog::inventory::{
             known_names, list_lost, list_omitted, restore_creations, sequences,
         };
         pub use crate::catalog::moves::store_tag;
         pub use crate::catalog::per_key::unusable_keys;
+        pub use crate::catalog::protection::{
+            can_lose_reservations, is_waiting_for_disks, read_protection, skip_obstacles,
+        };
         pub use crate::catalog::read::{inspect, inspect_key, last_known};
         pub use crate::catalog::skipping::{await_skip, await_skip_of};
         pub use crate::recovery::automatic::recover_if_declared;
-        pub use crate::recovery::change::{Former, change_protection};
+        pub use crate::recovery::change::{Former, change_protection, check_change};
         pub use crate::recovery::heartbeat::{check_admission, send_test_heartbeat};
         pub use crate::recovery::keys::compare_keys;
         pub use crate::recovery::reconcile::{reconcile, unrecorded};

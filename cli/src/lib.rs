@@ -32,6 +32,7 @@ mod scan;
 mod secret;
 #[cfg(unix)]
 mod signals;
+mod skip_obstacles;
 mod target;
 mod usage;
 mod variables;

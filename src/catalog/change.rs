@@ -1,61 +1,14 @@
-//! Creates, advances and widens a sequence, and waits for the disk if the store skips (S33).
+//! Advances and widens a sequence, and waits for the disk if the store skips (S33).
 
 use super::{
-    Advance, Advanced, Catalog, MOVED, MOVING, Operation, SequenceInfo, blocked, clones, dropping,
-    moves, skipping,
+    Advance, Advanced, Catalog, MOVED, MOVING, Operation, blocked, clones, dropping, moves,
+    skipping,
 };
 use crate::error::Error;
 use crate::evidence::Verdict;
 use crate::runtime::boxed;
 use crate::store::Row;
 use crate::values::{Definition, SequenceName};
-
-pub(super) async fn create(
-    catalog: &Catalog,
-    name: &SequenceName,
-    definition: Definition,
-) -> Result<SequenceInfo, Error> {
-    let create = catalog.run(name, |operation| async move {
-        operation.create(operation.protocol.new_row(definition)?).await
-    });
-    let info = require_new(catalog, name, create.await?)?;
-    let entered = skipping::enter(catalog).await.map_err(Error::after_change)?;
-    entered.cover(name).await.map(|()| info)
-}
-
-/// Describes the row that a creation has returned, or fails if the row existed before.
-pub(super) fn require_new(
-    catalog: &Catalog,
-    name: &SequenceName,
-    (row, is_new): (Row, bool),
-) -> Result<SequenceInfo, Error> {
-    if is_new {
-        return Ok(SequenceInfo::new(name.clone(), &row));
-    }
-    Err(Error::AlreadyExists {
-        sequence: name.clone(),
-        location: catalog.store.location_arc().clone(),
-    })
-}
-
-pub(super) async fn create_if_missing(
-    catalog: &Catalog,
-    name: &SequenceName,
-    definition: Definition,
-) -> Result<bool, Error> {
-    let create = catalog.run(name, |operation| async move {
-        let (row, is_new) = operation.create(operation.protocol.new_row(definition)?).await?;
-        operation.check_ordinary(row.created)?;
-        if is_new || row.satisfies(&definition) {
-            return Ok(is_new);
-        }
-        let (sequence, found) = (operation.protocol.name().clone(), row.definition());
-        Err(Error::DefinitionMismatch { sequence, expected: definition, found })
-    });
-    let is_new = create.await?;
-    let entered = skipping::enter_for(catalog, Some(name)).await.map_err(Error::after_change)?;
-    entered.cover(name).await.map(|()| is_new)
-}
 
 #[boxed]
 pub(super) async fn advance(

@@ -5,6 +5,7 @@
 
 mod change;
 pub(crate) mod clones;
+pub(crate) mod creation;
 pub(crate) mod disk;
 pub(crate) mod dropping;
 mod explain;
@@ -16,6 +17,7 @@ pub(crate) mod moves;
 mod notify;
 mod operation;
 pub(crate) mod per_key;
+pub(crate) mod protection;
 pub(crate) mod read;
 mod requests;
 pub(crate) mod skipping;
@@ -24,6 +26,7 @@ use std::fmt;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use self::creation::Creation;
 pub(crate) use self::dropping::{MOVED, MOVING};
 pub use self::explain::{Explained, IdStatus, RecordAuthor};
 pub use self::info::{Advance, Advanced, CorruptSequence, SequenceInfo};
@@ -126,7 +129,8 @@ impl Catalog {
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
-        change::create(self, &to_name(name)?, definition).await
+        let creation = Creation { definition, is_per_key: false, may_exist: false };
+        Ok(creation.create(self, to_name(name)?).await?.into_info())
     }
 
     /// Creates a sequence unless an identical one exists. Returns whether this call created it.
@@ -139,7 +143,8 @@ impl Catalog {
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
-        change::create_if_missing(self, &to_name(name)?, definition).await
+        let creation = Creation { definition, is_per_key: false, may_exist: true };
+        Ok(creation.create(self, to_name(name)?).await?.is_new)
     }
 
     /// Returns the state of a sequence, even a dropped one, after comparing its row with its
@@ -266,8 +271,8 @@ impl Catalog {
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
-        let name = &to_name(name)?;
-        change::require_new(self, name, per_key::create(self, name, definition).await?)
+        let creation = Creation { definition, is_per_key: true, may_exist: false };
+        Ok(creation.create(self, to_name(name)?).await?.into_info())
     }
 
     /// Creates a per-key sequence unless an identical one exists. Returns whether this call created
@@ -285,7 +290,8 @@ impl Catalog {
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
-        per_key::create_if_missing(self, to_name(name)?, definition).await
+        let creation = Creation { definition, is_per_key: true, may_exist: true };
+        Ok(creation.create(self, to_name(name)?).await?.is_new)
     }
 
     /// Returns whether `name` is a per-key sequence, even one that was dropped or has lost its row.

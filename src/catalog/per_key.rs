@@ -8,22 +8,6 @@ use crate::runtime::boxed;
 use crate::store::Row;
 use crate::values::{Definition, Key, SequenceName};
 
-pub(super) async fn create_if_missing(
-    catalog: &Catalog,
-    sequence: SequenceName,
-    definition: Definition,
-) -> Result<bool, Error> {
-    let (row, is_new) = create(catalog, &sequence, definition).await?;
-    let (expected, found) = (definition.to_strict(), row.definition().to_strict());
-    if !row.is_per_key() {
-        return Err(Error::NotPerKey { sequence });
-    }
-    if found != expected {
-        return Err(Error::DefinitionMismatch { sequence, expected, found });
-    }
-    Ok(is_new)
-}
-
 /// Returns the row named `name`, and whether this call created it.
 #[boxed]
 pub(super) async fn create(
@@ -47,7 +31,10 @@ pub(super) async fn create(
 
 /// Fails if an ordinary sequence has the name of one of `parent`'s keys. Uniqueness does not
 /// depend on this check (S21), but that key would be unusable.
-async fn check_prefix_is_free(catalog: &Catalog, parent: &SequenceName) -> Result<(), Error> {
+pub(super) async fn check_prefix_is_free(
+    catalog: &Catalog,
+    parent: &SequenceName,
+) -> Result<(), Error> {
     for name in unusable_keys(catalog, parent).await? {
         let Operation { protocol, deadline, .. } = catalog.operation(&name).await?;
         // S31: with claims, a refill restores a drop that the row has lost.

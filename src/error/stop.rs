@@ -167,8 +167,21 @@ pub(crate) fn full_repair_hint(location: &str) -> Option<String> {
 pub(crate) const STOP_ALL: &str = "stop all clients (some may still issue buffered IDs)";
 
 impl Stop {
+    /// The advice for a sequence that awaits a recovery, and has too few IDs left for a skip.
+    pub(crate) const TOO_SMALL_TO_SKIP: &str = "it is too small to skip ahead, so it stops whenever a \
+        crash or a restart of the cluster may have lost writes";
+
     /// Returns human-readable recovery instructions for an operator.
     pub fn hint(&self) -> String {
+        if self.advice.as_deref() == Some(Self::TOO_SMALL_TO_SKIP) {
+            return format!(
+                "{}; {}. Afterward, {} shows how to prevent the next stop",
+                Self::TOO_SMALL_TO_SKIP,
+                self.remedy(),
+                Suggestion::Doctor
+            );
+        }
+
         let remedy = match (&self.advice, &self.cause) {
             (None, _) | (_, StopCause::Gone(_)) => self.remedy(),
             (Some(advice), cause) if cause.is_loss() || *cause == StopCause::Retired => {

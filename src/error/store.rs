@@ -101,6 +101,10 @@ impl StoreError {
         self
     }
 
+    pub(crate) fn is_in_independent_store(&self) -> bool {
+        self.0.place == Some(Place::IndependentStore)
+    }
+
     /// Attributes the error to the runtime on which the driver runs.
     #[cfg(feature = "cassandra")]
     pub(crate) fn in_runtime(mut self) -> Self {

@@ -7,6 +7,7 @@ use tokio::time::Instant;
 
 use super::journal::{Choice, DeclarationEntry, Declarations, Journal, Kind};
 use super::locations::Locations;
+use super::removal::shows_removal;
 use crate::error::Suggestion;
 use crate::runtime::{boxed, lock};
 use crate::store::{StoreError, StoreErrorKind, StoreFuture};
@@ -48,6 +49,8 @@ pub(super) struct Declared {
     passed: Option<(Instant, Access)>,
     /// What was declared at that check.
     accepted: Option<Choice>,
+    /// Whether the independent store had been removed when it last failed. Only hints use this.
+    pub(super) has_seen_removal: bool,
 }
 
 impl Declared {
@@ -136,20 +139,25 @@ impl<'a> Journal<'a> {
         if assumed.is_some() {
             return Ok(());
         }
-        let (began, name) = (Instant::now(), &Kind::Protection.name());
+
+        let began = Instant::now();
+        let name = &Kind::Protection.name();
         if self.locations.has_new_server() {
             lock(declared).expire();
         }
         if !lock(declared).begin_check(access, interval) {
             return Ok(());
         }
+
         // Without a declaration, only clients that start later need the registered store.
         let checked = lock(declared).passed.map(|(_, checked)| checked);
         let access = checked.map_or(access, |checked| checked.max(access));
         let is_first = checked != Some(access);
         let registration =
             async { if is_first { self.find(Kind::Registration, name).await } else { Ok(None) } };
-        let (found, registration) = try_join(self.read_declarations(), registration).await?;
+        let read = try_join(self.read_declarations(), registration);
+        let (found, registration) = self.explaining_removal(read).await?;
+
         self.stop_if_removal_is_lost(found).await?;
         let entry = lock(declared).remember(found)?;
         let claimed = entry.filter(|entry| entry.choice.is_independent());
@@ -162,7 +170,16 @@ impl<'a> Journal<'a> {
             };
             checked.map_err(|error| lock(declared).fail(error, claimed))?;
         }
+
         if access == Access::Reserve {
+            // A running client does not read the registration again, but sees the claims end.
+            let has_claimed = lock(declared).accepted.is_some_and(Choice::is_independent);
+            let now_skips = has_claimed && entry.is_some_and(|it| it.choice.is_skip());
+            if claimed.is_none() && (now_skips || registration.as_ref().is_some_and(shows_removal))
+            {
+                self.warn_of_removal();
+            }
+
             // Only the store's own entry shows that the registration has ended here, not in a clone.
             let registration = registration.filter(|it| it.entry.is_open || it.is_in_store);
             // This client is protected even if it cannot write every location.
@@ -180,11 +197,14 @@ impl<'a> Journal<'a> {
                 _ => {}
             }
         }
-        let (mut declared, entry) = (lock(declared), entry.unwrap_or_default());
+
+        let entry = entry.unwrap_or_default();
+        let mut declared = lock(declared);
         if entry.is_suspended {
             return Err(declared.fail(suspended(), None));
         }
-        (declared.passed, declared.accepted) = (Some((began, access)), Some(entry.choice));
+        declared.passed = Some((began, access));
+        declared.accepted = Some(entry.choice);
         Ok(())
     }
 

@@ -52,6 +52,11 @@ impl Location {
         self.origin.kind == WatermarkKind::Store
     }
 
+    /// Returns `true` only once, so that a warning about this location is not repeated.
+    pub(super) fn is_first_warning(&self) -> bool {
+        !self.has_warned.swap(true, Ordering::Relaxed)
+    }
+
     /// Returns the scope of a sequence or, given its parent, of a key.
     pub(super) fn scope(&self, identity: &StoreIdentity, parent: Option<&SequenceName>) -> String {
         let scope = if self.is_own() { OWN_SCOPE } else { &identity.scope };
@@ -198,7 +203,7 @@ impl Location {
             return Err(error.context(StoreErrorKind::Refused, &context));
         }
         *lock(resume_at) = Some(Instant::now() + PAUSE_AFTER_REJECTION);
-        if !self.has_warned.swap(true, Ordering::Relaxed) {
+        if self.is_first_warning() {
             let hint = error.hint().unwrap_or_default();
             // `lseq` shows this target even without `-v`.
             tracing::warn!(

@@ -19,11 +19,13 @@ mod locations;
 mod options;
 mod refill;
 mod registration;
+mod removal;
 mod repair;
 mod report;
 mod restarts;
 mod room;
 mod server;
+mod skip_obstacle;
 mod state;
 mod suspension;
 mod verdict;
@@ -51,5 +53,6 @@ pub use self::report::{
     FoundWatermark, WatermarkFailure, WatermarkKind, WatermarkOrigin, WatermarkReport,
 };
 pub(crate) use self::room::Room;
+pub use self::skip_obstacle::SkipObstacle;
 pub(crate) use self::state::{KeyWatermark, WatermarkState};
 pub(crate) use self::verdict::Verdict;

@@ -221,7 +221,7 @@ impl Protocol {
     }
 
     /// Fails if this name is reserved for a key of a per-key sequence, even a lost one.
-    pub(super) async fn check_not_key(&self, retry: &mut Retry) -> Result<(), Error> {
+    pub(crate) async fn check_not_key(&self, retry: &mut Retry) -> Result<(), Error> {
         let prefix = Key::split(self.name().as_str()).map(|(prefix, _)| SequenceName::new(prefix));
         let Some(Ok(parent)) = &prefix else { return Ok(()) };
         let created = self.retry_read(retry, |p, until| p.store.read_birth(parent, until)).await?;

@@ -166,7 +166,8 @@ async fn connect_beside(
         _ if other.file().is_some_and(|path| !Path::new(path).exists()) => refused(
             format!("{} does not exist", other.file().unwrap_or_default()),
             "check the path and its volume. If another independent store has replaced the file, \
-             use that one. If the file is new or permanently lost, create and fill it: run the \
+             use that one, and if the store no longer has one, remove this setting. \
+             If the file is new or permanently lost, create and fill it: run the \
              `init` command with these settings and `--protection independent`. If the store has \
              lost writes too, then follow docs/guides/recovery.md before clients reserve",
         ),

@@ -1,5 +1,6 @@
 //! Automatic recovery (S24, S25, S32, S33) at moments that the simulation rarely reaches.
 
+mod advice;
 mod disk;
 mod handover;
 mod room;

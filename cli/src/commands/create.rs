@@ -1,29 +1,40 @@
 //! `lseq create`
 
-use lamport_seq::__private::admin;
-use lamport_seq::Error;
+use std::collections::BTreeSet;
+
+use lamport_seq::__private::SkipObstacle;
+use lamport_seq::__private::admin::{self, Created, Creation, CreationReport};
+use lamport_seq::{Definition, Error, SequenceName};
 use serde_json::json;
 
+use crate::connection::Connection;
 use crate::context::Context;
 use crate::definition::{self, DefinitionArgs};
 use crate::failure::Failure;
+use crate::printer::{OutputError, Printer};
+use crate::skip_obstacles;
 
 /// Create a sequence
 ///
 /// Options and defaults follow PostgreSQL's CREATE SEQUENCE: an ascending sequence starts at 1 and
 /// a descending one at -1. The definition is immutable, except that `lseq alter` can widen the
 /// bounds.
+///
+/// Several sequences get the same definition, and share one wait for the cluster's disks. If one of
+/// the names cannot be used, none is created.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"Examples:
   lseq create tickets --start 5001  Continue after existing IDs
+  lseq create users teams           Create several sequences at once
   lseq create invoices --per-key    Count separately for each key
 
 With --json:
   {"sequence":..,"created":true,"start_value":..,"increment_by":..,"min_value":..,
-  "max_value":..,"strict":..}, plus "per_key":true for a per-key sequence."#)]
+  "max_value":..,"strict":..} for each sequence, plus "per_key":true for a per-key one."#)]
 pub(crate) struct Args {
-    /// Sequence name
-    name: String,
+    /// Sequence names
+    #[arg(value_name = "NAME", required = true)]
+    names: Vec<String>,
     /// Keep a separate counter for each key, starting at the key's first use; implies --strict
     #[arg(long)]
     per_key: bool,
@@ -37,44 +48,111 @@ pub(crate) struct Args {
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let definition = self.definition.strict_if(self.per_key).build()?;
-        let name = super::name(&self.name)?;
+        let names = parse_names(&self.names)?;
         let connection = context.connect_or_create(true)?.after_skip()?;
         let catalog = connection.catalog();
+
         // Read first, so that a failure leaves the store unchanged.
-        let unusable = if self.per_key {
-            connection.wait(admin::unusable_keys(&catalog, &name))?
-        } else {
-            Vec::new()
-        };
-        let created = match (self.per_key, self.if_not_exists) {
-            (false, false) => connection.wait(catalog.create(&name, definition)).map(|_| true),
-            (false, true) => connection.wait(catalog.create_if_missing(&name, definition)),
-            (true, false) => {
-                connection.wait(catalog.create_per_key(&name, definition)).map(|_| true)
+        let mut unusable_keys = Vec::new();
+        if self.per_key {
+            for name in &names {
+                unusable_keys.push(connection.wait(admin::unusable_keys(&catalog, name))?);
             }
-            (true, true) => connection.wait(catalog.create_per_key_if_missing(&name, definition)),
-        };
-        if self.per_key
-            && matches!(created, Err(Error::AlreadyExists { .. } | Error::Stopped(_)))
-            && connection.wait(admin::inspect(&catalog, &name)).is_ok_and(|info| !info.per_key)
-        {
+        }
+
+        let creation =
+            Creation { definition, is_per_key: self.per_key, may_exist: self.if_not_exists };
+        let CreationReport { done, failure } = connection
+            .wait(creation.create_all(&catalog, &names))
+            .map_err(|error| explain(error, creation, &connection))?;
+
+        for (created, keys) in done.iter().zip(&unusable_keys) {
+            if created.is_new {
+                warn_of_unusable_keys(keys, context.printer);
+            }
+        }
+        let printed =
+            done.iter().try_for_each(|created| show(created, definition, context.printer));
+        warn_of_obstacles(&done, context, &connection);
+
+        if let Some(error) = failure {
+            context.printer.important_warning(&format!(
+                "only the sequences before `{}` are ready; to create the rest, resolve the error \
+                 below and repeat the command with --if-not-exists",
+                names[done.len()]
+            ));
+            return Err(error.into());
+        }
+        super::check_output(printed, true)
+    }
+}
+
+fn parse_names(arguments: &[String]) -> anyhow::Result<Vec<SequenceName>> {
+    let mut names = Vec::new();
+    let mut seen = BTreeSet::new();
+    for argument in arguments {
+        let name = super::name(argument)?;
+
+        // Taking the number in `create orders 5001` for a name would start `orders` at 1.
+        let is_number = argument.starts_with(|first: char| first.is_ascii_digit());
+        if arguments.len() > 1 && (is_number || argument.contains('=')) {
+            let message = format!("`{name}` looks like a setting instead of a sequence name");
+            let hint = "nothing was changed; use an option such as --start, or create a sequence \
+                with this name in a separate command";
+            return Err(Failure::usage(message).hint(hint).into());
+        }
+        if !seen.insert(argument) {
+            let hint = "nothing was changed; name each sequence once";
+            return Err(Failure::usage(format!("`{name}` is named twice")).hint(hint).into());
+        }
+        names.push(name);
+    }
+    Ok(names)
+}
+
+/// Rewords the error for a per-key sequence whose name belongs to an ordinary one.
+fn explain(error: Error, creation: Creation, connection: &Connection) -> anyhow::Error {
+    let name = match &error {
+        Error::AlreadyExists { sequence, .. } if creation.is_per_key => sequence,
+        Error::Stopped(stop) if creation.is_per_key => &stop.sequence,
+        _ => return error.into(),
+    };
+
+    match connection.wait(admin::inspect(&connection.catalog(), name)) {
+        Ok(existing) if !existing.per_key => {
             let message = format!("`{name}` already exists as an ordinary sequence");
             let hint = "nothing was changed; choose another name, because an ordinary sequence \
                 cannot become per-key, even after a drop";
-            return Err(Failure::refused(message).hint(hint).into());
+            Failure::refused(message).hint(hint).into()
         }
-        let created = created?;
-        for taken in unusable.iter().filter(|_| created) {
-            context.printer.warning(&format!(
-                "`{taken}` can never be used as a key, because a dropped sequence has that name; \
-                 use another key, or a per-key sequence with another name"
-            ));
-        }
-        let verb = if created { "created" } else { "found" };
-        let object = json!({ "sequence": name.as_str(), "created": created });
-        let object = definition::merge([object, json!(definition), definition::kind(self.per_key)]);
-        let kind = if self.per_key { " per-key" } else { "" };
-        let text = format!("{verb} {name}: {definition}{kind}");
-        super::check_output(context.printer.answer(text, &object), true)
+        _ => error.into(),
     }
+}
+
+fn warn_of_unusable_keys(keys: &[SequenceName], printer: Printer) {
+    for key in keys {
+        printer.warning(&format!(
+            "`{key}` can never be used as a key, because a dropped sequence has that name; use \
+             another key, or a per-key sequence with another name"
+        ));
+    }
+}
+
+fn warn_of_obstacles(sequences: &[Created], context: &Context, connection: &Connection) {
+    let protection = connection.store.declaration();
+    let obstacles: Vec<_> = sequences
+        .iter()
+        .filter_map(|it| Some((it.name.clone(), SkipObstacle::of(&it.row, protection)?)))
+        .collect();
+    skip_obstacles::warn_of(context, connection, &obstacles);
+}
+
+fn show(created: &Created, definition: Definition, printer: Printer) -> Result<(), OutputError> {
+    let Created { name, row, is_new } = created;
+    let object = json!({ "sequence": name.as_str(), "created": is_new });
+    let object = definition::merge([object, json!(definition), definition::kind(row.is_per_key())]);
+
+    let verb = if *is_new { "created" } else { "found" };
+    let kind = if row.is_per_key() { " per-key" } else { "" };
+    printer.answer(format!("{verb} {name}: {definition}{kind}"), &object)
 }

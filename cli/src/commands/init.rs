@@ -1,6 +1,7 @@
 //! `lseq init`
 
 mod advice;
+mod preview;
 mod protection;
 #[cfg(feature = "sql")]
 mod watermarks;
@@ -15,6 +16,7 @@ use lamport_seq::store::cql::{Replication, Schema, SchemaPlan};
 use lamport_seq_doctor::{Finding, before_use};
 use serde_json::json;
 
+use self::advice::NextStep;
 use self::protection::{ProtectionArgs, Request};
 use crate::connection;
 use crate::context::Context;
@@ -40,9 +42,9 @@ const FIRST_SEQUENCE_NOTE: &str = if cfg!(feature = "migrate") {
 ///
 /// If --watermark-store names a PostgreSQL, MySQL or MariaDB database, also creates the table
 /// `lseq_watermarks` there, fills it from the store, and reports that on standard error. Clients
-/// without that database are then refused. `--watermark-store off --protection skip-ahead` lifts this
-/// requirement. Clients can keep running while you add, replace or remove that database; restart
-/// them afterward, as docs/reference/lost-writes.md describes.
+/// without that database are then refused. `--watermark-store off --protection skip-ahead` lifts
+/// this requirement. Clients can keep running while you add, replace or remove that database;
+/// restart them afterward, as docs/reference/lost-writes.md describes.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"Examples:
   lseq init --store sqlite:ids.db
@@ -60,7 +62,7 @@ pub(crate) struct Args {
     /// (name text, node uuid, value bigint)
     #[arg(long)]
     adopt: bool,
-    /// Print the statements without running them
+    /// Print the statements and describe a change of protection, without changing anything
     #[arg(long)]
     dry_run: bool,
 }
@@ -93,6 +95,14 @@ impl ReplicationArgs {
     }
 }
 
+/// The state in which the command has found the store.
+struct Found {
+    /// Whether the schema was already complete.
+    was_initialized: bool,
+    /// The `lseq doctor` findings that do not depend on table contents.
+    findings: Vec<Finding>,
+}
+
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         // The store is initialized without its independent store, which may not be ready yet.
@@ -108,11 +118,9 @@ impl Args {
             }
             _ => None,
         };
-        let findings = match settings.url.strip_prefix("sqlite:") {
-            Some(path) => {
-                self.file(context, settings.clone(), Path::new(path))?;
-                Vec::new()
-            }
+
+        let Found { was_initialized, findings } = match settings.url.strip_prefix("sqlite:") {
+            Some(path) => self.file(context, settings.clone(), Path::new(path))?,
             None => self.tables(context, &settings, &request)?,
         };
         #[cfg(feature = "sql")]
@@ -124,15 +132,22 @@ impl Args {
             }
             table.create(context.printer, self.dry_run)?;
         }
-        let wanted = request.wanted;
-        if !self.dry_run {
-            protection::apply(context, &settings, request)?;
+
+        if request.is_empty() {
+            return Ok(());
         }
-        advice::on_protection(context, &settings, &findings, wanted, self.dry_run);
+        if !self.dry_run {
+            protection::apply(context, &settings, &request)?;
+        } else if was_initialized {
+            preview::of_change(context, &settings, &request)?;
+        } else {
+            preview::of_new_store(context, &request);
+        }
+        advice::on_protection(context, &settings, &findings, &request, self.dry_run);
         Ok(())
     }
 
-    fn file(&self, context: &Context, settings: Settings, path: &Path) -> anyhow::Result<()> {
+    fn file(&self, context: &Context, settings: Settings, path: &Path) -> anyhow::Result<Found> {
         self.replication.check_absent()?;
         let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
         let existed = path.exists();
@@ -157,16 +172,15 @@ impl Args {
         if created {
             context.printer.note(FIRST_SEQUENCE_NOTE);
         }
-        Ok(())
+        Ok(Found { was_initialized: existed, findings: Vec::new() })
     }
 
-    /// Returns the `lseq doctor` findings that do not depend on table contents.
     fn tables(
         &self,
         context: &Context,
         settings: &Settings,
         request: &Request,
-    ) -> anyhow::Result<Vec<Finding>> {
+    ) -> anyhow::Result<Found> {
         let runner = context.runner(settings.timeout.unwrap_or(TIMEOUT))?;
         let store = connection::cluster(&runner, settings)?;
         let schema = runner.wait(Schema::inspect(&store, runner.remaining()))?;
@@ -185,11 +199,23 @@ impl Args {
         let planned = replication.unwrap_or(&Replication::Everywhere(1));
         let planned = makes_keyspace(&plan).then_some(planned);
         let findings = runner.wait(before_use(&store, planned, runner.remaining()))?;
+
+        let applied = self.apply(context, &runner, &schema, &plan);
+
+        // A missing protection matters most, so it comes first, unless the command will change it.
+        let next_step = if applied.is_ok() && request.is_empty() {
+            advice::on_protection(context, settings, &findings, request, self.dry_run)
+        } else {
+            NextStep::UseStore
+        };
+        // These may also explain a failure.
         advice::on_cluster(context, &findings);
-        let has_more =
-            request.wanted.is_some() || request.is_removal || request.independent.is_some();
-        self.apply(context, &runner, &schema, &plan, has_more)?;
-        Ok(findings)
+        plan.notes().iter().for_each(|note| context.printer.note(note));
+        applied?;
+
+        self.conclude(context, &plan, request, next_step);
+        let was_initialized = plan.statements().next().is_none();
+        Ok(Found { was_initialized, findings })
     }
 
     fn apply(
@@ -198,10 +224,8 @@ impl Args {
         runner: &Runner,
         schema: &Schema,
         plan: &SchemaPlan,
-        has_more: bool,
     ) -> anyhow::Result<()> {
         let printer = context.printer;
-        plan.notes().iter().for_each(|note| printer.note(note));
         let shows_statements = self.dry_run || printer.is_json() || context.verbose > 0;
         let mut outcome = Ok(());
         let mut print = |statement: &str| {
@@ -224,21 +248,33 @@ impl Args {
                 printer.note(&format!("{records} sequences were adopted"));
             }
         }
-        super::check_output(outcome, !self.dry_run)?;
-        if is_empty && has_more {
+        super::check_output(outcome, !self.dry_run)
+    }
+
+    /// Says that the schema is unchanged, or what to do with the new one.
+    fn conclude(
+        &self,
+        context: &Context,
+        plan: &SchemaPlan,
+        request: &Request,
+        next_step: NextStep,
+    ) {
+        let printer = context.printer;
+        let is_empty = plan.statements().next().is_none();
+
+        if is_empty && !request.is_empty() {
             printer.note("the schema is up to date");
         } else if is_empty {
             printer.note("the schema is up to date; nothing was changed");
         } else if self.dry_run {
             printer.note("nothing was changed: this was a dry run");
-        } else {
+        } else if next_step == NextStep::UseStore {
             let next = format!("next, check the cluster with {}", Suggestion::Doctor);
             printer.note(&on_the_same_store(&next, context));
             if makes_keyspace(plan) {
                 printer.note(FIRST_SEQUENCE_NOTE);
             }
         }
-        Ok(())
     }
 
     /// Describes the changes of an applied plan, one per line.

@@ -143,7 +143,7 @@ fn invalid_names() {
     error: unexpected argument '-x' found
 
     hint: to pass '-x' as a value, use '-- -x'
-    hint: usage is `lseq create [OPTIONS] <NAME>`; `lseq create --help` shows details
+    hint: usage is `lseq create [OPTIONS] <NAME>...`; `lseq create --help` shows details
     ");
     assert_snapshot!(env.run(&["status", "", "--json"]), @r#"
     --- exit 2

@@ -1,7 +1,9 @@
 //! The output of `lseq init`, mostly on a mock cluster.
 
 use insta::assert_snapshot;
+use test_support::assert_contains;
 use test_support::mock_cql::{Cluster, LWT_ON_TABLETS, SAFE};
+use tokio::net::TcpSocket;
 use tokio::runtime::Runtime;
 
 use crate::env::TestEnv;
@@ -48,10 +50,9 @@ fn default_cassandra() -> Cluster {
 #[test]
 fn default_cluster_gets_a_choice_of_protections() {
     assert_snapshot!(advice(default_cassandra(), &[]), @"
-    warning: a crash can cause duplicate IDs until you choose a protection
-    note: with a SQL database: `lseq init --protection independent --watermark-store URL`
-    note: with the cluster alone: `lseq init --protection skip-ahead`
-    note: docs/guarantee.md compares the two protections
+    warning: a crash can cause duplicate IDs until you choose a protection; docs/guarantee.md compares the two
+    warning: with the cluster alone, run `lseq init --protection skip-ahead`
+    warning: with a SQL database, run `lseq init --protection independent --watermark-store URL`
     ");
     // These commands would fail without the keyspace.
     assert!(!advice(default_cassandra(), &["--dry-run"]).contains("`lseq init"));
@@ -81,4 +82,72 @@ fn adding_an_independent_store_says_to_restart_the_clients() {
     let add = ["init", "--protection=independent", "--watermark-store=sqlite:independent.db"];
     let shown = TestEnv::with_sequence(&["orders"]).run(&add);
     assert!(shown.contains("set LSEQ_WATERMARK_STORE and restart them"), "{shown}");
+}
+
+#[test]
+fn the_choice_of_a_protection_precedes_other_advice() {
+    let runtime = Runtime::new().unwrap();
+    let running = runtime.block_on(default_cassandra().start());
+    let shown = TestEnv::bare().with("LSEQ_STORE", &running.url()).run(&["init", "--rf=1"]);
+
+    assert_contains!(shown, "--- exit 0\nwarning: a crash can cause", "replica");
+    assert!(!shown.contains("note: next"), "{shown}");
+}
+
+const REMOVE: [&str; 3] = ["init", "--protection=skip-ahead", "--watermark-store=off"];
+
+fn with_independent_store() -> TestEnv {
+    let env = TestEnv::with_sequence(&["orders"]).with("LSEQ_WATERMARK_STORE", "sqlite:other.db");
+    let addition = env.run(&["init", "--protection=independent", "--dry-run"]);
+    assert_contains!(addition, "from `off` to `independent`", "--- exit 0");
+    assert!(!env.path("other.db").exists());
+
+    env.ok(&["init", "--protection=independent"]);
+    env
+}
+
+#[test]
+fn a_dry_run_describes_a_removal_and_changes_nothing() {
+    let env = with_independent_store();
+    let files = || ["ids.db", "other.db"].map(|file| std::fs::read(env.path(file)).unwrap());
+    let before = files();
+
+    let shown = env.run(&[&REMOVE[..], &["--dry-run"]].concat());
+    assert_contains!(
+        shown,
+        "from `independent` to `skip-ahead`",
+        "would pause",
+        "need a recovery",
+        "--- exit 0"
+    );
+    env.fails(1, "add `--watermark-store off`", &["init", "--protection=skip-ahead", "--dry-run"]);
+
+    assert!(files() == before);
+    env.without("LSEQ_WATERMARK_STORE").fails(
+        1,
+        "requires an independent store",
+        &["alloc", "orders"],
+    );
+}
+
+#[test]
+fn a_forgotten_client_is_told_to_remove_its_setting() {
+    const ADVICE: &str = "remove LSEQ_WATERMARK_STORE";
+    let env = with_independent_store();
+    // A port that is bound without a listener refuses connections.
+    let port = TcpSocket::new_v4().unwrap();
+    port.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let url = format!("--watermark-store=postgres://lseq@{}/ids", port.local_addr().unwrap());
+    let with_server_gone = |command| env.run(&[command, "orders", &url, "--timeout=5s"]);
+
+    assert_eq!(env.run(&["alloc", "orders"]), "1\n");
+    assert!(!with_server_gone("alloc").contains(ADVICE));
+
+    env.ok(&REMOVE);
+    assert_eq!(env.run(&["alloc", "orders"]).matches(ADVICE).count(), 1);
+    if cfg!(feature = "sql") {
+        assert_contains!(with_server_gone("alloc"), ADVICE);
+        assert_contains!(with_server_gone("status"), ADVICE);
+    }
+    assert_eq!(env.without("LSEQ_WATERMARK_STORE").run(&["alloc", "orders"]), "3\n");
 }

@@ -7,6 +7,7 @@ mod bad_input;
 mod bench;
 mod check;
 mod concurrency;
+mod create;
 mod doctor;
 mod env;
 mod explain;

@@ -62,15 +62,19 @@ fn after_a_crash(facts: &Facts, cause: &str, retune: Fix) -> Draft {
         }
         return Draft::new(format!("{cause}; {DUPLICATES}"), fix);
     }
+
     let has_keys = |row: &Row| row.is_per_key() && !row.retired;
     let per_key =
         facts.rows.iter().flatten().filter(|listed| listed.row.as_ref().is_ok_and(has_keys));
     let per_key: Vec<_> = per_key.map(|listed| listed.name.as_str()).collect();
     let has_no_keys = facts.rows.is_ok() && per_key.is_empty();
+    // Keys that are refused cannot repeat. `keys-refused` reports them.
+    let refuses_keys = facts.declaration == Declaration::Skip { allows_keys: false };
+
     let outcome = if facts.has_independent_store && !is_declared {
         "sequences and keys continue after a crash, provided that the independent store keeps its \
          writes and every client uses it"
-    } else if has_no_keys && is_declared {
+    } else if refuses_keys || (has_no_keys && is_declared) {
         "every client skips a million IDs after a crash, but a restore still needs a recovery"
     } else if has_no_keys {
         "sequences skip a million IDs after a crash, which is safe if fewer were reserved in that \

@@ -15,6 +15,7 @@ mod replicas;
 mod rows;
 mod servers;
 mod settings;
+mod skipping;
 pub(crate) mod spellings;
 #[cfg(test)]
 mod tests;
@@ -98,7 +99,7 @@ const fn advice(id: &'static str, evaluate: fn(&Facts) -> CheckResult) -> Check 
 }
 
 /// All checks, in report order within each level.
-pub(crate) const CHECKS: [Check; 51] = [
+pub(crate) const CHECKS: [Check; 53] = [
     danger(UNTESTED_SERVER, servers::untested_server),
     danger("two-histories", replicas::two_histories),
     danger("rolled-back", losses::lost_writes),
@@ -125,6 +126,8 @@ pub(crate) const CHECKS: [Check; 51] = [
     outage("future-write", rows::future_write),
     outage("exhaustion", rows::exhaustion),
     outage("narrow-column", columns::narrow_column),
+    outage("too-small-to-skip", skipping::too_small_to_skip),
+    outage("keys-refused", skipping::keys_refused),
     outage("watermark-unavailable", losses::watermark_unavailable),
     outage("watermark-space", volumes::watermark_space),
     outage("node-away", nodes::node_away),

@@ -170,6 +170,7 @@ pub(super) fn paxos_v1(facts: &Facts) -> CheckResult {
         );
         let fix = if has_v2 {
             paxos_v2(cluster, nodes)
+                .and("or stop all clients while nodes are added, removed or replaced")
         } else {
             Fix::manual(
                 "stop all clients while nodes are added, removed or replaced, or upgrade to \

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use tokio::time::Instant;
 
 use crate::error::{Error, Stop, StopCause};
-use crate::evidence::{Urgency, Verdict, WatermarkReport};
+use crate::evidence::{SkipObstacle, Urgency, Verdict, WatermarkReport};
 use crate::protocol::{Protocol, Retry};
 use crate::runtime::boxed;
 use crate::store::Row;
@@ -127,6 +127,22 @@ impl Protocol {
             _ if !matches!(cause, StopCause::RolledBack { .. }) => (&self.state, false),
             _ => (&self.state, ahead().all(|found| evidence.may_be_from_clone(found))),
         };
-        Some(state.describe_with_hint(cause, may_be_clone.then(|| CLONE_ADVICE.to_owned())))
+
+        let advice = if may_be_clone {
+            Some(CLONE_ADVICE)
+        } else if cause == StopCause::AwaitingRecovery
+            && row.is_some_and(|row| self.is_too_small_to_skip(row))
+        {
+            Some(Stop::TOO_SMALL_TO_SKIP)
+        } else {
+            None
+        };
+        Some(state.describe_with_hint(cause, advice.map(str::to_owned)))
+    }
+
+    fn is_too_small_to_skip(&self, row: &Row) -> bool {
+        let can_lose_writes = !self.handle.guard().sync_time().is_zero();
+        let obstacle = SkipObstacle::of(row, self.handle.declaration());
+        can_lose_writes && matches!(obstacle, Some(SkipObstacle::TooFewIds { .. }))
     }
 }

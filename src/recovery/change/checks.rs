@@ -1,9 +1,10 @@
 //! The reasons for which a change of protection fails.
 
 use super::plan::Refusal;
+use crate::catalog::protection::skip_obstacles;
 use crate::catalog::{Catalog, inventory};
 use crate::error::{Error, Suggestion};
-use crate::evidence::{Kind, disputed, refused, wrong_store};
+use crate::evidence::{Declaration, Kind, SkipObstacle, disputed, refused, wrong_store};
 use crate::recovery::{Recovery, RecoveryOptions};
 use crate::runtime::boxed;
 use crate::store::{Listed, Nodes, StoreErrorKind};
@@ -71,12 +72,10 @@ pub(super) async fn check_no_stop(catalog: &Catalog) -> Result<(), Error> {
 }
 
 pub(super) async fn check_keys(catalog: &Catalog) -> Result<(), Error> {
-    if poll_nodes(catalog).await?.all.values().flatten().all(|it| it.sync_period.is_zero()) {
-        return Ok(());
-    }
-    let rows = inventory::rows(catalog).all().await?;
-    let has_keys = |it: &&Listed| it.row.as_ref().is_ok_and(|row| row.is_per_key() && !row.retired);
-    let Some(Listed { name, .. }) = rows.iter().find(has_keys) else { return Ok(()) };
+    let obstacles = skip_obstacles(catalog, Declaration::Skip { allows_keys: false }).await?;
+    let per_key = obstacles.iter().find(|(_, obstacle)| *obstacle == SkipObstacle::Keys);
+    let Some((name, _)) = per_key else { return Ok(()) };
+
     Err(catalog.store.refused(refused(
         format!("`{name}` has keys, which cannot skip ahead, so the protection was not changed"),
         "set `commitlog_sync: batch` on every node, or add --allow-unsafe-keys to accept that a \

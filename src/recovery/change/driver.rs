@@ -13,8 +13,8 @@ use crate::catalog::skipping::{self, Admission};
 use crate::catalog::{Catalog, inventory};
 use crate::error::Error;
 use crate::evidence::{
-    Access, Choice, DECLARATION_LIFETIME, Declaration, DeclarationEntry, Entry, Journal, Kind,
-    name_of,
+    Access, Choice, DECLARATION_LIFETIME, Declaration, DeclarationEntry, Declarations, Entry,
+    Journal, Kind, name_of,
 };
 use crate::recovery::apply;
 use crate::recovery::reconcile::reconcile;
@@ -31,13 +31,53 @@ pub async fn change_protection(
     former: Former<Arc<dyn WatermarkStore>>,
     on_progress: &mut (dyn FnMut(u64) + Send),
 ) -> Result<usize, Error> {
-    let old = match &former {
-        Former::Given(old) => with_independent(catalog, Some(old.clone())),
-        Former::Kept | Former::Lost => catalog.clone(),
-    };
-    let run = catalog.begin().await?.0.attempt()?;
+    let old = with_former(catalog, &former);
     let declarations = old.with_journal(Journal::read_declarations).await?;
     old.with_journal(|it| it.stop_if_removal_is_lost(declarations)).await?;
+
+    let (mut driver, steps) = prepare(catalog, old, declarations, wanted, former).await?;
+    for step in steps {
+        tracing::debug!(?step, "changing the store's protection");
+        driver.take(step, on_progress).await?;
+    }
+    if driver.has_lost_writes { Err(checks::lost_writes(catalog)) } else { Ok(driver.filled.len()) }
+}
+
+/// Fails if [`change_protection`] would refuse the request, as far as reads can show that.
+#[boxed]
+pub async fn check_change(
+    catalog: &Catalog,
+    wanted: Option<Declaration>,
+    former: Former<Arc<dyn WatermarkStore>>,
+) -> Result<(), Error> {
+    let old = with_former(catalog, &former);
+    let declarations = old.with_journal(Journal::read_declarations).await?;
+
+    let (mut driver, steps) = prepare(catalog, old, declarations, wanted, former).await?;
+    for step in steps {
+        match step {
+            Step::CheckSettings(..) | Step::CheckNodes | Step::CheckKeys => {
+                driver.take(step, &mut |_| ()).await?;
+            }
+            Step::Repair(side) => {
+                checks::check_no_stop(&driver.assuming(side, Declaration::Independent)).await?;
+            }
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+/// Plans a change without writing anything. `old` is the catalog that has read `declarations`.
+#[boxed]
+async fn prepare(
+    catalog: &Catalog,
+    old: Catalog,
+    declarations: Declarations,
+    wanted: Option<Declaration>,
+    former: Former<Arc<dyn WatermarkStore>>,
+) -> Result<(Driver, Vec<Step>), Error> {
+    let run = catalog.begin().await?.0.attempt()?;
     let registration = old.read_entry(Kind::Registration, &Kind::Registration.name()).await?;
     let registration = registration.map(DeclarationEntry::decode);
     let mut recorded = Recorded {
@@ -57,7 +97,7 @@ pub async fn change_protection(
 
     let in_new = catalog.with_journal(Journal::read_declarations).await?.independent;
     let entries = [declarations.current(), declarations.host, registration, in_new];
-    let mut driver = Driver {
+    let driver = Driver {
         alone: with_independent(catalog, None),
         old,
         new: catalog.clone(),
@@ -68,11 +108,7 @@ pub async fn change_protection(
         has_lost_writes: false,
         filled: BTreeSet::new(),
     };
-    for step in steps {
-        tracing::debug!(?step, "changing the store's protection");
-        driver.take(step, on_progress).await?;
-    }
-    if driver.has_lost_writes { Err(checks::lost_writes(catalog)) } else { Ok(driver.filled.len()) }
+    Ok((driver, steps))
 }
 
 /// Compares the catalog's independent store with the `required` one.
@@ -122,6 +158,7 @@ impl Driver {
         Catalog { store: catalog.store.with_watermarks(options), ..catalog.clone() }
     }
 
+    #[boxed]
     async fn take(
         &mut self,
         step: Step,
@@ -229,6 +266,14 @@ impl Driver {
             }
         }
         Ok(())
+    }
+}
+
+/// Returns the catalog with the independent store that clients have used so far, if it is given.
+fn with_former(catalog: &Catalog, former: &Former<Arc<dyn WatermarkStore>>) -> Catalog {
+    match former {
+        Former::Given(old) => with_independent(catalog, Some(old.clone())),
+        Former::Kept | Former::Lost => catalog.clone(),
     }
 }
 

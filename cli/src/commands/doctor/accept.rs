@@ -1,9 +1,41 @@
 //! Accepted findings, from `--accept` and the configuration file.
 
-use lamport_seq_doctor::ids;
+use lamport_seq_doctor::{Level, Report, ids};
 
 use super::Context;
 use crate::failure::Failure;
+
+/// The findings about a cluster's configuration or a sequence's size, which a user may be unable to
+/// change. Lost writes, and risks that a protection removes, must be fixed instead.
+const LASTING_RISKS: [&str; 13] = [
+    "disk-errors-ignored",
+    "faulty-version",
+    "login-replicas",
+    "one-replica",
+    "paxos-lax-reads",
+    "paxos-repair-off",
+    "paxos-state",
+    "paxos-v1",
+    "read-balancing",
+    "too-few-nodes",
+    "too-small-to-skip",
+    "two-replicas",
+    "vnode-topology",
+];
+
+/// Says how to accept the lasting risks that make `report` fail, if there are any.
+pub(super) fn instructions(report: &Report, fail_on: Level) -> Option<String> {
+    let fails = |id: &&str| report.findings.iter().any(|it| it.id == *id && it.level <= fail_on);
+    let risks: Vec<_> = LASTING_RISKS.into_iter().filter(fails).collect();
+
+    (!risks.is_empty()).then(|| {
+        format!(
+            "to accept the risks that you cannot remove, pass `--accept {}`, or set \
+             `accept = {risks:?}` under [doctor] in the configuration file",
+            risks.join(",")
+        )
+    })
+}
 
 /// Returns the accepted finding IDs. Rejects unknown IDs so that typos are noticed.
 pub(super) fn all(from_flags: &[String], context: &Context) -> Result<Vec<String>, Failure> {

@@ -95,9 +95,14 @@ impl Args {
                 return Err(error);
             }
         };
+
         report.accept(&accepted);
         text::add_store_options(&mut report, context);
         let printed = print(&report, &location, context);
+        if let Some(instructions) = accept::instructions(&report, self.fail_on.into()) {
+            context.printer.note(&instructions);
+        }
+
         self.write_metrics(&report.metrics(SystemTime::now()))?;
         let has_failed = report.has(self.fail_on.into()) || report.has_incomplete_scan();
         let found =

@@ -1,12 +1,13 @@
 //! Shows the findings of `lseq doctor` that matter before a store is used.
 
 use lamport_seq::__private::settings::Settings;
-use lamport_seq::__private::{Declaration, Suggestion};
+use lamport_seq::__private::{Declaration, Suggestion, admin};
 use lamport_seq_doctor::{Finding, Level};
-use tokio::time::Instant;
 
+use super::protection::Request;
 use crate::context::Context;
 use crate::report::on_the_same_store;
+use crate::skip_obstacles;
 
 const CRASH: &str = "commitlog-periodic";
 const NODE_CHANGES: [&str; 2] = ["paxos-v1", "vnode-topology"];
@@ -30,51 +31,68 @@ pub(super) fn on_cluster(context: &Context, findings: &[Finding]) {
     }
 }
 
-/// Warns if the store's protection does not cover a crash or a node change.
+/// What the operator should do after the command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum NextStep {
+    ChooseProtection,
+    UseStore,
+}
+
+/// Warns if the store's protection does not cover a crash, a node change or one of its sequences.
 pub(super) fn on_protection(
     context: &Context,
     settings: &Settings,
     findings: &[Finding],
-    wanted: Option<Declaration>,
+    request: &Request,
     is_dry_run: bool,
-) {
+) -> NextStep {
     let mut risks = findings.iter().filter(|it| depends_on_protection(it));
     // On ScyllaDB, this finding is only advice, because a crash loses no reservation.
     let loses_writes = risks.clone().any(|it| it.id == CRASH && it.level == Level::Danger);
     let node_change = risks.find(|it| it.id != CRASH);
     if !loses_writes && node_change.is_none() {
-        return;
+        return NextStep::UseStore;
     }
-    let printer = context.printer;
-    // After a dry run, the keyspace that these commands need may not exist.
-    let suggest = |text: &str, command: Suggestion<'_>| {
-        if !is_dry_run {
-            printer.note(&on_the_same_store(&format!("{text}: {command}"), context));
-        }
-    };
-    match (wanted.unwrap_or_else(|| declared(context, settings)), node_change) {
-        (Declaration::None, _) if loses_writes => {
-            printer.warning("a crash can cause duplicate IDs until you choose a protection");
-            suggest("with a SQL database", Suggestion::AddIndependentStore);
-            suggest("with the cluster alone", Suggestion::Protect);
-            printer.note("docs/guarantee.md compares the two protections");
-        }
-        (Declaration::Independent, _) | (_, None) => {}
-        (_, Some(finding)) => {
-            printer.warning(&finding.problem);
-            printer.note("stop all clients while you add, remove or replace a node");
-            suggest("or use a SQL database", Suggestion::AddIndependentStore);
+
+    // A protection that cannot be read counts as none.
+    let connection = context.connect_with(settings.clone(), false).ok();
+    let declared =
+        connection.as_ref().and_then(|it| it.wait(admin::read_protection(&it.catalog())).ok());
+    let protection = request.outcome(declared.unwrap_or_default());
+
+    if protection == Declaration::None && loses_writes {
+        ask_for_protection(context, is_dry_run);
+        return NextStep::ChooseProtection;
+    }
+    if let Some(finding) = node_change
+        && protection != Declaration::Independent
+    {
+        context.printer.warning(&finding.problem);
+        context.printer.note("stop all clients while you add, remove or replace a node");
+        if !is_dry_run && !request.is_removal {
+            let alternative = format!("or use a SQL database: {}", Suggestion::AddIndependentStore);
+            context.printer.note(&on_the_same_store(&alternative, context));
         }
     }
+    // A dry run names these sequences in its description of the change.
+    if let Some(connection) = connection
+        && !is_dry_run
+    {
+        skip_obstacles::warn_of_all(context, &connection, protection);
+    }
+    NextStep::UseStore
 }
 
-/// Returns the store's protection. One that cannot be read counts as none.
-fn declared(context: &Context, settings: &Settings) -> Declaration {
-    let Ok(connection) = context.connect_with(settings.clone(), false) else {
-        return Declaration::None;
-    };
-    // The check reads the declaration, even if it then fails for lack of the independent store.
-    let check = connection.store.check_independent_store(Instant::now() + connection.timeout());
-    drop(connection.wait(check));
-    connection.store.declaration()
+fn ask_for_protection(context: &Context, is_dry_run: bool) {
+    const RISK: &str = "a crash can cause duplicate IDs until you choose a protection";
+    let warn = |text: String| context.printer.warning(&on_the_same_store(&text, context));
+
+    // After a dry run, the keyspace that the commands need may not exist.
+    if is_dry_run {
+        warn(format!("{RISK} with --protection; docs/guarantee.md compares the two"));
+    } else {
+        warn(format!("{RISK}; docs/guarantee.md compares the two"));
+        warn(format!("with the cluster alone, run {}", Suggestion::Protect));
+        warn(format!("with a SQL database, run {}", Suggestion::AddIndependentStore));
+    }
 }

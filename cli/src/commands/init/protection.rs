@@ -2,15 +2,14 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
 
 use lamport_seq::__private::admin::{self, Former};
 use lamport_seq::__private::settings::{Config, Independent, Settings, read_password};
 use lamport_seq::__private::text;
 use lamport_seq::recovery::Declaration;
+use lamport_seq::store::WatermarkStore;
 use lamport_seq::store::cql::CqlOptions;
-use lamport_seq::store::{Nodes, WatermarkStore};
-use lamport_seq::{Error, StoreHandle};
+use lamport_seq::{Catalog, Error};
 use tokio::time::Instant;
 
 use crate::connection::Connection;
@@ -61,6 +60,47 @@ pub(super) struct Request {
     pub(super) is_replacement: bool,
     /// The independent store that is removed or replaced, unless it is lost.
     former: Option<Independent>,
+}
+
+impl Request {
+    /// Returns whether the command concerns only the schema.
+    pub(super) fn is_empty(&self) -> bool {
+        self.wanted.is_none() && self.independent.is_none() && !self.is_removal
+    }
+
+    /// Returns the protection that a store with the `current` one has after this request.
+    pub(super) fn outcome(&self, current: Declaration) -> Declaration {
+        match self.wanted {
+            Some(wanted) => wanted,
+            None if self.is_removal && current == Declaration::Independent => Declaration::None,
+            None => current,
+        }
+    }
+
+    fn gives_up_former(&self) -> bool {
+        self.is_removal || self.is_replacement
+    }
+
+    /// Connects to the store with the new independent store, and to the one that is given up.
+    fn connect(
+        &self,
+        context: &Context,
+        settings: &Settings,
+    ) -> anyhow::Result<(Connection, Former<Arc<dyn WatermarkStore>>)> {
+        let mut settings = settings.clone();
+        settings.watermarks.independent.clone_from(&self.independent);
+        let connection = context.connect_with(settings, false)?;
+
+        let former = match &self.former {
+            Some(former) => Former::Given(connect_to_former(&connection, former)?),
+            None if self.gives_up_former() => {
+                context.printer.warning(UNREAD);
+                Former::Lost
+            }
+            None => Former::Kept,
+        };
+        Ok((connection, former))
+    }
 }
 
 impl ProtectionArgs {
@@ -118,16 +158,29 @@ impl ProtectionArgs {
     }
 }
 
+/// Fails if [`apply`] would refuse the request. Changes nothing.
+pub(super) fn check(
+    context: &Context,
+    settings: &Settings,
+    request: &Request,
+) -> anyhow::Result<()> {
+    let (connection, former) = request.connect(context, settings)?;
+    Ok(connection.wait(admin::check_change(&connection.catalog(), request.wanted, former))?)
+}
+
 /// Declares the protection in an initialized store, whose `settings` lack the independent store.
 pub(super) fn apply(
     context: &Context,
     settings: &Settings,
-    request: Request,
+    request: &Request,
 ) -> anyhow::Result<()> {
-    let Request { wanted, independent, is_removal, is_replacement, former } = request;
-    let (printer, gives_up) = (context.printer, is_removal || is_replacement);
-    let (mut has_work, mut created) = (wanted.is_some() || gives_up, None);
-    if let Some(Independent::Store(file)) = &independent
+    let printer = context.printer;
+    let wanted = request.wanted;
+    let gives_up = request.gives_up_former();
+
+    let mut has_work = wanted.is_some() || gives_up;
+    let mut created = None;
+    if let Some(Independent::Store(file)) = &request.independent
         && let Some(path) = file.file()
         && wanted.is_none_or(|wanted| wanted == Declaration::Independent)
     {
@@ -140,25 +193,16 @@ pub(super) fn apply(
     if !has_work {
         return Ok(());
     }
-    let mut settings = settings.clone();
-    settings.watermarks.independent.clone_from(&independent);
-    let timeout = settings.timeout.unwrap_or(super::TIMEOUT);
-    let connection = context.connect_with(settings, false)?;
-    let former = match former {
-        Some(former) => Former::Given(connect_to_former(&connection, &former)?),
-        None if gives_up => {
-            printer.warning(UNREAD);
-            Former::Lost
-        }
-        None => Former::Kept,
-    };
 
+    let (connection, former) = request.connect(context, settings)?;
+    let timeout = settings.timeout.unwrap_or(super::TIMEOUT);
     let catalog = connection.catalog().timeout(timeout);
     let mut progress = Progress::new(printer, "{spinner} {human_pos} {msg}, {per_sec}");
     let mut update = |rows| progress.update(rows, rows, "rows compared");
     let change = admin::change_protection(&catalog, wanted, former, &mut update);
     let filled = connection.wait(change).map_err(unfinished)?;
     drop(progress);
+
     if filled > 0 {
         let sequences = counted(filled as u64, "sequence");
         printer.note(&format!("copied {sequences} to the independent store"));
@@ -168,7 +212,7 @@ pub(super) fn apply(
             printer.note("every client must claim its IDs in the independent store");
         }
         (Declaration::Skip { .. }, _) => {
-            printer.note(connection.wait(describe_skip(&connection.store, connection.timeout())));
+            printer.note(connection.wait(describe_skip(&connection.client().catalog())));
         }
         (_, Some(path)) => printer.note(&format!(
             "created {path}, which holds no evidence yet; to fill it and make every client use it, \
@@ -177,7 +221,13 @@ pub(super) fn apply(
         _ if wanted.is_none() && !gives_up => {}
         _ => printer.note("each client follows its own settings after lost writes"),
     }
-    if gives_up {
+
+    if request.is_removal {
+        printer.note(
+            "restart the clients one at a time without LSEQ_WATERMARK_STORE, and take a new \
+             snapshot of the store",
+        );
+    } else if request.is_replacement {
         printer.note("restart the clients one at a time with the new settings");
     } else if wanted == Some(Declaration::Independent) {
         printer.note(
@@ -189,10 +239,8 @@ pub(super) fn apply(
 }
 
 /// Describes the effect of `--protection skip-ahead` on this store.
-async fn describe_skip(store: &StoreHandle, timeout: Duration) -> &'static str {
-    if let Some(poll) = store.store().nodes(&Nodes::default(), Instant::now() + timeout)
-        && poll.await.all.values().any(|node| node.is_none_or(|it| !it.sync_period.is_zero()))
-    {
+async fn describe_skip(catalog: &Catalog) -> &'static str {
+    if admin::can_lose_reservations(catalog).await {
         return "every client must skip ahead after a crash";
     }
     "the store syncs every reservation, so a crash needs no skip; a restore needs a recovery"
@@ -234,6 +282,7 @@ fn unfinished(error: Error) -> anyhow::Error {
 
 #[cfg(test)]
 mod tests {
+    use lamport_seq::StoreHandle;
     use test_support::mock_cql::{Cluster, LWT_ON_TABLETS};
 
     use super::*;
@@ -254,7 +303,7 @@ mod tests {
             });
             let running = cluster.start().await;
             let store = StoreHandle::new(running.connect().await.unwrap());
-            let note = describe_skip(&store, super::super::TIMEOUT).await;
+            let note = describe_skip(&Catalog::new(&store)).await;
             assert!(note.contains(expected), "{commit_log}: {note}");
         }
     }

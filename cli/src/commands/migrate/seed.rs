@@ -1,11 +1,13 @@
 //! `lseq migrate seed`
 
-use lamport_seq_migrate::{Placed, Seed, Seeded, seed};
+use lamport_seq::__private::{SkipObstacle, admin};
+use lamport_seq_migrate::{Placed, Plan, Seed, Seeded, seed};
 use serde_json::json;
 
 use super::{Context, Outcome, PlanArgs, RETRY_HINT};
 use crate::connection::Connection;
 use crate::printer::Printer;
+use crate::skip_obstacles;
 
 /// Create a plan's sequences, or advance them to their planned start
 ///
@@ -43,15 +45,38 @@ impl Args {
         let connection = Connection::on(runner, context.settings()?, may_create)?.after_skip()?;
         let options = Seed { execute: self.execute, adopt: self.adopt, recreate: self.recreate };
         let report = connection.wait(seed(&mut plan, &mut source, &connection.store, options))?;
+
         let mut outcome = Outcome::new(context, self.execute);
         outcome.problems(&report.problems);
         for seeded in &report.done {
             warn(seeded, context.printer);
             show(seeded, self.execute, &mut outcome);
         }
+        warn_of_obstacles(&plan, context, &connection);
+
         outcome.note_dry_run();
         outcome.exit("seeding incomplete", RETRY_HINT)
     }
+}
+
+/// Warns about the plan's sequences that are too small to skip ahead.
+fn warn_of_obstacles(plan: &Plan, context: &Context, connection: &Connection) {
+    let protection = connection.store.declaration();
+    let catalog = connection.client().catalog();
+
+    let obstacles = plan.sequences.iter().filter_map(|planned| {
+        let as_planned =
+            SkipObstacle::of_ordinary(planned.definition, planned.last_of_source(), protection)?;
+        // The sequence may have been widened since an earlier run.
+        let obstacle = match connection.wait(admin::inspect(&catalog, &planned.name)) {
+            Ok(stored) if stored.definition.end() != planned.definition.end() => {
+                SkipObstacle::of_ordinary(stored.definition, stored.timestamp.value, protection)?
+            }
+            _ => as_planned,
+        };
+        Some((planned.name.clone(), obstacle))
+    });
+    skip_obstacles::warn_of(context, connection, &obstacles.collect::<Vec<_>>());
 }
 
 /// Warns about an existing sequence, whose clients may hold IDs before the boundary.

@@ -17,6 +17,7 @@ fn unread_settings_fail_until_the_operator_says_otherwise() {
     let env = TestEnv::bare().with("LSEQ_STORE", &running.url());
     let shown = env.run(&["doctor", "--fail-on=danger", "--metrics=lseq.prom"]);
     assert_contains!(shown, "danger  commitlog-periodic", "danger  paxos-v1", "--- exit 1");
+    assert_contains!(shown, "cannot remove, pass `--accept paxos-v1`", r#"accept = ["paxos-v1"]"#);
     assert_contains!(env.read("lseq.prom"), r#"{id="commitlog-periodic",level="danger"} 1"#);
     assert_contains!(
         env.run(&["init"]),

@@ -172,7 +172,11 @@ pub(super) fn stock_unprotected_cluster(case: &Case) {
 
 pub(super) fn stock_unsafe_keys(case: &Case) {
     let env = &default_cluster().env;
-    succeed(env, "lseq create tickets --per-key && lseq init --protection skip");
+    let declared = succeed(env, "lseq create tickets --per-key && lseq init --protection skip");
+    let created = succeed(env, "lseq create invoices --per-key");
+    for warning in [declared, created, fail(env, "lseq doctor")] {
+        case.command(&warning, Suggestion::AllowUnsafeKeys, &[]);
+    }
     case.follow(env, &fail(env, "lseq alloc tickets:acme"), Suggestion::AllowUnsafeKeys, &[]);
     assert_eq!(next(env, "tickets:acme"), 1);
 }

@@ -73,6 +73,18 @@ fn reports_of_a_restore_name_the_repair_that_needs_no_margin() {
 }
 
 #[test]
+fn reports_name_a_recovery_once_only_a_host_has_the_evidence() {
+    let env = used();
+    for (database, advice) in [("ids", " init` to repair"), ("independent", " recover` to review")]
+    {
+        restore(&env, database);
+        for command in ["list", "status orders", "keys tickets"] {
+            env.fails(1, advice, &on("a", command));
+        }
+    }
+}
+
+#[test]
 fn command_repairs_an_emptied_store() {
     for statement in ["DELETE FROM counters", EMPTY] {
         let env = used();

@@ -1,11 +1,12 @@
-//! Stores that declare an independent store.
+//! Stores that declare a protection.
 
 use lamport_seq::__private::Declaration;
 use lamport_seq::__private::server::Distribution;
+use lamport_seq::Definition;
 
 use super::healthy;
 use crate::facts::{Facts, Unreadable, Unrecorded};
-use crate::finding::Level::{Advice, Unseen};
+use crate::finding::Level::{Advice, Outage, Unseen};
 
 #[test]
 fn claims_make_crashes_and_node_changes_safe() {
@@ -33,4 +34,24 @@ fn an_incomplete_comparison_does_not_pass() {
     facts.assert_finding("independent-behind", Unseen, "only some", "lseq doctor --all");
     facts.unrecorded = Some(Err(Unreadable::new("timed out")));
     facts.assert_finding("independent-behind", Unseen, "timed out", "");
+}
+
+#[test]
+fn a_small_sequence_is_reported_only_where_it_would_have_to_skip() {
+    let found =
+        |facts: &Facts| facts.findings().into_iter().find(|it| it.id == "too-small-to-skip");
+    let mut facts = Facts { declaration: Declaration::Skip { allows_keys: false }, ..healthy() };
+    facts.sequence("orders", Definition::default(), 1);
+    facts.sequence("seats", Definition::builder().max_value(999_999).build().unwrap(), 1);
+    assert_eq!(found(&facts), None);
+
+    facts.set(1, "commitlog_sync", "periodic");
+    let finding = found(&facts).unwrap();
+    assert_eq!(finding.level, Outage);
+    assert_eq!(finding.sequences, ["seats"]);
+    assert!(finding.how.contains("`lseq alter --max N seats`"), "{}", finding.how);
+
+    assert_eq!(found(&Facts { declaration: Declaration::Independent, ..facts.clone() }), None);
+    facts.scylladb("2026.1.11");
+    assert_eq!(found(&facts), None);
 }

@@ -75,12 +75,12 @@ async fn automatic_recovery_protects_keys_only_with_an_independent_store() {
     assert_eq!((keys.level, keys.sequences), (Danger, vec!["tickets".to_owned()]));
     assert!(keys.problem.ends_with("duplicate IDs in tickets"), "{}", keys.problem);
     assert!(keys.how.contains("LSEQ_WATERMARK_STORE"), "{}", keys.how);
-    for (allows_keys, level) in [(false, Danger), (true, Advice)] {
+    for allows_keys in [false, true] {
         let declaration = Declaration::Skip { allows_keys };
-        assert_eq!(
-            found(&Facts { declaration, auto_recover: false, ..facts.clone() }).level,
-            level
-        );
+        let facts = Facts { declaration, auto_recover: false, ..facts.clone() };
+        assert_eq!(found(&facts).level, Advice);
+        assert_eq!(found(&facts).problem.contains("duplicate"), allows_keys);
+        assert_eq!(facts.findings().iter().any(|it| it.id == "keys-refused"), !allows_keys);
     }
     let unlisted = Facts { rows: Err(Unreadable::new("timed out")), ..facts.clone() };
     assert_eq!(found(&unlisted).level, Danger);

@@ -1,0 +1,96 @@
+//! Describes a change of protection for `--dry-run`.
+
+use lamport_seq::__private::settings::Settings;
+use lamport_seq::__private::{Declaration, admin};
+
+use super::protection::{self, Request};
+use crate::context::Context;
+use crate::skip_obstacles;
+
+const PAUSE: &str = "reservations would pause during the change, for about 20 seconds on a cluster \
+    with default settings, and longer with many keys. Clients would issue their buffered IDs, but \
+    calls for strict sequences and keys would fail";
+const RESTART_WITH: &str = "clients could not reserve again until you restart them with the new \
+    LSEQ_WATERMARK_STORE";
+const RESTART_WITHOUT: &str = "afterward, restart every client without LSEQ_WATERMARK_STORE, \
+    including scheduled jobs, and only then switch that database off";
+const RESTORE: &str = "from then on, a restore of the store would need a recovery before clients \
+    reserve; docs/guides/recovery.md says how to prepare for one";
+const NEW_BACKUP: &str = "take a new snapshot of the store after the change, because an earlier one \
+    still requires the old independent store";
+
+/// Describes the protection of a store whose schema has yet to be created or completed.
+pub(super) fn of_new_store(context: &Context, request: &Request) {
+    if let Some(wanted) = request.wanted {
+        context.printer.note(&format!("the protection would be {}", name(wanted)));
+    }
+}
+
+/// Describes what `request` would do to an initialized store. Fails if it would be refused, as far
+/// as that is known without a new independent store, which may not exist yet.
+pub(super) fn of_change(
+    context: &Context,
+    settings: &Settings,
+    request: &Request,
+) -> anyhow::Result<()> {
+    let connection = context.connect_with(settings.clone(), false)?;
+    let current = connection.wait(admin::read_protection(&connection.catalog()))?;
+    let next = request.outcome(current);
+
+    let printer = context.printer;
+    if next != current {
+        printer.note(&format!(
+            "the protection would change from {} to {}",
+            name(current),
+            name(next)
+        ));
+    } else if request.is_replacement {
+        printer.note("the independent store would be replaced");
+    } else {
+        printer.note(&format!("the protection would stay {}", name(current)));
+    }
+    for consequence in consequences(current, next, request) {
+        printer.note(consequence);
+    }
+
+    // A removal is refused below if there are keys, with a remedy that suits that command.
+    let judged_by = match (current, next) {
+        (Declaration::Independent, Declaration::Skip { .. }) => {
+            Declaration::Skip { allows_keys: true }
+        }
+        _ => next,
+    };
+    skip_obstacles::warn_of_all(context, &connection, judged_by);
+
+    if next != Declaration::Independent && (request.wanted.is_some() || request.is_removal) {
+        protection::check(context, settings, request)?;
+    }
+    Ok(())
+}
+
+fn consequences(
+    current: Declaration,
+    next: Declaration,
+    request: &Request,
+) -> &'static [&'static str] {
+    use Declaration::{Independent, Skip};
+
+    match (current, next) {
+        (Independent, Independent) if !request.is_replacement => &[],
+        (Skip { .. }, Independent) => &[PAUSE, RESTART_WITH],
+        (_, Independent) => &[RESTART_WITH],
+        (Independent, _) => &[PAUSE, RESTART_WITHOUT, RESTORE, NEW_BACKUP],
+        (Declaration::None, Skip { .. }) => &[RESTORE],
+        _ => &[],
+    }
+}
+
+/// Returns the options that select a protection.
+fn name(protection: Declaration) -> &'static str {
+    match protection {
+        Declaration::Independent => "`independent`",
+        Declaration::Skip { allows_keys: false } => "`skip-ahead`",
+        Declaration::Skip { allows_keys: true } => "`skip-ahead` with --allow-unsafe-keys",
+        _ => "`off`",
+    }
+}

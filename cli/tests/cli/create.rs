@@ -1,0 +1,45 @@
+//! `lseq create` with several names.
+
+use insta::assert_snapshot;
+
+use crate::env::TestEnv;
+
+#[test]
+fn each_name_is_created_or_found() {
+    let env = TestEnv::with_sequence(&["orders", "--max=9"]);
+    assert_snapshot!(env.run(&["create", "a", "orders", "b", "--max=9", "--if-not-exists"]), @"
+    created a: start 1 increment 1 min 1 max 9
+    found orders: start 1 increment 1 min 1 max 9
+    created b: start 1 increment 1 min 1 max 9
+    ");
+
+    assert_eq!(env.ok(&["create", "c", "d", "--per-key", "--json"]).lines().count(), 2);
+    assert_eq!(env.ok(&["alloc", "d:acme"]), "1\n");
+}
+
+#[test]
+fn one_unusable_name_prevents_every_creation() {
+    let env = TestEnv::with_sequence(&["orders", "old", "eu:orders"]);
+    env.ok(&["drop", "old", "--yes"]);
+    env.ok(&["create", "tickets", "--per-key"]);
+    let before = env.ok(&["list"]);
+
+    for (exit, why, arguments) in [
+        (2, "name is empty", &[""][..]),
+        (2, "error: name", &["a\u{200b}"]),
+        (2, "named twice", &["new"]),
+        (2, "--start", &["5001"]),
+        (2, "--start", &["start=5001"]),
+        (2, "cannot name a per-key sequence", &["a:b", "--per-key"]),
+        (1, "already exists", &["orders"]),
+        (1, "`orders`", &["orders", "--if-not-exists", "--start=5"]),
+        (1, "as an ordinary sequence", &["orders", "--per-key"]),
+        (1, "dropped", &["old", "--if-not-exists"]),
+        (1, "`tickets`", &["tickets", "--if-not-exists"]),
+        (1, "`tickets:acme`", &["tickets:acme"]),
+        (1, "`eu:orders`", &["eu", "--per-key"]),
+    ] {
+        env.fails(exit, why, &[&["create", "new"], arguments].concat());
+        assert_eq!(env.ok(&["list"]), before, "{arguments:?}");
+    }
+}

@@ -1,0 +1,172 @@
+//! Creates one or several sequences, and waits for the disks if the store skips ahead.
+
+use super::{Catalog, Operation, SequenceInfo, per_key, skipping};
+use crate::error::Error;
+use crate::protocol::Retry;
+use crate::runtime::boxed;
+use crate::runtime::concurrent::try_join_all;
+use crate::store::Row;
+use crate::values::{Definition, SequenceName};
+
+/// A request to create sequences with one definition.
+#[derive(Clone, Copy, Debug)]
+pub struct Creation {
+    /// The definition of each sequence.
+    pub definition: Definition,
+    /// Whether the sequences are per-key.
+    pub is_per_key: bool,
+    /// Whether an identical sequence may exist already.
+    pub may_exist: bool,
+}
+
+/// A sequence that was created or found.
+#[derive(Clone, Debug)]
+pub struct Created {
+    /// The sequence's name.
+    pub name: SequenceName,
+    /// Its row.
+    pub row: Row,
+    /// Whether this request created it.
+    pub is_new: bool,
+}
+
+/// The result of [`Creation::create_all`].
+#[derive(Debug, Default)]
+pub struct CreationReport {
+    /// The sequences that are ready for use, in the order of the request.
+    pub done: Vec<Created>,
+    /// Why the next sequence failed, if one did. Those after it were not attempted.
+    pub failure: Option<Error>,
+}
+
+impl Created {
+    pub(super) fn into_info(self) -> SequenceInfo {
+        SequenceInfo::new(self.name, &self.row)
+    }
+}
+
+impl Creation {
+    #[boxed]
+    pub(super) async fn create(
+        self,
+        catalog: &Catalog,
+        name: SequenceName,
+    ) -> Result<Created, Error> {
+        let created = self.write(catalog, &name).await?;
+        self.await_disk(catalog, &name).await?;
+        Ok(created)
+    }
+
+    /// Creates sequences with distinct names, which share one wait for the disks.
+    ///
+    /// If one of the names cannot be used, nothing is created. Only a failure of the store or a
+    /// concurrent creation can leave the request half done.
+    #[boxed]
+    pub async fn create_all(
+        self,
+        catalog: &Catalog,
+        names: &[SequenceName],
+    ) -> Result<CreationReport, Error> {
+        // The first name is checked by its write, before which nothing has changed.
+        for name in names.iter().skip(1) {
+            self.check(catalog, name).await?;
+        }
+
+        // An interrupted write can leave a sequence without its row, so only one runs at a time.
+        let mut report = CreationReport::default();
+        for name in names {
+            match self.write(catalog, name).await {
+                Ok(created) => report.done.push(created),
+                Err(error) if report.done.is_empty() => return Err(error),
+                Err(error) => {
+                    report.failure = Some(error);
+                    break;
+                }
+            }
+        }
+
+        let waits: Vec<_> =
+            report.done.iter().map(|it| self.await_disk(catalog, &it.name)).collect();
+        try_join_all(waits).await?;
+        Ok(report)
+    }
+
+    /// Fails if [`write`](Self::write) would refuse the name. Creates nothing.
+    async fn check(self, catalog: &Catalog, name: &SequenceName) -> Result<(), Error> {
+        match catalog.get(name).await {
+            // For a sequence that exists, a write only compares it with the request.
+            Ok(_) => return self.write(catalog, name).await.map(drop),
+            Err(Error::NotFound { .. }) => name.check_new()?,
+            Err(error) => return Err(error),
+        }
+
+        if self.is_per_key {
+            per_key::check_name(name)?;
+            per_key::check_prefix_is_free(catalog, name).await
+        } else {
+            let Operation { protocol, deadline, .. } = catalog.operation(name).await?;
+            protocol.check_not_key(&mut Retry::until(deadline)).await
+        }
+    }
+
+    #[boxed]
+    async fn write(self, catalog: &Catalog, name: &SequenceName) -> Result<Created, Error> {
+        let (row, is_new) = if self.is_per_key {
+            per_key::create(catalog, name, self.definition).await?
+        } else {
+            let create = |operation: Operation| async move {
+                operation.create(operation.protocol.new_row(self.definition)?).await
+            };
+            catalog.run(name, create).await?
+        };
+
+        if !is_new {
+            self.check_existing(catalog, name.clone(), &row)?;
+        }
+        Ok(Created { name: name.clone(), row, is_new })
+    }
+
+    /// Fails unless the request accepts the sequence that already has its name.
+    fn check_existing(
+        self,
+        catalog: &Catalog,
+        sequence: SequenceName,
+        row: &Row,
+    ) -> Result<(), Error> {
+        if !self.may_exist {
+            let location = catalog.store.location_arc().clone();
+            return Err(Error::AlreadyExists { sequence, location });
+        }
+
+        match (self.is_per_key, row.is_per_key()) {
+            (false, true) => Err(Error::KeyRequired { sequence }),
+            (true, false) => Err(Error::NotPerKey { sequence }),
+            (false, false) if row.satisfies(&self.definition) => Ok(()),
+            (false, false) => {
+                let found = row.definition();
+                Err(Error::DefinitionMismatch { sequence, expected: self.definition, found })
+            }
+            (true, true) => {
+                let expected = self.definition.to_strict();
+                let found = row.definition().to_strict();
+                if found != expected {
+                    return Err(Error::DefinitionMismatch { sequence, expected, found });
+                }
+                Ok(())
+            }
+        }
+    }
+
+    /// Waits until a crash would leave a row to skip (S33). Keys never skip, so they need no wait.
+    #[boxed]
+    async fn await_disk(self, catalog: &Catalog, name: &SequenceName) -> Result<(), Error> {
+        if self.is_per_key {
+            return Ok(());
+        }
+
+        // An application that makes sure of its sequence need not wait for the skips of the others.
+        let awaited_skip = self.may_exist.then_some(name);
+        let admission = skipping::enter_for(catalog, awaited_skip).await;
+        admission.map_err(Error::after_change)?.cover(name).await
+    }
+}
