@@ -2,6 +2,7 @@
 
 mod auth;
 mod diagnostics;
+mod disk_wait;
 mod ids;
 mod listing;
 mod metrics;
@@ -16,6 +17,7 @@ mod status;
 
 use std::convert::Infallible;
 use std::io;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -125,8 +127,12 @@ impl Http {
         match route {
             Route::Ids(name) => {
                 auth::check_origin(credentials, request.headers())?;
+                let timeout = disk_wait::client_timeout(request.headers())?;
                 let requested = request::IdRequest::parse(request).await?;
-                context.timed(ids::allocate(ids, &name, &requested, &context.budget)).await
+
+                let allocation = pin!(ids::allocate(ids, &name, &requested, &context.budget));
+                let is_waiting = || ids.is_waiting_for_disks(&name);
+                context.timed(disk_wait::explain(&name, allocation, timeout, is_waiting)).await
             }
             Route::Sequence(name) => {
                 let key = request::key(request.uri().query().unwrap_or_default())?;

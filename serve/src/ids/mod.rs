@@ -234,6 +234,11 @@ impl Ids {
         Ok(sequence.next_range(count).await?)
     }
 
+    /// Returns whether the IDs of an ordinary sequence are held back until a write is on disk.
+    pub(crate) fn is_waiting_for_disks(&self, name: &str) -> bool {
+        SequenceName::new(name).is_ok_and(|name| admin::is_waiting_for_disks(&self.store, &name))
+    }
+
     /// Returns the maximum number of IDs per request.
     pub(crate) fn limit(&self) -> u64 {
         self.limit
