@@ -17,6 +17,9 @@ const NOT_COUNTED: &str = "its IDs are not a counter's own values";
 const AHEAD_OF_COUNTER: &str = "it has rows ahead of its counter. If they were only loaded with \
     fixed keys, advance the counter past them, and remove `fence = \"table\"` from the entry";
 
+const ACCEPTED: &str = "its `accepted` would waive the checks that a counter fence needs. If that \
+    reason holds without a table fence, remove `fence = \"table\"` from the entry";
+
 /// Changes the plan and its file to `rows`. Returns a problem for each table that will still reject
 /// target IDs.
 #[boxed]
@@ -86,6 +89,9 @@ async fn reason_for_table_fence(
 
         if !stores_counter_values(shard, entry) {
             return Ok(Some(NOT_COUNTED));
+        }
+        if planned.accepted.is_some() {
+            return Ok(Some(ACCEPTED));
         }
 
         // Such rows suggest another generator, or hi/lo. However, a shard with its own range may

@@ -144,8 +144,10 @@ impl Args {
                 cutover_condition(&discovery.plan),
                 Suggestion::Fence(file)
             )),
-            Some(_) => {}
-            None => printer.note(&explain_rows(&discovery.plan, &decisions)),
+            None if !discovery.plan.sequences.is_empty() => {
+                printer.note(&explain_rows(&discovery.plan, &decisions));
+            }
+            _ => {}
         }
         if discovery.plan.sequences.iter().any(|planned| !planned.definition.is_strict()) {
             printer.note(

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use lamport_seq::store::cql::scylla::client::session::Session;
-use lamport_seq_migrate::__private::assumptions;
-use lamport_seq_migrate::{Target, Targeted, Verified, verify};
+use lamport_seq_migrate::__private::{assumptions, verify_with_warnings};
+use lamport_seq_migrate::{Target, Targeted, Verified};
 use serde_json::json;
 
 use super::{Context, Outcome, PlanArgs};
@@ -39,8 +39,13 @@ impl Args {
             _ => Some(connect(&connection)?),
         };
         let mut outcome = Outcome::new(context, false);
-        let report = connection.wait(verify(&plan, &mut source, &connection.store))?;
+        let (report, warnings) =
+            connection.wait(verify_with_warnings(&plan, &mut source, &connection.store))?;
         outcome.problems(&report.problems);
+        for warning in &warnings {
+            context.printer.warning(warning);
+        }
+
         for Verified { sequence, value, furthest } in &report.done {
             let object =
                 json!({ "sequence": sequence.as_str(), "value": value, "furthest": furthest });

@@ -122,6 +122,16 @@ fn sources_correction_reports_what_a_table_fence_made_irrelevant() {
 }
 
 #[test]
+fn accepted_entry_keeps_its_table_fence() {
+    let shop = fenced_for_a_move(Engine::Sqlite, ORDERS, &[]);
+    shop.env().edit_plan("orders = { start", "orders = { accepted = \"it is fenced\", start");
+
+    shop.env().fails(1, "its table fence stays", &CORRECT);
+
+    assert_contains!(shop.env().plan(), "rows = \"stay\"", "fence = \"table\"");
+}
+
+#[test]
 fn other_changes_of_the_answer_name_their_alternative() {
     let env = super::shop("CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT)");
     let change = ["migrate", "discover", "--add-to=plan.toml", "--rows=move"];
