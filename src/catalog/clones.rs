@@ -63,8 +63,10 @@ async fn standing(catalog: &Catalog) -> Result<Standing, Error> {
         return Ok(Standing::Original);
     }
     let known = catalog.with_journal(|it| it.list(Kind::Original, WatermarkKind::Independent));
-    let (known, name) = (known.await?, name_of(moves::store_tag(catalog).await?));
-    Ok(if known.contains_key(&name) {
+    let known = known.await?;
+    let tags = moves::store_tags(catalog).await?;
+
+    Ok(if tags.into_iter().any(|tag| known.contains_key(&name_of(tag))) {
         Standing::Original
     } else if known.is_empty() {
         Standing::First

@@ -36,6 +36,12 @@ pub async fn store_tag(catalog: &Catalog) -> Result<Uuid, Error> {
     catalog.retry(&|until| Box::pin(catalog.store.locations().tag(until))).await
 }
 
+/// Returns every UUID by which an existing entry may name this store.
+#[boxed]
+pub(crate) async fn store_tags(catalog: &Catalog) -> Result<Vec<Uuid>, Error> {
+    catalog.retry(&|until| Box::pin(catalog.store.locations().own_tags(until))).await
+}
+
 async fn lacks_watermarks(catalog: &Catalog) -> Result<bool, Error> {
     let Some(table) = catalog.store.store().watermarks() else { return Ok(true) };
     Ok(!catalog.retry(&|until| table.exists(until)).await?)
@@ -73,10 +79,10 @@ pub(crate) async fn lock_name(catalog: &Catalog, run: Uuid) -> Result<SequenceNa
 /// Returns the move locks that either database has for this store (S28).
 #[boxed]
 pub(crate) async fn locks(catalog: &Catalog) -> Result<BTreeMap<SequenceName, Entry>, Error> {
-    let tag = store_tag(catalog).await?.to_string();
+    let tags = store_tags(catalog).await?;
     let list = catalog.with_journal(|it| it.list(Kind::MoveLock, WatermarkKind::Independent));
     let mut locks = list.await?;
-    locks.retain(|name, _| name.as_str().starts_with(&tag));
+    locks.retain(|name, _| tags.iter().any(|tag| name.as_str().starts_with(&tag.to_string())));
     for (name, own) in catalog.list_entries(Kind::MoveLock).await? {
         locks.entry(name).and_modify(|lock| *lock = own.max(*lock)).or_insert(own);
     }

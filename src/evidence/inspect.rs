@@ -165,13 +165,18 @@ impl Locations {
         deadline: Instant,
     ) -> Result<Vec<KeySource>, StoreError> {
         let identity = &self.identity(deadline).await?;
-        let sources = self.all.iter().flat_map(|location| {
-            instances.iter().map(move |instance| KeySource {
-                origin: location.origin.clone(),
-                store: location.store.clone(),
-                scope: location.scope(&identity.with_instance(*instance), Some(parent)),
-            })
-        });
-        Ok(sources.collect())
+
+        let mut sources = Vec::new();
+        for location in &self.all {
+            for instance in instances {
+                let scope = location.scope(&identity.with_instance(*instance), Some(parent));
+                sources.extend(location.scopes_to_scan(scope).map(|scope| KeySource {
+                    origin: location.origin.clone(),
+                    store: location.store.clone(),
+                    scope,
+                }));
+            }
+        }
+        Ok(sources)
     }
 }

@@ -9,6 +9,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::report::{FoundWatermark, WatermarkFailure, WatermarkKind, WatermarkOrigin};
+use super::unnamed::Aliased;
 use crate::runtime::{boxed, lock};
 use crate::store::watermark::key_scope::key_scope;
 use crate::store::watermark::{Claim, Claimed, OWN_SCOPE};
@@ -24,6 +25,14 @@ const PAUSE_AFTER_REJECTION: Duration = Duration::from_secs(10);
 pub(super) struct Location {
     pub(super) origin: WatermarkOrigin,
     pub(super) store: Arc<dyn WatermarkStore>,
+    /// The same object as `store`, if that includes the evidence of the unnamed scope.
+    pub(super) aliased: Option<Arc<Aliased>>,
+    failures: Arc<Failures>,
+}
+
+/// The permanent failures of an optional location, which all of its handles share.
+#[derive(Default)]
+struct Failures {
     // Reads and writes pause separately, because a read-only location still holds evidence.
     reads_resume: Mutex<Option<Instant>>,
     writes_resume: Mutex<Option<Instant>>,
@@ -36,9 +45,8 @@ impl Location {
         Self {
             origin: WatermarkOrigin { kind, location, is_required: true },
             store,
-            reads_resume: Mutex::default(),
-            writes_resume: Mutex::default(),
-            has_warned: AtomicBool::new(false),
+            aliased: None,
+            failures: Arc::default(),
         }
     }
 
@@ -48,13 +56,41 @@ impl Location {
         location
     }
 
+    /// Returns this location with the evidence that was recorded without the cluster's name.
+    pub(super) fn with_alias(&self) -> Self {
+        let aliased = Arc::new(Aliased::new(self.store.clone(), self.origin.kind));
+        Self {
+            origin: self.origin.clone(),
+            store: aliased.clone(),
+            aliased: Some(aliased),
+            failures: self.failures.clone(),
+        }
+    }
+
+    /// Returns the scopes to scan for all evidence of `scope`.
+    pub(super) fn scopes_to_scan(&self, scope: String) -> impl Iterator<Item = String> + use<> {
+        let secondary = self.aliased.as_ref().and_then(|aliased| aliased.secondary(&scope));
+        [scope].into_iter().chain(secondary)
+    }
+
+    /// Returns the scope that a write to `scope` goes to.
+    pub(super) async fn stored_scope(
+        &self,
+        scope: String,
+        deadline: Instant,
+    ) -> Result<String, StoreError> {
+        let Some(aliased) = &self.aliased else { return Ok(scope) };
+        let primary = aliased.primary(&scope, deadline);
+        Ok(self.request("read", &self.failures.reads_resume, primary).await?.into_owned())
+    }
+
     pub(super) fn is_own(&self) -> bool {
         self.origin.kind == WatermarkKind::Store
     }
 
     /// Returns `true` only once, so that a warning about this location is not repeated.
     pub(super) fn is_first_warning(&self) -> bool {
-        !self.has_warned.swap(true, Ordering::Relaxed)
+        !self.failures.has_warned.swap(true, Ordering::Relaxed)
     }
 
     /// Returns the scope of a sequence or, given its parent, of a key.
@@ -96,7 +132,7 @@ impl Location {
         deadline: Instant,
     ) -> Result<Vec<DurableWatermark>, StoreError> {
         let read = self.store.read_watermarks(scope, name, deadline);
-        self.request("read", &self.reads_resume, read).await
+        self.request("read", &self.failures.reads_resume, read).await
     }
 
     pub(super) async fn read_many(
@@ -106,7 +142,16 @@ impl Location {
         deadline: Instant,
     ) -> Result<Vec<(SequenceName, DurableWatermark)>, StoreError> {
         let read = self.store.read_many_watermarks(scope, names, deadline);
-        self.request("read", &self.reads_resume, read).await
+        self.request("read", &self.failures.reads_resume, read).await
+    }
+
+    pub(super) async fn list(
+        &self,
+        scope: &str,
+        deadline: Instant,
+    ) -> Result<Vec<SequenceName>, StoreError> {
+        let list = self.store.list_watermarks(scope, deadline);
+        self.request("read", &self.failures.reads_resume, list).await
     }
 
     /// Returns the keys in `scope` that were raised most recently.
@@ -116,7 +161,7 @@ impl Location {
         deadline: Instant,
     ) -> Result<Vec<SequenceName>, StoreError> {
         let read = self.store.recent_watermarks(scope, deadline);
-        self.request("read", &self.reads_resume, read).await
+        self.request("read", &self.failures.reads_resume, read).await
     }
 
     #[boxed]
@@ -128,7 +173,7 @@ impl Location {
         deadline: Instant,
     ) -> Result<(), StoreError> {
         let raise = self.store.raise_watermark(scope, name, watermark, deadline);
-        self.request("write", &self.writes_resume, raise).await
+        self.request("write", &self.failures.writes_resume, raise).await
     }
 
     pub(super) async fn raise_many(
@@ -138,7 +183,7 @@ impl Location {
         deadline: Instant,
     ) -> Result<(), StoreError> {
         let raise = self.store.raise_many_watermarks(scope, watermarks, deadline);
-        self.request("write", &self.writes_resume, raise).await
+        self.request("write", &self.failures.writes_resume, raise).await
     }
 
     pub(super) async fn claim(
@@ -147,7 +192,7 @@ impl Location {
         deadline: Instant,
     ) -> Result<Claimed, StoreError> {
         let claims = self.store.claims().ok_or_else(super::registration::wrong_store)?;
-        self.request("write", &self.writes_resume, claims.claim(claim, deadline)).await
+        self.request("write", &self.failures.writes_resume, claims.claim(claim, deadline)).await
     }
 
     /// Fails if this location is required but has not been created. An empty response would

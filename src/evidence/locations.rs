@@ -13,6 +13,7 @@ use super::options::WatermarkOptions;
 use super::report::{WatermarkKind, WatermarkOrigin, WatermarkReport};
 use super::server::ServerInUse;
 use super::state::{KeyWatermark, WatermarkState, WriteTime};
+use super::unnamed::without_name;
 use crate::runtime::concurrent::join_all;
 use crate::runtime::{self, TIMEOUT, boxed, lock};
 use crate::store::watermark::crc;
@@ -38,7 +39,7 @@ pub(crate) enum Urgency {
 pub(crate) struct Locations {
     pub(super) store: Arc<dyn Store>,
     pub(super) all: Vec<Arc<Location>>,
-    scope: Option<String>,
+    options: WatermarkOptions,
     /// The store's identity when it was last read, with its default scope.
     identity: Mutex<Option<StoreIdentity>>,
     pub(super) declared: Mutex<Declared>,
@@ -52,25 +53,27 @@ pub(crate) struct Locations {
 impl Locations {
     pub(crate) fn new(store: Arc<dyn Store>, options: WatermarkOptions) -> Self {
         let own = store.watermarks().map(|own| Location::optional(WatermarkKind::Store, own));
-        let all = own.map(Arc::new).into_iter().chain(options.locations).collect();
-        let (identity, declared, server_in_use, last_raised, scheduled) = Default::default();
-        let (scope, assumed) = (options.scope, options.assumed);
+        // Only the default scope contains the cluster's name.
+        let others = options.locations.iter().map(|location| match options.scope {
+            Some(_) => location.clone(),
+            None => Arc::new(location.with_alias()),
+        });
+
         Self {
             store,
-            all,
-            scope,
-            identity,
-            declared,
-            server_in_use,
-            assumed,
-            last_raised,
-            scheduled,
+            all: own.map(Arc::new).into_iter().chain(others).collect(),
+            assumed: options.assumed,
+            options,
+            identity: Mutex::default(),
+            declared: Mutex::default(),
+            server_in_use: Mutex::default(),
+            last_raised: Mutex::default(),
+            scheduled: Mutex::default(),
         }
     }
 
     pub(crate) fn options(&self) -> WatermarkOptions {
-        let locations = self.all.iter().filter(|location| !location.is_own()).cloned().collect();
-        WatermarkOptions { locations, scope: self.scope.clone(), assumed: self.assumed }
+        self.options.clone()
     }
 
     /// Returns the store's own table.
@@ -118,7 +121,7 @@ impl Locations {
     #[boxed]
     pub(crate) async fn identity(&self, deadline: Instant) -> Result<StoreIdentity, StoreError> {
         let StoreIdentity { scope, instance } = self.default_identity(deadline).await?;
-        Ok(StoreIdentity { scope: self.scope.clone().unwrap_or(scope), instance })
+        Ok(StoreIdentity { scope: self.options.scope.clone().unwrap_or(scope), instance })
     }
 
     async fn default_identity(&self, deadline: Instant) -> Result<StoreIdentity, StoreError> {
@@ -131,12 +134,20 @@ impl Locations {
 
     async fn read_identity(&self, deadline: Instant) -> Result<StoreIdentity, StoreError> {
         let identity = self.store.identity(deadline).await?;
+        for aliased in self.all.iter().filter_map(|location| location.aliased.as_ref()) {
+            aliased.identify(&identity);
+        }
         Ok(lock(&self.identity).insert(identity).clone())
     }
 
     /// Returns the UUID by which the journal names this store, however its URL is spelled.
     pub(crate) async fn tag(&self, deadline: Instant) -> Result<Uuid, StoreError> {
         Ok(tag_of(&self.read_identity(deadline).await?))
+    }
+
+    /// Returns the store's [tag](Self::tag), and any other that earlier releases have used for it.
+    pub(crate) async fn own_tags(&self, deadline: Instant) -> Result<Vec<Uuid>, StoreError> {
+        Ok(tags_of(&self.read_identity(deadline).await?))
     }
 
     /// Returns the tags that this store has had as each of `instances`.
@@ -146,7 +157,7 @@ impl Locations {
         deadline: Instant,
     ) -> Result<Vec<Uuid>, StoreError> {
         let identity = self.default_identity(deadline).await?;
-        Ok(instances.map(|instance| tag_of(&identity.with_instance(instance))).collect())
+        Ok(instances.flat_map(|instance| tags_of(&identity.with_instance(instance))).collect())
     }
 
     /// Returns the identity of the store in which a sequence was opened.
@@ -402,4 +413,8 @@ impl Locations {
 
 fn tag_of(store: &StoreIdentity) -> Uuid {
     Uuid::from_u128(store.instance.as_u128() ^ u128::from(crc(&store.scope)))
+}
+
+fn tags_of(store: &StoreIdentity) -> Vec<Uuid> {
+    [store].into_iter().chain(&without_name(store)).map(tag_of).collect()
 }

@@ -28,6 +28,7 @@ mod server;
 mod skip_obstacle;
 mod state;
 mod suspension;
+mod unnamed;
 mod verdict;
 
 pub use self::checkpoint::MIN_IDS_TO_SKIP;

@@ -82,8 +82,16 @@ impl<'a> Journal<'a> {
     }
 
     async fn scope_tag(self) -> Result<Uuid, StoreError> {
-        Ok(Uuid::from_u128(crc(&self.locations.identity(self.deadline).await?.scope).into()))
+        let mut scope = self.locations.identity(self.deadline).await?.scope;
+        if let Some(independent) = self.locations.independent() {
+            scope = independent.stored_scope(scope, self.deadline).await?;
+        }
+        Ok(tag_of_scope(&scope))
     }
+}
+
+pub(super) fn tag_of_scope(scope: &str) -> Uuid {
+    Uuid::from_u128(crc(scope).into())
 }
 
 pub(crate) fn wrong_store() -> StoreError {

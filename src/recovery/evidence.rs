@@ -305,7 +305,7 @@ async fn find_saved_move(
     let is_replaced = |tag| row.is_none() && saved.clone().any(|it| it.store_tag == Some(tag));
     let current = saved.clone().filter(|it| creation.is_none() || it.created == creation);
     match current.filter_map(|it| it.moved_to).find(|tag| !is_replaced(*tag)) {
-        Some(target) if target != moves::store_tag(catalog).await? => Ok(Some(target)),
+        Some(target) if !moves::store_tags(catalog).await?.contains(&target) => Ok(Some(target)),
         _ => Ok(None),
     }
 }

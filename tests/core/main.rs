@@ -32,4 +32,5 @@ mod reserve;
 mod rollback;
 mod simulation;
 mod strict;
+mod unnamed_scope;
 mod watermark;
