@@ -41,11 +41,17 @@ async fn poll(catalog: &Catalog, previous: &Nodes) -> Result<Option<Nodes>, Erro
     let (store, end) = (catalog.store.store(), Instant::now() + catalog.timeout);
     while let Some(request) = store.nodes(previous, Instant::now() + POLL_TIMEOUT) {
         let nodes = request.await;
-        if nodes.refusal.is_some() || nodes.all.values().any(Option::is_some) {
+        let is_final = match &nodes.refusal {
+            Some(refusal) => !refusal.is_transient(),
+            None => nodes.all.values().any(Option::is_some),
+        };
+        if is_final {
             return Ok(Some(nodes));
         }
         if Instant::now() >= end {
-            return Err(not_on_disk(catalog));
+            let location = catalog.store.location_arc().clone();
+            let unwatched = nodes.refusal.map(|source| Error::Unknown { location, source });
+            return Err(unwatched.unwrap_or_else(|| not_on_disk(catalog)));
         }
         sleep(POLL_INTERVAL).await;
     }

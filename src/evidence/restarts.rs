@@ -36,8 +36,12 @@ impl Restarts {
     /// Adds a view of the nodes that was requested at `now`.
     pub(super) fn observe(&mut self, nodes: &Nodes, now: Duration) -> Finding {
         self.known.retain(|id, _| nodes.all.contains_key(id));
+        let is_first = self.known.is_empty();
         let could_lose = self.may_lose();
-        let loss = self.find_overlap(nodes).filter(|_| could_lose);
+        let overlap = self.find_overlap(nodes);
+        // A node that used to sync every write may have crashed after it stopped doing so.
+        let loss = overlap.filter(|_| !is_first && (could_lose || self.may_lose()));
+
         let is_silent = |id: &Uuid| nodes.all.get(id).is_some_and(Option::is_none);
         self.presumed_down.retain(is_silent);
         let silent: Vec<_> = nodes.all.keys().copied().filter(is_silent).collect();
@@ -121,8 +125,9 @@ mod tests {
         let sync_period = NodeStatus::DEFAULT_SYNC_PERIOD;
         let status = |started| (started > 0).then_some(NodeStatus::new(started, seen, sync_period));
         let all = (0..).map(Uuid::from_u128).zip(starts.map(status)).collect();
-        let replica_sets = [[0, 1], [2, 3]].map(|set| set.map(Uuid::from_u128).into()).into();
-        Nodes { replicas: 2, all, replica_sets, refusal: None }
+        let partners = [1, 0, 3, 2].map(|partner| [Uuid::from_u128(partner)].into());
+        let neighbors: BTreeMap<_, _> = (0..).map(Uuid::from_u128).zip(partners).collect();
+        Nodes { replicas: 2, all, neighbors: neighbors.into(), refusal: None }
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! What the nodes of a cluster report about themselves (S24).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use uuid::Uuid;
@@ -14,17 +15,30 @@ pub struct Nodes {
     pub replicas: usize,
     /// Every node that can hold a row, by its host ID, with its status if it has responded.
     pub all: BTreeMap<Uuid, Option<NodeStatus>>,
-    /// The sets of nodes that hold the same rows. If it is empty, any nodes may do so.
-    pub replica_sets: BTreeSet<BTreeSet<Uuid>>,
-    /// Why a node that responds does not show its restarts.
+    /// For each node, those that hold some of its rows. Without an entry, any node may do so.
+    pub neighbors: Arc<BTreeMap<Uuid, BTreeSet<Uuid>>>,
+    /// Why this view cannot show restarts. It may then lack nodes.
     pub refusal: Option<StoreError>,
 }
 
 impl Nodes {
+    /// Returns nodes of which none has responded.
+    #[cfg(feature = "cassandra")]
+    pub(crate) fn silent(ids: impl IntoIterator<Item = Uuid>) -> Self {
+        Self { all: ids.into_iter().map(|id| (id, None)).collect(), ..Self::default() }
+    }
+
     /// Returns whether two different nodes can hold the same row.
     pub(crate) fn share_rows(&self, a: Uuid, b: Uuid) -> bool {
-        let has_both = |set: &BTreeSet<Uuid>| set.contains(&a) && set.contains(&b);
-        a != b && (self.replica_sets.is_empty() || self.replica_sets.iter().any(has_both))
+        a != b && self.neighbors.get(&a).is_none_or(|neighbors| neighbors.contains(&b))
+    }
+
+    /// Returns whether a node has fallen silent, returned or restarted since the `previous` view.
+    pub(crate) fn differ_from(&self, previous: &Self) -> bool {
+        self.all.iter().any(|(id, new)| match previous.all.get(id) {
+            Some(old) => old.map(|it| it.started) != new.map(|it| it.started),
+            None => new.is_none(),
+        })
     }
 }
 

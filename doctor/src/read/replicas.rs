@@ -11,6 +11,8 @@ use lamport_seq::__private::server::Distribution;
 use lamport_seq::store::StoreError;
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::cql::scylla::cluster::Node;
+use lamport_seq::store::cql::scylla::cluster::metadata::Strategy;
+use lamport_seq::store::cql::scylla::routing::partitioner::{Murmur3Partitioner, Partitioner as _};
 use lamport_seq::store::cql::scylla::value::CqlTimeuuid;
 use uuid::Uuid;
 
@@ -89,8 +91,14 @@ fn replicas_of(
     name: &str,
 ) -> Option<Vec<Arc<Node>>> {
     let cluster = store.session().get_cluster_state();
-    let (keyspace, table) = (store.keyspace(), store.table_name("counters"));
-    let token = cluster.compute_token(keyspace, &table, &(name,)).ok()?;
+    let keyspace = store.keyspace();
+    // For a keyspace or a strategy that it does not know, the driver reports a single replica.
+    if matches!(cluster.get_keyspace(keyspace)?.strategy, Strategy::Other { .. }) {
+        return None;
+    }
+
+    let table = store.table_name("counters");
+    let token = Murmur3Partitioner.hash_one(name.as_bytes());
     let replicas: Vec<_> = match tablets {
         Some(tablets) => {
             let hosts = tablets.hosts(token.value());

@@ -10,6 +10,7 @@ use scylla::errors::{ExecutionError, PrepareError, RequestAttemptError};
 use scylla::frame::response::result::TableSpec;
 use scylla::response::query_result::{QueryResult, QueryRowsResult};
 use scylla::routing::Token;
+use scylla::routing::partitioner::{Murmur3Partitioner, Partitioner as _};
 use scylla::serialize::row::SerializeRow;
 use scylla::statement::Statement;
 use scylla::statement::prepared::PreparedStatement;
@@ -143,7 +144,7 @@ impl Executor {
         let partition = match prepared {
             // The driver computes the token of a prepared statement.
             Some(_) => None,
-            None => key.and_then(|key| self.partition(action, key)),
+            None => key.map(|key| self.partition(action, key)),
         };
         let route = Route::new(self.suspects.clone(), partition);
         let response = if let Some(mut statement) = prepared {
@@ -246,11 +247,8 @@ impl Executor {
     }
 
     /// Computes the routing token, which the driver does only for prepared statements.
-    fn partition(&self, action: Action, key: &SequenceName) -> Option<(TableSpec<'static>, Token)> {
-        let table = self.tables.spec(action.table());
-        let cluster = self.session.get_cluster_state();
-        let token = cluster.compute_token(table.ks_name(), table.table_name(), &(key.as_str(),));
-        Some((table, token.ok()?))
+    fn partition(&self, action: Action, key: &SequenceName) -> (TableSpec<'static>, Token) {
+        (self.tables.spec(action.table()), Murmur3Partitioner.hash_one(key.as_str().as_bytes()))
     }
 }
 

@@ -137,6 +137,18 @@ fn unreachable(label: &str, error: &ConnectionPoolError) -> StoreError {
     reason.into_error(&message)
 }
 
+/// Builds the error for a node that cannot be reached at the address that it advertises. The store
+/// URL does not show that address, and its own hosts may well respond.
+pub(super) fn unreachable_at(
+    label: &str,
+    address: &str,
+    error: &ConnectionPoolError,
+) -> StoreError {
+    let message = format!("{label}: cannot reach the node that advertises the address {address}");
+    let error = reason::pool(error).without_tls_hint().into_error(&message);
+    if error.hint().is_some() { error } else { error.with_hint(reason::STALLED_NODE_HINT) }
+}
+
 const TOO_MANY_TOMBSTONES: &str = "the server aborted a read of too many tombstones";
 const READ_FAILED: &str = "a replica failed the read";
 

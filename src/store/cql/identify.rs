@@ -33,6 +33,26 @@ pub(super) async fn check_cluster_name(
     Ok(())
 }
 
+/// Returns the cluster's name. The driver reports an empty one if it has failed to read it.
+pub(super) async fn cluster_name(
+    executor: &Arc<Executor>,
+    deadline: Instant,
+) -> Result<String, StoreError> {
+    const NAME: &str = "SELECT cluster_name FROM system.local WHERE key = 'local'";
+
+    let known = executor.session.get_cluster_state().cluster_name().to_owned();
+    if !known.is_empty() {
+        return Ok(known);
+    }
+
+    let mut rows: Vec<(String,)> = Query::new(executor, deadline).rows(NAME).await?;
+    rows.pop().map(|(name,)| name).ok_or_else(no_local_row)
+}
+
+pub(super) fn no_local_row() -> StoreError {
+    StoreError::new(StoreErrorKind::NotApplied, "system.local is empty")
+}
+
 /// Identifies the first node that responds. Fails if its product is unsupported.
 pub(super) async fn cluster(
     executor: &Arc<Executor>,
@@ -51,9 +71,7 @@ pub(super) async fn cluster(
 pub(super) async fn node(query: Query) -> Result<Server, StoreError> {
     // Naming a column would fail on the products that lack it.
     let rows = query.rows("SELECT * FROM system.local WHERE key = 'local'").await?;
-    let Some(TextColumns(local)) = rows.first() else {
-        return Err(StoreError::new(StoreErrorKind::NotApplied, "system.local is empty"));
-    };
+    let TextColumns(local) = rows.first().ok_or_else(no_local_row)?;
     Ok(Server::identify(local))
 }
 

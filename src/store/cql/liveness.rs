@@ -7,6 +7,7 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 
+use crate::runtime::concurrent::{Task, spawn};
 use crate::runtime::{BoxFuture, lock};
 use crate::store::StoreError;
 
@@ -24,6 +25,12 @@ pub(super) struct Liveness {
 impl Liveness {
     pub(super) fn of_current_runtime() -> Self {
         Self { runtime: Handle::try_current().ok(), pending: Arc::default() }
+    }
+
+    /// Runs `task` on the session's runtime, so that its connections last as long as the session.
+    pub(super) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) -> Task<()> {
+        let _entered = self.runtime.as_ref().map(Handle::enter);
+        spawn(task)
     }
 
     /// Sends an empty task to the runtime, unless one is on its way. Call this before a request.

@@ -22,6 +22,7 @@ pub mod scan;
 mod schema;
 mod statements;
 mod tables;
+mod topology;
 mod watermarks;
 
 use std::fmt;
@@ -47,6 +48,7 @@ pub use self::schema::check::missing_keyspace_hint;
 pub use self::schema::{Replication, Schema, SchemaPlan};
 use self::statements::Action;
 use self::tables::Tables;
+use self::topology::Discovery;
 use super::{
     Change, LeaseChange, LeaseRow, Listed, ListedLease, Nodes, Notices, Records, Row, Store,
     StoreError, StoreErrorKind, StoreFuture, StoreIdentity, Swapped, WatermarkStore,
@@ -75,6 +77,7 @@ use crate::values::{LamportTimestamp, SequenceName};
 #[derive(Clone)]
 pub struct CqlStore {
     executor: Arc<Executor>,
+    discovery: Arc<Discovery>,
     location: Arc<str>,
     login: Option<Login>,
 }
@@ -107,14 +110,20 @@ impl CqlStore {
         let failed =
             |source| Error::from_read_error(options.location().into(), started.elapsed(), source);
         identify::check_hosts(&options).map_err(failed)?;
-        let session = connection::session(&options).await?;
+
+        let session = Arc::new(connection::session(&options).await?);
         let tables = Tables::new(options.keyspace.clone(), options.prefix.clone());
-        let (timeout, liveness) = (options.request_timeout, Liveness::of_current_runtime());
-        let executor = Arc::new(Executor::new(Arc::new(session), liveness, tables, timeout));
+        let liveness = Liveness::of_current_runtime();
+        let executor = Arc::new(Executor::new(session, liveness, tables, options.request_timeout));
+
         let deadline = started + options.connect_timeout;
+        let discovery = Discovery::new(executor.clone());
+        discovery.complete_metadata(deadline).await;
+        connection::check_datacenter(&options, &executor.session)?;
         identify::check_cluster_name(&executor, deadline).await.map_err(failed)?;
+
         let login = Login::of(&options);
-        Ok(Self { executor, location: options.location().into(), login })
+        Ok(Self { executor, discovery, location: options.location().into(), login })
     }
 
     /// Creates a store on an existing session. Sends no request, so an unsupported server is
@@ -126,6 +135,10 @@ impl CqlStore {
     /// The store sets consistency levels, retry policy, timeouts and routing on its own statements
     /// only, and follows the session's preferred datacenter. A session without schema metadata
     /// works, but causes more contention because requests cannot be routed to a replica.
+    ///
+    /// If any table has a column with a quoted or custom type, build the session with
+    /// `fetch_full_schema_metadata(false)`. Otherwise the driver reaches only its contact points,
+    /// and the store tries to open a second session, without a login or TLS, to watch the nodes.
     ///
     /// ```no_run
     /// # async fn example(
@@ -228,7 +241,8 @@ impl CqlStore {
         let location =
             options::location("cassandra", &hosts.join(","), &tables.keyspace, &tables.prefix);
         let executor = Arc::new(Executor::new(session, liveness, tables, timeout));
-        Self { location: location.into(), executor, login: None }
+        let discovery = Discovery::new(executor.clone());
+        Self { location: location.into(), executor, discovery, login: None }
     }
 }
 

@@ -1,80 +1,101 @@
 //! Asks each node when it started, and how long it keeps writes in memory (S24).
 
-use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
 
-use scylla::cluster::Node;
 use tokio::time::Instant;
+use uuid::Uuid;
 
 use super::schema::query::Query;
 use super::{CqlStore, identify};
 use crate::runtime::concurrent::join_all;
 use crate::server::Product;
 use crate::server::settings::{self, COMMIT_LOG, SYNC_LAG, SYNC_PERIOD, Settings};
-use crate::store::{NodeStatus, Nodes, StoreError, refused};
+use crate::store::{NodeStatus, Nodes, StoreError, StoreErrorKind, refused};
 
 /// A role needs no grant for this. The generation is the node's start time in seconds.
-const STATUS: &str =
-    "SELECT gossip_generation, toUnixTimestamp(now()) FROM system.local WHERE key = 'local'";
+const STATUS: &str = "SELECT host_id, gossip_generation, toUnixTimestamp(now()) \
+    FROM system.local WHERE key = 'local'";
 
 impl CqlStore {
     pub(super) async fn read_nodes(&self, previous: &Nodes, deadline: Instant) -> Nodes {
-        let (cluster, tables) = (self.session().get_cluster_state(), &self.executor.tables);
-        let (keyspace, table) = (&tables.keyspace, tables.name("counters"));
-        let mut nodes = Nodes::default();
-        for (token, _) in cluster.replica_locator().ring().iter() {
-            let replicas = cluster.get_token_endpoints(keyspace, &table, *token);
-            nodes.replica_sets.insert(replicas.iter().map(|(node, _)| node.host_id).collect());
+        let topology = match self.discovery.topology(deadline).await {
+            Ok(topology) => topology,
+            Err(error) => {
+                let refusal = if error.is_transient() { error } else { unwatchable(&error) };
+                // Without any node, the cluster would look like a store that cannot lose writes.
+                return Nodes { refusal: Some(refusal), ..Nodes::silent([Uuid::nil()]) };
+            }
+        };
+
+        let executor = &topology.executor;
+        let mut requests = Vec::new();
+        for node in topology.targets() {
+            let query = move || Query::new(executor, deadline).on_node(node);
+            requests.push(read_node(query, previous));
         }
-        nodes.replicas = nodes.replica_sets.iter().map(BTreeSet::len).min().unwrap_or(0);
-        if nodes.replicas == 0 {
-            // The driver does not know every replica, so all nodes count.
-            nodes.replica_sets.clear();
+        let responses = join_all(requests).await;
+
+        let mut nodes = topology.holders.clone();
+        for (id, status) in responses.iter().flatten() {
+            nodes.all.entry(*id).and_modify(|slot| *slot = Some(*status));
         }
-        let holders: BTreeSet<_> = nodes.replica_sets.iter().flatten().copied().collect();
-        let mut watched = cluster.get_nodes_info().to_vec();
-        watched.retain(|node| holders.is_empty() || holders.contains(&node.host_id));
-        let statuses = watched.into_iter().map(|node| async move {
-            let previous = previous.all.get(&node.host_id).copied().flatten();
-            (node.host_id, self.read_node(&node, previous, deadline).await)
-        });
-        let statuses = join_all(statuses).await;
-        nodes.all = statuses.iter().map(|(id, it)| (*id, it.as_ref().ok().copied())).collect();
+
         // Beside a node that reports its status, one that refuses only counts as silent.
         if nodes.all.values().all(Option::is_none) {
-            let mut errors = statuses.into_iter().filter_map(|(_, status)| status.err());
+            let mut errors = responses.into_iter().filter_map(Result::err);
             nodes.refusal = errors.find(|error| !error.is_transient()).map(|it| unwatchable(&it));
+        }
+
+        // Silent nodes are soon presumed to be down, which is wrong if they were never asked.
+        let is_silent = |id: &&Uuid| nodes.all.get(id).is_some_and(Option::is_none);
+        let unasked = topology.unknown.iter().filter(is_silent).count();
+        let tolerated = usize::from(nodes.replicas > 1);
+        if unasked > tolerated {
+            nodes.refusal.get_or_insert_with(|| unknown_to_driver(unasked));
         }
         nodes
     }
+}
 
-    async fn read_node(
-        &self,
-        node: &Arc<Node>,
-        previous: Option<NodeStatus>,
-        deadline: Instant,
-    ) -> Result<NodeStatus, StoreError> {
-        let query = || Query::new(&self.executor, deadline).on_node(node);
-        let (started, seen) = times(&query().rows(STATUS).await?)?;
-        if let Some(previous) = previous.filter(|previous| previous.started == started) {
-            return Ok(NodeStatus { seen, ..previous });
-        }
-        let mut status = NodeStatus::new(started, seen, NodeStatus::DEFAULT_SYNC_PERIOD);
-        match read_sync_periods(query, &mut status).await {
-            Err(error) if error.is_transient() => Err(error),
-            // Settings that cannot be read count as the defaults.
-            _ => Ok(status),
-        }
+/// Returns the host ID and the status of the node that responds to `query`. The driver's ID for
+/// that address may be invented or outdated.
+async fn read_node(
+    query: impl Fn() -> Query,
+    previous: &Nodes,
+) -> Result<(Uuid, NodeStatus), StoreError> {
+    let (id, mut status) = decode_status(&query().rows(STATUS).await?)?;
+    if let Some(Some(known)) = previous.all.get(&id)
+        && known.started == status.started
+    {
+        return Ok((id, NodeStatus { seen: status.seen, ..*known }));
+    }
+
+    match read_sync_periods(query, &mut status).await {
+        Err(error) if error.is_transient() => Err(error),
+        // Settings that cannot be read count as the defaults.
+        _ => Ok((id, status)),
     }
 }
 
-/// Returns when a node started and when it responded, given its response to [`STATUS`].
-fn times(rows: &[(Option<i32>, i64)]) -> Result<(i64, i64), StoreError> {
-    match *rows {
-        [(Some(started @ 1..), millis)] => Ok((started.into(), millis / 1000)),
-        _ => Err(refused("`gossip_generation` is 0 or missing")),
-    }
+/// Decodes the response to [`STATUS`], assuming the default settings.
+fn decode_status(rows: &[(Uuid, Option<i32>, i64)]) -> Result<(Uuid, NodeStatus), StoreError> {
+    let [(id, Some(started @ 1..), millis)] = *rows else {
+        return Err(refused("`gossip_generation` is 0 or missing"));
+    };
+    Ok((id, NodeStatus::new(started.into(), millis / 1000, NodeStatus::DEFAULT_SYNC_PERIOD)))
+}
+
+/// The error is retryable, because the driver keeps trying to read its metadata.
+fn unknown_to_driver(count: usize) -> StoreError {
+    let message = format!(
+        "crashes cannot be detected, because the driver cannot read the cluster's metadata and \
+         does not reach {count} of the nodes"
+    );
+    StoreError::new(StoreErrorKind::NotApplied, message).with_hint(
+        "the driver cannot parse a column with a quoted or custom type; if the application \
+         supplies the session, build it with `fetch_full_schema_metadata(false)`, or use \
+         `Client::connect`",
+    )
 }
 
 fn unwatchable(cause: &StoreError) -> StoreError {
@@ -126,8 +147,9 @@ mod tests {
 
     #[test]
     fn s24_a_generation_of_zero_is_no_start_time() {
-        assert_eq!(times(&[(Some(7), 9_500)]).unwrap(), (7, 9));
-        assert!(!times(&[(Some(0), 9_500)]).unwrap_err().is_transient());
+        let decode = |generation| decode_status(&[(Uuid::nil(), Some(generation), 9_500)]);
+        assert_eq!(decode(7).unwrap().1, NodeStatus::new(7, 9, NodeStatus::DEFAULT_SYNC_PERIOD));
+        assert!(!decode(0).unwrap_err().is_transient());
     }
 
     #[test]

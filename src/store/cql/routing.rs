@@ -48,6 +48,12 @@ impl Suspects {
         lock(&self.0).remove(&node);
     }
 
+    /// Returns a key that sorts healthy nodes first, then suspects by the end of their penalty, and
+    /// then disconnected nodes (S13).
+    pub(super) fn rank(&self, node: NodeRef<'_>) -> (bool, Option<Instant>) {
+        (!node.is_connected(), self.until(node.host_id))
+    }
+
     /// Returns the end of the node's penalty, if one is active.
     fn until(&self, node: Uuid) -> Option<Instant> {
         lock(&self.0).get(&node).copied().filter(|until| *until > Instant::now())
@@ -152,11 +158,8 @@ impl LoadBalancingPolicy for Route {
         cluster: &'a ClusterState,
     ) -> FallbackPlan<'a> {
         let mut order = self.candidates(request, cluster);
-        // S13: healthy nodes first, then suspects by earliest penalty end, then disconnected nodes.
-        // The sort is stable, so clients otherwise agree on the order.
-        order.sort_by_cached_key(|(node, _)| {
-            (!node.is_connected(), self.suspects.until(node.host_id))
-        });
+        // The sort is stable, so clients agree on the order of the healthy nodes.
+        order.sort_by_cached_key(|(node, _)| self.suspects.rank(node));
         let remember = |(node, _): &Target<'a>| *lock(&self.tried) = Some(node.host_id);
         Box::new(order.into_iter().inspect(remember))
     }

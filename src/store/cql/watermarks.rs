@@ -15,7 +15,7 @@ use uuid::Uuid;
 use super::schema::query::Query;
 use super::statements::Action;
 use super::tables::Tables;
-use super::{CqlStore, schema};
+use super::{CqlStore, identify, schema};
 use crate::runtime::concurrent::try_join_all;
 use crate::runtime::lock;
 use crate::store::watermark::key_scope::{bucket, list_keys, parent_scope, stored_name};
@@ -63,10 +63,11 @@ impl CqlStore {
         }
         let instance = known.or(*lock(&executor.counters_id)).unwrap_or_default();
         executor.is_identified.store(true, Ordering::Relaxed);
-        let cluster = executor.session.get_cluster_state();
-        let (keyspace, table) = (&executor.tables.keyspace, executor.tables.name(Tables::COUNTERS));
-        let scope = format!("{}/{keyspace}.{table}", cluster.cluster_name());
-        Ok(StoreIdentity::new(scope, instance))
+
+        let cluster = identify::cluster_name(executor, deadline).await?;
+        let keyspace = &executor.tables.keyspace;
+        let table = executor.tables.name(Tables::COUNTERS);
+        Ok(StoreIdentity::new(format!("{cluster}/{keyspace}.{table}"), instance))
     }
 
     /// Reads the current ID of a table, which may have been dropped or recreated.

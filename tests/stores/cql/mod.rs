@@ -1,6 +1,7 @@
 //! Tests the CQL store against a mock cluster.
 
 mod connection;
+mod metadata;
 mod scylladb;
 mod servers;
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use lamport_seq::Error;
 use lamport_seq::store::cql::scylla::errors::{DbError, WriteType};
+use lamport_seq::store::cql::scylla::routing::Token;
 use lamport_seq::store::cql::scylla::statement::Consistency;
 use lamport_seq::store::cql::{CqlStore, Schema};
 use lamport_seq::store::{Store, StoreErrorKind};
@@ -96,7 +97,7 @@ async fn learning_the_tablet_map_keeps_the_coordinator() {
         let before = coordinator(&running, &store, "orders").await;
         let learned = async {
             let state = || store.session().get_cluster_state();
-            while state().get_endpoints("shop", "counters", &("orders",)).unwrap().is_empty() {
+            while state().get_token_endpoints("shop", "counters", Token::new(0)).is_empty() {
                 tokio::time::sleep(Duration::from_millis(10)).await;
             }
         };

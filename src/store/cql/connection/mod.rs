@@ -36,7 +36,8 @@ use crate::store::{StoreError, StoreErrorKind};
 pub(super) const AGREEMENT_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Keepalives are the driver's only way to detect that a connected node has stopped responding.
-const KEEPALIVE_INTERVAL: Duration = Duration::from_millis(1500);
+/// Each one is a request to every node. Until one fails, routing avoids a node that has timed out.
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The keepalive timeout is the request timeout, clamped to these bounds.
 const KEEPALIVE_TIMEOUT_BOUNDS: (Duration, Duration) =
@@ -51,10 +52,7 @@ pub(super) async fn session(options: &CqlOptions) -> Result<Session, Error> {
     let connecting = Box::pin(connect(builder, options, transport));
     let built = tokio::time::timeout_at(started + options.connect_timeout, connecting).await;
     let failure = match built {
-        Ok(Ok(session)) => {
-            check_datacenter(options, &session)?;
-            return Ok(session);
-        }
+        Ok(Ok(session)) => return Ok(session),
         Ok(Err(reason)) if options.tls.is_some() => {
             reason.without_tls_hint().into_error("cannot connect")
         }
@@ -73,7 +71,7 @@ pub(super) async fn session(options: &CqlOptions) -> Result<Session, Error> {
 }
 
 /// Fails if the preferred datacenter does not exist, which the driver would silently ignore.
-fn check_datacenter(options: &CqlOptions, session: &Session) -> Result<(), Error> {
+pub(super) fn check_datacenter(options: &CqlOptions, session: &Session) -> Result<(), Error> {
     let Some(wanted) = &options.datacenter else {
         return Ok(());
     };
@@ -134,6 +132,8 @@ fn builder(options: &CqlOptions) -> SessionBuilder {
         // Routing needs the metadata of this keyspace only.
         .keyspaces_to_fetch([options.keyspace.clone()])
         .fetch_schema_metadata(true)
+        // One column type that the driver cannot parse would leave it without any metadata.
+        .fetch_full_schema_metadata(false)
         // Poll often, since `lseq init` waits for agreement after each of six schema changes.
         .schema_agreement_interval(AGREEMENT_INTERVAL)
         .compression(None)

@@ -12,7 +12,7 @@ use super::probe::Stall;
 use crate::store::cql::cause::{AUTH_UNAVAILABLE_HINT, Cause, is_auth_unavailable};
 use crate::store::{StoreError, StoreErrorKind};
 
-pub(super) const STALLED_NODE_HINT: &str = "check that the node is running; if this host has no \
+pub(crate) const STALLED_NODE_HINT: &str = "check that the node is running; if this host has no \
     route to the address that it advertises, as with Docker Desktop, add \
     `map=PRIVATE:PORT=PUBLIC:PORT` to the store URL";
 

@@ -18,6 +18,7 @@ use crate::store::cql::failure;
 use crate::store::cql::routing::Route;
 use crate::store::cql::rows::OwnedRow;
 use crate::store::cql::statements::apply_safe_defaults;
+use crate::store::cql::topology::is_placeholder;
 use crate::store::{StoreError, StoreErrorKind};
 
 /// The operation name used in errors.
@@ -100,8 +101,17 @@ impl Query {
                 (ExecutionError::RequestTimeout(_), None) => any.count_timeout(self.timeout),
                 _ => {}
             }
-            liveness.explain(failure::failed(QUERY_LABEL, &error, self.timeout))
+            liveness.explain(self.describe(&error))
         })
+    }
+
+    fn describe(&self, error: &ExecutionError) -> StoreError {
+        match (error, &self.node) {
+            (ExecutionError::ConnectionPoolError(error), Some(node)) if !is_placeholder(node) => {
+                failure::unreachable_at(QUERY_LABEL, &node.address.to_string(), error)
+            }
+            _ => failure::failed(QUERY_LABEL, error, self.timeout),
+        }
     }
 }
 
@@ -115,8 +125,22 @@ pub(in crate::store::cql) async fn first_response<T, F>(
 where
     F: Future<Output = Result<T, StoreError>>,
 {
+    let cluster = executor.session.get_cluster_state();
+    first_response_of(cluster.get_nodes_info(), executor, deadline, request).await
+}
+
+/// Like [`first_response`], but asks only these nodes.
+pub(in crate::store::cql) async fn first_response_of<T, F>(
+    nodes: &[Arc<Node>],
+    executor: &Arc<Executor>,
+    deadline: Instant,
+    request: impl Fn(Query) -> F,
+) -> Result<T, StoreError>
+where
+    F: Future<Output = Result<T, StoreError>>,
+{
     let mut requests = Vec::new();
-    for node in executor.session.get_cluster_state().get_nodes_info() {
+    for node in nodes {
         requests.push(Box::pin(request(Query::new(executor, deadline).on_node(node))));
     }
     if requests.is_empty() {

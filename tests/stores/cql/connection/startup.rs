@@ -6,6 +6,7 @@ use lamport_seq::store::Store as _;
 use lamport_seq::store::cql::{CqlOptions, CqlStore};
 use rustls::version::TLS13;
 use test_support::{SharedBuffer, assert_contains};
+use tokio::net::TcpSocket;
 use tokio::time::Instant;
 use tracing::Level;
 
@@ -85,5 +86,26 @@ async fn error_suggests_a_map_if_no_advertised_address_is_reachable() {
     }
     let store = CqlStore::connect(options).await.unwrap();
     let error = store.check(Instant::now() + TIMEOUT).await.unwrap_err();
+    assert_contains!(error.hint().unwrap(), "map=");
+}
+
+#[tokio::test]
+async fn error_names_an_advertised_address_that_refuses_connections() {
+    let network = Network::new().await;
+    let contact = &network.gateways[0];
+    contact.serve(None, Duration::ZERO);
+
+    // A socket that does not listen refuses connections, and keeps its port from other tests.
+    let closed = TcpSocket::new_v4().unwrap();
+    closed.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let mut options = CqlOptions::new(&contact.address.to_string(), "shop").unwrap();
+    for gateway in &network.gateways {
+        options = options.map_address(gateway.node, closed.local_addr().unwrap());
+    }
+
+    let store = CqlStore::connect(options).await.unwrap();
+    let error = store.check(Instant::now() + TIMEOUT).await.unwrap_err();
+    let mut advertised = network.gateways.iter().map(|gateway| format!("{}:", gateway.node.ip()));
+    assert!(advertised.any(|address| error.to_string().contains(&address)), "{error}");
     assert_contains!(error.hint().unwrap(), "map=");
 }

@@ -53,12 +53,12 @@ pub const FIRST_TRANSACTION_FAILURES: [(DbError, &str); 2] = [
     ),
 ];
 
-/// Three nodes in one datacenter, each on its own loopback address.
+/// Nodes in one datacenter, each on its own loopback address.
 #[must_use]
-pub struct Cluster {
+pub struct Cluster<const N: usize = 3> {
     /// The nodes, which run Cassandra 5.0 unless changed.
-    pub nodes: [MockNode; 3],
-    addresses: [IpAddr; 3],
+    pub nodes: [MockNode; N],
+    addresses: [IpAddr; N],
 }
 
 /// A started cluster, which stops when dropped.
@@ -86,12 +86,31 @@ impl Cluster {
     /// Creates a cluster with only the system keyspaces.
     #[expect(clippy::new_without_default, reason = "each call takes new addresses")]
     pub fn new() -> Self {
-        let addresses = [(); 3].map(|()| get_exclusive_local_address());
+        Self::empty(1)
+    }
+
+    /// Creates a cluster with an initialized keyspace, `shop`.
+    pub fn with_tables() -> Self {
+        Self::with_tokens(1)
+    }
+}
+
+impl<const N: usize> Cluster<N> {
+    /// Like [`Cluster::with_tables`], but each node has this many tokens.
+    pub fn with_tokens(tokens: usize) -> Self {
+        Self::empty(tokens).each(add_shop_keyspace)
+    }
+
+    fn empty(tokens: usize) -> Self {
+        let addresses = [(); N].map(|()| get_exclusive_local_address());
+        let row = |index| topology_row(index, addresses[index], (index..).step_by(N).take(tokens));
+        let rows: Vec<_> = (0..N).map(row).collect();
+
         let nodes = addresses.map(|own| {
             let mut node = MockNode::default();
-            for (index, address) in addresses.into_iter().enumerate() {
+            for (address, row) in addresses.into_iter().zip(&rows) {
                 let table = if address == own { "system.local" } else { "system.peers" };
-                node.row(table, topology_row(index, address));
+                node.row(table, row.clone());
             }
             for table in ["keyspaces", "tables", "columns", "types", "views"] {
                 node.clear(&format!("system_schema.{table}"));
@@ -99,11 +118,6 @@ impl Cluster {
             node
         });
         Self { nodes, addresses }
-    }
-
-    /// Creates a cluster with an initialized keyspace, `shop`.
-    pub fn with_tables() -> Self {
-        Self::new().each(add_shop_keyspace)
     }
 
     /// Applies `change` to every node.
@@ -115,7 +129,7 @@ impl Cluster {
     /// Starts the nodes on the current runtime.
     pub async fn start(self) -> Running {
         let port = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let addresses: [SocketAddr; 3] =
+        let addresses: [SocketAddr; N] =
             self.addresses.map(|ip| (ip, port.local_addr().unwrap().port()).into());
         let requests = Arc::<Mutex<Vec<_>>>::default();
         let mut servers = JoinSet::new();
@@ -161,14 +175,21 @@ pub fn host_id(index: usize) -> Uuid {
 }
 
 /// Returns a node's row in `system.local` or `system.peers`.
-fn topology_row(index: usize, address: IpAddr) -> [(&'static str, Cell); 8] {
+fn topology_row(
+    index: usize,
+    address: IpAddr,
+    tokens: impl Iterator<Item = usize>,
+) -> [(&'static str, Cell); 9] {
+    let tokens: Vec<_> = tokens.map(|token| token.to_string()).collect();
+    let tokens: Vec<_> = tokens.iter().map(String::as_str).collect();
     let IpAddr::V4(ip) = address else { unreachable!("the proxy gives out loopback addresses") };
     [
         ("host_id", host_id(index).into_bytes().to_vec()),
         ("rpc_address", ip.octets().to_vec()),
         ("data_center", b"dc1".to_vec()),
         ("rack", b"rack1".to_vec()),
-        ("tokens", collection(1, &[&index.to_string()])),
+        ("tokens", collection(tokens.len(), &tokens)),
+        ("partitioner", b"org.apache.cassandra.dht.Murmur3Partitioner".to_vec()),
         ("cluster_name", b"simulated".to_vec()),
         ("release_version", b"5.0.9".to_vec()),
         ("schema_version", Uuid::from_u128(1).into_bytes().to_vec()),

@@ -35,7 +35,9 @@ impl Refusal {
 pub struct MockNode {
     rows: HashMap<String, Vec<Row>>,
     refusals: Vec<Refusal>,
-    /// If set, the node requires authentication and rejects every login with this message.
+    /// Whether the node asks for a login.
+    pub needs_login: bool,
+    /// If set, the node rejects every login with this message.
     login_error: Option<&'static str>,
     /// The response to an OPTIONS request.
     pub supported: Vec<(&'static str, &'static str)>,
@@ -83,6 +85,7 @@ impl MockNode {
 
     /// Rejects every login.
     pub fn refuse_login(&mut self, reason: &'static str) {
+        self.needs_login = true;
         self.login_error = Some(reason);
     }
 
@@ -137,13 +140,14 @@ impl MockNode {
                 RequestOpcode::Options => {
                     response(ResponseOpcode::Supported, frames::supported(&self.supported))
                 }
-                RequestOpcode::Startup if self.login_error.is_some() => {
+                RequestOpcode::Startup if self.needs_login => {
                     let class = frames::string("org.apache.cassandra.auth.PasswordAuthenticator");
                     response(ResponseOpcode::Authenticate, class)
                 }
-                RequestOpcode::AuthResponse => {
-                    error(DbError::AuthenticationError, self.login_error.unwrap())
-                }
+                RequestOpcode::AuthResponse => match self.login_error {
+                    Some(reason) => error(DbError::AuthenticationError, reason),
+                    None => response(ResponseOpcode::AuthSuccess, frames::with_length(&[])),
+                },
                 _ => response(ResponseOpcode::Ready, Vec::new()),
             };
         };

@@ -1,0 +1,102 @@
+//! Reads the nodes of the cluster and the replication of the keyspace from the system tables.
+
+use std::collections::{BTreeSet, HashMap};
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use futures_util::future::try_join3;
+use scylla::cluster::ClusterState;
+use scylla::cluster::metadata::Strategy;
+use tokio::time::Instant;
+use uuid::Uuid;
+
+use crate::runtime::boxed;
+use crate::store::StoreError;
+use crate::store::cql::executor::Executor;
+use crate::store::cql::identify::no_local_row;
+use crate::store::cql::schema::query::{Query, first_response_of};
+
+const LOCAL: &str = "SELECT host_id, partitioner FROM system.local WHERE key = 'local'";
+const PEERS: &str = "SELECT host_id, rpc_address FROM system.peers";
+
+/// How many nodes are asked at once, so that one that hangs causes no delay.
+const NODES_ASKED: usize = 2;
+
+/// One node's description of the cluster.
+pub(super) struct Members {
+    pub(super) ids: BTreeSet<Uuid>,
+    /// `None` if the keyspace is missing, or has a strategy that the driver does not implement.
+    pub(super) strategy: Option<Strategy>,
+    /// With any other partitioner, the driver gives each node a random token.
+    pub(super) uses_murmur3: bool,
+}
+
+impl Members {
+    #[boxed]
+    pub(super) async fn read(
+        executor: &Arc<Executor>,
+        deadline: Instant,
+    ) -> Result<Self, StoreError> {
+        let mut nodes = executor.session.get_cluster_state().get_nodes_info().to_vec();
+        nodes.sort_by_cached_key(|node| executor.suspects.rank(node));
+        nodes.truncate(NODES_ASKED);
+
+        let read = |query| Self::read_from(query, &executor.tables.keyspace);
+        first_response_of(&nodes, executor, deadline, read).await
+    }
+
+    async fn read_from(node: Query, keyspace: &str) -> Result<Self, StoreError> {
+        let replication = format!(
+            "SELECT replication FROM system_schema.keyspaces WHERE keyspace_name = '{keyspace}'"
+        );
+        let (local, peers, mut keyspaces) = try_join3(
+            node.rows::<(Uuid, Option<String>)>(LOCAL),
+            node.rows::<(Option<Uuid>, Option<IpAddr>)>(PEERS),
+            node.rows::<(HashMap<String, String>,)>(&replication),
+        )
+        .await?;
+        let (own_id, partitioner) = local.into_iter().next().ok_or_else(no_local_row)?;
+
+        // A node that was removed can leave a partial row behind.
+        let peers = peers.into_iter().filter_map(|(id, address)| address.and(id));
+        Ok(Self {
+            ids: peers.chain([own_id]).collect(),
+            strategy: keyspaces.pop().and_then(|(options,)| strategy(options)),
+            uses_murmur3: partitioner.is_some_and(|name| name.ends_with("Murmur3Partitioner")),
+        })
+    }
+
+    /// Returns the nodes that the driver's metadata lacks.
+    pub(super) fn unknown_to(&self, driver: &ClusterState) -> BTreeSet<Uuid> {
+        self.ids.iter().copied().filter(|id| driver.get_node_by_host_id(*id).is_none()).collect()
+    }
+
+    /// Returns the number of replicas of a row, or 0 if that is unknown.
+    pub(super) fn replicas(&self) -> usize {
+        let wanted = match &self.strategy {
+            Some(Strategy::SimpleStrategy { replication_factor }) => *replication_factor,
+            Some(Strategy::NetworkTopologyStrategy { datacenter_repfactors }) => {
+                datacenter_repfactors.values().copied().fold(0, usize::saturating_add)
+            }
+            _ => 0,
+        };
+        wanted.min(self.ids.len())
+    }
+}
+
+fn strategy(mut options: HashMap<String, String>) -> Option<Strategy> {
+    let class = options.remove("class")?;
+    let factors = options.into_iter().map(|(name, factor)| Some((name, factor.parse().ok()?)));
+    let factors: HashMap<String, usize> = factors.collect::<Option<_>>()?;
+
+    match class.trim_start_matches("org.apache.cassandra.locator.") {
+        "SimpleStrategy" => {
+            let replication_factor = *factors.get("replication_factor")?;
+            Some(Strategy::SimpleStrategy { replication_factor })
+        }
+        "NetworkTopologyStrategy" => {
+            Some(Strategy::NetworkTopologyStrategy { datacenter_repfactors: factors })
+        }
+        _ => None,
+    }
+}

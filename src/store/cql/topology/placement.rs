@@ -1,0 +1,51 @@
+//! Determines which nodes hold the store's rows.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use scylla::cluster::ClusterState;
+use uuid::Uuid;
+
+use super::is_placeholder;
+use super::members::Members;
+use crate::store::Nodes;
+use crate::store::cql::tables::Tables;
+
+/// Returns the nodes that can hold a row, without their statuses. Unless `members` confirms the
+/// driver's token ring, that is every node, and any two of them may share a row.
+pub(super) fn holders(members: &Members, driver: &ClusterState, tables: &Tables) -> Nodes {
+    from_ring(members, driver, tables).unwrap_or_else(|| {
+        // The driver may have heard of a new node sooner than the node that was asked.
+        let known = driver.get_nodes_info().iter().filter(|node| !is_placeholder(node));
+        let ids = known.map(|node| node.host_id).chain(members.ids.iter().copied());
+        Nodes { replicas: members.replicas(), ..Nodes::silent(ids) }
+    })
+}
+
+fn from_ring(members: &Members, driver: &ClusterState, tables: &Tables) -> Option<Nodes> {
+    let keyspace = driver.get_keyspace(&tables.keyspace)?;
+    let known: BTreeSet<_> = driver.get_nodes_info().iter().map(|node| node.host_id).collect();
+    let is_confirmed = members.uses_murmur3
+        && members.ids == known
+        && members.strategy.as_ref() == Some(&keyspace.strategy);
+    // Tablets are placed independently of the ring.
+    if !is_confirmed || keyspace.tablet_based {
+        return None;
+    }
+
+    let table = tables.spec(Tables::COUNTERS);
+    let locator = driver.replica_locator();
+    let mut replicas = known.len();
+    let mut neighbors = BTreeMap::<Uuid, BTreeSet<Uuid>>::new();
+    for (token, _) in locator.ring().iter() {
+        let owners = locator.replicas_for_token(*token, &keyspace.strategy, None, &table);
+        let owners: Vec<_> = owners.into_iter().map(|(node, _)| node.host_id).collect();
+        replicas = replicas.min(owners.len());
+        for owner in &owners {
+            neighbors.entry(*owner).or_default().extend(&owners);
+        }
+    }
+
+    let holders = Nodes::silent(neighbors.keys().copied());
+    (!neighbors.is_empty()).then(|| Nodes { replicas, neighbors: Arc::new(neighbors), ..holders })
+}
