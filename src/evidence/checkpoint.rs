@@ -153,6 +153,11 @@ impl Guard {
         self.with_progress(name, |progress| progress.add(row.definition(), confirmed));
 
         let end = Instant::now() + self.max_wait();
+        if unsynced(synced) > limit {
+            // After a slow write, the view may be too old to judge the checkpoint.
+            self.await_view(end).await;
+        }
+
         let mut on_wait = Some(on_wait);
         while Instant::now() < end && !self.is_outdated(ticket) {
             synced = self.renew_checkpoint(name, row, confirmed, synced).await;

@@ -1,6 +1,6 @@
 //! Keeps reservations away from ranges that the cluster may have lost in a crash (S24, S25).
 //!
-//! The guard watches the nodes itself. A reservation asks it for a ticket, and automatic recovery
+//! `watch.rs` polls the nodes. A reservation asks the guard for a ticket, and automatic recovery
 //! asks it for the losses and reports the sequences that it has dealt with.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use tokio::sync::Notify;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, timeout, timeout_at};
 use uuid::Uuid;
 
 use super::checkpoint::SyncProgress;
@@ -23,6 +23,7 @@ use crate::values::SequenceName;
 
 /// S24: no node crashes and serves again within this time, so a view of the nodes lasts that long.
 pub(crate) const MIN_RESTART: Duration = Duration::from_secs(3);
+/// The shortest pause between two polls.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// A request gets half of this, so a hung node does not make the view of the others too old.
 pub(crate) const POLL_TIMEOUT: Duration = Duration::from_secs(2);
@@ -102,6 +103,8 @@ pub(crate) struct Guard {
     /// Each follower that recovers holds a clone.
     followers: Arc<()>,
     changes: Notify,
+    /// Notified whenever a caller relies on the view, which causes one more poll.
+    pub(super) demand: Notify,
     /// Set once the nodes have been asked whether the handle needs a protection.
     was_assessed: AtomicBool,
     state: Mutex<State>,
@@ -132,8 +135,17 @@ struct State {
 
 impl Guard {
     pub(crate) fn new(clock: Arc<dyn Clock>, locations: Arc<Locations>) -> Self {
-        let (has_nodes, fallback, followers, changes, was_assessed, state) = Default::default();
-        Self { clock, locations, has_nodes, fallback, followers, changes, was_assessed, state }
+        Self {
+            clock,
+            locations,
+            has_nodes: OnceLock::new(),
+            fallback: OnceLock::new(),
+            followers: Arc::default(),
+            changes: Notify::new(),
+            demand: Notify::new(),
+            was_assessed: AtomicBool::default(),
+            state: Mutex::default(),
+        }
     }
 
     /// Chooses the method for as long as the store declares none.
@@ -158,7 +170,7 @@ impl Guard {
 
     /// Returns whether this handle skips after a crash, although S33 does not limit what one can lose.
     pub(crate) fn skips_without_waiting(&self) -> bool {
-        self.method() == Some(Method::Skip) && !self.is_declared()
+        self.skips() && !self.is_declared()
     }
 
     fn method(&self) -> Option<Method> {
@@ -211,6 +223,19 @@ impl Guard {
         let _ = timeout(TICK, self.changes.notified()).await;
     }
 
+    /// Waits for a recent view, which an idle client lacks, but no longer than one poll can take.
+    pub(crate) async fn await_view(&self, deadline: Instant) {
+        let end = deadline.min(Instant::now() + POLL_TIMEOUT);
+        while self.watches() {
+            let changed = self.changes.notified();
+            let is_pending =
+                self.demand_view(&lock(&self.state)).is_err_and(|it| it.is_transient());
+            if !is_pending || timeout_at(end, changed).await.is_err() {
+                return;
+            }
+        }
+    }
+
     /// Lets an attempt on this sequence, or on any, begin, or fails until it may (S25). Returns
     /// `None` if the attempt needs no [confirmation](Self::confirm).
     pub(crate) fn admit(&self, name: Option<&SequenceName>) -> Result<Option<Ticket>, StoreError> {
@@ -218,7 +243,7 @@ impl Guard {
             return Ok(None);
         }
         let state = lock(&self.state);
-        self.check_view(&state)?;
+        self.demand_view(&state)?;
         let is_settled = state.settled == Some(state.losses);
         let is_released = name.is_some_and(|name| state.released.contains(name));
         if state.method == Some(Method::Skip) && !is_settled && !is_released {
@@ -232,6 +257,7 @@ impl Guard {
     /// Tells automatic recovery that a caller waits for this sequence.
     pub(crate) fn want(&self, name: &SequenceName) {
         *lock(&self.state).wanted.entry(name.clone()).or_default() += 1;
+        self.demand.notify_one();
     }
 
     /// Removes the sequence that was asked for most often, once the losses are known.
@@ -244,12 +270,12 @@ impl Guard {
 
     /// Like [`admit`](Self::admit), but for a key, which cannot skip.
     pub(crate) fn admit_key(&self) -> Result<Option<Ticket>, StoreError> {
-        if self.method() != Some(Method::Skip) {
+        if !self.skips() {
             return self.admit(None);
         }
         let needs_consent =
             self.locations.declaration() == Declaration::Skip { allows_keys: false };
-        if needs_consent && !self.check_view(&lock(&self.state))?.sync_time.is_zero() {
+        if needs_consent && !self.demand_view(&lock(&self.state))?.sync_time.is_zero() {
             return Err(refused(
                 "a crash of this cluster could repeat the numbers of keys, so none was reserved",
                 format!(
@@ -265,7 +291,7 @@ impl Guard {
     /// S24: returns whether no loss has overlapped an attempt, or fails until that is known.
     pub(crate) fn confirm(&self, ticket: Ticket) -> Result<bool, StoreError> {
         let state = lock(&self.state);
-        if state.ticket == ticket { self.check_view(&state).map(|_| true) } else { Ok(false) }
+        if state.ticket == ticket { self.demand_view(&state).map(|_| true) } else { Ok(false) }
     }
 
     pub(crate) fn is_outdated(&self, ticket: Ticket) -> bool {
@@ -275,7 +301,14 @@ impl Guard {
     /// Returns the current view, if it confirms `ticket`.
     pub(super) fn view(&self, ticket: Ticket) -> Option<View> {
         let state = lock(&self.state);
-        self.check_view(&state).ok().filter(|_| state.ticket == ticket)
+        self.demand_view(&state).ok().filter(|_| state.ticket == ticket)
+    }
+
+    /// Like [`check_view`](Self::check_view), but also asks for the next poll. The view therefore
+    /// stays recent for as long as a caller keeps asking.
+    fn demand_view(&self, state: &State) -> Result<View, StoreError> {
+        self.demand.notify_one();
+        self.check_view(state)
     }
 
     fn check_view(&self, state: &State) -> Result<View, StoreError> {
@@ -332,42 +365,45 @@ impl Guard {
         lock(&self.state).waits.insert(name.clone(), Instant::now());
     }
 
-    /// Returns whether rows may be behind because a skip is still due.
+    /// Returns whether rows may be behind because a skip is still due. This causes no poll, so an
+    /// idle client cannot rule that out shortly before its next one.
     pub(crate) fn may_skip_soon(&self) -> bool {
-        self.method() == Some(Method::Skip) && self.admit(None).is_err()
+        let state = lock(&self.state);
+        self.skips() && (state.settled != Some(state.losses) || self.check_view(&state).is_err())
     }
 
-    /// Polls the nodes until the future is dropped, unless the store has none.
-    pub(crate) async fn watch(&self) {
-        let (locations, mut nodes) = (&self.locations, Nodes::default());
-        // S26: the independent store shows any loss before this process started.
-        let mut is_loaded = lock(&self.state).method == Some(Method::Evidence);
-        loop {
-            let (requested, deadline) = (self.clock.elapsed(), Instant::now() + POLL_TIMEOUT);
-            let Some(poll) = locations.store.nodes(&nodes, deadline) else { return };
-            nodes = poll.await;
-            if !is_loaded {
-                let journal = locations.journal(Instant::now() + TIMEOUT);
-                match journal.read_nodes(nodes.all.keys()).await {
-                    Ok(known) => (lock(&self.state).restarts.known, is_loaded) = (known, true),
-                    // Opening a sequence reports the same failure.
-                    Err(error) => tracing::debug!(%error, "cannot read the nodes' start times"),
-                }
-            }
-            if is_loaded && self.observe(&nodes, requested) {
-                let location = locations.store.location();
-                tracing::warn!(location, "nodes were down together, so writes may have been lost");
-            }
-            sleep(POLL_INTERVAL).await;
-        }
+    pub(super) fn skips(&self) -> bool {
+        self.method() == Some(Method::Skip)
     }
 
-    /// Adds a view of the nodes that was `requested` at that time. Returns whether it shows a loss.
-    fn observe(&self, nodes: &Nodes, requested: Duration) -> bool {
+    /// Returns whether a possible loss has yet to be dealt with.
+    pub(super) fn is_recovering(&self) -> bool {
+        let state = lock(&self.state);
+        state.losses > state.settled.unwrap_or(0)
+    }
+
+    /// Makes reservations fail with `refusal` until the next view.
+    pub(super) fn refuse(&self, refusal: StoreError) {
+        lock(&self.state).refusal = Some(refusal);
+        self.changes.notify_waiters();
+    }
+
+    /// Adds a view of the nodes that was `requested` at that time. Nodes that are new to this client
+    /// are compared with their `recorded` start times.
+    pub(super) fn observe(
+        &self,
+        nodes: &Nodes,
+        recorded: BTreeMap<Uuid, NodeStatus>,
+        requested: Duration,
+    ) {
         let mut state = lock(&self.state);
+        state.refusal = None;
+        state.restarts.known.extend(recorded);
+
         let finding = state.restarts.observe(nodes, requested);
         if let Some(time) = finding.loss {
-            (state.losses, state.loss_time) = (state.losses + 1, time);
+            state.losses += 1;
+            state.loss_time = time;
             state.ticket.0 += 1;
             state.released.clear();
         }
@@ -379,9 +415,13 @@ impl Guard {
             // Cassandra stops acknowledging writes if a sync is late by half of its period.
             state.view = Some(View { requested, time, disturbed, sync_time: period * 3 / 2 });
         }
-        state.refusal.clone_from(&nodes.refusal);
+        drop(state);
+
         self.changes.notify_waiters();
-        finding.loss.is_some()
+        if finding.loss.is_some() {
+            let location = self.locations.store.location();
+            tracing::warn!(location, "nodes were down together, so writes may have been lost");
+        }
     }
 
     /// Returns the losses so far, or `None` while a further one cannot be ruled out.

@@ -30,6 +30,7 @@ mod state;
 mod suspension;
 mod unnamed;
 mod verdict;
+mod watch;
 
 pub use self::checkpoint::MIN_IDS_TO_SKIP;
 pub(crate) use self::checkpoint::{MARGIN_IDS, NotOnDisk};

@@ -20,6 +20,7 @@ mod lease;
 mod logging;
 mod memory;
 mod metrics;
+mod nodes;
 mod observe;
 mod ownership;
 mod per_key;

@@ -383,6 +383,12 @@ impl Protocol {
         retry: &mut Retry,
         ask: impl Fn() -> Result<T, StoreError>,
     ) -> Result<T, Error> {
+        if let Ok(answer) = ask() {
+            return Ok(answer);
+        }
+        // After an idle time, the guard only needs to poll the nodes, which is no reason to back off.
+        self.handle.guard().await_view(retry.deadline).await;
+
         loop {
             let error = match ask() {
                 Ok(answer) => return Ok(answer),

@@ -16,7 +16,7 @@ use std::sync::{Arc, Mutex};
 
 use futures_util::future::join;
 use tokio::sync::SemaphorePermit;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
 pub use self::task::recover_if_declared;
@@ -24,7 +24,7 @@ pub(crate) use self::task::run;
 use super::{Plan, apply};
 use crate::catalog::{Catalog, disk, dropping, skipping};
 use crate::error::{Error, Suggestion};
-use crate::evidence::{Entry, Guard, Losses, Method, TICK, Verdict};
+use crate::evidence::{Entry, Guard, Losses, Method, POLL_TIMEOUT, TICK, Verdict};
 use crate::handle::{Recoveries, StoreHandle};
 use crate::protocol::resume_recovered;
 use crate::runtime::{Entropy, Tag};
@@ -279,6 +279,7 @@ impl Automatic {
             attempts += 1;
         };
         if self.method == Method::Skip && matches!(outcome, Outcome::Refused(_)) {
+            self.guard().await_view(Instant::now() + POLL_TIMEOUT).await;
             // What a further crash has lost is for the next skip to pass.
             if !self.guard().confirm(losses.ticket).unwrap_or(false) {
                 return Err(disk::not_on_disk(&self.catalog(0)));

@@ -93,8 +93,8 @@ async fn serve(scenario: Arc<Scenario>, handle: StoreHandle) {
         Deployment::Declared => admin::recover_if_declared(follower),
         _ => follower.auto_recover(),
     };
-    // The servers have very different loads.
-    let longest_pause = rng.choose(&[500, 2_000, 8_000]).copied().unwrap_or_default();
+    // The servers have very different loads. The slowest are idle between two calls.
+    let longest_pause = rng.choose(&[500, 2_000, 8_000, 40_000]).copied().unwrap_or_default();
     let callers = scenario.sequences().iter().map(|name| {
         Caller { scenario: &scenario, handle: &handle, name, generator: None }.run(longest_pause)
     });

@@ -1,0 +1,102 @@
+//! Polls the nodes for the guard (S24).
+//!
+//! Uniqueness needs a recent view only around a reservation or a wait, which ask for one. The other
+//! polls prevent needless skips: a restart is harmless only if the other replicas were seen running
+//! after it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep, timeout_at};
+use uuid::Uuid;
+
+use super::guard::{Guard, POLL_INTERVAL, POLL_TIMEOUT};
+use super::{Journal, Kind, name_of};
+use crate::runtime::TIMEOUT;
+use crate::store::{NodeStatus, Nodes, StoreError};
+
+/// The time between two polls while nothing happens. Cassandra takes longer than this to restart.
+const IDLE_INTERVAL: Duration = Duration::from_secs(5);
+
+/// How long polls stay frequent after a node has left or returned, because the next may follow.
+const ALERT_TIME: Duration = Duration::from_secs(60);
+
+impl Guard {
+    /// Polls the nodes until the future is dropped, unless the store has none.
+    pub(crate) async fn watch(&self) {
+        let store = &self.locations.store;
+        let mut previous = Nodes::default();
+        let mut alert_until = Instant::now();
+
+        loop {
+            let began = Instant::now();
+            let requested = self.clock.elapsed();
+            let Some(poll) = store.nodes(&previous, began + POLL_TIMEOUT) else { return };
+            let nodes = poll.await;
+
+            if let Some(refusal) = nodes.refusal {
+                self.refuse(refusal);
+            } else {
+                match self.read_recorded(&nodes, &previous).await {
+                    Ok(recorded) => {
+                        if nodes.differ_from(&previous) {
+                            alert_until = Instant::now() + ALERT_TIME;
+                        }
+                        self.observe(&nodes, recorded, requested);
+                        previous = nodes;
+                    }
+                    // Opening a sequence reports the same failure.
+                    Err(error) => tracing::debug!(%error, "cannot read the nodes' start times"),
+                }
+            }
+
+            sleep(POLL_INTERVAL).await;
+            if Instant::now() >= alert_until && !self.is_recovering() {
+                let _ = timeout_at(began + IDLE_INTERVAL, self.demand.notified()).await;
+            }
+        }
+    }
+
+    /// Returns the recorded start times of the nodes that the `previous` view did not have.
+    async fn read_recorded(
+        &self,
+        nodes: &Nodes,
+        previous: &Nodes,
+    ) -> Result<BTreeMap<Uuid, NodeStatus>, StoreError> {
+        // S26: otherwise, the independent store shows any loss before this process started.
+        if !self.skips() {
+            return Ok(BTreeMap::new());
+        }
+
+        let journal = self.locations.journal(Instant::now() + TIMEOUT);
+        let new = nodes.all.keys().filter(|id| !previous.all.contains_key(id));
+        let recorded = journal.read_nodes(new).await?;
+        let is_unrecorded = previous.all.is_empty() && recorded.is_empty();
+        if !is_unrecorded || !has_other_nodes(journal, nodes).await? {
+            return Ok(recorded);
+        }
+
+        // Releases up to 0.1.6 could record host IDs that the driver had invented. Such clients may
+        // have missed a crash, so every node counts as restarted.
+        let long_ago = |status: Option<NodeStatus>| {
+            let period = status.map_or(NodeStatus::DEFAULT_SYNC_PERIOD, |it| it.sync_period);
+            NodeStatus::new(0, 0, period)
+        };
+        Ok(nodes.all.iter().map(|(id, status)| (*id, long_ago(*status))).collect())
+    }
+}
+
+/// Returns whether the journal has the start time of a node that is not among `nodes`.
+async fn has_other_nodes(journal: Journal<'_>, nodes: &Nodes) -> Result<bool, StoreError> {
+    let Journal { locations, deadline, .. } = journal;
+    let identity = locations.identity(deadline).await?;
+    let current: BTreeSet<_> = nodes.all.keys().copied().map(name_of).collect();
+
+    for location in &locations.all {
+        let Some(scope) = Kind::Node.scope(location.origin.kind, &identity) else { continue };
+        if location.list(&scope, deadline).await?.iter().any(|name| !current.contains(name)) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
