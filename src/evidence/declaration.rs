@@ -108,9 +108,16 @@ impl Locations {
         self.assumed.unwrap_or(lock(&self.declared).entry.unwrap_or_default().choice.declaration())
     }
 
-    /// Returns whether the declared independent store was at `url`.
+    /// Returns whether the declared independent store was at `url`, which is this client's location
+    /// for it, in any spelling.
     pub(crate) fn is_declared_at(&self, url: &str) -> bool {
-        lock(&self.declared).entry.is_some_and(|entry| entry.choice.is_at(url))
+        let choice = lock(&self.declared).entry.unwrap_or_default().choice;
+        choice.is_at(url) || self.other_spellings().iter().any(|spelling| choice.is_at(spelling))
+    }
+
+    /// Returns the locations of the other spellings of the independent store's URL.
+    pub(super) fn other_spellings(&self) -> &[String] {
+        self.independent().map_or(&[], |it| it.store.other_spellings())
     }
 
     /// Returns whether ranges must be claimed in the independent store (S29).

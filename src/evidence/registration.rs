@@ -31,7 +31,8 @@ impl<'a> Journal<'a> {
         }
         if self.read(Kind::Registered, name).await?.is_none() {
             let url = self.locations.independent().map(|it| &it.origin.location);
-            let is_lost = url.is_some_and(|url| self.locations.is_declared_at(url));
+            let is_lost = url.is_some_and(|url| self.locations.is_declared_at(url))
+                && self.read_url(registration).await?.is_at_declared_location();
             return Err(if is_lost { lost_store() } else { wrong_store() });
         }
         if access == Access::Reserve {

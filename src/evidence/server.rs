@@ -11,10 +11,9 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::declaration::Access;
-use super::journal::{Choice, Entry, Journal};
+use super::journal::{Choice, Entry, Journal, UrlRecord};
 use super::{Locations, WatermarkKind};
 use crate::runtime::{boxed, lock};
-use crate::store::watermark::crc;
 use crate::store::{StoreError, StoreErrorKind};
 use crate::values::SequenceName;
 
@@ -34,6 +33,8 @@ pub(super) struct ServerInUse {
     accepted: Option<Uuid>,
     /// The store's entry, and when this client first saw it.
     seen: Option<(Entry, Instant)>,
+    /// Whether the store has recorded this client's URL, so that it need not be read again.
+    has_recorded_url: bool,
     /// How often this client has recorded its server in place of another.
     pub(super) takeovers: u64,
 }
@@ -56,7 +57,13 @@ impl ServerInUse {
         if self.choice != choice {
             *self = Self { choice, ..Self::default() };
         }
-        if self.seen.map(|(seen, _)| seen) != entry {
+
+        let previous = self.seen.map(|(seen, _)| seen);
+        if entry < previous {
+            // The store has lost writes, which may include the record.
+            self.has_recorded_url = false;
+        }
+        if entry != previous {
             self.seen = entry.map(|entry| (entry, Instant::now()));
         }
     }
@@ -94,7 +101,7 @@ impl Locations {
     /// Fails if the last check has shown that a reservation must wait for other clients.
     pub(super) fn check_server_is_free(&self) -> Result<(), StoreError> {
         match self.server().map(|server| lock(&self.server_in_use).step(server, true)) {
-            Some(Step::Wait) => Err(other_server(StoreErrorKind::NotApplied)),
+            Some(Step::Wait) => Err(other_server_in_use()),
             _ => Ok(()),
         }
     }
@@ -110,29 +117,33 @@ impl<'a> Journal<'a> {
         access: Access,
     ) -> Result<(), StoreError> {
         let locations = self.locations;
-        let url = locations.independent().map_or("", |it| &*it.origin.location);
-        let (name, alias) = (&server_name(*choice), &alias_name(*choice, url));
-        let is_known_url = async {
-            Ok(choice.is_at(url)
-                || self.read_heartbeat(WatermarkKind::Store, alias).await?.is_some())
+        let name = &server_name(*choice);
+        let has_recorded_url = {
+            let in_use = lock(&locations.server_in_use);
+            in_use.has_recorded_url && in_use.choice == *choice
         };
-        let ((), entry, is_known_url) = try_join3(
+        let read_url = async {
+            if has_recorded_url { Ok(None) } else { self.read_url(choice).await.map(Some) }
+        };
+        let ((), entry, url) = try_join3(
             self.check_registered(choice, access),
             self.read_heartbeat(WatermarkKind::Store, name),
-            is_known_url,
+            read_url,
         )
         .await?;
+
         let Some(server) = locations.server() else { return Ok(()) };
+        let is_known_url = url.as_ref().is_none_or(UrlRecord::is_known);
         let step = {
             let mut in_use = lock(&locations.server_in_use);
             in_use.observe(*choice, entry);
             in_use.step(server, is_known_url)
         };
         match step {
-            Step::Refuse => return Err(other_server(StoreErrorKind::Refused)),
-            _ if access == Access::Read => return Ok(()),
-            Step::Wait => return Err(other_server(StoreErrorKind::NotApplied)),
+            Step::Refuse => return Err(unknown_url()),
             Step::Continue => {}
+            _ if access == Access::Read => return Ok(()),
+            Step::Wait => return Err(other_server_in_use()),
             Step::Record => self.record_server(*choice, server, Entry::time_after(None)).await?,
             Step::TakeOver => {
                 let time = Entry::time_after(entry).saturating_add(TAKEOVER_LEAD);
@@ -141,10 +152,18 @@ impl<'a> Journal<'a> {
                 tracing::warn!("the independent store was restarted, restored or failed over");
             }
         }
-        if !is_known_url {
-            self.write_heartbeat(WatermarkKind::Store, alias, Entry::default()).await?;
+
+        if let Some(url) = url {
+            match self.write_url(&url).await {
+                Ok(()) => lock(&locations.server_in_use).has_recorded_url = true,
+                // A client that only reads may lack the privilege to write.
+                Err(_) if access == Access::Read => {}
+                Err(error) => return Err(error),
+            }
         }
-        lock(&locations.server_in_use).accepted = Some(server);
+        if access == Access::Reserve {
+            lock(&locations.server_in_use).accepted = Some(server);
+        }
         Ok(())
     }
 
@@ -175,16 +194,19 @@ fn server_name(choice: Choice) -> SequenceName {
     SequenceName::new(format!("server/{}", choice.tag())).expect("the name is valid")
 }
 
-/// Names the entry which says that `url` has led to the server in use, as that of a pooler does.
-fn alias_name(choice: Choice, url: &str) -> SequenceName {
-    SequenceName::new(format!("url/{}/{}", choice.tag(), crc(url))).expect("the name is valid")
+fn other_server_in_use() -> StoreError {
+    let message = "the SQL server has just restarted or failed over, or else this client and the \
+                   store's other clients reach different copies of the independent store";
+    let hint = "retry in a few seconds. If the error persists, give all clients the same \
+                LSEQ_WATERMARK_STORE, and check that it leads to the primary server on every host";
+    StoreError::new(StoreErrorKind::NotApplied, message).with_hint(hint).in_independent_store()
 }
 
-fn other_server(kind: StoreErrorKind) -> StoreError {
-    let message = "this client and the store's other clients reach different copies of the \
-                   independent store, so a crash could cause duplicates";
-    let hint = "give all clients the same LSEQ_WATERMARK_STORE, and check that it leads to the \
-                primary server on every host. After a failover, retry in a few seconds. If the \
-                database has a new URL, see docs/reference/lost-writes.md";
-    StoreError::new(kind, message).with_hint(hint).in_independent_store()
+fn unknown_url() -> StoreError {
+    let message = "this client has a new URL, so it and the store's other clients may reach \
+                   different copies of the independent store, and a crash could cause duplicates";
+    let hint = "give all clients the same LSEQ_WATERMARK_STORE. If this is the same server after a \
+                restart, run the `init` command once with a URL that has worked before, and then \
+                retry. If no such URL works any longer, see docs/reference/lost-writes.md";
+    StoreError::new(StoreErrorKind::Refused, message).with_hint(hint).in_independent_store()
 }

@@ -164,6 +164,14 @@ impl WatermarkStore for Aliased {
         self.inner.watermark_location()
     }
 
+    fn watermark_address(&self) -> Option<&str> {
+        self.inner.watermark_address()
+    }
+
+    fn other_spellings(&self) -> &[String] {
+        self.inner.other_spellings()
+    }
+
     fn read_watermarks<'a>(
         &'a self,
         scope: &'a str,

@@ -1,6 +1,7 @@
 //! What heartbeats show about the databases, in simulated time (S31, S35).
 
 mod comparisons;
+mod urls;
 
 use std::time::Duration;
 

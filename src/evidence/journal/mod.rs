@@ -5,6 +5,7 @@
 
 mod declaration;
 mod entry;
+mod urls;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,6 +16,7 @@ use uuid::Uuid;
 pub(crate) use self::declaration::{Choice, DeclarationEntry, Declarations};
 pub(super) use self::entry::Checkpoint;
 pub(crate) use self::entry::{Entry, Kind, name_of};
+pub(super) use self::urls::UrlRecord;
 use super::location::Location;
 use super::{Instances, Locations, WatermarkFailure, WatermarkKind};
 use crate::runtime::boxed;

@@ -119,12 +119,15 @@ async fn examine(
     run: Uuid,
 ) -> Result<Option<Database>, Error> {
     let Some(store) = catalog.store.locations().independent_store() else { return Ok(None) };
-    let (url, required) = (store.watermark_location(), required.unwrap_or_default());
-    Ok(Some(Database {
-        has_tag: catalog.read_entry(Kind::Registered, &name_of(required.tag())).await?.is_some(),
-        has_url: required.is_at(&url),
-        candidate: store.claims().map(|_| Choice::independent(&url, run)),
-    }))
+    let required = required.unwrap_or_default();
+    let has_tag = catalog.read_entry(Kind::Registered, &name_of(required.tag())).await?.is_some();
+
+    // Another user may refill a lost database, but a copy must not keep the original's tag.
+    let url = catalog.with_journal(|it| it.read_url(&required)).await?;
+    let has_url = if has_tag { url.is_declared() } else { url.is_at_declared_location() };
+
+    let candidate = store.claims().map(|_| Choice::independent(&store.watermark_location(), run));
+    Ok(Some(Database { has_tag, has_url, candidate }))
 }
 
 /// The catalog for each [`Side`], and what one step passes to later ones.
@@ -202,6 +205,9 @@ impl Driver {
             }
             Step::Register(choice) => {
                 new.set_entry(Kind::Registered, &name_of(choice.tag()), true, choice.tag()).await?;
+                // The tag alone would also admit a copy whose URL differs only in its parameters.
+                let url = new.with_journal(|it| it.read_url(&choice)).await?;
+                new.with_journal(|it| it.write_url(&url)).await?;
             }
             Step::Suspend(side) => {
                 self.entry = self.on(side).with_journal(|it| it.suspend(entry)).await?;

@@ -144,6 +144,19 @@ pub trait WatermarkStore: Send + Sync {
         None
     }
 
+    /// Returns everything in the URL that selects the server and the table, in a normal form, unless
+    /// the [location](Self::watermark_location) already identifies them. Stores record its checksum.
+    #[doc(hidden)]
+    fn watermark_address(&self) -> Option<&str> {
+        None
+    }
+
+    /// Returns the [locations](Self::watermark_location) of the URL's other usual spellings.
+    #[doc(hidden)]
+    fn other_spellings(&self) -> &[String] {
+        &[]
+    }
+
     /// Identifies the server that has responded last. A replica or a copy has another number, and
     /// a restart or a restore may change it.
     #[doc(hidden)]

@@ -1,0 +1,151 @@
+//! Records which URLs have led to the server in use. Only those may follow a failover (S35).
+//!
+//! A SQL URL is known by its *address*. The declaration and the entries of release 0.1.6 have only
+//! its *location*, which lacks the user and the parameters, so that a copy can share it. A location
+//! therefore vouches for an address only until an accepted client has bound it to its own.
+
+use uuid::Uuid;
+
+use super::{Choice, Entry, Journal};
+use crate::evidence::WatermarkKind;
+use crate::runtime::boxed;
+use crate::store::StoreError;
+use crate::store::watermark::crc;
+use crate::values::SequenceName;
+
+/// The time of a location's entry once it is bound, so that it replaces an unbound entry.
+const BOUND: i64 = 1;
+
+/// How a client's URL relates to the declared independent store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Standing {
+    Unknown,
+    /// It has led to the server in use, as the URL of a pooler does.
+    Accepted,
+    /// Likewise, and it differs from the declared URL only in its user or its parameters.
+    AtDeclaredLocation,
+    /// The independent store was declared at this address.
+    Declared,
+}
+
+/// What the store has recorded about a client's URL.
+pub(crate) struct UrlRecord {
+    standing: Standing,
+    /// The entries that would record the URL, in the order in which they must be written.
+    missing: Vec<(SequenceName, Entry)>,
+}
+
+impl UrlRecord {
+    fn complete(standing: Standing) -> Self {
+        Self { standing, missing: Vec::new() }
+    }
+
+    /// Returns whether the URL may follow a failover.
+    pub(crate) fn is_known(&self) -> bool {
+        self.standing >= Standing::Accepted
+    }
+
+    /// Returns whether an empty database at this URL is the declared one, after a loss.
+    pub(crate) fn is_at_declared_location(&self) -> bool {
+        self.standing >= Standing::AtDeclaredLocation
+    }
+
+    pub(crate) fn is_declared(&self) -> bool {
+        self.standing == Standing::Declared
+    }
+}
+
+impl<'a> Journal<'a> {
+    /// Reads what links this client's URL to the independent store `choice`.
+    #[boxed]
+    pub(crate) async fn read_url(self, choice: &'a Choice) -> Result<UrlRecord, StoreError> {
+        let Some(independent) = self.locations.independent() else {
+            return Ok(UrlRecord::complete(Standing::Unknown));
+        };
+        let location = &*independent.origin.location;
+        match independent.store.watermark_address() {
+            Some(address) => self.read_address(*choice, location, address).await,
+            None => self.read_location(*choice, location).await,
+        }
+    }
+
+    /// Records that the URL of `record` has led to the server in use.
+    #[boxed]
+    pub(crate) async fn write_url(self, record: &'a UrlRecord) -> Result<(), StoreError> {
+        for (name, entry) in &record.missing {
+            self.write_heartbeat(WatermarkKind::Store, name, *entry).await?;
+        }
+        Ok(())
+    }
+
+    /// Reads the record of a store that its location identifies, such as a SQLite file.
+    async fn read_location(self, choice: Choice, location: &str) -> Result<UrlRecord, StoreError> {
+        if choice.is_at(location) {
+            return Ok(UrlRecord::complete(Standing::Declared));
+        }
+
+        let name = entry_name("url", choice, location);
+        Ok(match self.read_heartbeat(WatermarkKind::Store, &name).await? {
+            Some(_) => UrlRecord::complete(Standing::Accepted),
+            None => {
+                UrlRecord { standing: Standing::Unknown, missing: vec![(name, Entry::default())] }
+            }
+        })
+    }
+
+    async fn read_address(
+        self,
+        choice: Choice,
+        location: &str,
+        address: &str,
+    ) -> Result<UrlRecord, StoreError> {
+        let tag = Uuid::from_u128(crc(address).into());
+        let binding = Entry { time: BOUND, is_open: false, tag };
+
+        let others = self.locations.other_spellings();
+        let is_declared_otherwise = others.iter().any(|spelling| choice.is_at(spelling));
+
+        // The usual case needs one read, because this entry is written last.
+        let own_name = entry_name("url", choice, location);
+        if !is_declared_otherwise
+            && self.read_heartbeat(WatermarkKind::Store, &own_name).await? == Some(binding)
+        {
+            let standing =
+                if choice.is_at(location) { Standing::Declared } else { Standing::Accepted };
+            return Ok(UrlRecord::complete(standing));
+        }
+
+        let spellings: Vec<&str> = others.iter().map(String::as_str).chain([location]).collect();
+        let mut record = UrlRecord::complete(Standing::Unknown);
+        for spelling in spellings {
+            let name = entry_name("url", choice, spelling);
+            let entry = self.read_heartbeat(WatermarkKind::Store, &name).await?;
+            let is_bound = entry.is_some_and(|entry| entry.time >= BOUND);
+
+            let standing = match entry {
+                Some(entry) if is_bound && entry != binding => Standing::Unknown,
+                _ if choice.is_at(spelling) => Standing::Declared,
+                Some(_) => Standing::Accepted,
+                None => Standing::Unknown,
+            };
+            record.standing = record.standing.max(standing);
+            if !is_bound && (standing != Standing::Unknown || name == own_name) {
+                record.missing.push((name, binding));
+            }
+        }
+
+        let name = entry_name("address", choice, address);
+        if self.read_heartbeat(WatermarkKind::Store, &name).await?.is_none() {
+            record.missing.insert(0, (name, Entry::default()));
+        } else if is_declared_otherwise || choice.is_at(location) {
+            record.standing = record.standing.max(Standing::AtDeclaredLocation);
+        } else {
+            record.standing = record.standing.max(Standing::Accepted);
+        }
+        Ok(record)
+    }
+}
+
+fn entry_name(kind: &str, choice: Choice, text: &str) -> SequenceName {
+    SequenceName::new(format!("{kind}/{}/{}", choice.tag(), crc(text))).expect("the name is valid")
+}
