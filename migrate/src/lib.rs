@@ -83,9 +83,13 @@ pub mod fuzzing {
 
     /// Parses the part of a server's URL after the scheme, for each driver.
     pub fn server_url(text: &str) {
-        use lamport_seq::__private::sql::{mysql, postgres};
+        use lamport_seq::__private::sql::ServerUrl;
+        use lamport_seq::__private::text::has_password;
 
-        drop((postgres(text), mysql(text)));
+        for scheme in ["postgres", "mysql"] {
+            let url = format!("{scheme}:{text}");
+            drop((has_password(&url), ServerUrl::parse(&url)));
+        }
     }
 
     /// Parses a CSV source and returns the error, if any.

@@ -16,6 +16,7 @@ use crate::error::{Error, invalid_setting};
 use crate::handle::StoreHandle;
 use crate::runtime::{TIMEOUT, boxed};
 use crate::store::address;
+use crate::text::credentials;
 
 /// The forms of a store URL.
 pub const URL_HINT: &str = "use sqlite:FILE, cassandra://HOST/KEYSPACE or scylla://HOST/KEYSPACE";
@@ -97,38 +98,8 @@ impl Settings {
     }
 }
 
-/// Returns the `user:password` part of a URL, if it has one.
-///
-/// Matches up to the last `@`, so that passwords that are not percent-encoded are found too.
-pub fn credentials(url: &str) -> Option<&str> {
-    let (_, rest) = url.split_once("://")?;
-    let (credentials, _) = rest.rsplit_once('@')?;
-    credentials.contains(':').then_some(credentials)
-}
-
 fn password_in_url(role: &str) -> Error {
     let variable = config::variable_of(&format!("{role}_password"));
     let hint = format!("set {variable} or {variable}_FILE instead");
     invalid_setting(format!("the {role} store URL contains a password"), Some(&hint))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn finds_unencoded_passwords() {
-        for (url, found) in [
-            ("cassandra://shop:secret@host/ids", Some("shop:secret")),
-            ("cassandra://:secret@host/ids", Some(":secret")),
-            ("cassandra://shop:a/b?c#d@e f@host/ids", Some("shop:a/b?c#d@e f")),
-            ("--store=scylla://shop:secret@host/ids", Some("shop:secret")),
-            ("cassandra://shop@host:9042/ids", None),
-            ("cassandra://host:9042/ids?dc=dc1", None),
-            ("sqlite:/tmp/a:b@c", None),
-            ("orders", None),
-        ] {
-            assert_eq!(credentials(url), found, "{url}");
-        }
-    }
 }

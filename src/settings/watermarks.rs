@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::config::variable_of;
-use super::{Config, Settings, credentials, password_in_url, user_directory};
+use super::{Config, Settings, password_in_url, user_directory};
 use crate::error::{Error, StoreError, StoreErrorKind, invalid_setting};
 use crate::evidence::WatermarkOptions;
 use crate::handle::StoreHandle;
@@ -13,7 +13,11 @@ use crate::runtime::boxed;
 #[cfg(any(feature = "mysql", feature = "postgres"))]
 use crate::store::sql::SqlWatermarks;
 use crate::store::{WatermarkDirectory, WatermarkStore};
-use crate::text;
+use crate::text::{self, SqlUrl};
+
+/// The forms of the URL of an independent store.
+const URL_HINT: &str = "use postgres://USER@HOST/DATABASE, mysql://USER@HOST/DATABASE, sqlite:FILE \
+                        or cassandra://HOST/KEYSPACE";
 
 /// The watermark locations outside the store.
 #[derive(Clone, Default)]
@@ -95,19 +99,20 @@ impl Independent {
     pub fn new(config: &Config) -> Result<Option<Self>, Error> {
         let Some(url) = value(config, "watermark_store")? else { return Ok(None) };
         let scheme = url.split_once(':').unwrap_or_default().0.to_ascii_lowercase();
-        // The PostgreSQL driver reads its own variables.
-        let fallback = match scheme.as_str() {
-            "postgres" | "postgresql" => None,
-            "mysql" | "mariadb" => Some("MYSQL_PWD"),
-            _ => {
-                return Ok(Some(Self::Store(
-                    Settings::of_other(&url, "watermark", config)?.into(),
-                )));
-            }
-        };
-        if credentials(&url).is_some() || url.to_ascii_lowercase().contains("password=") {
+        if matches!(scheme.as_str(), "sqlite" | "cassandra" | "scylla") {
+            let settings = Settings::of_other(&url, "watermark", config)?;
+            return Ok(Some(Self::Store(settings.into())));
+        }
+
+        if text::has_password(&url) {
             return Err(password_in_url("watermark"));
         }
+        let Some(sql) = SqlUrl::split(&url) else {
+            let message = "invalid watermark store: it is not a URL with a supported scheme";
+            return Err(invalid_setting(message, Some(URL_HINT)));
+        };
+        // The PostgreSQL driver reads its own variables.
+        let fallback = sql.is_mysql().then_some("MYSQL_PWD");
         Self::sql(&url, fallback, config).map(Some)
     }
 

@@ -5,6 +5,7 @@
 
 #[cfg(feature = "__atomic-write")]
 pub mod atomic_write;
+mod connection_string;
 mod duration;
 mod encoding;
 mod file;
@@ -13,6 +14,7 @@ pub mod table;
 mod value;
 mod visible;
 
+pub use self::connection_string::{SqlUrl, credentials, has_password, password_parameter};
 pub use self::duration::{InvalidDuration, duration};
 pub use self::encoding::{NotText, saved, saved_like};
 pub use self::file::{path, read};

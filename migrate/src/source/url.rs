@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 use std::mem::discriminant;
 use std::path::Path;
 
-use lamport_seq::__private::{boxed, sql, text};
+use lamport_seq::__private::boxed;
+use lamport_seq::__private::sql::{self, InvalidUrl, ServerUrl};
+use lamport_seq::__private::text::{self, SqlUrl};
 
-use super::connection::{WRONG_PASSWORD, failure};
+use super::connection::WRONG_PASSWORD;
 use super::csv::Csv;
 use super::mysql::MySql;
 use super::postgres::Postgres;
@@ -73,8 +75,8 @@ impl Database {
         let (kind, rest) = split(url)?;
         let timeout = options.timeout;
         let driver = match kind.as_str() {
-            "postgres" | "postgresql" => Driver::Postgres(postgres(rest, &options).await?),
-            "mysql" | "mariadb" => Driver::MySql(mysql(rest, &options).await?),
+            "postgres" | "postgresql" => Driver::Postgres(postgres(url, &options).await?),
+            "mysql" | "mariadb" => Driver::MySql(mysql(url, &options).await?),
             #[cfg(feature = "sqlite")]
             "sqlite" => Driver::Sqlite(Sqlite::open(rest, timeout)?),
             #[cfg(not(feature = "sqlite"))]
@@ -94,8 +96,8 @@ impl Database {
     }
 }
 
-async fn postgres(rest: &str, options: &SourceOptions) -> Result<Postgres, Error> {
-    let mut server = sql::postgres(rest).map_err(failure)?;
+async fn postgres(url: &str, options: &SourceOptions) -> Result<Postgres, Error> {
+    let mut server = parse(url)?.postgres().map_err(invalid_url)?;
     if let Some(password) = &options.password {
         server = server.password(password);
     }
@@ -109,13 +111,10 @@ async fn postgres(rest: &str, options: &SourceOptions) -> Result<Postgres, Error
     })
 }
 
-async fn mysql(rest: &str, options: &SourceOptions) -> Result<MySql, Error> {
-    let mut server = sql::mysql(rest).map_err(failure)?;
+async fn mysql(url: &str, options: &SourceOptions) -> Result<MySql, Error> {
+    let mut server = parse(url)?.mysql().map_err(invalid_url)?;
     if let Some(password) = &options.password {
         server = server.password(password);
-    }
-    if server.get_database().is_none() {
-        return Err(invalid("the source URL has no database name"));
     }
     let connected = MySql::connect(&server, options.timeout).await;
     connected.map_err(|error| {
@@ -124,6 +123,15 @@ async fn mysql(rest: &str, options: &SourceOptions) -> Result<MySql, Error> {
         }
         error.with_hint("no password was provided: set MYSQL_PWD or LSEQ_SOURCE_PASSWORD_FILE")
     })
+}
+
+fn parse(input: &str) -> Result<ServerUrl, Error> {
+    let url = ServerUrl::parse(trim(input)?).map_err(invalid_url)?;
+    if url.has_database() { Ok(url) } else { Err(invalid("the source URL has no database name")) }
+}
+
+fn invalid_url(why: InvalidUrl) -> Error {
+    invalid("invalid source URL").with_source(why)
 }
 
 fn invalid(problem: impl Into<String>) -> Error {
@@ -138,9 +146,17 @@ fn split(input: &str) -> Result<(String, &str), Error> {
     {
         return Ok((kind.to_owned(), file));
     }
-    let url = text::value(input).map_err(|why| invalid(format!("the source URL {why}")))?;
-    let (kind, rest) = url.split_once(':').unwrap_or_default();
+
+    let url = trim(input)?;
+    let (kind, rest) = match SqlUrl::split(url) {
+        Some(url) => (url.scheme, url.rest),
+        None => url.split_once(':').unwrap_or_default(),
+    };
     Ok((kind.to_ascii_lowercase(), rest))
+}
+
+fn trim(input: &str) -> Result<&str, Error> {
+    text::value(input).map_err(|why| invalid(format!("the source URL {why}")))
 }
 
 #[cfg(test)]

@@ -10,21 +10,13 @@ use tracing::{Dispatch, instrument::WithSubscriber as _};
 
 use super::dialect::Dialect;
 use super::failure;
-use super::server_url;
+use super::server_url::ServerUrl;
 #[cfg(feature = "postgres")]
 use super::warning::Warning;
 use crate::store::StoreError;
 
 /// The first and the last column of a result: a name, and a watermark or other text.
 pub(super) type Row = (Vec<u8>, String);
-
-/// The options for one connection. They are not reused, because they cache certificates.
-pub(super) enum Server {
-    #[cfg(feature = "postgres")]
-    Postgres(PgConnectOptions),
-    #[cfg(feature = "mysql")]
-    MySql(MySqlConnectOptions),
-}
 
 pub(super) enum Connection {
     #[cfg(feature = "postgres")]
@@ -33,52 +25,44 @@ pub(super) enum Connection {
     MySql(MySqlConnection),
 }
 
-impl Server {
-    /// Parses the part of a URL after its scheme.
-    pub(super) fn parse(dialect: Dialect, url: &str) -> Result<Self, StoreError> {
-        let server = match dialect {
-            #[cfg(feature = "postgres")]
-            Dialect::Postgres => server_url::postgres(url).map(Self::Postgres),
-            #[cfg(feature = "mysql")]
-            Dialect::MySql => server_url::mysql(url).map(Self::MySql),
-            #[cfg(not(feature = "postgres"))]
-            Dialect::Postgres => return Err(failure::no_driver("postgres")),
-            #[cfg(not(feature = "mysql"))]
-            Dialect::MySql => return Err(failure::no_driver("mysql")),
+impl Connection {
+    /// Connects with `password`, or else with the one that the driver finds.
+    pub(super) async fn open(url: &ServerUrl, password: Option<&str>) -> Result<Self, StoreError> {
+        let failed = |error| match (error, url.socket()) {
+            (sqlx::Error::Io(error), Some(socket)) => {
+                failure::unavailable(format!("{}: {error}", socket.escape_debug()))
+            }
+            (error, _) => failure::of_driver(error),
         };
-        match server {
-            #[cfg(feature = "mysql")]
-            Ok(Self::MySql(server)) if server.get_database().is_none() => {
-                Err(failure::invalid_url("the URL has no database name"))
-            }
-            Err(sqlx::Error::Configuration(why)) => Err(failure::invalid_url(why)),
-            server => server.map_err(failure::invalid_url),
-        }
-    }
 
-    pub(super) async fn connect(self, password: Option<&str>) -> Result<Connection, StoreError> {
-        match self {
+        match url.dialect {
             #[cfg(feature = "postgres")]
-            Self::Postgres(server) => {
-                let server = password.into_iter().fold(server, PgConnectOptions::password);
-                let server = server.application_name("lseq").disable_statement_logging();
-                let connection = server.connect().await.map_err(failure::of_driver)?;
-                Ok(Connection::Postgres(connection, Dispatch::new(Warning::default())))
+            Dialect::Postgres => {
+                let options = url.postgres().map_err(failure::unusable_url)?;
+                let options = password.into_iter().fold(options, PgConnectOptions::password);
+                let options = options.application_name("lseq").disable_statement_logging();
+
+                let connection = options.connect().await.map_err(failed)?;
+                Ok(Self::Postgres(connection, Dispatch::new(Warning::default())))
             }
             #[cfg(feature = "mysql")]
-            Self::MySql(server) => {
-                let server = password.into_iter().fold(server, MySqlConnectOptions::password);
-                let connection = server.disable_statement_logging().connect().await;
-                let mut connection = Connection::MySql(connection.map_err(failure::of_driver)?);
+            Dialect::MySql => {
+                let options = url.mysql().map_err(failure::unusable_url)?;
+                let options = password.into_iter().fold(options, MySqlConnectOptions::password);
+                let options = options.disable_statement_logging();
+
+                let mut connection = Self::MySql(options.connect().await.map_err(failed)?);
                 let has_one_primary =
                     connection.run(super::dialect::MYSQL_SESSION).await?.is_empty();
                 has_one_primary.then_some(connection).ok_or_else(failure::several_primaries)
             }
+            #[cfg(not(feature = "postgres"))]
+            Dialect::Postgres => Err(failure::no_driver()),
+            #[cfg(not(feature = "mysql"))]
+            Dialect::MySql => Err(failure::no_driver()),
         }
     }
-}
 
-impl Connection {
     pub(super) async fn run(&mut self, sql: &str) -> Result<Vec<Row>, StoreError> {
         let sql = raw_sql(AssertSqlSafe(sql));
         let rows = match self {

@@ -19,16 +19,21 @@ pub(super) const BATCH: usize = 5000;
 
 // These queries return what identifies the server and its table (S35), or null if the table is
 // missing, and a state for `failure::check_state`. Neither depends on the session's settings.
+// A subscription is matched by its name, because older servers show its OID only to superusers.
 const POSTGRES_STATE: &str = "SELECT timestamptz_send(pg_postmaster_start_time()) \
     || oidsend(COALESCE(pg_relation_filenode(t), t::oid)) \
-    || convert_to(current_database(), 'UTF8'), CASE \
-    WHEN pg_is_in_recovery() OR current_setting('transaction_read_only')::boolean \
-        OR t IN (SELECT srrelid FROM pg_subscription_rel) THEN 'replica' \
+    || convert_to(current_database(), 'UTF8'), COALESCE(( \
+    SELECT 'subscription ' || quote_ident(subname) FROM pg_subscription WHERE subenabled \
+        AND subdbid = (SELECT oid FROM pg_database WHERE datname = current_database()) \
+        AND subname::text = ANY (ARRAY(SELECT \
+            (pg_identify_object_as_address('pg_subscription'::regclass, srsubid, 0)).object_names[1] \
+            FROM pg_subscription_rel WHERE srrelid = t)) LIMIT 1), CASE \
+    WHEN pg_is_in_recovery() OR current_setting('transaction_read_only')::boolean THEN 'replica' \
     WHEN NOT current_setting('fsync')::boolean THEN 'unsynced' \
     WHEN t IS NULL THEN 'missing' \
     WHEN (SELECT relpersistence FROM pg_class WHERE oid = t) <> 'p' THEN 'unlogged' \
     WHEN current_setting('synchronous_standby_names') <> '' THEN 'synchronous' \
-    ELSE 'ok' END FROM to_regclass('lseq_watermarks') AS t";
+    ELSE 'ok' END) FROM to_regclass('lseq_watermarks') AS t";
 // With a binary log, crash recovery rolls back the transactions that the log has lost.
 // MariaDB has no `server_uuid`, and skips the comment.
 const MYSQL_STATE: &str = "SELECT CONCAT(MAX(table_schema), CONCAT_WS('/', '', @@hostname, @@port, \
@@ -53,7 +58,7 @@ pub(super) const MYSQL_SESSION: &str = "SET SESSION TRANSACTION ISOLATION LEVEL 
 pub(super) const MYSQL_LOGIN: &str =
     "SHOW SESSION STATUS LIKE 'Ssl_cipher'; SHOW CREATE USER CURRENT_USER()";
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Dialect {
     Postgres,
     /// Also MariaDB.

@@ -8,9 +8,22 @@ use super::login;
 use super::pgpass;
 use crate::error::Suggestion;
 use crate::store::{StoreError, StoreErrorKind, refused};
+use crate::text;
+
+/// Precedes the name of a subscription in the state of a server.
+const SUBSCRIPTION: &str = "subscription ";
+
+/// Returns whether `state` says that the server is not the primary.
+pub(super) fn is_replica(state: &str) -> bool {
+    state == "replica" || state.starts_with(SUBSCRIPTION)
+}
 
 /// Fails unless `state`, which the server returns with every request, is safe.
 pub(super) fn check_state(state: &str) -> Result<(), StoreError> {
+    if let Some(name) = state.strip_prefix(SUBSCRIPTION) {
+        return Err(subscribed(name));
+    }
+
     let (message, hint) = match state {
         "ok" => return Ok(()),
         "synchronous" => return check_sees_warnings(STATIC_MAX_LEVEL),
@@ -60,8 +73,15 @@ pub(super) fn invalid_url(why: impl std::fmt::Display) -> StoreError {
     refused(format!("invalid watermark store: {why}"))
 }
 
-#[cfg(not(all(feature = "mysql", feature = "postgres")))]
-pub(super) fn no_driver(feature: &str) -> StoreError {
+/// Reports a problem that appears only when connecting, such as a missing certificate.
+pub(super) fn unusable_url(why: impl std::fmt::Display) -> StoreError {
+    refused(format!("cannot connect to the watermark store: {why}"))
+        .with_hint("check the parameters of its URL, and that this user can read their files")
+}
+
+pub(super) fn no_driver() -> StoreError {
+    // This module is built only with at least one of the two.
+    let feature = if cfg!(feature = "postgres") { "mysql" } else { "postgres" };
     refused("this build has no driver for the database of the watermark store")
         .with_hint(format!("enable the Cargo feature `{feature}`"))
 }
@@ -75,6 +95,15 @@ pub(super) fn unavailable(why: impl std::fmt::Display) -> StoreError {
 /// Returns a transient error, because a switchover may be in progress.
 fn not_primary(why: &str) -> StoreError {
     unavailable(why).with_hint("wait for a switchover to finish, or connect to the primary server")
+}
+
+fn subscribed(name: &str) -> StoreError {
+    let name = text::visible(name);
+    unavailable(format!("it is a replica, because the subscription {name} writes to its table"))
+        .with_hint(
+            "connect to the primary server. If this server has replaced it, disable or drop that \
+             subscription",
+        )
 }
 
 pub(super) fn timed_out() -> StoreError {
@@ -127,8 +156,9 @@ pub(super) fn of_driver(error: sqlx::Error) -> StoreError {
                 ),
             )
         }
-        // The server is read-only or offline, or has left its replication group.
-        ("25006", _) | (_, Some(1290 | 1836 | 3032 | 3100)) => not_primary(message),
+        // The server is read-only or offline, or its replication group has lost it or is switching
+        // to another primary.
+        ("25006", _) | (_, Some(1290 | 1836 | 3032 | 3100 | 4094)) => not_primary(message),
         // See `Dialect::raise`.
         (_, Some(1048)) => unavailable("its table is empty").with_hint(format!(
             "if a dump is being loaded, wait for it; otherwise run {}",

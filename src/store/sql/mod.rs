@@ -19,14 +19,13 @@ use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 
-#[cfg(feature = "mysql")]
-use sqlx::mysql::MySqlSslMode::{Disabled, Preferred};
 use tokio::time::Instant;
 
-use self::connection::{Row, Server};
+use self::connection::Row;
 use self::dialect::{BATCH, Dialect, MYSQL_LOGIN, NO_OPERATION};
 use self::pool::Pool;
 use self::reads::Reads;
+use self::server_url::ServerUrl;
 use crate::store::watermark::{Claim, Claimed, Claims};
 use crate::store::{DurableWatermark, StoreError, StoreErrorKind, StoreFuture, WatermarkStore};
 use crate::values::SequenceName;
@@ -56,11 +55,9 @@ use crate::values::SequenceName;
 /// # }
 /// ```
 pub struct SqlWatermarks {
-    location: String,
     dialect: Dialect,
     pool: Pool,
     reads: Reads,
-    allows_plaintext_mysql: bool,
     /// Whether the table is known to have had rows.
     expects_rows: AtomicBool,
 }
@@ -73,30 +70,22 @@ impl SqlWatermarks {
     ///
     /// Fails if the URL is invalid, or if its Cargo feature, `postgres` or `mysql`, is not enabled.
     pub fn new(url: &str) -> Result<Self, StoreError> {
-        let (scheme, rest) = url.split_once(':').unwrap_or_default();
-        let scheme = scheme.to_ascii_lowercase();
-        let dialect = match scheme.as_str() {
-            "postgres" | "postgresql" => Dialect::Postgres,
-            "mysql" | "mariadb" => Dialect::MySql,
-            _ => return Err(failure::invalid_url("the scheme is not supported")),
+        let url = ServerUrl::parse(url).map_err(failure::invalid_url)?;
+        let has_driver = match url.dialect {
+            Dialect::Postgres => cfg!(feature = "postgres"),
+            Dialect::MySql => cfg!(feature = "mysql"),
         };
-        let address = rest.split(['?', '#']).next().and_then(|rest| rest.strip_prefix("//"));
-        let address =
-            address.ok_or_else(|| failure::invalid_url("expected // after the scheme"))?;
-        let address = address.rsplit_once('@').map_or(address, |(_, address)| address);
-        let pool = Pool::new(dialect, rest);
-        let allows_plaintext_mysql = match Server::parse(dialect, rest)? {
-            #[cfg(feature = "mysql")]
-            Server::MySql(server) => matches!(server.get_ssl_mode(), Disabled | Preferred),
-            #[cfg(feature = "postgres")]
-            Server::Postgres(_) => false,
-        };
+        if !has_driver {
+            return Err(failure::no_driver());
+        }
+        if !url.has_database() {
+            return Err(failure::invalid_url("the URL has no database name"));
+        }
+
         Ok(Self {
-            location: format!("{scheme}://{address}"),
-            dialect,
-            pool,
+            dialect: url.dialect,
+            pool: Pool::new(url),
             reads: Reads::default(),
-            allows_plaintext_mysql,
             expects_rows: AtomicBool::new(false),
         })
     }
@@ -129,7 +118,7 @@ impl SqlWatermarks {
     /// user could not log in after a restart of the server.
     pub async fn has_table(&self, deadline: Instant) -> Result<bool, StoreError> {
         let (state, _) = self.request(NO_OPERATION, deadline).await?;
-        if self.allows_plaintext_mysql
+        if self.dialect == Dialect::MySql
             && let Ok((_, login)) = self.request(MYSQL_LOGIN, deadline).await
             && let [(_, cipher), (_, user)] = &login[..]
             && cipher.is_empty()
@@ -174,7 +163,7 @@ impl SqlWatermarks {
     fn split_state(&self, rows: Vec<Row>) -> (String, Vec<Row>) {
         let mut rows = rows.into_iter();
         let state = rows.next().map(|(_, state)| state).unwrap_or_default();
-        if state == "replica" {
+        if failure::is_replica(&state) {
             // After a failover, a new connection may reach the new primary.
             self.pool.reconnect();
         }
@@ -195,7 +184,15 @@ impl SqlWatermarks {
 
 impl WatermarkStore for SqlWatermarks {
     fn watermark_location(&self) -> String {
-        self.location.clone()
+        self.pool.url.location.clone()
+    }
+
+    fn watermark_address(&self) -> Option<&str> {
+        Some(&self.pool.url.address)
+    }
+
+    fn other_spellings(&self) -> &[String] {
+        &self.pool.url.other_spellings
     }
 
     fn read_watermarks<'a>(
@@ -321,7 +318,9 @@ impl Claims for SqlWatermarks {
 impl fmt::Debug for SqlWatermarks {
     /// Omits the connection details, which include the password.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("SqlWatermarks").field("location", &self.location).finish_non_exhaustive()
+        f.debug_struct("SqlWatermarks")
+            .field("location", &self.pool.url.location)
+            .finish_non_exhaustive()
     }
 }
 

@@ -15,9 +15,10 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use super::connection::{Connection, Row, Server};
+use super::connection::{Connection, Row};
 use super::dialect::{Dialect, NO_OPERATION};
 use super::failure;
+use super::server_url::ServerUrl;
 use crate::runtime::concurrent::{spawn, spawn_blocking};
 use crate::runtime::{self, boxed, lock};
 use crate::store::watermark::crc;
@@ -41,7 +42,7 @@ const STALLED_AFTER: Duration = Duration::from_millis(2500);
 #[derive(Clone)]
 pub(super) struct Pool {
     pub(super) dialect: Dialect,
-    url: String,
+    pub(super) url: Arc<ServerUrl>,
     pub(super) password: Option<String>,
     pub(super) password_file: Option<PathBuf>,
     permits: Arc<Semaphore>,
@@ -87,10 +88,16 @@ impl State {
 }
 
 impl Pool {
-    /// Creates an empty pool. `url` is the part of the URL after its scheme.
-    pub(super) fn new(dialect: Dialect, url: &str) -> Self {
-        let (url, permits) = (url.to_owned(), Arc::new(Semaphore::new(MAX_CONNECTIONS)));
-        Self { dialect, url, password: None, password_file: None, permits, state: Arc::default() }
+    /// Creates an empty pool.
+    pub(super) fn new(url: ServerUrl) -> Self {
+        Self {
+            dialect: url.dialect,
+            url: Arc::new(url),
+            password: None,
+            password_file: None,
+            permits: Arc::new(Semaphore::new(MAX_CONNECTIONS)),
+            state: Arc::default(),
+        }
     }
 
     /// Runs [checked](Dialect::checked) SQL that is safe to repeat.
@@ -218,7 +225,7 @@ impl Pool {
     #[boxed]
     async fn open(&self, deadline: Instant) -> Result<Connection, StoreError> {
         let password = self.read_password(deadline).await.or_else(|| self.password.clone());
-        Server::parse(self.dialect, &self.url)?.connect(password.as_deref()).await
+        Connection::open(&self.url, password.as_deref()).await
     }
 
     /// Returns a new connection, unless the server has too many stalled requests.

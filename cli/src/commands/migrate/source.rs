@@ -2,8 +2,8 @@
 
 use std::sync::Mutex;
 
-use lamport_seq::__private::settings::{Config, credentials, password_variable};
-use lamport_seq::__private::text;
+use lamport_seq::__private::settings::{Config, password_variable};
+use lamport_seq::__private::text::{self, SqlUrl, credentials, has_password};
 use lamport_seq_migrate::{Progress, Source, SourceOptions, connect_shards};
 
 use super::Context;
@@ -34,7 +34,7 @@ pub(super) struct SourceArgs {
 impl SourceArgs {
     /// Makes suggested commands repeat `--source`, unless that would print a password.
     pub(super) fn add_to_hints(&self, context: &Context) {
-        if self.source.iter().all(|url| credentials(url).is_none()) {
+        if !self.source.iter().any(|url| has_password(url)) {
             context.source.get_or_init(|| self.source.clone());
         }
     }
@@ -73,8 +73,7 @@ fn password(url: &str, config: &Config) -> Result<Option<String>, lamport_seq::E
     if let Some(password) = config.password("source_password")?.text {
         return Ok(Some(password));
     }
-    let url = text::value(url).unwrap_or_default().to_ascii_lowercase();
-    let is_mysql = url.starts_with("mysql:") || url.starts_with("mariadb:");
+    let is_mysql = text::value(url).ok().and_then(SqlUrl::split).is_some_and(SqlUrl::is_mysql);
     if is_mysql { password_variable("MYSQL_PWD") } else { Ok(None) }
 }
 

@@ -1,150 +1,162 @@
 //! Parses the URL of a PostgreSQL, MySQL or MariaDB server, for sources and watermark stores.
 //!
-//! The driver ignores the parameters that it does not know. That is harmless unless they ask for
-//! TLS, so those are rejected if the connection would be weaker than they ask.
+//! The driver's own parser rejects forms that `psql` accepts, and ignores the parameters that it
+//! does not know, even if they select another server. It is therefore given only checked settings.
+//!
+//! No message quotes a value that could be part of a misplaced password.
 
+mod endpoint;
+mod parameters;
+mod syntax;
 #[cfg(all(test, feature = "sql"))]
 mod tests;
+mod tls;
 
+use std::collections::BTreeSet;
+use std::sync::Mutex;
+
+use sqlx::ConnectOptions as _;
 #[cfg(feature = "mysql")]
-use sqlx::mysql::{MySqlConnectOptions, MySqlSslMode};
+use sqlx::mysql::MySqlConnectOptions;
 #[cfg(feature = "postgres")]
-use sqlx::postgres::{PgConnectOptions, PgSslMode};
-use sqlx::{ConnectOptions as _, Error};
+use sqlx::postgres::PgConnectOptions;
 use url::Url;
 
-/// Parts of the names and values with which other drivers ask for TLS.
-const TLS_WORDS: [&str; 8] =
-    ["ssl", "tls", "cert", "encrypt", "secure", "truststore", "require", "verify"];
-/// Values with which a parameter demands nothing.
-const OPTIONAL: [&str; 10] =
-    ["0", "false", "no", "off", "none", "disable", "disabled", "allow", "prefer", "preferred"];
+use self::endpoint::Endpoint;
+use self::parameters::Parameters;
+use self::tls::Tls;
+use super::dialect::Dialect;
+use crate::runtime::lock;
+use crate::text::SqlUrl;
 
-/// What a connection guarantees, from the weakest to the strongest.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Tls {
-    Optional,
-    Required,
-    VerifyCa,
-    VerifyFull,
+/// Returns the value of an environment variable, unless it is unset or empty.
+type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
+
+/// The reason why a URL cannot be used.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct InvalidUrl(String);
+
+/// The checked settings of a URL, completed from the environment.
+pub struct ServerUrl {
+    pub(super) dialect: Dialect,
+    /// The URL without its user and its parameters.
+    pub(super) location: String,
+    pub(super) other_spellings: Vec<String>,
+    /// See [`Endpoint::identity`].
+    pub(super) address: String,
+    endpoint: Endpoint,
+    parameters: Parameters,
+    tls: Tls,
 }
 
-/// Parses the part of a PostgreSQL URL after its scheme.
-#[cfg(feature = "postgres")]
-pub fn postgres(rest: &str) -> Result<PgConnectOptions, Error> {
-    let url = parse("postgres", rest)?;
-    // PgBouncer rejects the `extra_float_digits` startup parameter, and no query reads floats.
-    let mut options = PgConnectOptions::from_url(&url)?.extra_float_digits(None);
-    let has_root = std::env::var_os("PGSSLROOTCERT").is_some_and(|file| !file.is_empty());
-    let mut mode = match options.get_ssl_mode() {
-        PgSslMode::Disable | PgSslMode::Allow | PgSslMode::Prefer => Tls::Optional,
-        PgSslMode::Require if !has_root => Tls::Required,
-        PgSslMode::Require | PgSslMode::VerifyCa => Tls::VerifyCa,
-        PgSslMode::VerifyFull => Tls::VerifyFull,
-    };
-    if url.query_pairs().any(|(name, value)| name == "sslrootcert" && value == "system") {
-        (options, mode) = (options.ssl_root_cert_from_pem(Vec::new()), Tls::VerifyFull);
+impl ServerUrl {
+    /// Parses `url` without connecting or reading a file.
+    pub fn parse(url: &str) -> Result<Self, InvalidUrl> {
+        Self::parse_in(url, &|name| std::env::var(name).ok().filter(|value| !value.is_empty()))
     }
-    let ca_names = ["sslrootcert", "ssl-root-cert", "ssl-ca"];
-    Ok(match tls(&url, mode, &ca_names, "sslmode=verify-full")? {
-        Tls::Optional => options,
-        Tls::Required => options.ssl_mode(PgSslMode::Require),
-        Tls::VerifyCa => options.ssl_mode(PgSslMode::VerifyCa),
-        Tls::VerifyFull => options.ssl_mode(PgSslMode::VerifyFull),
-    })
-}
 
-/// Parses the part of a MySQL or MariaDB URL after its scheme.
-#[cfg(feature = "mysql")]
-pub fn mysql(rest: &str) -> Result<MySqlConnectOptions, Error> {
-    let url = parse("mysql", rest)?;
-    let options = MySqlConnectOptions::from_url(&url)?;
-    let mode = match options.get_ssl_mode() {
-        MySqlSslMode::Disabled | MySqlSslMode::Preferred => Tls::Optional,
-        MySqlSslMode::Required => Tls::Required,
-        MySqlSslMode::VerifyCa => Tls::VerifyCa,
-        MySqlSslMode::VerifyIdentity => Tls::VerifyFull,
-    };
-    Ok(match tls(&url, mode, &["ssl-ca", "sslca"], "ssl-mode=VERIFY_IDENTITY")? {
-        Tls::Optional | Tls::VerifyFull => options,
-        Tls::Required => options.ssl_mode(MySqlSslMode::Required),
-        Tls::VerifyCa => options.ssl_mode(MySqlSslMode::VerifyCa),
-    })
-}
+    fn parse_in(url: &str, environment: Environment<'_>) -> Result<Self, InvalidUrl> {
+        let url = SqlUrl::split(url).ok_or_else(|| invalid("the scheme is not supported"))?;
+        let dialect = if url.is_mysql() { Dialect::MySql } else { Dialect::Postgres };
+        // The variables are those of libpq.
+        let environment = &|name: &str| environment(name).filter(|_| !url.is_mysql());
 
-fn parse(scheme: &str, rest: &str) -> Result<Url, Error> {
-    let (path, query) = rest.split_once('?').unwrap_or((rest, ""));
-    let authority = path.split('/').nth(2).unwrap_or_default();
-    if authority.rsplit('@').next().is_some_and(|host| host.contains(',')) {
-        return Err(invalid("it lists several hosts; name one host that leads to the primary"));
+        let parts = syntax::split(url.rest)?;
+        let parameters = Parameters::sort(dialect, parts.parameters)?;
+        let endpoint = Endpoint::new(dialect, &parameters, environment)?;
+        let tls = Tls::new(url, &parameters, environment)?;
+
+        let location = format!("{}://{}", url.scheme, parts.host_and_path);
+        let mut other_spellings = endpoint.spellings(parts.host_and_path);
+        other_spellings.retain(|spelling| *spelling != location);
+        let address = endpoint.identity();
+
+        Ok(Self { dialect, location, other_spellings, address, endpoint, parameters, tls })
     }
-    // Many tools add a slash to the path.
-    let url = format!("{scheme}:{}?{query}", path.trim_end_matches('/'));
-    let url = Url::parse(&url).map_err(|error| invalid(&error.to_string()))?;
-    // The path and the fragment are not decoded, so an escape may hide a name.
-    let is_misplaced =
-        |text: &str| text.contains('=') && (mentions_tls(text) || text.contains('%'));
-    if is_misplaced(url.path())
-        || url.fragment().is_some_and(is_misplaced)
-        || url.query_pairs().any(|(_, value)| value.split(['?', ';']).skip(1).any(is_misplaced))
-    {
-        return Err(invalid("its parameters must start with `?` and be separated by `&`"));
-    }
-    Ok(url)
-}
 
-/// Strengthens `mode` to use the URL's certificates, and fails if another parameter asks for more.
-fn tls(url: &Url, mode: Tls, ca_names: &[&str], advice: &str) -> Result<Tls, Error> {
-    let (mut implied, mut is_disabled, mut demands) = (Tls::Optional, false, Vec::new());
-    for (name, value) in url.query_pairs() {
-        let value = value.to_ascii_lowercase();
-        if matches!(&*name, "sslmode" | "ssl-mode") {
-            is_disabled = value.starts_with("disable");
+    /// Returns whether the URL selects a database. Only PostgreSQL has a default.
+    pub fn has_database(&self) -> bool {
+        !self.endpoint.database.is_empty()
+    }
+
+    /// Returns the path of the server's Unix socket, if the URL selects one.
+    pub(super) fn socket(&self) -> Option<String> {
+        self.endpoint.socket()
+    }
+
+    /// Returns the options for one connection to PostgreSQL. Reusing them would keep the
+    /// certificates and the password from being read again.
+    #[cfg(feature = "postgres")]
+    pub fn postgres(&self) -> Result<PgConnectOptions, InvalidUrl> {
+        let Endpoint { host, port, user, database, .. } = &self.endpoint;
+        let mut url = self.prepare_connection()?;
+
+        // The driver looks these up in the password file, so they cannot be set afterward.
+        if !host.is_empty() {
+            url.query_pairs_mut().append_pair("host", host);
         }
-        let needed = match &*name {
-            "sslcert" | "ssl-cert" | "sslkey" | "ssl-key" => Tls::Required,
-            name if ca_names.contains(&name) => Tls::VerifyCa,
-            _ => {
-                demands.push((demand(&name.to_ascii_lowercase(), &value), name));
-                continue;
+        url.query_pairs_mut()
+            .append_pair("port", &port.to_string())
+            .append_pair("user", user)
+            .append_pair("dbname", database);
+
+        let mut options = PgConnectOptions::from_url(&url).map_err(invalid)?;
+        if self.tls.trusts_only_system {
+            options = options.ssl_root_cert_from_pem(Vec::new());
+        }
+        // PgBouncer rejects the `extra_float_digits` startup parameter, and no query reads floats.
+        Ok(options.extra_float_digits(None))
+    }
+
+    /// Returns the options for one connection to MySQL or MariaDB. Reusing them would keep the
+    /// certificates from being read again.
+    #[cfg(feature = "mysql")]
+    pub fn mysql(&self) -> Result<MySqlConnectOptions, InvalidUrl> {
+        let Endpoint { host, port, user, database, .. } = &self.endpoint;
+        let options = MySqlConnectOptions::from_url(&self.prepare_connection()?);
+        let mut options = options.map_err(invalid)?.port(*port).username(user).database(database);
+
+        // Even on a socket, the certificate must be that of the named host.
+        if let Some(name) = self.parameters.get("host").filter(|name| !name.starts_with('/')) {
+            options = options.host(name);
+        }
+        if self.socket().is_some() {
+            options = options.socket(host);
+        }
+        if let Some(password) = self.parameters.get("password") {
+            options = options.password(password);
+        }
+        Ok(options)
+    }
+
+    /// Reports what the driver would not, and returns the parameters in the form that it takes.
+    fn prepare_connection(&self) -> Result<Url, InvalidUrl> {
+        self.warn_about_ignored_parameters();
+        self.tls.check_files()?;
+
+        let mut url = Url::parse("sql:///").expect("the URL is valid");
+        url.query_pairs_mut()
+            .extend_pairs(self.parameters.for_driver())
+            .append_pair("sslmode", self.tls.mode);
+        Ok(url)
+    }
+
+    /// Warns once in each process, although a migration opens its source several times.
+    fn warn_about_ignored_parameters(&self) {
+        static REPORTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+
+        for (name, _) in &self.parameters.unknown {
+            if lock(&REPORTED).insert(name.clone()) {
+                tracing::warn!(
+                    target: "lamport_seq::compatibility",
+                    "the parameter `{name}` of the SQL URL has no effect, and can be removed"
+                );
             }
-        };
-        if !value.is_empty() {
-            implied = implied.max(needed);
         }
     }
-    let mode = if is_disabled { mode } else { mode.max(implied) };
-    let Some((_, name)) = demands.iter().find(|(demand, _)| *demand > mode) else {
-        return Ok(mode);
-    };
-    Err(invalid(&format!(
-        "the TLS parameter `{}` would be ignored; use `{advice}` and, for a private CA, `{}=FILE`",
-        name.escape_debug(),
-        ca_names[0]
-    )))
 }
 
-/// Returns what a lowercase parameter asks for. An unfamiliar TLS parameter asks for the most.
-fn demand(name: &str, value: &str) -> Tls {
-    match (name, value) {
-        _ if OPTIONAL.contains(&value) => Tls::Optional,
-        ("sslmode" | "ssl-mode", "require" | "required")
-        | ("ssl" | "tls" | "usessl" | "requiressl", "true" | "1")
-        | ("sslsni" | "sslnegotiation" | "tls-sni-servername", _) => Tls::Required,
-        (_, "verify-ca" | "verify_ca") => Tls::VerifyCa,
-        (_, "require" | "required" | "verify-full" | "verify_identity") | ("ca", _) => {
-            Tls::VerifyFull
-        }
-        _ if mentions_tls(name) => Tls::VerifyFull,
-        _ => Tls::Optional,
-    }
-}
-
-fn mentions_tls(text: &str) -> bool {
-    let text = text.to_ascii_lowercase();
-    TLS_WORDS.iter().any(|word| text.contains(word))
-}
-
-fn invalid(why: &str) -> Error {
-    Error::Configuration(why.into())
+fn invalid(why: impl std::fmt::Display) -> InvalidUrl {
+    InvalidUrl(why.to_string())
 }

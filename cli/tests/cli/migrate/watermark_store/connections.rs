@@ -188,7 +188,7 @@ fn sources_wrong_passwords_and_ignored_tls_parameters_are_refused() {
     let url =
         durable.database.through("LSEQ_TEST_PGBOUNCER").replace(&format!(":{password}@"), "@");
     for (query, exit, why) in
-        [("", 1, "rejected the password"), ("?ssl=true", 2, "sslmode=verify-full")]
+        [("", 1, "rejected the password"), ("?tls=true", 2, "sslmode=verify-full")]
     {
         let url = format!("{url}{query}");
         let env = crate::env::TestEnv::embedded().with("PGPASSWORD", "wrong");
@@ -200,4 +200,41 @@ fn sources_wrong_passwords_and_ignored_tls_parameters_are_refused() {
         "SELECT pg_terminate_backend(pid) FROM pg_stat_activity \
          WHERE datname = current_database() AND pid <> pg_backend_pid()",
     );
+}
+
+#[test]
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_only_an_enabled_subscription_makes_a_replica() {
+    let durable = Durable::postgres();
+    let database = &durable.database;
+    let env = durable.initialized_host();
+    let publisher = database.sibling();
+    publisher.run("CREATE TABLE lseq_watermarks (); CREATE PUBLICATION p FOR ALL TABLES");
+    database.run(&format!(
+        "CREATE SUBSCRIPTION upgrade CONNECTION '{}' PUBLICATION p \
+         WITH (create_slot = false, copy_data = false)",
+        publisher.url()
+    ));
+    env.fails(4, "the subscription upgrade writes to its table", &["init"]);
+
+    database.run("ALTER SUBSCRIPTION upgrade DISABLE");
+    assert_eq!(env.ok(super::ALLOC), "1\n");
+    database.run("ALTER SUBSCRIPTION upgrade SET (slot_name = NONE); DROP SUBSCRIPTION upgrade");
+}
+
+/// A trigger sends the error with which Group Replication announces a change of its primary.
+#[test]
+#[ignore = "sources: needs MariaDB and MySQL"]
+fn sources_switchover_of_a_group_is_transient() {
+    let durable = Durable::mysql();
+    let client = Client::new(&durable.database.url());
+    client.create_table().unwrap();
+    durable.database.run(
+        "CREATE TRIGGER switchover BEFORE INSERT ON lseq_watermarks FOR EACH ROW
+         SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = 4094",
+    );
+
+    let error = client.raise(1, 60_000).unwrap_err();
+    assert_eq!(error.kind(), StoreErrorKind::Unknown);
+    assert_contains!(error.hint().unwrap(), "switchover");
 }

@@ -6,6 +6,8 @@ mod copies;
 #[cfg(all(unix, feature = "serve"))]
 mod health;
 mod requests;
+#[cfg(unix)]
+mod urls;
 
 use std::fs;
 use std::time::Duration;
@@ -456,7 +458,9 @@ fn invalid_urls_are_rejected_without_showing_a_password() {
         ("MariaDB://shop@127.0.0.1", "no database name"),
         ("mysql:shop", "expected //"),
         ("postgresql://127.0.0.1:port/shop", "invalid port"),
-        ("postgres://127.0.0.1/shop?sslmode=always", "ssl_mode"),
+        ("postgres://127.0.0.1/shop?sslmode=always", "must be one of disable, prefer"),
+        ("host=127.0.0.1 dbname=shop", "use postgres://USER@HOST/DATABASE"),
+        ("Server=127.0.0.1;Pwd=secret", "contains a password"),
         ("postgres://127.0.0.1:1,127.0.0.1:2/shop", "several hosts"),
     ] {
         for command in [ALLOC, &["init"]] {

@@ -1,0 +1,201 @@
+//! The server, user and database that a URL selects, and the identity that follows from them (S35).
+
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+
+use super::syntax::SEVERAL_HOSTS;
+use super::{Dialect, Environment, InvalidUrl, Parameters, invalid};
+
+/// PostgreSQL poolers find the tenant beside one of these in the user's name, as in `lseq.project`.
+const TENANT_SEPARATORS: [char; 4] = ['.', '@', '|', '#'];
+/// The settings in PostgreSQL's `options` that select a table, or a server behind a proxy.
+const ROUTING_OPTIONS: [&str; 5] = ["search_path", "cluster", "endpoint", "project", "reference"];
+
+pub(super) struct Endpoint {
+    dialect: Dialect,
+    /// A name, an IP address or the path for a socket. Empty for PostgreSQL's default socket.
+    pub(super) host: String,
+    /// The IP address to use instead of resolving `host`.
+    host_address: Option<IpAddr>,
+    pub(super) port: u16,
+    pub(super) user: String,
+    /// Empty if a MySQL URL names none.
+    pub(super) database: String,
+    routing_options: Vec<String>,
+}
+
+impl Endpoint {
+    pub(super) fn new(
+        dialect: Dialect,
+        parameters: &Parameters,
+        environment: Environment<'_>,
+    ) -> Result<Self, InvalidUrl> {
+        check_is_complete(parameters, environment)?;
+        let setting = |name, variable| {
+            parameters.get(name).map(str::to_owned).or_else(|| environment(variable))
+        };
+
+        let host_address = setting("hostaddr", "PGHOSTADDR").map(|it| it.parse::<IpAddr>());
+        let host_address =
+            host_address.transpose().map_err(|_| invalid("`hostaddr` must be one IP address"))?;
+        let host = match (parameters.get("socket"), setting("host", "PGHOST"), host_address) {
+            (Some(socket), ..) => {
+                std::path::absolute(socket).map_err(invalid)?.display().to_string()
+            }
+            (_, Some(host), _) if host_address.is_none() || !host.starts_with('/') => host,
+            (.., Some(address)) => address.to_string(),
+            _ if dialect == Dialect::MySql => "localhost".to_owned(),
+            _ => String::new(),
+        };
+        check_host(&host)?;
+
+        let port = match setting("port", "PGPORT") {
+            Some(port) => port.parse().map_err(|_| invalid("invalid port number"))?,
+            None => default_port(dialect),
+        };
+        let user = setting("user", "PGUSER").unwrap_or_else(|| default_user(dialect));
+        let database = setting("dbname", "PGDATABASE").unwrap_or_else(|| match dialect {
+            Dialect::Postgres => user.clone(),
+            Dialect::MySql => String::new(),
+        });
+
+        let routing_options = routing_options(parameters, environment);
+        Ok(Self { dialect, host, host_address, port, user, database, routing_options })
+    }
+
+    pub(super) fn socket(&self) -> Option<String> {
+        if !self.host.starts_with('/') {
+            return None;
+        }
+        // Symbolic links are kept: like a DNS name, one may lead to a new primary tomorrow.
+        let mut path: PathBuf = Path::new(&self.host).components().collect();
+        if self.dialect == Dialect::Postgres {
+            path.push(format!(".s.PGSQL.{}", self.port));
+        }
+        Some(path.display().to_string())
+    }
+
+    /// Returns a text that is equal for all spellings of this address. See `docs/formats.md`.
+    pub(super) fn identity(&self) -> String {
+        let [scheme, _] = self.schemes();
+        let server =
+            self.socket().unwrap_or_else(|| format!("{}:{}", self.normal_host(), self.port));
+        let host_address = self.host_address.filter(|it| Some(*it) != ip_address(&self.host));
+        let host_address = host_address.map(|it| it.to_string()).unwrap_or_default();
+
+        // MySQL's proxies can route by any user's name.
+        let is_routed = self.dialect == Dialect::MySql || self.user.contains(TENANT_SEPARATORS);
+        let user = if is_routed { self.user.as_str() } else { "" };
+
+        let options = self.routing_options.join(" ");
+        [scheme, &server, &host_address, &self.database, user, &options].join("\0")
+    }
+
+    /// Returns the usual ways to write this address without its user and its parameters.
+    pub(super) fn spellings(&self, as_written: &str) -> Vec<String> {
+        let Self { port, database, .. } = self;
+        let mut forms = vec![as_written.to_owned()];
+        if self.socket().is_none() {
+            let host = self.normal_host();
+            forms.push(format!("{host}:{port}/{database}"));
+            if *port == default_port(self.dialect) {
+                forms.push(format!("{host}/{database}"));
+            }
+        }
+        forms.sort();
+        forms.dedup();
+
+        forms.iter().flat_map(|form| self.schemes().map(|it| format!("{it}://{form}"))).collect()
+    }
+
+    fn schemes(&self) -> [&'static str; 2] {
+        match self.dialect {
+            Dialect::Postgres => ["postgres", "postgresql"],
+            Dialect::MySql => ["mysql", "mariadb"],
+        }
+    }
+
+    fn normal_host(&self) -> String {
+        match ip_address(&self.host) {
+            Some(IpAddr::V6(address)) => format!("[{address}]"),
+            _ => self.host.to_ascii_lowercase(),
+        }
+    }
+}
+
+/// Fails where a default would silently take the place of the intended server.
+fn check_is_complete(
+    parameters: &Parameters,
+    environment: Environment<'_>,
+) -> Result<(), InvalidUrl> {
+    for name in ["host", "hostaddr", "port", "user", "dbname"] {
+        if parameters.values(name).any(str::is_empty) {
+            return Err(invalid(format!("the parameter `{name}` is empty; give it a value")));
+        }
+    }
+
+    let has_defaults = parameters.get("host").is_none() || parameters.get("dbname").is_none();
+    if has_defaults && environment("PGSERVICE").is_some() {
+        return Err(invalid(
+            "PGSERVICE is not supported; name the host and the database in the URL",
+        ));
+    }
+    Ok(())
+}
+
+fn check_host(host: &str) -> Result<(), InvalidUrl> {
+    let is_name = host.chars().all(|c| c.is_alphanumeric() || "-._".contains(c));
+    if host.contains(',') {
+        Err(invalid(SEVERAL_HOSTS))
+    } else if is_name || host.starts_with('/') || ip_address(host).is_some() {
+        Ok(())
+    } else {
+        Err(invalid("its host must be a name, an IP address or the absolute path of a socket"))
+    }
+}
+
+fn ip_address(host: &str) -> Option<IpAddr> {
+    let in_brackets = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
+    in_brackets.unwrap_or(host).parse().ok()
+}
+
+fn default_port(dialect: Dialect) -> u16 {
+    match dialect {
+        Dialect::Postgres => 5432,
+        Dialect::MySql => 3306,
+    }
+}
+
+fn default_user(dialect: Dialect) -> String {
+    match dialect {
+        // The driver asks the operating system.
+        #[cfg(feature = "postgres")]
+        Dialect::Postgres => {
+            sqlx::postgres::PgConnectOptions::new_without_pgpass().get_username().to_owned()
+        }
+        #[cfg(not(feature = "postgres"))]
+        Dialect::Postgres => String::new(),
+        Dialect::MySql => "root".to_owned(),
+    }
+}
+
+/// Returns the [`ROUTING_OPTIONS`] that the driver sends, each as `name=value`.
+fn routing_options(parameters: &Parameters, environment: Environment<'_>) -> Vec<String> {
+    let in_url = parameters.for_driver().filter_map(|(name, value)| {
+        match name.strip_prefix("options")?.trim_matches(['[', ']']) {
+            "" => Some(value.clone()),
+            setting => Some(format!("{setting}={}", value.replace(' ', ""))),
+        }
+    });
+    let all: Vec<String> = environment("PGOPTIONS").into_iter().chain(in_url).collect();
+    // An escaped space does not end a setting.
+    let all = all.join(" ").replace("\\ ", "");
+
+    let routing = all.split_whitespace().filter_map(|word| {
+        let (name, value) =
+            word.trim_start_matches("-c").trim_start_matches('-').split_once('=')?;
+        let name = name.replace('-', "_").to_ascii_lowercase();
+        ROUTING_OPTIONS.contains(&name.as_str()).then(|| format!("{name}={value}"))
+    });
+    routing.collect()
+}

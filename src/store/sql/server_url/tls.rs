@@ -1,0 +1,187 @@
+//! Chooses the TLS mode of a URL, which is never weaker than any of its parameters asks.
+
+use std::fs::{self, File};
+use std::io;
+
+use super::{Environment, InvalidUrl, Parameters, invalid};
+use crate::text::SqlUrl;
+
+/// Parts of the names and values with which other drivers ask for TLS.
+const TLS_WORDS: [&str; 8] =
+    ["ssl", "tls", "cert", "encrypt", "secure", "truststore", "require", "verify"];
+/// Values with which a parameter demands nothing.
+const OPTIONAL: [&str; 10] =
+    ["0", "false", "no", "off", "none", "disable", "disabled", "allow", "prefer", "preferred"];
+/// Each file's parameter, its environment variable, and its name in messages.
+const FILES: [(&str, &str, &str); 3] = [
+    ("ssl-ca", "PGSSLROOTCERT", "CA file"),
+    ("sslcert", "PGSSLCERT", "client certificate"),
+    ("sslkey", "PGSSLKEY", "client key"),
+];
+
+/// What a connection guarantees, from the weakest to the strongest.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Mode {
+    Disabled,
+    Preferred,
+    Required,
+    VerifyCa,
+    VerifyFull,
+}
+
+impl Mode {
+    const ALL: [Self; 5] =
+        [Self::Disabled, Self::Preferred, Self::Required, Self::VerifyCa, Self::VerifyFull];
+
+    fn name(self, url: SqlUrl<'_>) -> &'static str {
+        let (postgres, mysql) = match self {
+            Self::Disabled => ("disable", "DISABLED"),
+            Self::Preferred => ("prefer", "PREFERRED"),
+            Self::Required => ("require", "REQUIRED"),
+            Self::VerifyCa => ("verify-ca", "VERIFY_CA"),
+            Self::VerifyFull => ("verify-full", "VERIFY_IDENTITY"),
+        };
+        if url.is_mysql() { mysql } else { postgres }
+    }
+
+    fn parse(url: SqlUrl<'_>, text: &str) -> Result<Self, InvalidUrl> {
+        // Both modes accept either kind of connection, but the driver's `allow` never tries TLS.
+        let text = if text.eq_ignore_ascii_case("allow") { "prefer" } else { text };
+
+        let mode = Self::ALL.into_iter().find(|mode| mode.name(url).eq_ignore_ascii_case(text));
+        mode.ok_or_else(|| {
+            let names = Self::ALL.map(|mode| mode.name(url)).join(", ");
+            invalid(format!("the TLS mode must be one of {names}"))
+        })
+    }
+}
+
+pub(super) struct Tls {
+    /// The driver's name for the mode.
+    pub(super) mode: &'static str,
+    /// Whether the CA file is given as `system`, which is not a path.
+    #[cfg(feature = "postgres")]
+    pub(super) trusts_only_system: bool,
+    /// The description and the path of each file that a connection reads.
+    files: Vec<(&'static str, String)>,
+}
+
+impl Tls {
+    pub(super) fn new(
+        url: SqlUrl<'_>,
+        parameters: &Parameters,
+        environment: Environment<'_>,
+    ) -> Result<Self, InvalidUrl> {
+        let setting = |name, variable| {
+            parameters.get(name).map(str::to_owned).or_else(|| environment(variable))
+        };
+        let ca = setting("ssl-ca", "PGSSLROOTCERT");
+        let trusts_only_system = !url.is_mysql() && ca.as_deref() == Some("system");
+
+        let stated = parameters.values("sslmode").last().map(|text| Mode::parse(url, text));
+        let default = environment("PGSSLMODE").map(|text| Mode::parse(url, &text));
+        let mut mode = match stated {
+            Some(Ok(Mode::Disabled)) => Mode::Disabled,
+            _ => stated.or(default).unwrap_or(Ok(Mode::Preferred))?.max(implied(url, parameters)),
+        };
+        if trusts_only_system {
+            mode = Mode::VerifyFull;
+        } else if mode == Mode::Required && ca.is_some() {
+            mode = Mode::VerifyCa;
+        }
+        check_demands(url, parameters, mode)?;
+
+        let mut files = Vec::new();
+        for (name, variable, description) in FILES {
+            let is_read = mode >= Mode::Required && !(name == "ssl-ca" && trusts_only_system);
+            // A variable may hold the file's contents.
+            let path = setting(name, variable).filter(|it| is_read && !it.contains("-----BEGIN"));
+            files.extend(path.map(|path| (description, path)));
+        }
+
+        Ok(Self {
+            mode: mode.name(url),
+            #[cfg(feature = "postgres")]
+            trusts_only_system,
+            files,
+        })
+    }
+
+    /// Fails if a file cannot be read. The driver would report a network error without its name.
+    pub(super) fn check_files(&self) -> Result<(), InvalidUrl> {
+        for (description, path) in &self.files {
+            check_readable(path).map_err(|error| {
+                invalid(format!("cannot read the {description} {}: {error}", path.escape_debug()))
+            })?;
+        }
+        Ok(())
+    }
+}
+
+fn check_readable(path: &str) -> io::Result<()> {
+    match fs::metadata(path)? {
+        metadata if metadata.is_dir() => Err(io::ErrorKind::IsADirectory.into()),
+        metadata if metadata.is_file() => File::open(path).map(drop),
+        // Opening a pipe could block.
+        _ => Ok(()),
+    }
+}
+
+/// Returns the weakest mode that uses the URL's certificates and obeys PostgreSQL's `ssl=true`.
+fn implied(url: SqlUrl<'_>, parameters: &Parameters) -> Mode {
+    let has = |name| parameters.get(name).is_some();
+    let asks_for_ssl = parameters.get("ssl") == Some("true");
+
+    // The JDBC driver verifies the server in this case, although libpq does not.
+    if asks_for_ssl && url.is_jdbc && !has("sslmode") {
+        Mode::VerifyFull
+    } else if has("ssl-ca") {
+        Mode::VerifyCa
+    } else if asks_for_ssl || has("sslcert") || has("sslkey") {
+        Mode::Required
+    } else {
+        Mode::Disabled
+    }
+}
+
+/// Fails if an unknown or overridden parameter asks for more than `mode`.
+fn check_demands(url: SqlUrl<'_>, parameters: &Parameters, mode: Mode) -> Result<(), InvalidUrl> {
+    let unknown = parameters.unknown.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+    let known = |name: &'static str| parameters.values(name).map(move |value| (name, value));
+    let known = ["sslmode", "ssl", "tls-sni-servername"].into_iter().flat_map(known);
+
+    let mut all: Vec<(&str, &str)> = known.collect();
+    all.extend(unknown);
+    let Some((name, _)) = all.iter().find(|(name, value)| demand(name, value) > mode) else {
+        return Ok(());
+    };
+
+    let advice = if url.is_mysql() {
+        "use `ssl-mode=VERIFY_IDENTITY` and, for a private CA, `ssl-ca=FILE`"
+    } else {
+        "use `sslmode=verify-full` and, for a private CA, `sslrootcert=FILE`"
+    };
+    Err(invalid(format!("the TLS parameter `{name}` would be ignored; {advice}")))
+}
+
+/// Returns the weakest mode that satisfies a parameter. An unfamiliar one asks for the most.
+fn demand(name: &str, value: &str) -> Mode {
+    match (name.to_ascii_lowercase().as_str(), value.to_ascii_lowercase().as_str()) {
+        (_, value) if OPTIONAL.contains(&value) => Mode::Disabled,
+        ("sslmode" | "ssl-mode", "require" | "required")
+        | ("ssl" | "tls" | "usessl" | "requiressl", "true" | "1")
+        | ("sslsni" | "sslnegotiation" | "tls-sni-servername", _) => Mode::Required,
+        (_, "verify-ca" | "verify_ca") => Mode::VerifyCa,
+        (_, "require" | "required" | "verify-full" | "verify_identity") | ("ca", _) => {
+            Mode::VerifyFull
+        }
+        _ if is_mentioned(name) => Mode::VerifyFull,
+        _ => Mode::Disabled,
+    }
+}
+
+/// Returns whether the name or the value of a parameter appears to be about TLS.
+pub(super) fn is_mentioned(text: &str) -> bool {
+    let text = text.to_ascii_lowercase();
+    TLS_WORDS.iter().any(|word| text.contains(word))
+}
