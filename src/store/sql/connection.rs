@@ -28,11 +28,9 @@ pub(super) enum Connection {
 impl Connection {
     /// Connects with `password`, or else with the one that the driver finds.
     pub(super) async fn open(url: &ServerUrl, password: Option<&str>) -> Result<Self, StoreError> {
-        let failed = |error| match (error, url.socket()) {
-            (sqlx::Error::Io(error), Some(socket)) => {
-                failure::unavailable(format!("{}: {error}", socket.escape_debug()))
-            }
-            (error, _) => failure::of_driver(error),
+        let failed = |error| match url.socket() {
+            Some(socket) => failure::on_socket(error, &socket),
+            None => failure::of_driver(error),
         };
 
         match url.dialect {

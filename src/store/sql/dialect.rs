@@ -54,9 +54,11 @@ pub(super) const NO_OPERATION: &str = "SELECT NULL, ''";
 pub(super) const MYSQL_SESSION: &str = "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ; \
     SHOW VARIABLES WHERE (Variable_name = 'wsrep_on' AND Value = 'ON') \
         OR (Variable_name = 'group_replication_single_primary_mode' AND Value = 'OFF')";
-/// Returns the session's cipher, and a statement that names its authentication method.
-pub(super) const MYSQL_LOGIN: &str =
-    "SHOW SESSION STATUS LIKE 'Ssl_cipher'; SHOW CREATE USER CURRENT_USER()";
+/// Returns the session's cipher, its client's address, which is `localhost` without a port on the
+/// server's Unix socket, and a statement that names its authentication method.
+pub(super) const MYSQL_LOGIN: &str = "SHOW SESSION STATUS LIKE 'Ssl_cipher'; \
+    SELECT host FROM information_schema.processlist WHERE id = CONNECTION_ID(); \
+    SHOW CREATE USER CURRENT_USER()";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Dialect {

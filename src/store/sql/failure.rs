@@ -1,5 +1,6 @@
 //! Classifies and explains the failures of a SQL watermark store.
 
+use sqlx::error::DatabaseError;
 #[cfg(feature = "mysql")]
 use sqlx::mysql::MySqlDatabaseError;
 use tracing::level_filters::{LevelFilter, STATIC_MAX_LEVEL};
@@ -10,6 +11,10 @@ use crate::error::Suggestion;
 use crate::store::{StoreError, StoreErrorKind, refused};
 use crate::text;
 
+const PASSWORD_HINT: &str =
+    "set LSEQ_WATERMARK_PASSWORD or LSEQ_WATERMARK_PASSWORD_FILE to its password";
+/// MySQL's error number for a wrong password.
+const ACCESS_DENIED: u16 = 1045;
 /// Precedes the name of a subscription in the state of a server.
 const SUBSCRIPTION: &str = "subscription ";
 
@@ -128,6 +133,33 @@ pub(super) fn unsupported(why: &str) -> StoreError {
     refused("the connection to the watermark store is not supported").with_hint(why)
 }
 
+/// Converts a failure to connect through the Unix socket at `path`.
+pub(super) fn on_socket(error: sqlx::Error, path: &str) -> StoreError {
+    if let sqlx::Error::Io(error) = error {
+        return unavailable(format!("{}: {error}", path.escape_debug()));
+    }
+
+    let is_denied = error.as_database_error().and_then(mysql_number) == Some(ACCESS_DENIED);
+    let error = of_driver(error);
+    if !is_denied {
+        return error;
+    }
+    error.with_hint(format!(
+        "{PASSWORD_HINT}. If the password is correct, connect through TCP, because MySQL's default \
+         login needs TLS on the server's Unix socket"
+    ))
+}
+
+#[cfg(feature = "mysql")]
+fn mysql_number(error: &(dyn DatabaseError + 'static)) -> Option<u16> {
+    error.try_downcast_ref::<MySqlDatabaseError>().map(MySqlDatabaseError::number)
+}
+
+#[cfg(not(feature = "mysql"))]
+fn mysql_number(_: &(dyn DatabaseError + 'static)) -> Option<u16> {
+    None
+}
+
 /// Converts a driver error.
 pub(super) fn of_driver(error: sqlx::Error) -> StoreError {
     if let Some(why) = login::unsupported(&error) {
@@ -139,22 +171,18 @@ pub(super) fn of_driver(error: sqlx::Error) -> StoreError {
         sqlx::Error::Tls(_) | sqlx::Error::Protocol(_) => return unavailable(error),
         error => return refused(format!("cannot use the watermark store: {error}")),
     };
-    #[cfg(feature = "mysql")]
-    let number = error.try_downcast_ref::<MySqlDatabaseError>().map(MySqlDatabaseError::number);
-    #[cfg(not(feature = "mysql"))]
-    let number = None::<u16>;
-    let (code, message) = (error.code().unwrap_or_default(), error.message());
+    let number = mysql_number(&*error);
+    let code = error.code().unwrap_or_default();
+    let message = error.message();
+
     // The SQLSTATE classes of connection failures, deadlocks, lack of resources and interruptions.
     let is_transient = ["08", "40", "53", "55P03", "57", "70"].iter().any(|c| code.starts_with(c));
     match (&*code, number) {
         ("42P01" | "42S02", _) => missing(),
-        _ if number == Some(1045) || login::is_wrong_password(&*error) => {
+        _ if number == Some(ACCESS_DENIED) || login::is_wrong_password(&*error) => {
             let hint = number.is_none().then(pgpass::problem).flatten();
-            refused(format!("the watermark store rejected the password: {message}")).with_hint(
-                hint.as_deref().unwrap_or(
-                    "set LSEQ_WATERMARK_PASSWORD or LSEQ_WATERMARK_PASSWORD_FILE to its password",
-                ),
-            )
+            refused(format!("the watermark store rejected the password: {message}"))
+                .with_hint(hint.as_deref().unwrap_or(PASSWORD_HINT))
         }
         // The server is read-only or offline, or its replication group has lost it or is switching
         // to another primary.

@@ -2,10 +2,10 @@
 
 use sqlx::error::DatabaseError;
 
-/// Without TLS, the driver would need the `rsa` crate, which has an open security advisory.
-pub(super) const NEEDS_TLS: &str = "this user's authentication method needs TLS, except while \
-     the server has the password cached: enable TLS on the server, and use `ssl-mode=REQUIRED` or \
-     a stricter mode in the URL";
+/// On its own socket, MySQL expects the password in plain text, but the driver encrypts it.
+pub(super) const SOCKET_NEEDS_TLS: &str = "on the server's Unix socket, this user's authentication \
+     method needs TLS, except while the server has the password cached: connect through TCP, or use \
+     `ssl-mode=REQUIRED` in the URL";
 
 const OLD_CERTIFICATE: &str =
     "the server's certificate is not X.509 v3: reissue it as described in docs/guides/tls.md";
@@ -18,7 +18,5 @@ pub fn is_wrong_password(error: &dyn DatabaseError) -> bool {
 
 /// Explains an error that means that the driver cannot work with the server's configuration.
 pub fn unsupported(error: &sqlx::Error) -> Option<&'static str> {
-    let text = error.to_string();
-    let known = [("`mysql-rsa`", NEEDS_TLS), ("UnsupportedCertVersion", OLD_CERTIFICATE)];
-    known.into_iter().find(|(part, _)| text.contains(part)).map(|(_, why)| why)
+    error.to_string().contains("UnsupportedCertVersion").then_some(OLD_CERTIFICATE)
 }

@@ -120,11 +120,12 @@ impl SqlWatermarks {
         let (state, _) = self.request(NO_OPERATION, deadline).await?;
         if self.dialect == Dialect::MySql
             && let Ok((_, login)) = self.request(MYSQL_LOGIN, deadline).await
-            && let [(_, cipher), (_, user)] = &login[..]
+            && let [(_, cipher), (_, client), (_, user)] = &login[..]
             && cipher.is_empty()
+            && client == "localhost"
             && user.contains("'caching_sha2_password' AS")
         {
-            return Err(failure::unsupported(login::NEEDS_TLS));
+            return Err(failure::unsupported(login::SOCKET_NEEDS_TLS));
         }
         match state.as_str() {
             "missing" => Ok(false),

@@ -158,12 +158,39 @@ fn sources_default_isolation_level_does_not_matter() {
 
 #[test]
 #[ignore = "sources: needs MariaDB and MySQL"]
-fn sources_mysql_login_needs_tls_even_while_it_is_cached() {
-    let durable = Durable::mariadb_and_mysql().nth(1).unwrap();
-    let env = durable.host_at(&format!("{}?ssl-mode=DISABLED", durable.database.url()));
-    env.fails(1, "needs TLS", &["init"]);
+fn sources_mysql_login_works_behind_a_proxy_without_tls() {
+    let durable = Durable::mysql();
+    let proxy = super::Proxy::to(&durable.database);
+    let env = durable.host_at(&format!("{}?ssl-mode=DISABLED", proxy.url));
+    env.ok(&["init"]);
+
+    // Like a restart, this empties the server's cache of passwords.
     durable.database.run("FLUSH PRIVILEGES");
-    env.fails(1, "needs TLS", &["init"]);
+    assert_eq!(env.ok(super::ALLOC), "1\n");
+}
+
+#[test]
+#[cfg(unix)]
+#[ignore = "sources: needs MariaDB and MySQL"]
+fn sources_mysql_login_on_its_socket_needs_tls_even_while_it_is_cached() {
+    let durable = Durable::mysql();
+    let query =
+        "SELECT CAST(IF(@@socket LIKE '/%', @@socket, CONCAT(@@datadir, @@socket)) AS CHAR)";
+    // The real path may exceed the length limit for sockets.
+    let link = durable.database.env.path("socket");
+    std::os::unix::fs::symlink(durable.database.session().text(query), &link).unwrap();
+    let [_, password, .., name] = durable.database.parts();
+    durable.database.run(&format!(
+        "CREATE USER `{name}`@localhost IDENTIFIED BY '{password}';
+         GRANT SELECT, INSERT, UPDATE, CREATE ON {name}.* TO `{name}`@localhost"
+    ));
+    let url = format!("mysql://{name}@/{name}?socket={}", link.display());
+
+    let plaintext = durable.host_at(&format!("{url}&ssl-mode=DISABLED"));
+    plaintext.fails(1, "needs TLS", &["init"]);
+    durable.host_at(&url).ok(&["init"]);
+    plaintext.fails(1, "except while the server has the password cached", &["init"]);
+    durable.database.run(&format!("DROP USER `{name}`@localhost"));
 }
 
 #[test]
