@@ -3,12 +3,10 @@
 use std::io;
 use std::sync::Arc;
 
-use tokio::time::timeout;
-
 use crate::config::Config;
 use crate::credentials::Credentials;
 use crate::ids::Ids;
-use crate::net::{LOGIN_TIMEOUT, Stream};
+use crate::net::Stream;
 
 #[derive(Clone)]
 pub(crate) struct Shared {
@@ -18,10 +16,14 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
+    pub(crate) fn has_password(&self) -> bool {
+        self.credentials.password.load().is_some()
+    }
+
     /// Performs the TLS handshake if TLS is enabled.
     pub(crate) async fn accept_tls(&self, stream: Stream) -> io::Result<Stream> {
         match self.credentials.tls.load_full() {
-            Some(tls) => timeout(LOGIN_TIMEOUT, tls.accept(stream)).await?,
+            Some(tls) => tls.accept(stream).await,
             None => Ok(stream),
         }
     }

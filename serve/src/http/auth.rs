@@ -44,6 +44,7 @@ impl Login {
             return Err(HttpError::unauthorized("wrong password"));
         }
         self.0.store(Some(Arc::clone(current)));
+        context.set_authenticated();
         Ok(())
     }
 }

@@ -19,7 +19,6 @@ use std::convert::Infallible;
 use std::io;
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use hyper::body::Incoming;
@@ -30,7 +29,6 @@ use hyper::{Request, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use lamport_seq::__private::concurrent::spawn_blocking;
 use tokio::sync::Semaphore;
-use tokio::time::sleep;
 use tokio_io_timeout::TimeoutWriter;
 
 use self::auth::Login;
@@ -40,7 +38,7 @@ use self::response::{HttpError, JSON, Response, guarded, response};
 use self::route::Route;
 use self::status::Status;
 use crate::memory::ALLOWANCE;
-use crate::net::{Context, LOGIN_TIMEOUT, Protocol, Served, Stage, Stream, WRITE_TIMEOUT};
+use crate::net::{Context, Protocol, Served, Stage, Stream, WRITE_TIMEOUT};
 use crate::shared::Shared;
 
 /// The maximum size of the request line and headers, in bytes.
@@ -83,6 +81,10 @@ impl Http {
 
     async fn respond(&self, request: Request<Incoming>, session: &Session) -> Response {
         session.context.requests.increment(1);
+        if !self.shared.has_password() {
+            session.context.set_authenticated();
+        }
+
         let stage = session.context.stages.now();
         let id = request::id(request.headers());
         let (method, uri) = (request.method().clone(), request.uri().clone());
@@ -91,15 +93,20 @@ impl Http {
             Err(error) => (Err(error), None),
         };
         let mut response = result.unwrap_or_else(HttpError::into_response);
+
         let status = response.status();
         let path = uri.path();
         tracing::debug!(request = ?id, %method, path, status = status.as_u16(), "request handled");
         if status.is_client_error() || status.is_server_error() {
             session.context.count_error(status.as_str());
         }
+
         response.headers_mut().insert(request::ID, id);
         response.headers_mut().extend(nonce.map(|nonce| (request::NONCE, nonce)));
-        if stage >= Stage::Draining || session.is_overflow {
+
+        // The login timeout could otherwise close the connection just as the client reuses it.
+        let keeps_slot = session.context.is_authenticated() && !session.is_overflow;
+        if stage >= Stage::Draining || !keeps_slot {
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         }
         response
@@ -171,32 +178,21 @@ impl Protocol for Http {
     fn serve_connection(&self, stream: Stream, context: Arc<Context>) -> Served<'_> {
         Box::pin(async move {
             let stream = self.prepare(stream).await?;
-            let (mut stages, has_request) = (context.stages.clone(), AtomicBool::new(false));
+            let mut stages = context.stages.clone();
             let session = &Session { context, login: Login::default(), is_overflow: false };
-            let service = service_fn(|request| {
-                has_request.store(true, Ordering::Relaxed);
-                async move { Ok::<_, Infallible>(self.respond(request, session).await) }
+            let service = service_fn(|request| async move {
+                Ok::<_, Infallible>(self.respond(request, session).await)
             });
-            let connection =
-                server(self.shared.config.http_idle_timeout).serve_connection(stream, service);
-            let (login_timeout, mut awaiting_request, mut is_closing) =
-                (sleep(LOGIN_TIMEOUT), true, false);
-            tokio::pin!(connection, login_timeout);
-            loop {
-                tokio::select! {
-                    done = connection.as_mut() => return done.map_err(io::Error::other),
-                    () = login_timeout.as_mut(), if awaiting_request => {
-                        if !has_request.load(Ordering::Relaxed) {
-                            return Err(io::ErrorKind::TimedOut.into());
-                        }
-                        awaiting_request = false;
-                    }
-                    () = stages.reached(Stage::Closing), if !is_closing => {
-                        connection.as_mut().graceful_shutdown();
-                        is_closing = true;
-                    }
-                }
+
+            let server = server(self.shared.config.http_idle_timeout);
+            let mut connection = pin!(server.serve_connection(stream, service));
+            tokio::select! {
+                done = connection.as_mut() => return done.map_err(io::Error::other),
+                () = stages.reached(Stage::Closing) => {}
             }
+
+            connection.as_mut().graceful_shutdown();
+            connection.await.map_err(io::Error::other)
         })
     }
 

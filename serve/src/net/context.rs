@@ -4,6 +4,7 @@ use std::future::ready;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use metrics::{
@@ -50,6 +51,7 @@ pub(crate) struct Context {
     peer: SocketAddr,
     auth_log: Arc<Throttle>,
     open: metrics::Gauge,
+    is_authenticated: AtomicBool,
 }
 
 impl Context {
@@ -64,7 +66,26 @@ impl Context {
         let open = gauge!(CONNECTIONS, "protocol" => protocol);
         open.increment(1);
         let requests = counter!(REQUESTS, "protocol" => protocol);
-        Self { stages, budget, requests, idle_timeout, protocol, peer, auth_log, open }
+        Self {
+            stages,
+            budget,
+            requests,
+            idle_timeout,
+            protocol,
+            peer,
+            auth_log,
+            open,
+            is_authenticated: AtomicBool::default(),
+        }
+    }
+
+    /// Lets the connection keep its slot, because its client has sent the password or needs none.
+    pub(crate) fn set_authenticated(&self) {
+        self.is_authenticated.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_authenticated(&self) -> bool {
+        self.is_authenticated.load(Ordering::Relaxed)
     }
 
     /// Counts an error by its protocol-specific code, which must not come from client input.

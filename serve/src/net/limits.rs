@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::Semaphore;
+use super::slots::Slots;
 
 /// How long a client has to complete the TLS handshake and authenticate.
 pub(crate) const LOGIN_TIMEOUT: Duration = Duration::from_secs(5);
@@ -22,8 +22,8 @@ const MAX_SPARE_DESCRIPTORS: usize = 128;
 /// Connection limits that fit the process's file descriptor limit.
 #[derive(Clone)]
 pub(crate) struct ConnectionLimits {
-    /// Permits for regular connections, shared by all listeners.
-    pub(super) permits: Arc<Semaphore>,
+    /// The slots for regular connections, shared by all listeners.
+    pub(super) slots: Arc<Slots>,
     /// How many more connections each listener may hold, to send an error or respond to a probe.
     pub(super) overflow: usize,
 }
@@ -45,7 +45,7 @@ impl ConnectionLimits {
         }
         metrics::gauge!("lamport_seq_server_max_connections")
             .set(u32::try_from(allowed).unwrap_or(u32::MAX));
-        Self { permits: Arc::new(Semaphore::new(allowed)), overflow }
+        Self { slots: Arc::new(Slots::new(allowed)), overflow }
     }
 }
 

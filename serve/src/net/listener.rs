@@ -8,12 +8,12 @@ use std::time::Duration;
 use lamport_seq::__private::BoxFuture;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::OwnedSemaphorePermit;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::context::{Context, register_counters};
 use super::limits::{ConnectionLimits, LOGIN_TIMEOUT};
+use super::slots::Slot;
 use super::stage::{Stage, Stages};
 use super::threads::Threads;
 use super::throttle::Throttle;
@@ -33,7 +33,8 @@ pub(crate) trait Protocol: Send + Sync + 'static {
     /// The protocol's name in logs and metrics.
     fn name(&self) -> &'static str;
 
-    /// Serves a client until it disconnects or the server is [closing](Stage::Closing).
+    /// Serves a client until it disconnects or the server is [closing](Stage::Closing). The
+    /// future is dropped unless it calls [`Context::set_authenticated`] in time.
     fn serve_connection(&self, stream: Stream, context: Arc<Context>) -> Served<'_>;
 
     /// Responds once to a client that is over the connection limit.
@@ -78,9 +79,9 @@ impl Listener {
             let (stages, budget) = (self.stages.clone(), self.budget.clone());
             let context =
                 Context::new(name, peer, stages, budget, self.idle_timeout, auth_log.clone());
-            let permit = self.limits.permits.clone().try_acquire_owned().ok();
-            let is_admitted = permit.is_some();
-            let task = handle(protocol.clone(), client, Arc::new(context), permit);
+            let slot = self.limits.slots.acquire().await;
+            let is_admitted = slot.is_some();
+            let task = handle(protocol.clone(), client, Arc::new(context), slot);
             if is_admitted {
                 connections.spawn_on(task, &self.threads.next());
                 continue;
@@ -129,7 +130,7 @@ async fn handle(
     protocol: Arc<dyn Protocol>,
     client: std::net::TcpStream,
     context: Arc<Context>,
-    permit: Option<OwnedSemaphorePermit>,
+    slot: Option<Slot>,
 ) {
     let served = async {
         let client = TcpStream::from_std(client)?;
@@ -137,8 +138,10 @@ async fn handle(
         client.set_nodelay(true)?;
         SockRef::from(&client).set_tcp_keepalive(&TcpKeepalive::new().with_time(TCP_KEEPALIVE))?;
         let client = Box::new(client);
-        match permit {
-            Some(_permit) => protocol.serve_connection(client, context).await,
+        match slot {
+            Some(slot) => {
+                slot.serve(protocol.serve_connection(client, context.clone()), &context).await
+            }
             None => timeout(LOGIN_TIMEOUT, protocol.serve_overflow(client, context)).await?,
         }
     };

@@ -3,6 +3,7 @@
 mod context;
 mod limits;
 mod listener;
+mod slots;
 mod stage;
 mod threads;
 mod throttle;

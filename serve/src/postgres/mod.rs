@@ -34,8 +34,6 @@ mod value;
 use std::io;
 use std::sync::Arc;
 
-use tokio::time::timeout;
-
 use self::cancel::Keys;
 use self::error::{PgError, RequestError};
 use self::executor::Executor;
@@ -43,7 +41,7 @@ use self::login::{log_in, open};
 use self::reply::Reply;
 use self::sequences::SessionSequences;
 use self::session::Session;
-use crate::net::{Context, LOGIN_TIMEOUT, Protocol, Served, Stage, Stream, Wire};
+use crate::net::{Context, Protocol, Served, Stage, Stream, Wire};
 use crate::shared::Shared;
 
 /// The PostgreSQL protocol handler.
@@ -71,6 +69,8 @@ impl Postgres {
         if !report_fatal(&mut wire, logged_in).await? {
             return Ok(None);
         }
+        context.set_authenticated();
+
         let executor = Executor {
             shared: self.shared.clone(),
             budget: context.budget.clone(),
@@ -104,9 +104,7 @@ impl Protocol for Postgres {
 
     fn serve_connection(&self, stream: Stream, context: Arc<Context>) -> Served<'_> {
         Box::pin(async move {
-            let Some(mut session) =
-                timeout(LOGIN_TIMEOUT, self.start_session(stream, &context)).await??
-            else {
+            let Some(mut session) = self.start_session(stream, &context).await? else {
                 return Ok(());
             };
             let mut outcome = session.serve_connection().await;

@@ -2,8 +2,6 @@
 
 use std::io;
 
-use tokio::time::{Instant, timeout_at};
-
 use super::async_command::{AsyncCommand, Response};
 use super::command::Command;
 use super::request::{Arguments, MAX_BYTES};
@@ -16,8 +14,8 @@ pub(super) struct Connection {
 }
 
 impl Connection {
-    /// Serves until disconnect or shutdown. The client must authenticate by `deadline`.
-    pub(super) async fn serve(mut self, deadline: Instant) -> io::Result<()> {
+    /// Serves until disconnect or shutdown.
+    pub(super) async fn serve(mut self) -> io::Result<()> {
         let mut before_login = MAX_LOGIN_BYTES;
         loop {
             let (input, output) = self.wire.parts();
@@ -32,12 +30,9 @@ impl Connection {
                 Pause::End => return self.flush_all().await,
                 Pause::Input if self.session.pipeline.is_empty() => {
                     self.wire.flush().await?;
-                    let is_open = if self.session.authenticated {
-                        self.wire.read_more(MAX_BYTES).await?
-                    } else {
-                        timeout_at(deadline, self.wire.read_more(before_login)).await??
-                    };
-                    if !is_open {
+                    let is_authenticated = self.wire.context.is_authenticated();
+                    let limit = if is_authenticated { MAX_BYTES } else { before_login };
+                    if !self.wire.read_more(limit).await? {
                         return Ok(());
                     }
                 }

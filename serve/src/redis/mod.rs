@@ -16,11 +16,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use tokio::io::AsyncWriteExt as _;
-use tokio::time::Instant;
 
 use self::connection::Connection;
 use self::session::Session;
-use crate::net::{Context, LOGIN_TIMEOUT, Protocol, Served, Stream, Wire};
+use crate::net::{Context, Protocol, Served, Stream, Wire};
 use crate::shared::Shared;
 
 /// The Redis protocol handler.
@@ -42,11 +41,10 @@ impl Protocol for Redis {
 
     fn serve_connection(&self, stream: Stream, context: Arc<Context>) -> Served<'_> {
         Box::pin(async move {
-            let deadline = Instant::now() + LOGIN_TIMEOUT;
             let stream = self.shared.accept_tls(stream).await?;
             let id = self.clients.fetch_add(1, Ordering::Relaxed);
             let session = Session::new(self.shared.clone(), context.clone(), id);
-            Connection { wire: Wire::new(stream, context), session }.serve(deadline).await
+            Connection { wire: Wire::new(stream, context), session }.serve().await
         })
     }
 

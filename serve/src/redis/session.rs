@@ -25,8 +25,6 @@ pub(super) struct Session {
     pub(super) requests: u64,
     id: u64,
     pub(super) version: Version,
-    /// Always true if the server has no password.
-    pub(super) authenticated: bool,
     /// The most recently used sequence, cached to avoid a lookup per request.
     sequence: Option<Sequence>,
     transaction: Option<Transaction>,
@@ -49,7 +47,10 @@ pub(super) enum Pause {
 
 impl Session {
     pub(super) fn new(shared: Shared, context: Arc<Context>, id: u64) -> Self {
-        let authenticated = shared.credentials.password.load().is_none();
+        if !shared.has_password() {
+            context.set_authenticated();
+        }
+
         Self {
             pipeline: Pipeline::new(&context.budget),
             shared,
@@ -57,7 +58,6 @@ impl Session {
             requests: 0,
             id,
             version: Version::default(),
-            authenticated,
             sequence: None,
             transaction: None,
         }
@@ -158,7 +158,11 @@ impl Session {
             command,
             Ok(Command::Ping(_) | Command::Hello { .. } | Command::Auth(_) | Command::Quit)
         );
-        if self.authenticated || allowed_before_auth { command } else { Err(no_login()) }
+        if self.context.is_authenticated() || allowed_before_auth {
+            command
+        } else {
+            Err(no_login())
+        }
     }
 
     /// Executes a command, or returns it if it may have to wait for the store.
@@ -205,10 +209,11 @@ impl Session {
     fn log_in(&mut self, candidate: &[u8]) -> bool {
         let password = self.shared.credentials.password.load();
         let is_valid = password.as_ref().is_none_or(|password| password.matches(candidate));
-        if !is_valid {
+        if is_valid {
+            self.context.set_authenticated();
+        } else {
             self.context.count_auth_failure();
         }
-        self.authenticated |= is_valid;
         is_valid
     }
 
@@ -216,7 +221,7 @@ impl Session {
         if password.is_some_and(|password| !self.log_in(password)) {
             return self.fail(output, &wrong_password());
         }
-        if !self.authenticated {
+        if !self.context.is_authenticated() {
             return self.fail(output, &no_login());
         }
         self.version = version.unwrap_or(self.version);

@@ -8,6 +8,7 @@ mod pipeline;
 mod postgres;
 mod redis;
 mod reload;
+mod slots;
 mod tls;
 
 use std::net::SocketAddr;

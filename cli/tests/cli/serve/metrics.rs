@@ -17,9 +17,8 @@ async fn requests_errors_failed_logins_and_waits_are_counted() {
     for command in ["AUTH mistyped", "AUTH secret", "INCR strict", "DEL orders"] {
         redis.request(command);
     }
-    let mut http = Client::connect(served.http);
     for password in ["mistyped", "secret"] {
-        http.http("POST /v1/sequences/strict/ids", password);
+        Client::connect(served.http).http("POST /v1/sequences/strict/ids", password);
     }
     let options =
         PgConnectOptions::new_without_pgpass().host("127.0.0.1").port(served.postgres.port());

@@ -109,7 +109,7 @@ async fn metrics_require_the_password_at_the_connection_limit() {
     let password = Some("secret".to_owned());
     let running =
         TestServer::start(Options { password, connections: 1, ..Options::default() }).await;
-    let _first = tokio::net::TcpStream::connect(running.http).await.unwrap();
+    let _first = crate::slots::log_in(&running).await;
     assert_eq!(fetch(running.http, "GET /", "").await.status, 503);
     assert_eq!(fetch(running.http, "GET /metrics", "").await.status, 401);
 }
