@@ -121,10 +121,10 @@ pub mod __private {
     pub use crate::error::exhausted::widening_hint;
     pub use crate::error::missing::KnownNames;
     pub use crate::evidence::{Declaration, MIN_IDS_TO_SKIP, SkipObstacle};
-    pub use crate::handle::{AutoRecovered, Space, Volume};
+    pub use crate::handle::{AutoRecovered, Space, Volume, tasks_of};
     pub use crate::recovery::source::ScannedColumn;
     pub use crate::runtime::clock::{monotonic, since_boot};
-    pub use crate::runtime::{BoxFuture, boxed, concurrent, lock};
+    pub use crate::runtime::{BoxFuture, Start, TaskFailure, Tasks, boxed, concurrent, lock};
     pub use crate::sequence::{Call, CallQueue, MAX_BLOCK_TIME, wait_for_room};
     pub use crate::server;
     pub use crate::store::address;

@@ -34,7 +34,13 @@ pub(crate) fn start(
                 .hint("use LEVEL or MODULE=LEVEL, such as RUST_LOG=lamport_seq=debug")
         })?,
     };
-    let subscriber = tracing_subscriber::fmt().with_env_filter(filter).with_writer(io::stderr);
+
+    let subscriber = tracing_subscriber::fmt()
+        .with_env_filter(filter)
+        .with_writer(io::stderr)
+        // A failed write would be reported with `eprintln!`, which panics when it fails too.
+        .log_internal_errors(false);
+
     // Fails only if an earlier call already installed a subscriber.
     drop(if printer.is_json() {
         set_global_default(subscriber.json().flatten_event(true).finish().with(countdown))

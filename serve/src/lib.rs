@@ -19,6 +19,7 @@
 //! Internally, `redis`, `postgres` and `http` decode requests and encode responses, `ids`
 //! allocates, and `net` manages connections.
 
+mod background;
 mod config;
 mod credentials;
 mod error;

@@ -5,14 +5,13 @@ use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 
-use lamport_seq::__private::concurrent::spawn;
 use lamport_seq::__private::{BoxFuture, boxed};
 use lamport_seq::StoreHandle;
 use tokio::net::TcpListener;
-use tokio::sync::oneshot;
 use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
+use crate::background::Background;
 use crate::config::Config;
 use crate::credentials::{ReloadHandle, Reloader};
 use crate::error::Error;
@@ -25,8 +24,6 @@ use crate::postgres::Postgres;
 use crate::redis::Redis;
 use crate::shared::Shared;
 
-/// How long readiness waits for all sequences to open. The rest are opened in the background.
-const OPEN_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long connections may keep allocating from keys after the listeners close.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long connections then have to send their last responses.
@@ -113,10 +110,16 @@ impl Server {
             install_recorder();
         }
         describe_metrics();
+
         let (stage, stages) = Stages::new();
-        let limits = ConnectionLimits::new(config.options.connections);
-        let (budget, idle_timeout) = (Budget::new(config.client_memory), config.idle_timeout);
-        let listener = Listener { threads, limits, budget, stages, idle_timeout };
+        let listener = Listener {
+            threads,
+            limits: ConnectionLimits::new(config.options.connections),
+            budget: Budget::new(config.client_memory),
+            stages,
+            idle_timeout: config.idle_timeout,
+            tasks: shared.ids.tasks().clone(),
+        };
         let mut listeners = JoinSet::new();
         if let Some(socket) = redis {
             listeners.spawn(listener.clone().run(socket, Arc::new(Redis::new(shared.clone()))));
@@ -127,32 +130,21 @@ impl Server {
         if let Some(socket) = http {
             listeners.spawn(listener.clone().run(socket, Arc::new(Http::new(shared.clone()))));
         }
+
         // The set aborts these tasks if the server is dropped.
         let mut background = JoinSet::new();
-        background.spawn(reloader.run());
-        let (ids, (checked, is_checked)) = (shared.ids.clone(), oneshot::channel());
-        let (opened, is_opened) = oneshot::channel();
-        background.spawn(async move {
-            if let Some(error) = failure {
-                ids.wait_for_store(error).await;
-            }
-            let volumes = ids.volumes.watch(ids.store(), || _ = checked.send(()));
-            let reserves = ids.clone().keep_open(|| _ = opened.send(()));
-            tokio::join!(volumes, reserves, ids.clone().retry_refused());
-        });
+        let work = Arc::new(Background::new(shared.ids.clone()));
+        background.spawn(work.clone().run(reloader, failure));
         let is_up = async {
-            if is_checked.await.is_ok() {
-                let ids = shared.ids.clone();
-                let _ = spawn(async move { ids.warm_up().await }).await;
-                let _ = timeout(OPEN_TIMEOUT, is_opened).await;
-                stage.send_replace(Stage::Serving);
-            }
+            work.ready().await;
+            stage.send_replace(Stage::Serving);
             std::future::pending::<()>().await;
         };
         tokio::select! {
             () = stop => {}
             () = is_up => {}
         }
+
         tracing::info!(after = ?config.options.linger, "stopping");
         stage.send_replace(Stage::Draining);
         sleep(config.options.linger).await;
@@ -165,6 +157,7 @@ impl Server {
             sleep(RESPONSE_TIMEOUT).await;
             stage.send_replace(Stage::Aborting);
         });
+
         while listeners.join_next().await.is_some() {}
         background.shutdown().await;
         shared.ids.close().await;

@@ -97,7 +97,8 @@ impl Client {
     ///
     /// The client reads no variables, and only [`timeout`](ClientBuilder::timeout),
     /// [`ahead`](ClientBuilder::ahead) and [`auto_recover`](ClientBuilder::auto_recover) can be set.
-    /// Its background work runs on the runtime that awaits the builder.
+    /// Its background work runs on the runtime that awaits the builder. If that runtime ends, the
+    /// client's sequences are [degraded](crate::State::Degraded).
     pub fn from_handle(store: StoreHandle) -> ClientBuilder {
         ClientBuilder::new(Ok(Origin::Handle(store)))
     }

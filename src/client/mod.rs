@@ -3,10 +3,10 @@
 mod builder;
 
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use futures_util::future::{join, select};
+use futures_util::future::join;
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 
@@ -34,6 +34,8 @@ const CLOSE_BATCH: usize = 100;
 /// protection that `lseq init` has chosen for the store. In the background, it applies an operator's
 /// changes and recovers from lost writes, as `lseq serve` does. That work ends at
 /// [`shutdown`](Self::shutdown), or when the client and all of its sequences have been dropped.
+/// If it panics, it is restarted, and the sequences are [degraded](crate::State::Degraded) for a
+/// minute.
 ///
 /// Create one client for each process, after any fork.
 ///
@@ -157,19 +159,28 @@ impl Client {
         runtime: Option<Handle>,
         entropy: Arc<dyn Entropy>,
     ) -> Result<Self, Error> {
-        let (rng, deadline) = (ClientRng::draw(entropy.clone())?, runtime::deadline(timeout)?);
+        let rng = ClientRng::draw(entropy.clone())?;
+        let deadline = runtime::deadline(timeout)?;
         store.check(&rng, deadline).await?;
         let check = || Box::pin(check_protection(&store, auto_recover, deadline)) as _;
         store.retry_read::<()>(&rng, deadline, check).await?;
+
         let follower = Follower::with_entropy(&store, entropy).await;
         let follower =
             if auto_recover { follower.auto_recover() } else { recover_if_declared(follower) };
         let (supervisor, ended) = Supervisor::new(runtime);
-        let work =
-            join(follower.run(), Supervisor::run(Arc::downgrade(&supervisor), store.clone()));
-        runtime::spawn(async move { drop(select(ended, Box::pin(work)).await) });
+        let work = background_work(follower, Arc::downgrade(&supervisor));
+        store.tasks().spawn_until("client", ended, Box::pin(work));
+
         Ok(Self { supervisor: Some(supervisor), ..without_background_work(store, timeout) })
     }
+}
+
+/// Follows the operator's changes, and reopens the sequences that have been recovered.
+async fn background_work(follower: Follower, supervisor: Weak<Supervisor>) {
+    let store = follower.store.clone();
+    let reopen = |_| Supervisor::run(supervisor.clone(), store.clone());
+    join(follower.run(), store.tasks().supervise("sequence reopening", reopen)).await;
 }
 
 /// Returns a client for a short-lived process, without sending a request. Each operation checks the

@@ -398,7 +398,11 @@ impl Guard {
     ) {
         let mut state = lock(&self.state);
         state.refusal = None;
-        state.restarts.known.extend(recorded);
+        for (id, status) in recorded {
+            // A restarted watcher reads the journal again. By then, another client may have recorded
+            // a restart that this one has yet to count as a loss.
+            state.restarts.known.entry(id).or_insert(status);
+        }
 
         let finding = state.restarts.observe(nodes, requested);
         if let Some(time) = finding.loss {

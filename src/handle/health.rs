@@ -36,20 +36,26 @@ pub(super) struct Health {
 impl StoreHandle {
     /// Records the result of the heartbeat that `began` at that time.
     pub(crate) fn set_health(&self, began: Instant, result: Result<(), StoreError>) {
-        let (known, now) = (self.outage(), Instant::now());
-        match (&known, &result) {
+        let known = self.outage();
+        let now = Instant::now();
+        let since = known.as_ref().map_or(began, |outage| outage.since);
+
+        let mut health = lock(&self.0.health);
+        health.succeeded = result.is_ok().then_some(began);
+        health.outage = result.clone().err().map(|cause| Outage { since, last: now, cause });
+        if known.is_some() && result.is_ok() {
+            health.recovered = Some(now);
+        }
+        drop(health);
+
+        // Log last, so that a subscriber that panics cannot keep the health from changing.
+        match (known, result) {
             (None, Err(cause)) => {
                 tracing::warn!(hint = cause.hint(), "only buffered IDs can be issued: {cause}");
             }
-            (Some(_), Ok(())) => {
-                tracing::warn!("the databases respond again");
-                lock(&self.0.health).recovered = Some(now);
-            }
+            (Some(_), Ok(())) => tracing::warn!("the databases respond again"),
             _ => {}
         }
-        let (mut health, since) = (lock(&self.0.health), known.map_or(began, |it| it.since));
-        health.succeeded = result.is_ok().then_some(began);
-        health.outage = result.err().map(|cause| Outage { since, last: now, cause });
     }
 
     /// Returns the current outage. A handle that sends no heartbeats knows of none.

@@ -32,13 +32,14 @@ pub(crate) use self::recoveries::Recoveries;
 pub(crate) use self::sequence_state::SequenceState;
 pub(crate) use self::task::Recover;
 use self::task::Task;
+pub use self::task::tasks_of;
 pub use self::volume::{Space, Volume};
 use crate::error::Error;
 use crate::evidence::{
     Access, Declaration, Guard, Locations, Urgency, WatermarkFailure, WatermarkKind,
     WatermarkOptions, WatermarkOrigin, WatermarkReport,
 };
-use crate::runtime::{Backoff, ClientRng, Clock, OsClock, OsEntropy, boxed, deadline, lock};
+use crate::runtime::{Backoff, ClientRng, Clock, OsClock, OsEntropy, Tasks, boxed, deadline, lock};
 use crate::store::{Nodes, Row, Store, StoreError, StoreFuture};
 use crate::values::SequenceName;
 
@@ -70,6 +71,7 @@ struct Inner {
     guard: Guard,
     recoveries: Recoveries,
     recover: Recover,
+    tasks: Tasks,
     health: sync::Mutex<Health>,
     background_slots: [Semaphore; 2],
     clock: Arc<dyn Clock>,
@@ -111,7 +113,9 @@ impl StoreHandle {
     ) -> Self {
         let locations = Arc::new(Locations::new(store.clone(), options));
         let location = store.location().into();
-        let records = Arc::new(RecordQueue::new(store.clone(), clock.clone()));
+        let tasks = Tasks::default();
+        let records = Arc::new(RecordQueue::new(store.clone(), clock.clone(), tasks.clone()));
+
         Self(
             Arc::new(Inner {
                 store,
@@ -125,6 +129,7 @@ impl StoreHandle {
                 locations,
                 recoveries: Recoveries::new(clock.clone()),
                 recover,
+                tasks,
                 health: sync::Mutex::default(),
                 background_slots: [BACKGROUND_SLOTS; 2].map(Semaphore::new),
                 clock,
@@ -272,6 +277,10 @@ impl StoreHandle {
 
     pub(crate) fn guard(&self) -> &Guard {
         &self.0.guard
+    }
+
+    pub(crate) fn tasks(&self) -> &Tasks {
+        &self.0.tasks
     }
 
     pub(crate) fn recoveries(&self) -> &Recoveries {

@@ -10,7 +10,7 @@ use tokio::runtime::Handle;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use crate::runtime::{Clock, Tag, lock, spawn};
+use crate::runtime::{Clock, Start, Tag, Tasks, lock, spawn};
 use crate::store::{Record, RecordKind, Store, StoreError, StoreErrorKind};
 use crate::values::SequenceName;
 
@@ -24,6 +24,7 @@ const PAUSE_AFTER_REJECTION: Duration = Duration::from_secs(60);
 pub(crate) struct RecordQueue {
     store: Arc<dyn Store>,
     clock: Arc<dyn Clock>,
+    tasks: Tasks,
     state: Mutex<State>,
     flush_requested: Notify,
     writer_exited: Notify,
@@ -110,10 +111,15 @@ fn can_merge(last: &Record, next: &Record, increment: i64) -> bool {
 }
 
 impl RecordQueue {
-    pub(crate) fn new(store: Arc<dyn Store>, clock: Arc<dyn Clock>) -> Self {
-        let (state, flush_requested, writer_exited) =
-            (Mutex::default(), Notify::new(), Notify::new());
-        Self { store, clock, state, flush_requested, writer_exited }
+    pub(crate) fn new(store: Arc<dyn Store>, clock: Arc<dyn Clock>, tasks: Tasks) -> Self {
+        Self {
+            store,
+            clock,
+            tasks,
+            state: Mutex::default(),
+            flush_requested: Notify::new(),
+            writer_exited: Notify::new(),
+        }
     }
 
     pub(crate) fn is_enabled(&self) -> bool {
@@ -159,6 +165,27 @@ impl RecordQueue {
             }
         };
         timeout(max_wait, all).await.is_ok() && lock(&self.state).lost == 0
+    }
+
+    /// Writes records until none is queued.
+    async fn write_all(&self, start: Start) {
+        if start == Start::AfterPanic {
+            // The record that was being written has left the queue.
+            lock(&self.state).lost += 1;
+        }
+
+        loop {
+            let step = lock(&self.state).step();
+            #[cfg(feature = "metrics")]
+            report_losses(&self.state);
+            match step {
+                Step::Write(name, record) => self.write(&name, &record).await,
+                Step::WaitUntil(due) => {
+                    drop(timeout_at(due, self.flush_requested.notified()).await);
+                }
+                Step::End => return,
+            }
+        }
     }
 
     async fn write(&self, name: &SequenceName, record: &Record) {
@@ -209,19 +236,7 @@ struct WriterTask {
 
 impl WriterTask {
     async fn run(mut self) {
-        let queue = self.queue.clone();
-        loop {
-            let step = lock(&queue.state).step();
-            #[cfg(feature = "metrics")]
-            report_losses(&queue.state);
-            match step {
-                Step::Write(name, record) => queue.write(&name, &record).await,
-                Step::WaitUntil(due) => {
-                    drop(timeout_at(due, queue.flush_requested.notified()).await);
-                }
-                Step::End => break,
-            }
-        }
+        self.queue.tasks.supervise("record writer", |start| self.queue.write_all(start)).await;
         self.has_ended = true;
     }
 }

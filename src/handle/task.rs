@@ -2,12 +2,13 @@
 
 use std::sync::{Arc, Mutex};
 
-use futures_util::future::select;
 use tokio::sync::oneshot;
 
 use super::StoreHandle;
 use crate::evidence::Guard;
-use crate::runtime::{self, BoxFuture, Entropy, lock};
+use crate::runtime::{BoxFuture, Entropy, Tasks, lock};
+
+const NAME: &str = "protection";
 
 /// The body of the task, which a higher layer supplies when it creates the handle.
 pub(crate) type Recover = fn(StoreHandle, Arc<dyn Entropy>) -> BoxFuture<'static, ()>;
@@ -35,9 +36,20 @@ impl StoreHandle {
     pub(crate) fn start_recovery(&self, entropy: &Arc<dyn Entropy>) {
         let sender = self.1.0.as_deref().map(lock);
         let Some(mut sender) = sender.filter(|sender| sender.is_closed()) else { return };
-        let task = (self.0.recover)(Self(self.0.clone(), Task(None)), entropy.clone());
         let (new, dropped) = oneshot::channel();
         *sender = new;
-        runtime::spawn(async move { drop(select(dropped, task).await) });
+
+        let store = Self(self.0.clone(), Task(None));
+        let entropy = entropy.clone();
+        let task = async move {
+            let recover = |_| (store.0.recover)(store.clone(), entropy.clone());
+            store.tasks().supervise(NAME, recover).await;
+        };
+        self.tasks().spawn_until(NAME, dropped, Box::pin(task));
     }
+}
+
+/// Returns the background tasks of `store`, to which a server adds its own.
+pub fn tasks_of(store: &StoreHandle) -> &Tasks {
+    store.tasks()
 }

@@ -73,18 +73,23 @@ impl Grant {
 
     /// Renews the lease until it ends.
     pub(super) async fn keep_alive(self: Arc<Self>) {
+        self.store.tasks().supervise("lease renewal", |_| self.renew_until_end()).await;
+
+        if let Some(loss) = self.term.loss() {
+            tracing::warn!(
+                lease = %self.name, location = self.store.location(),
+                "the lease was lost: {loss}"
+            );
+        }
+    }
+
+    async fn renew_until_end(&self) {
         let mut renewed = self.began;
         while self.term.lasts_until(renewed + timing::renewal_interval(self.ttl)).await {
             match self.renew().await {
                 Some(sent) => renewed = sent,
                 None => break,
             }
-        }
-        if let Some(loss) = self.term.loss() {
-            tracing::warn!(
-                lease = %self.name, location = self.store.location(),
-                "the lease was lost: {loss}"
-            );
         }
     }
 

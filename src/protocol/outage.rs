@@ -18,6 +18,15 @@ pub(crate) struct OutageTracker {
 }
 
 impl Protocol {
+    /// Returns since when and why this client is degraded, by an outage or by the failure of a
+    /// background task.
+    pub(crate) fn degradation(&self) -> Option<(Instant, StoreError)> {
+        match self.current_outage() {
+            Some(outage) => Some((outage.since, outage.cause)),
+            None => self.handle.tasks().failure().map(|failure| (failure.since, failure.cause)),
+        }
+    }
+
     /// Returns the outage that the handle's heartbeats or this client's own requests have met.
     pub(crate) fn current_outage(&self) -> Option<Outage> {
         self.handle.outage().or_else(|| {

@@ -10,7 +10,7 @@ use super::reconcile;
 use super::standing::{MAX_PAUSE, Standing};
 use crate::catalog::Catalog;
 use crate::evidence::{Entry, MIN_RESTART};
-use crate::runtime::lock;
+use crate::runtime::{Start, lock};
 
 /// The comparisons of one store handle.
 #[derive(Default)]
@@ -70,7 +70,12 @@ impl Comparisons {
     }
 
     /// Runs the jobs until the future is dropped.
-    pub(super) async fn run(&self, catalog: &Catalog) {
+    pub(super) async fn run(&self, catalog: &Catalog, start: Start) {
+        if start == Start::AfterPanic {
+            // The interrupted job is no longer queued.
+            self.require();
+        }
+
         loop {
             let is_idle = timeout(MAX_PAUSE, self.has_job.notified()).await.is_err();
             if is_idle && lock(&self.state).is_alone {

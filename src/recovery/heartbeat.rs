@@ -59,7 +59,7 @@ impl<'a> Monitor<'a> {
     }
 
     async fn send(&mut self, deadline: Instant) -> Result<(), StoreError> {
-        // After a failure there is no previous heartbeat, so the next one counts as a loss.
+        // A failure or a panic leaves no previous heartbeat, so the next one counts as a loss.
         let (store, previous) = (self.store, self.previous.take());
         let journal = store.locations().journal(deadline);
         let claims = || store.guard().due_method() == Some(Method::Claims);

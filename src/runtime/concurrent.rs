@@ -18,6 +18,20 @@ type Fallible<'a> = BoxFuture<'a, Result<Erased, Erased>>;
 /// The output of a task, which keeps running if this is dropped.
 pub struct Task<T>(JoinHandle<Erased>, PhantomData<fn() -> T>);
 
+impl<T: Any> Task<T> {
+    /// Returns the output, or `None` if the runtime is shutting down.
+    ///
+    /// # Panics
+    ///
+    /// Propagates a panic of the task.
+    pub async fn output(self) -> Option<T> {
+        match self.await {
+            Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
+            result => result.ok(),
+        }
+    }
+}
+
 impl<T: Any> Future for Task<T> {
     type Output = Result<T, JoinError>;
 

@@ -1,4 +1,4 @@
-//! Runtime support: detached tasks, deadlines, backoff, clocks and randomness.
+//! Runtime support: detached and background tasks, deadlines, backoff, clocks and randomness.
 
 pub(crate) mod atomic;
 mod backoff;
@@ -9,6 +9,7 @@ mod erased;
 mod lock;
 pub(crate) mod process;
 pub(crate) mod rng;
+mod tasks;
 
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
@@ -26,6 +27,7 @@ pub(crate) use self::deadline::{GRACE, TIMEOUT, deadline, end_of};
 pub(crate) use self::erased::Erased;
 pub use self::lock::lock;
 pub(crate) use self::rng::{ClientRng, Entropy, OsEntropy, Tag};
+pub use self::tasks::{Start, TaskFailure, Tasks};
 use crate::error::{Error, StoreError, StoreErrorKind};
 
 /// A boxed, type-erased future.

@@ -349,8 +349,8 @@ impl Sequence {
         if generator.is_closed() {
             return State::Closed;
         }
-        if let Some(outage) = generator.protocol.current_outage() {
-            return State::Degraded { since: outage.since.into_std(), cause: outage.cause };
+        if let Some((since, cause)) = generator.protocol.degradation() {
+            return State::Degraded { since: since.into_std(), cause };
         }
         if generator.in_flight.is_busy() { State::Refilling } else { State::Ready }
     }

@@ -162,8 +162,10 @@ impl Generator {
         let Some(reserve) = &self.reserve else { return };
         let Ok(running) = reserve.task.clone().try_lock_owned() else { return };
         let generator = Arc::downgrade(self);
+        let tasks = self.protocol.handle.tasks().clone();
+
         self.policy.spawn(Box::pin(async move {
-            keep(generator).await;
+            tasks.supervise("reserve", |_| keep(generator.clone())).await;
             drop(running);
         }));
     }
@@ -204,10 +206,15 @@ impl Generator {
         let ids = Some(reserve.next_block(self)).filter(|ids| *ids > 0)?;
         let unknown = || self.protocol.counts.unknown.load(Ordering::Relaxed);
         let before = unknown();
+
+        // If the refill panics, its block may be lost too, and each restart would lose another.
+        let in_doubt = lock(&reserve.state).in_doubt;
+        lock(&reserve.state).in_doubt = in_doubt.saturating_add(ids);
         self.refill(permit, &Fixed(ids), deadline).await;
+
         let state = &mut *lock(&reserve.state);
         state.added = Some(Instant::now());
-        state.in_doubt = state.in_doubt.saturating_add(ids.saturating_mul(unknown() - before));
+        state.in_doubt = in_doubt.saturating_add(ids.saturating_mul(unknown() - before));
         Some(())
     }
 

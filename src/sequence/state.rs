@@ -68,11 +68,11 @@ pub enum State {
     Ready,
     /// A reservation is in flight.
     Refilling,
-    /// Store requests are failing. Buffered IDs are still issued.
+    /// Store requests or a background task are failing. Buffered IDs are still issued.
     Degraded {
         /// When the outage began.
         since: Instant,
-        /// The store's last error.
+        /// The store's last error, or the failure of the task.
         cause: StoreError,
     },
     /// The sequence has stopped. That of a [`Client`](crate::Client) continues after an operator's

@@ -33,5 +33,6 @@ mod reserve;
 mod rollback;
 mod simulation;
 mod strict;
+mod tasks;
 mod unnamed_scope;
 mod watermark;

@@ -43,6 +43,7 @@ impl ReloadHandle {
 }
 
 /// Keeps [`Credentials`] in sync with their files.
+#[derive(Clone)]
 pub(crate) struct Reloader {
     pub(crate) credentials: Arc<Credentials>,
     pub(crate) handle: ReloadHandle,
@@ -75,7 +76,7 @@ impl Reloader {
     /// Reloads periodically and on request, until the future is dropped.
     pub(crate) async fn run(mut self) {
         while self.password_file.is_some() || self.credentials.tls.load().is_some() {
-            let Ok(polled) = spawn_blocking(|| self.poll()).await else { return };
+            let Some(polled) = spawn_blocking(|| self.poll()).output().await else { return };
             self = polled;
             if timeout(POLL_INTERVAL, self.handle.0.notified()).await.is_ok() {
                 // An explicit reload reports every problem again.

@@ -37,7 +37,10 @@ impl Diagnostics {
         let mut last = lock(&self.cached);
         if last.started.is_none_or(|started| started.elapsed() >= CACHE_TTL) {
             last.started = Some(Instant::now());
-            spawn(self.clone().examine());
+            let this = self.clone();
+            spawn(async move {
+                this.shared.ids.tasks().run_once("diagnostics", Box::pin(this.examine())).await;
+            });
         }
         last.report.as_ref().map_or(Value::Null, |(at, report)| {
             json!({
@@ -48,7 +51,7 @@ impl Diagnostics {
         })
     }
 
-    async fn examine(self) {
+    async fn examine(&self) {
         let Shared { ids, config, .. } = &self.shared;
         match examine(ids.store(), Options::default().auto_recover(config.auto_recover)).await {
             Ok(mut report) => {

@@ -32,8 +32,8 @@ pub(super) fn render(
     gauge(
         &mut text,
         "lamport_seq_server_degraded",
-        "Whether the server's heartbeats show that IDs cannot be reserved.",
-        [([], u8::from(ids.store().heartbeat_error().is_some()))],
+        "Whether the server's heartbeat or another background task is failing.",
+        [([], u8::from(ids.degradation().is_some()))],
     );
     gauge(
         &mut text,

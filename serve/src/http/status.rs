@@ -28,20 +28,26 @@ pub(super) struct Status {
     _sampler: JoinSet<()>,
 }
 
+async fn sample_rates(ids: &Ids, rates: &Rates) {
+    loop {
+        rates.sample(&ids.opened());
+        super::recorder::run_upkeep();
+        tokio::time::sleep(SAMPLE_INTERVAL).await;
+    }
+}
+
 impl Status {
     pub(super) fn new(shared: &Shared) -> Self {
         let ids = shared.ids.clone();
-        let (listing, rates) =
-            (ListingCache::new(ids.clone(), LISTING_TTL), Arc::<Rates>::default());
+        let listing = ListingCache::new(ids.clone(), LISTING_TTL);
+        let rates = Arc::<Rates>::default();
+
         let mut sampler = JoinSet::new();
         let measured = rates.clone();
         sampler.spawn(async move {
-            loop {
-                measured.sample(&ids.opened());
-                super::recorder::run_upkeep();
-                tokio::time::sleep(SAMPLE_INTERVAL).await;
-            }
+            ids.tasks().supervise("rate sampler", |_| sample_rates(&ids, &measured)).await;
         });
+
         Self { listing, diagnostics: Diagnostics::new(shared.clone()), rates, _sampler: sampler }
     }
 
@@ -97,7 +103,7 @@ impl Status {
             "version": env!("CARGO_PKG_VERSION"),
             "problem": probes::ready(ids, stage).err().map(|error| error.detail),
         });
-        let outage = ids.store().heartbeat_error().map(|error| error.to_string());
+        let outage = ids.degradation().map(|error| error.to_string());
         let store = json!({
             "location": ids.store().location(),
             "read_seconds_ago": listing_age.map(|age| age.as_secs()),

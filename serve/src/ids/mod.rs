@@ -18,8 +18,9 @@ use std::sync::{Mutex, RwLock};
 use std::time::Duration;
 
 use lamport_seq::__private::concurrent::join_all;
-use lamport_seq::__private::{admin, boxed};
+use lamport_seq::__private::{Tasks, admin, boxed, tasks_of};
 use lamport_seq::history::Recorder;
+use lamport_seq::store::StoreError;
 use lamport_seq::{
     Catalog, Client, Error, IdRange, Key, KeyCatalog, PerKeySequence, Sequence, SequenceInfo,
     SequenceName, State, StopCause, StoreHandle,
@@ -341,6 +342,15 @@ impl Ids {
 
     pub(crate) fn store(&self) -> &StoreHandle {
         &self.store
+    }
+
+    pub(crate) fn tasks(&self) -> &Tasks {
+        tasks_of(&self.store)
+    }
+
+    /// Returns why the server is degraded: its heartbeat or a background task has failed.
+    pub(crate) fn degradation(&self) -> Option<StoreError> {
+        self.store.heartbeat_error().or_else(|| Some(self.tasks().failure()?.cause))
     }
 
     /// Closes all generators and records the IDs that this burns.

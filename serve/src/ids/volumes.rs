@@ -3,6 +3,7 @@
 //! The checks do not depend on requests, because a load balancer sends none to an unready server.
 
 use std::io::{self, ErrorKind, Write as _};
+use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -29,16 +30,14 @@ struct Watched {
 }
 
 impl Volumes {
-    /// Checks the volumes until the future is dropped. Calls `checked` once they have a result.
-    pub(crate) async fn watch(&self, store: &StoreHandle, checked: impl FnOnce()) {
-        let (all, mut checked) = (self.0.get_or_init(|| Self::find(store)).await, Some(checked));
+    /// Checks the volumes until the future is dropped. Calls `checked` after each round.
+    pub(crate) async fn watch(&self, store: &StoreHandle, checked: impl Fn()) {
+        let all = self.0.get_or_init(|| Self::find(store)).await;
         loop {
             for watched in all {
                 watched.check().await;
             }
-            if let Some(checked) = checked.take() {
-                checked();
-            }
+            checked();
             sleep(INTERVAL).await;
         }
     }
@@ -77,15 +76,17 @@ impl Volumes {
 impl Watched {
     async fn check(self: &Arc<Self>) {
         let this = self.clone();
-        let mut check = spawn_blocking(move || {
+        let check = spawn_blocking(move || {
             *lock(&this.space) = this.volume.space().ok();
             let result = if this.volume.origin.is_required { probe(&this.volume) } else { Ok(()) };
             this.remember(result);
         });
+
+        let mut check = pin!(check.output());
         if timeout(TIMEOUT, &mut check).await.is_err() {
             self.remember(Err(ErrorKind::TimedOut.into()));
             // Another check would only block another thread.
-            let _ = check.await;
+            check.await;
         }
     }
 

@@ -2,12 +2,14 @@
 
 use std::collections::VecDeque;
 use std::io;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lamport_seq::__private::BoxFuture;
+use lamport_seq::__private::{BoxFuture, Tasks};
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::Mutex;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
@@ -49,52 +51,29 @@ pub(crate) struct Listener {
     pub(crate) budget: Budget,
     pub(crate) stages: Stages,
     pub(crate) idle_timeout: Option<Duration>,
+    pub(crate) tasks: Tasks,
+}
+
+/// The state of an accept loop. It outlasts a panic of the loop, so that no client is disconnected.
+#[derive(Default)]
+struct Clients {
+    admitted: JoinSet<()>,
+    overflow: Overflow,
+    limit_log: Throttle,
+    auth_log: Arc<Throttle>,
 }
 
 impl Listener {
     /// Accepts clients until the server is closing, then waits for them to finish.
     pub(crate) async fn run(mut self, socket: TcpListener, protocol: Arc<dyn Protocol>) {
         let name = protocol.name();
-        register_counters(name);
-        let (limit_log, auth_log) = (Throttle::default(), Arc::<Throttle>::default());
-        let (mut connections, mut overflow) = (JoinSet::new(), Overflow::default());
-        loop {
-            let accepted = tokio::select! {
-                accepted = socket.accept() => accepted,
-                Some(_) = connections.join_next() => continue,
-                () = self.stages.reached(Stage::Closing) => break,
-            };
-            // Deregister the socket so that it can move to a worker's event loop.
-            let (client, peer) = match accepted.and_then(|(tcp, peer)| Ok((tcp.into_std()?, peer)))
-            {
-                Ok(accepted) => accepted,
-                Err(error) => {
-                    if limit_log.allow() {
-                        tracing::warn!(protocol = name, %error, "cannot accept a connection");
-                    }
-                    sleep(ACCEPT_RETRY_DELAY).await;
-                    continue;
-                }
-            };
-            let (stages, budget) = (self.stages.clone(), self.budget.clone());
-            let context =
-                Context::new(name, peer, stages, budget, self.idle_timeout, auth_log.clone());
-            let slot = self.limits.slots.acquire().await;
-            let is_admitted = slot.is_some();
-            let task = handle(protocol.clone(), client, Arc::new(context), slot);
-            if is_admitted {
-                connections.spawn_on(task, &self.threads.next());
-                continue;
-            }
-            if limit_log.allow() {
-                tracing::warn!(
-                    protocol = name,
-                    "connection limit reached; raise `--connections` or set `--idle-timeout`"
-                );
-            }
-            overflow.push(self.threads.next().spawn(task), self.limits.overflow).await;
-        }
+        let clients = Mutex::new(Clients::default());
+        let accept =
+            |_| async { self.accept(&socket, &protocol, &mut *clients.lock().await).await };
+        self.tasks.supervise("listener", accept).await;
         drop(socket);
+
+        let mut connections = clients.into_inner().admitted;
         let drained = async { while connections.join_next().await.is_some() {} };
         tokio::select! {
             () = drained => {}
@@ -102,6 +81,71 @@ impl Listener {
                 let count = connections.len();
                 tracing::info!(protocol = name, count, "aborted connections");
             }
+        }
+    }
+
+    async fn accept(
+        &self,
+        socket: &TcpListener,
+        protocol: &Arc<dyn Protocol>,
+        clients: &mut Clients,
+    ) {
+        let name = protocol.name();
+        let mut stages = self.stages.clone();
+        register_counters(name);
+
+        loop {
+            let accepted = tokio::select! {
+                accepted = socket.accept() => accepted,
+                Some(_) = clients.admitted.join_next() => continue,
+                () = stages.reached(Stage::Closing) => return,
+            };
+
+            // Deregister the socket so that it can move to a worker's event loop.
+            match accepted.and_then(|(tcp, peer)| Ok((tcp.into_std()?, peer))) {
+                Ok((client, peer)) => self.admit(client, peer, protocol, clients).await,
+                Err(error) => {
+                    if clients.limit_log.allow() {
+                        tracing::warn!(protocol = name, %error, "cannot accept a connection");
+                    }
+                    sleep(ACCEPT_RETRY_DELAY).await;
+                }
+            }
+        }
+    }
+
+    /// Starts to serve a client, as an overflow connection if there is no slot for it.
+    async fn admit(
+        &self,
+        client: std::net::TcpStream,
+        peer: SocketAddr,
+        protocol: &Arc<dyn Protocol>,
+        clients: &mut Clients,
+    ) {
+        let name = protocol.name();
+        let context = Context::new(
+            name,
+            peer,
+            self.stages.clone(),
+            self.budget.clone(),
+            self.idle_timeout,
+            clients.auth_log.clone(),
+        );
+
+        let slot = self.limits.slots.acquire().await;
+        let is_admitted = slot.is_some();
+        let task = handle(protocol.clone(), client, Arc::new(context), slot);
+        if is_admitted {
+            clients.admitted.spawn_on(task, &self.threads.next());
+            return;
+        }
+
+        clients.overflow.push(self.threads.next().spawn(task), self.limits.overflow).await;
+        if clients.limit_log.allow() {
+            tracing::warn!(
+                protocol = name,
+                "connection limit reached; raise `--connections` or set `--idle-timeout`"
+            );
         }
     }
 }

@@ -9,6 +9,7 @@ mod postgres;
 mod redis;
 mod reload;
 mod slots;
+mod tasks;
 mod tls;
 
 use std::net::SocketAddr;

@@ -11,8 +11,8 @@ use tokio::time::{pause, resume, sleep};
 use crate::TestServer;
 use crate::http::fetch;
 
-const ALLOCATE: &str = "POST /v1/sequences/orders/ids";
-const PASSWORD: &str = "Authorization: Bearer secret\r\n";
+pub(crate) const ALLOCATE: &str = "POST /v1/sequences/orders/ids";
+pub(crate) const PASSWORD: &str = "Authorization: Bearer secret\r\n";
 
 /// Longer than the grace period, and shorter than the login timeout.
 const OVERDUE: Duration = Duration::from_secs(2);
@@ -29,7 +29,7 @@ pub(crate) async fn log_in(server: &TestServer) -> TcpStream {
     client
 }
 
-async fn exchange(client: &mut TcpStream, request: &str, expected: &str) {
+pub(crate) async fn exchange(client: &mut TcpStream, request: &str, expected: &str) {
     client.write_all(request.as_bytes()).await.unwrap();
     let mut reply = vec![0; expected.len()];
     client.read_exact(&mut reply).await.unwrap();

@@ -2,8 +2,10 @@
 
 use std::future::pending;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use futures_util::future::{join, select};
+use tokio::sync::Mutex;
 use tokio::time::sleep;
 
 use super::Automatic;
@@ -12,7 +14,7 @@ use crate::handle::StoreHandle;
 use crate::protocol::Follower;
 use crate::recovery::comparisons::Comparisons;
 use crate::recovery::heartbeat::{self, Monitor};
-use crate::runtime::Entropy;
+use crate::runtime::{Entropy, Start, lock};
 
 /// Like [`Follower::auto_recover`], but only while the store declares a protection.
 pub fn recover_if_declared(mut follower: Follower) -> Follower {
@@ -24,29 +26,58 @@ pub fn recover_if_declared(mut follower: Follower) -> Follower {
 }
 
 /// Watches the nodes and recovers the handle's sequences, until the future is dropped.
+///
+/// Each part is restarted by itself after a panic. Starting over as a whole would forget the
+/// possible losses that the guard and the comparisons have yet to deal with.
 pub(crate) async fn run(store: StoreHandle, entropy: Arc<dyn Entropy>) {
     let comparisons = &Comparisons::default();
-    let mut monitor = Monitor::new(&store, entropy.clone(), comparisons);
-    monitor.beat().await;
+    let monitor = &Mutex::new(Monitor::new(&store, entropy.clone(), comparisons));
+    let beat = || {
+        store.tasks().supervise("heartbeat", move |_| async move {
+            monitor.lock().await.beat().await;
+        })
+    };
+    beat().await;
+
     loop {
         let method = store.guard().due_method();
         store.guard().reset(method);
         store.recoveries().set_enabled(method.is_some());
-        let recover = async {
+
+        let protect = async {
             let Some(method) = method else { return pending().await };
             let recovery = Automatic::new(store.clone(), entropy.clone(), method);
-            if method == Method::Claims {
-                join(comparisons.run(&recovery.catalog(0)), recovery.work()).await;
-            } else {
-                join(store.guard().watch(), recovery.work()).await;
-            }
+            let work = store.tasks().supervise("recovery", |start| recovery.start_work(start));
+            join(recovery.find_losses(comparisons), work).await;
         };
         let changed = async {
             while store.guard().due_method() == method {
                 sleep(heartbeat::INTERVAL).await;
-                monitor.beat().await;
+                beat().await;
             }
         };
-        select(Box::pin(recover), Box::pin(changed)).await;
+        select(Box::pin(protect), Box::pin(changed)).await;
+    }
+}
+
+impl Automatic {
+    async fn find_losses(&self, comparisons: &Comparisons) {
+        let tasks = self.store.tasks();
+        if self.method == Method::Claims {
+            let catalog = self.catalog(0);
+            tasks.supervise("comparison", |start| comparisons.run(&catalog, start)).await;
+        } else {
+            tasks.supervise("node watcher", |_| self.guard().watch()).await;
+        }
+    }
+
+    async fn start_work(&self, start: Start) {
+        if start == Start::AfterPanic {
+            // The interrupted recoveries are no longer active. One of them may have moved its
+            // sequence, which calls for an examination of all the others.
+            lock(&self.active).clear();
+            self.has_moved.store(true, Ordering::Relaxed);
+        }
+        self.work().await;
     }
 }

@@ -146,10 +146,10 @@ impl PerKeySequence {
             let is_recovering = self.classify(&parent, cause.clone().into()).is_retryable();
             return if is_recovering { State::Recovering } else { State::Stopped { cause } };
         }
-        parent.protocol.current_outage().map_or(State::Ready, |outage| State::Degraded {
-            since: outage.since.into_std(),
-            cause: outage.cause,
-        })
+        match parent.protocol.degradation() {
+            Some((since, cause)) => State::Degraded { since: since.into_std(), cause },
+            None => State::Ready,
+        }
     }
 
     /// Returns the totals of all keys, including evicted ones. Performs no I/O.

@@ -10,6 +10,7 @@ pub mod faulty;
 mod interceptor;
 pub mod mock_cql;
 pub mod outage;
+pub mod panicking;
 pub mod per_key;
 mod topology;
 pub mod watermarks;

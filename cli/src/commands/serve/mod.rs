@@ -8,7 +8,6 @@ mod values;
 use std::path::Path;
 use std::{fs, io};
 
-use lamport_seq::__private::concurrent::spawn;
 use lamport_seq::store::WatermarkKind;
 use lamport_seq::{Catalog, Definition, Error, SequenceName, StopCause};
 use lamport_seq_serve::{Options, Server, View};
@@ -134,16 +133,20 @@ fn check_names(created: &[SequenceName], views: &[View]) -> Result<(), lamport_s
 /// Serves until a graceful shutdown completes or a second termination signal arrives.
 async fn until_stopped(server: Server, mut signals: Signals, mut hangups: Signals) -> Exit {
     let credentials = server.reload_handle();
-    spawn(async move {
+    let reload = async move {
         loop {
             hangups.next().await;
             tracing::info!("received SIGHUP; checking the password and certificate files");
             credentials.reload();
         }
-    });
+    };
+
     let (stop, stopped) = oneshot::channel::<()>();
     let running = server.run(async {
-        let _ = stopped.await;
+        tokio::select! {
+            _ = stopped => {}
+            () = reload => {}
+        }
     });
     tokio::pin!(running);
     notify("READY=1");
@@ -151,6 +154,7 @@ async fn until_stopped(server: Server, mut signals: Signals, mut hangups: Signal
         () = &mut running => return Exit::Done,
         _ = signals.next() => {}
     }
+
     notify("STOPPING=1");
     drop(stop);
     tokio::select! {

@@ -13,13 +13,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
+use tokio::sync::Mutex;
 use tokio::time::sleep;
 
 use self::audit::Audit;
 use self::check::{Outcome, Reason, check};
 use self::inbox::Inbox;
 use crate::handle::StoreHandle;
-use crate::runtime::{Entropy, OsEntropy, boxed};
+use crate::runtime::{Entropy, OsEntropy, Start, boxed};
 use crate::values::SequenceName;
 
 /// The timeout of a routine read. It is short, so that a stalled node delays only one round.
@@ -91,8 +92,20 @@ impl Follower {
         follower
     }
 
-    /// Polls until the future is dropped.
-    pub async fn run(mut self) {
+    /// Polls until the future is dropped, and continues after a round that panics.
+    pub async fn run(self) {
+        let tasks = self.store.tasks().clone();
+        let follower = &Mutex::new(self);
+        let follow = |start| async move { follower.lock().await.follow(start).await };
+        tasks.supervise("follower", follow).await;
+    }
+
+    async fn follow(&mut self, start: Start) {
+        if start == Start::AfterPanic {
+            // The interrupted round may have found a loss that it had yet to queue.
+            self.audit.sweep();
+        }
+
         loop {
             sleep(Self::INTERVAL).await;
             self.poll().await;
