@@ -10,6 +10,9 @@ use crate::runtime::{boxed, lock};
 use crate::store::StoreError;
 use crate::values::SequenceName;
 
+const COMPARISON: &str = "comparison";
+const ELECTION: &str = "election";
+
 /// A heartbeat that both databases have acknowledged.
 pub(crate) struct Heartbeat {
     name: SequenceName,
@@ -47,18 +50,29 @@ impl<'a> Journal<'a> {
 
     /// Reads the entry through which the clients share a comparison.
     pub(crate) async fn read_comparison(self) -> Result<Entry, StoreError> {
-        let entry = self.read_heartbeat(WatermarkKind::Store, &self.comparison_name()).await?;
+        let entry =
+            self.read_heartbeat(WatermarkKind::Store, &self.tagged_name(COMPARISON)).await?;
         Ok(entry.unwrap_or_default())
     }
 
     pub(crate) async fn write_comparison(self, entry: Entry) -> Result<(), StoreError> {
-        self.write_heartbeat(WatermarkKind::Store, &self.comparison_name(), entry).await
+        self.write_heartbeat(WatermarkKind::Store, &self.tagged_name(COMPARISON), entry).await
+    }
+
+    /// Reads the entry through which the clients choose who compares after a possible loss.
+    pub(crate) async fn read_election(self) -> Result<Entry, StoreError> {
+        let entry = self.read_heartbeat(WatermarkKind::Store, &self.tagged_name(ELECTION)).await?;
+        Ok(entry.unwrap_or_default())
+    }
+
+    pub(crate) async fn write_election(self, entry: Entry) -> Result<(), StoreError> {
+        self.write_heartbeat(WatermarkKind::Store, &self.tagged_name(ELECTION), entry).await
     }
 
     /// A comparison says nothing about another independent store, so the name includes the tag.
-    fn comparison_name(self) -> SequenceName {
+    fn tagged_name(self, prefix: &str) -> SequenceName {
         let tag = lock(&self.locations.server_in_use).choice.tag();
-        SequenceName::new(format!("comparison/{tag}")).expect("the name is valid")
+        SequenceName::new(format!("{prefix}/{tag}")).expect("the name is valid")
     }
 
     /// Fails if a reservation would be refused or have to wait. Changes nothing.

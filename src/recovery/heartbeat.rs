@@ -19,7 +19,7 @@ use crate::values::SequenceName;
 pub(super) const INTERVAL: Duration = Duration::from_secs(1);
 
 /// A heartbeat that takes longer may have waited for a failover.
-const TIMEOUT: Duration = Duration::from_secs(2);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Each server picks two of this many entries, so that it rarely hides a loss from another.
 const ENTRIES: usize = 1000;

@@ -36,9 +36,9 @@ pub(super) enum Standing {
     #[default]
     Starting,
     Waiting(Wait),
-    /// Its own comparison is due or running.
+    /// A comparison that it needs is due or running, here or on a client that it has elected.
     Comparing,
-    /// Its own comparison is complete, and the other clients have yet to be told.
+    /// That comparison is complete, and the other clients have yet to be told.
     Compared,
     /// Its heartbeats have been intact since a complete comparison, which counts until this time.
     Complete(Instant),

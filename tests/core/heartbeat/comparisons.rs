@@ -88,6 +88,23 @@ impl Fleet {
         Client::from_handle(self.handle()).await.unwrap()
     }
 
+    /// Starts six clients with links of their own and with their heartbeats spread over a second.
+    /// Their first comparison is not counted.
+    async fn start_six(&self) -> Vec<(Databases, Client)> {
+        let mut clients = Vec::new();
+        for _ in 0..6 {
+            let link = self.databases.with_own_link();
+            let handle = link.handle_to(Intercepted(self.store.clone()));
+            clients.push((link, Client::from_handle(handle).await.unwrap()));
+            sleep(SECOND / 7).await;
+        }
+
+        // The first client has the next heartbeat, and so wins an election.
+        sleep(60 * SECOND).await;
+        self.store.pages.lock().unwrap().clear();
+        clients
+    }
+
     /// Returns how many comparisons have begun.
     fn comparisons(&self) -> usize {
         self.store.pages.lock().unwrap().iter().filter(|is_first| **is_first).count()
@@ -205,4 +222,73 @@ async fn s30_a_client_that_does_not_compare_still_reports_the_evidence_of_its_ho
     assert_eq!(fleet.comparisons(), 1);
     let result = Sequence::open(&fleet.handle(), "orders").await;
     assert!(matches!(result, Err(Error::Stopped(_))), "{result:?}");
+}
+
+/// Makes one heartbeat of each of `clients` fail.
+async fn interrupt(clients: &[(Databases, Client)]) {
+    for (link, _) in clients {
+        link.set(Up, Down);
+    }
+    sleep(SECOND).await;
+    for (link, _) in clients {
+        link.set(Up, Up);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn s31_clients_that_notice_the_same_loss_compare_once() {
+    let fleet = Fleet::new().await;
+    let clients = fleet.start_six().await;
+    fleet.store.memory.tamper(&key(9), None);
+    interrupt(&clients).await;
+
+    sleep(5 * SECOND).await;
+    assert_eq!(fleet.comparisons(), 0, "reservations may still be in flight");
+    sleep(SECOND).await;
+    assert_eq!(fleet.comparisons(), 1);
+    sleep(60 * SECOND).await;
+    assert_eq!(fleet.comparisons(), 1);
+    assert!(fleet.has_key().await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s31_a_running_comparison_does_not_cover_a_later_loss() {
+    let fleet = Fleet::new().await;
+    let clients = fleet.start_six().await;
+    interrupt(&clients[..1]).await;
+    sleep(5 * SECOND).await;
+    interrupt(&clients[1..]).await;
+
+    sleep(60 * SECOND).await;
+    assert_eq!(fleet.comparisons(), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s31_an_elected_client_that_ends_is_replaced() {
+    // It ends after its announcement, during its wait, and during its comparison.
+    for (lifetime, comparisons) in [(1, 1), (4, 1), (7, 2)] {
+        let fleet = Fleet::new().await;
+        let mut clients = fleet.start_six().await;
+        fleet.store.memory.tamper(&key(9), None);
+        interrupt(&clients).await;
+        sleep(lifetime * SECOND).await;
+        clients.remove(0);
+
+        sleep(60 * SECOND).await;
+        assert_eq!(fleet.comparisons(), comparisons, "after {lifetime} s");
+        assert!(fleet.has_key().await, "after {lifetime} s");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn s31_an_elected_client_that_loses_its_link_is_replaced() {
+    let fleet = Fleet::new().await;
+    let clients = fleet.start_six().await;
+    fleet.store.memory.tamper(&key(9), None);
+    interrupt(&clients).await;
+    sleep(7 * SECOND).await;
+    clients[0].0.set(Up, Down);
+
+    sleep(60 * SECOND).await;
+    assert!(fleet.has_key().await);
 }

@@ -116,6 +116,14 @@ impl Databases {
         Self { store: self.store.clone(), independent }
     }
 
+    /// Returns these databases as seen by a host with its own link to the independent store.
+    #[must_use]
+    pub fn with_own_link(&self) -> Self {
+        let link = Arc::new(Mutex::new(Link::Up));
+        let independent = Database { link, ..self.independent.clone() };
+        Self { store: self.store.clone(), independent }
+    }
+
     /// Makes the URL of the independent store lead to `server`.
     pub fn switch_to(&self, server: u64) {
         *self.independent.server.lock().unwrap() = server;

@@ -13,6 +13,7 @@
 mod continuity;
 mod database;
 mod decisions;
+mod elections;
 mod monitor;
 mod nemesis;
 mod process;
@@ -165,6 +166,7 @@ impl Scenario {
         } else if self.losses == Losses::InTurn {
             drop(clients);
             self.lose_during_restart().await?;
+            self.lose_during_election().await?;
         } else if self.losses == Losses::Independent && self.rng.happens(500) {
             drop(clients);
             self.check_continuity().await?;

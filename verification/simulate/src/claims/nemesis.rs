@@ -17,7 +17,7 @@ use crate::rng::ChanceExt as _;
 
 /// A server notices a restore and reconciles the databases within this time, and every delayed
 /// request arrives.
-const SETTLING_TIME: Duration = Duration::from_secs(15);
+pub(super) const SETTLING_TIME: Duration = Duration::from_secs(15);
 /// How long a crashed store is away.
 const RESTART_TIME: Duration = Duration::from_secs(4);
 
@@ -121,7 +121,7 @@ impl Scenario {
         call().await
     }
 
-    fn degrade_networks(&self) {
+    pub(super) fn degrade_networks(&self) {
         for database in [&self.store, &self.independent] {
             if self.rng.happens(250) {
                 let [request_lost, answer_lost, late, slow, refused] =

@@ -27,6 +27,7 @@ fn s29_s30_s31_s32_claim_simulations_are_deterministic_and_find_no_violations() 
         "reserve",
         "outage",
         "loss during a restart",
+        "loss during an election",
     ]);
     // Any change to a client's requests changes what happens for a seed.
     for seed in 0..128 {
