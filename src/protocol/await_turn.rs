@@ -1,4 +1,6 @@
-//! Delays a write while other clients are taking their turns on the row.
+//! Delays a transaction while other clients are taking their turns on the row.
+
+use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
 
@@ -6,31 +8,63 @@ use super::{Protocol, Retry, Start, hinted};
 use crate::error::Error;
 use crate::runtime::{Tag, boxed};
 use crate::store::Row;
+use crate::values::LamportTimestamp;
+
+/// The longest pause between polls while a write may still be applied. The client must notice that
+/// write before the next one replaces it, and other clients may be waiting for its claim.
+const DOUBT_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 impl Protocol {
     /// Waits for this client's turn, refreshing `row` with cheap reads. A write that is bound to
     /// conflict would only slow down the other clients.
+    pub(super) async fn await_turn(&self, row: Row, retry: &mut Retry) -> Result<Start, Error> {
+        self.poll_until_turn(row, None, retry).await.map(Start::known)
+    }
+
+    /// Like [`await_turn`](Self::await_turn), but returns early if the row shows the write
+    /// `in_doubt`. The result is only a hint (S4).
     #[boxed]
-    pub(super) async fn await_turn(&self, mut row: Row, retry: &mut Retry) -> Result<Start, Error> {
+    pub(super) async fn poll_until_turn(
+        &self,
+        old: Row,
+        in_doubt: Option<LamportTimestamp>,
+        retry: &mut Retry,
+    ) -> Result<Row, Error> {
         if !self.turns.is_contended() {
-            return Ok(Start::known(row));
+            return Ok(old);
         }
-        // S13: keep half of the remaining time for the write.
+
+        let mut row = old;
         let mut changed = Instant::now();
-        let latest = changed + retry.deadline.saturating_duration_since(changed) / 2;
+        // S13: keep some of the remaining time for the write. The share is random, because clients
+        // that started together would otherwise all write at once again.
+        let latest = changed + retry.remaining().mul_f64(0.4 + 0.4 * self.rng.fraction());
+
         // If a peek fails, proceed: the write will surface any real problem.
         while let Some(found) = self.poll(&row, retry).await? {
-            let (now, writer) = (Instant::now(), Tag::of(found.timestamp.node));
+            let now = Instant::now();
+            let writer = Tag::of(found.timestamp.node);
             if writer != Tag::of(row.timestamp.node) {
                 changed = now;
             }
             row = found;
-            match self.turns.next_poll(writer, now - changed, retry.waited(), &self.rng) {
-                Some(delay) if now < latest => sleep_until(latest.min(now + delay)).await,
-                _ => break,
+            if in_doubt == Some(row.timestamp) {
+                break;
             }
+
+            let delay = self.turns.next_poll(writer, now - changed, retry.waited(), &self.rng);
+            let Some(mut delay) = delay.filter(|_| now < latest) else { break };
+            if in_doubt.is_some() && row.timestamp == old.timestamp {
+                delay = delay.min(DOUBT_POLL_INTERVAL);
+            }
+            sleep_until(latest.min(now + delay)).await;
         }
-        Ok(Start::known(row))
+        Ok(row)
+    }
+
+    /// Returns whether the store can be polled without a transaction.
+    pub(super) fn can_peek(&self) -> bool {
+        self.store.peek(self.name(), Instant::now()).is_some()
     }
 
     /// Refreshes `row` with the store's cheapest read. Returns `None` if a peek fails.

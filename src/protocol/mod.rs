@@ -11,7 +11,8 @@
 //! 5. If *not applied*, another client won the race. Retry from the row that it wrote.
 //! 6. If the outcome is *unknown*, read the row. The client owns the IDs only if the row shows this
 //!    exact attempt; a later value proves nothing. Otherwise abandon the attempt, which may still
-//!    be applied, and retry from the row just read.
+//!    be applied, and retry from the row just read. Under contention, this read also waits for a
+//!    turn, and is omitted if another client has written meanwhile.
 //!
 //! If the row is ever missing or behind what the client has seen, the client stops permanently.
 //! If the store has declared an independent store, the client repairs the row instead, and owns IDs
@@ -72,6 +73,7 @@ mod state;
 mod turns;
 
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use futures_util::future::join;
 use tokio::time::Instant;
@@ -87,6 +89,7 @@ pub(crate) use self::request::{Plan, Request};
 pub(crate) use self::retry::Retry;
 pub(crate) use self::state::Protocol;
 pub use self::state::Verify;
+use self::turns::is_congestion;
 use crate::error::Error;
 use crate::runtime::boxed;
 use crate::store::{Change, Row, StoreError, StoreErrorKind, StoreFuture, Swapped};
@@ -136,6 +139,11 @@ impl Protocol {
         let mut old = self.await_turn(known, &mut retry).await?;
         loop {
             old = protection.before_write(old, &mut retry).await?;
+            // All clients that have waited for the same claim would otherwise write at once.
+            if protection.take_yielded() && !self.turns.is_next(old.row.timestamp.node, &self.rng) {
+                old = self.await_turn(old.row, &mut retry).await?;
+                continue;
+            }
             // 2. Compute the new value.
             let (value, output, fields) = match plan(&old.row) {
                 Ok(Plan::Move { value, output, fields }) => (value, output, fields),
@@ -176,6 +184,10 @@ impl Protocol {
                 Attempt::NotOurs { row } => {
                     retry.check(&self.state)?;
                     self.await_turn(row, &mut retry).await?
+                }
+                Attempt::RetryNow { row } => {
+                    retry.check(&self.state)?;
+                    Start::known(row)
                 }
                 Attempt::ReadAgain => {
                     retry.wait(&self.rng, &self.state).await?;
@@ -249,15 +261,17 @@ impl Protocol {
             }
             Err(error) => {
                 pending.failed(error.kind());
-                self.read_back(error, target, retry).await
+                self.read_back(error, began.elapsed(), row, target, retry).await
             }
         }
     }
 
-    /// Determines the outcome of an attempt that returned an error.
+    /// Determines the outcome of a write from `old` to `target`, which `took` this long to fail.
     async fn read_back(
         &self,
         error: StoreError,
+        took: Duration,
+        old: &Row,
         target: LamportTimestamp,
         retry: &mut Retry,
     ) -> Result<Attempt, Error> {
@@ -268,15 +282,36 @@ impl Protocol {
             return Ok(Attempt::ReadAgain);
         }
         self.counts.unknown.fetch_add(1, Ordering::Relaxed);
+
+        // With Paxos v1, a serial read preempts other clients as a write does. If every client that
+        // has timed out read the row at once, they would all time out again.
+        let awaits_turn = is_congestion(took) && self.can_peek();
+        if awaits_turn {
+            self.turns.timed_out(took);
+            let row = self.poll_until_turn(*old, Some(target), retry).await?;
+            if row.timestamp != old.timestamp && row.timestamp != target {
+                // Another client has written since, so no read could prove ownership.
+                return Ok(Attempt::RetryNow { row });
+            }
+        }
+
         // S3: the write may have been applied. Read the row, and use the range only under S1.
+        let read_began = Instant::now();
         let found = self.read_row(retry).await?;
         if found.timestamp == target {
             // S1: the second proof of ownership, a serial read of this attempt's UUID and value.
             self.check_write_times(&found)?;
             self.confirm_parent(retry.deadline).await?;
+            self.turns.won(read_began.elapsed());
             return Ok(Attempt::Ours);
         }
+
         // S3: the write may still be applied later, so this attempt is never used.
+        if awaits_turn && self.turns.is_slow(read_began.elapsed()) {
+            self.turns.lost(read_began.elapsed());
+        } else if awaits_turn && found.timestamp == old.timestamp {
+            return Ok(Attempt::RetryNow { row: found });
+        }
         Ok(Attempt::NotOurs { row: found })
     }
 
@@ -320,7 +355,7 @@ impl Protocol {
     #[boxed]
     pub(crate) async fn read_unchecked(&self, retry: &mut Retry) -> Result<Option<Row>, Error> {
         loop {
-            let found = self.retry_read(retry, |p, until| p.store.read(p.name(), until)).await?;
+            let found = self.read_serially(retry).await?;
             match found.filter(|row| row.created.is_none() && self.locations.claims()) {
                 Some(row) if self.complete(row, retry).await? => {
                     retry.check(&self.state)?;
@@ -328,6 +363,28 @@ impl Protocol {
                 _ if self.awaited_skip(found.as_ref(), retry).await? => {}
                 _ => return self.interpret(found),
             }
+        }
+    }
+
+    /// Retries a serial read of the row, which competes with the transactions of other clients.
+    async fn read_serially(&self, retry: &mut Retry) -> Result<Option<Row>, Error> {
+        loop {
+            let sent = Instant::now();
+            let error = match self.store.read(self.name(), retry.deadline).await {
+                Ok(found) => {
+                    self.outage.store_responded(&self.state);
+                    return Ok(found);
+                }
+                Err(error) => error,
+            };
+
+            let took = sent.elapsed();
+            if error.kind() == StoreErrorKind::Unknown && is_congestion(took) {
+                retry.slow_down(took);
+            }
+            self.outage.failed(&error, &self.state);
+            retry.read_failed(error, &self.state)?;
+            retry.wait(&self.rng, &self.state).await?;
         }
     }
 
@@ -404,6 +461,8 @@ enum Attempt {
     Ours,
     /// The attempt is abandoned. `row` is the latest state from a read or a hint (S4).
     NotOurs { row: Row },
+    /// Like `NotOurs`, but the client has already waited for its turn.
+    RetryNow { row: Row },
     /// The attempt is abandoned, and the row must be read before the next one.
     ReadAgain,
 }

@@ -39,6 +39,16 @@ impl Retry {
         Err(self.give_up(at))
     }
 
+    /// Lets the next wait last up to `delay`, but no more than half of the remaining time.
+    pub(crate) fn slow_down(&mut self, delay: Duration) {
+        self.backoff.extend_next(delay.min(self.remaining() / 2));
+    }
+
+    /// Returns the time until the deadline.
+    pub(crate) fn remaining(&self) -> Duration {
+        self.deadline.saturating_duration_since(Instant::now())
+    }
+
     /// Fails if the deadline has passed.
     pub(crate) fn check(&mut self, at: &SequenceState) -> Result<(), Error> {
         if Instant::now() < self.deadline { Ok(()) } else { Err(self.give_up(at)) }

@@ -10,6 +10,9 @@
 //! writer's tag and its own. Even the first round then follows the order of the tags, so most
 //! clients see the rival just before them.
 //!
+//! A timeout counts like a conflict. Paxos v1 does not queue transactions, so those that overlap
+//! preempt each other, and a dozen of them can all time out.
+//!
 //! Turns only delay writes. Uniqueness does not depend on them.
 
 use std::collections::BTreeMap;
@@ -33,8 +36,29 @@ const INITIAL_LATENCY: Duration = Duration::from_millis(10);
 const TURN_LATENCIES: u32 = 6;
 /// The most turns that a client waits for while none of them is taken.
 const MAX_MISSED_TURNS: u32 = 24;
-/// A conflict that took longer than this indicates a fault rather than more rivals.
+/// A transaction that took longer than this indicates a fault rather than more rivals.
 const MAX_CONGESTION: Duration = Duration::from_secs(2);
+/// The time that a whole round leaves for unknown rivals, as a multiple of the congestion.
+const BACKOFF_PER_ROUND: f64 = 2.5;
+/// The part of its backoff that a client keeps after a write, so that others can still join.
+const BACKOFF_AFTER_WRITE: f64 = 0.4;
+/// The part that it keeps after it was passed over. It is smaller, so this client goes first.
+const BACKOFF_AFTER_PASS: f64 = 0.2;
+/// The least that a write which passes over a client counts, as a fraction of a whole pass.
+const MIN_PASS: f64 = 0.1;
+/// The part of the latency that is left to the previous writer for its confirming read. With
+/// Paxos v1, the next write would preempt that read, whose retry would preempt a later write.
+const CONFIRMATION: f64 = 0.5;
+/// A write that takes this many times as long as usual has probably been preempted.
+const PREEMPTED_LATENCIES: u32 = 3;
+
+/// Returns whether contention can explain a transaction that `took` this long to fail.
+///
+/// Cassandra gives up on a contended transaction after about a second. A node that does not respond
+/// takes longer to detect, and the client should then try the next one without delay.
+pub(super) fn is_congestion(took: Duration) -> bool {
+    took < MAX_CONGESTION
+}
 
 /// Decides when this client may write.
 #[derive(Debug, Default)]
@@ -49,20 +73,25 @@ struct State {
     rivals: BTreeMap<Tag, Rival>,
     /// The moving average of reservation latency.
     latency: Duration,
+    last_latency: Duration,
     last_write: Option<Instant>,
+    /// When the latest write ended, whatever its outcome.
+    last_attempt: Option<Instant>,
     /// Whether the current reservation began right after the previous one.
     is_busy: bool,
-    /// The number of conflicts in the current reservation.
+    /// The number of conflicts and timeouts in the current reservation.
     conflicts: u32,
-    /// The highest latency of recent conflicts. It grows with the number of clients that wrote at
-    /// once, so it measures contention before their tags are known.
+    /// The time that recent conflicts and timeouts took. It grows with the number of clients that
+    /// wrote at once, so it measures contention before their tags are known.
     congestion: Duration,
     /// The writer that the latest poll of the current reservation showed.
     writer: Option<Tag>,
     /// How often rivals have passed over this client in the current reservation.
-    passes: i32,
+    passes: f64,
     /// Whether to retry at once if the current write conflicts.
     may_retry: bool,
+    /// Whether the store seems to let transactions preempt each other, rather than queue them.
+    was_preempted: bool,
 }
 
 /// Another client that writes the row.
@@ -78,13 +107,16 @@ impl Default for State {
         Self {
             rivals: BTreeMap::new(),
             latency: INITIAL_LATENCY,
+            last_latency: Duration::MAX,
             last_write: None,
+            last_attempt: None,
             is_busy: false,
             conflicts: 0,
             congestion: Duration::ZERO,
             writer: None,
-            passes: 0,
+            passes: 0.0,
             may_retry: false,
+            was_preempted: false,
         }
     }
 }
@@ -92,10 +124,61 @@ impl Default for State {
 impl State {
     /// Returns the time to leave for unknown rivals within this `distance` between tags.
     fn backoff(&self, distance: f64) -> Duration {
-        // Each round shortens it more for a client that was passed over than for one that wrote.
-        let backoff = self.congestion.mul_f64(3.0 * distance * 0.3_f64.powi(self.passes));
+        let kept = BACKOFF_AFTER_PASS.powf(self.passes);
+        let backoff = self.congestion.mul_f64(BACKOFF_PER_ROUND * distance * kept);
         // A very short delay is not worth another poll.
         backoff.saturating_sub(self.latency / 4)
+    }
+
+    /// Returns how long a rival may take for its turn.
+    fn turn(&self) -> Duration {
+        self.latency * TURN_LATENCIES
+    }
+
+    /// Counts the known rivals whose turns come between those of `writer` and `own`.
+    fn rivals_ahead(&self, writer: Tag, own: Tag) -> u32 {
+        let ahead = self.rivals.keys().filter(|tag| is_between(writer, **tag, own));
+        u32::try_from(ahead.count()).unwrap_or(u32::MAX)
+    }
+
+    /// Records that those rivals have missed their turns.
+    fn skip_rivals_ahead(&mut self, writer: Tag, own: Tag) {
+        self.rivals.retain(|tag, rival| {
+            !is_between(writer, *tag, own) || !std::mem::replace(&mut rival.has_missed_turn, true)
+        });
+    }
+
+    /// Records the writer that a poll has shown, and returns whether it has just replaced another.
+    fn follow(&mut self, writer: Tag, own: Tag) -> bool {
+        let previous = self.writer.replace(writer).filter(|previous| *previous != writer);
+        let Some(previous) = previous else { return false };
+
+        // Two neighbors that write in the wrong order seem to pass over everyone else. So long a
+        // step counts little, or all clients would shorten their backoff at once.
+        if is_between(previous, own, writer) {
+            self.passes += (1.0 - previous.distance_to(writer)).max(MIN_PASS);
+        }
+        true
+    }
+
+    /// Returns how long a reservation waits before it writes out of turn. That is the last resort,
+    /// because it disturbs the order for everyone.
+    fn max_wait(&self) -> Duration {
+        let rivals = u32::try_from(self.rivals.len()).unwrap_or(u32::MAX);
+        self.turn() * (rivals + 4) + 24 * self.congestion
+    }
+
+    /// Records a transaction that `took` this long without success, and the resulting `congestion`.
+    fn fail(&mut self, took: Duration, congestion: Duration) {
+        self.conflicts = self.conflicts.saturating_add(1);
+        self.last_attempt = Some(Instant::now());
+
+        // Many clients wrote at once again, so this one needs its full backoff.
+        if took > (self.congestion / 2).max(self.turn()) {
+            self.passes = 0.0;
+            self.may_retry = false;
+        }
+        self.congestion = congestion.min(MAX_CONGESTION);
     }
 }
 
@@ -116,12 +199,22 @@ impl Turns {
     pub(crate) fn begin(&self) {
         let mut state = lock(&self.state);
         state.rivals.retain(|_, rival| rival.seen.elapsed() < RIVAL_EXPIRY);
-        let pause = state.last_write.map_or(Duration::MAX, |last| last.elapsed());
-        state.is_busy = pause < 2 * state.latency;
-        if state.rivals.is_empty() || (!state.is_busy && pause > state.congestion) {
+
+        let since = |time: Option<Instant>| time.map_or(Duration::MAX, |time| time.elapsed());
+        state.is_busy = since(state.last_write) < 2 * state.latency;
+
+        // Clients that have all timed out have seen no rivals yet, but still need their backoff.
+        let is_alone = state.rivals.is_empty() && state.congestion < state.turn();
+        let has_paused = !state.is_busy && since(state.last_attempt) > state.congestion;
+        if is_alone || has_paused {
             state.congestion = Duration::ZERO;
         }
-        (state.conflicts, state.writer, state.passes, state.may_retry) = (0, None, 0, false);
+
+        state.was_preempted &= !is_alone;
+        state.conflicts = 0;
+        state.writer = None;
+        state.passes = 0.0;
+        state.may_retry = false;
     }
 
     /// Records that `node` wrote the row.
@@ -139,12 +232,22 @@ impl Turns {
     /// Records a conflict and its latency.
     pub(crate) fn lost(&self, took: Duration) {
         let mut state = lock(&self.state);
-        state.conflicts = state.conflicts.saturating_add(1);
-        // Many clients wrote at once again, so this one needs its full backoff.
-        if took > (state.congestion / 2).max(state.latency * TURN_LATENCIES) {
-            (state.passes, state.may_retry) = (0, false);
-        }
-        state.congestion = state.congestion.max(took.min(MAX_CONGESTION));
+        let congestion = state.congestion.max(took);
+        state.fail(took, congestion);
+    }
+
+    /// Records a write without an outcome. Timeouts add up, because the store ends each after the
+    /// same time, however many clients contend.
+    pub(crate) fn timed_out(&self, took: Duration) {
+        let mut state = lock(&self.state);
+        let congestion = state.congestion + took;
+        state.fail(took, congestion);
+        state.was_preempted = true;
+    }
+
+    /// Returns whether a transaction that `took` this long has outlasted the client's turn.
+    pub(crate) fn is_slow(&self, took: Duration) -> bool {
+        took > lock(&self.state).turn()
     }
 
     /// Records a successful reservation and its latency.
@@ -152,13 +255,22 @@ impl Turns {
         let mut state = lock(&self.state);
         if self.skips_turns(&state) {
             state.rivals.clear();
+            state.congestion = Duration::ZERO;
         }
-        // Keep some backoff for a few rounds, so that clients that were passed over can join.
-        state.congestion = state.congestion.mul_f64(0.4);
+
+        // During congestion, a queue would explain a slow write just as well.
+        let is_outlier = took / PREEMPTED_LATENCIES > state.latency.max(state.last_latency);
+        state.was_preempted |= is_outlier && state.congestion < state.latency;
+
+        state.congestion = state.congestion.mul_f64(BACKOFF_AFTER_WRITE);
         state.last_write = Some(Instant::now());
-        // A round yields only one sample, so adapt quickly. Clamp it, since a fault may have
-        // inflated it.
-        state.latency = (state.latency + took.min(state.latency * 4)) / 2;
+        state.last_attempt = state.last_write;
+
+        // A round yields only one sample, so adapt quickly. But a fault or a preemption may have
+        // inflated it, and a client that overestimates the latency sleeps through its turn.
+        let previous = std::mem::replace(&mut state.last_latency, took);
+        let sample = took.min(previous).min(state.latency * 4);
+        state.latency = (state.latency + sample) / 2;
     }
 
     /// Returns whether this client must poll the row before it writes.
@@ -166,6 +278,14 @@ impl Turns {
         let state = lock(&self.state);
         let is_alone = state.rivals.is_empty() && state.congestion.is_zero();
         !is_alone && !self.skips_turns(&state)
+    }
+
+    /// Returns whether no other client's turn comes between the write of `node` and this client's.
+    pub(crate) fn is_next(&self, node: Uuid, rng: &ClientRng) -> bool {
+        let state = lock(&self.state);
+        let writer = Tag::of(node);
+        state.rivals_ahead(writer, rng.tag()) == 0
+            && state.backoff(writer.distance_to(rng.tag())).is_zero()
     }
 
     /// Returns the delay before the next poll, or `None` if this client may write now.
@@ -183,30 +303,35 @@ impl Turns {
         if std::mem::take(&mut state.may_retry) {
             return None;
         }
-        let previous = state.writer.replace(writer).filter(|previous| *previous != writer);
-        state.passes += i32::from(previous.is_some_and(|it| is_between(it, rng.tag(), writer)));
-        let backoff = state.backoff(writer.distance_to(rng.tag()));
-        let State { rivals, latency, is_busy, congestion, .. } = &mut *state;
-        let is_ahead = |tag: &Tag| is_between(writer, *tag, rng.tag());
-        let count = |rivals: usize| u32::try_from(rivals).unwrap_or(u32::MAX);
-        let ahead = count(rivals.keys().filter(|tag| is_ahead(tag)).count());
-        let turn = *latency * TURN_LATENCIES;
+
+        let own = rng.tag();
+        let has_just_written = state.follow(writer, own);
+        let ahead = state.rivals_ahead(writer, own);
+        let backoff = state.backoff(writer.distance_to(own));
+
         // After a pause, the rivals that this client remembers have probably gone.
-        let due = backoff + turn * ahead.min(if *is_busy { MAX_MISSED_TURNS } else { 1 });
-        // A write out of turn is the last resort, because it disturbs the order for everyone.
-        let max_wait = turn * (count(rivals.len()) + 4) + 24 * *congestion;
-        if unchanged >= due {
-            rivals.retain(|tag, rival| {
-                !is_ahead(tag) || !std::mem::replace(&mut rival.has_missed_turn, true)
-            });
-        } else if waited <= max_wait {
-            // Sleep through most of the turns ahead, because polls take capacity from the writers.
-            let delay = latency.mul_f64((0.9 * (f64::from(ahead) - 1.0)).max(0.5)) + backoff / 2;
-            let left = due.saturating_sub(unchanged);
-            return Some(delay.mul_f64(0.8 + 0.4 * rng.fraction()).min(left));
+        let expects_rivals = state.is_busy || state.congestion > state.turn();
+        let turns = ahead.min(if expects_rivals { MAX_MISSED_TURNS } else { 1 });
+        let due = backoff + state.turn() * turns;
+
+        let confirmation = state.latency.mul_f64(CONFIRMATION);
+        if has_just_written && state.was_preempted && due < confirmation {
+            return Some(confirmation);
         }
+
+        if unchanged >= due {
+            state.skip_rivals_ahead(writer, own);
+        } else if waited <= state.max_wait() {
+            // Sleep through most of the turns ahead, because polls take capacity from the writers.
+            // For the same reason, poll less often the longer a writer is stuck.
+            let latencies = (0.9 * (f64::from(ahead) - 1.0)).max(0.5);
+            let delay = state.latency.mul_f64(latencies).max(unchanged / 4) + backoff / 2;
+            let jitter = 0.8 + 0.4 * rng.fraction();
+            return Some(delay.mul_f64(jitter).min(due.saturating_sub(unchanged)));
+        }
+
         // A rival that has passed over this client does not know it, and may write now as well.
-        state.may_retry = state.passes > 0;
+        state.may_retry = state.passes.round() > 0.0;
         None
     }
 }
@@ -276,6 +401,7 @@ mod tests {
         assert!(turns.is_contended());
         assert!(turns.next_poll(own.tag(), ZERO, ZERO, &own).is_some());
         assert_eq!(turns.next_poll(own.tag(), 3 * MAX_CONGESTION, ZERO, &own), None);
+        tokio::time::advance(2 * MAX_CONGESTION).await;
         turns.begin();
         assert!(!turns.is_contended());
     }
@@ -296,6 +422,40 @@ mod tests {
         let turns = busy(&own, &[1, 2, 4]);
         let may_write = |writer| turns.next_poll(client(writer).tag(), ZERO, ZERO, &own).is_none();
         assert_eq!([2, 4, 2, 4, 1].map(may_write), [true, false, true, true, false]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn after_a_preemption_the_previous_writer_has_time_to_confirm_its_write() {
+        let own = client(3);
+        let turns = busy(&own, &[1, 2]);
+        turns.won(TURN);
+        turns.next_poll(client(1).tag(), ZERO, ZERO, &own);
+
+        let delay = turns.next_poll(client(2).tag(), ZERO, ZERO, &own).unwrap();
+        assert_eq!(turns.next_poll(client(2).tag(), delay, delay, &own), None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn timeouts_add_up_and_outlast_a_failed_reservation() {
+        let turns = Turns::default();
+        turns.timed_out(TURN);
+        turns.timed_out(TURN);
+        turns.begin();
+        assert_eq!(lock(&turns.state).congestion, 2 * TURN);
+    }
+
+    #[test]
+    fn neighbors_that_write_in_the_wrong_order_hardly_shorten_the_backoff() {
+        let backoff_after = |writers: [u8; 2]| {
+            let mut state = State { congestion: MAX_CONGESTION, ..State::default() };
+            for writer in writers {
+                state.follow(client(writer).tag(), client(100).tag());
+            }
+            state.backoff(1.0)
+        };
+        let full = backoff_after([1, 2]);
+        assert!(backoff_after([2, 1]) > full * 3 / 4);
+        assert!(backoff_after([99, 101]) < full / 4);
     }
 
     #[tokio::test(start_paused = true)]

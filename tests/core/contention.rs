@@ -1,17 +1,23 @@
 //! Clients that share a row take turns. All times are simulated.
 
+mod paxos_v1;
+
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use futures::future::join_all;
+use lamport_seq::recovery::{Declaration, declare};
 use lamport_seq::store::{Change, Row, Store, StoreFuture, Swapped};
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::testing::simulation::Chance;
-use lamport_seq::{Definition, LamportTimestamp, Sequence, SequenceName, StoreHandle};
+use lamport_seq::{Catalog, Definition, LamportTimestamp, Sequence, SequenceName, StoreHandle};
+use test_support::outage::{Databases, Link};
 use test_support::{Intercepted, Interceptor, StoreResult};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
+
+use self::paxos_v1::PaxosV1;
 
 /// The mean time of a reservation without contention: a write and a serial read.
 const RESERVATION: Duration = Duration::from_millis(30);
@@ -152,4 +158,51 @@ async fn a_client_does_not_wait_for_the_one_that_it_replaces() {
     store.client(true).await.next_id().await.unwrap();
     take_ids(&store.client(true).await, Duration::ZERO).await;
     assert_eq!(store.peeks.load(Ordering::Relaxed), 0);
+}
+
+/// Opens a strict sequence on Paxos v1 in `count` processes at the same moment.
+async fn open_on_paxos_v1(count: usize, declaration: Declaration) -> Vec<Sequence> {
+    let chance = Chance::new(1);
+    let databases = Databases::undeclared();
+    let watermarks = databases.handle().store().watermarks().unwrap();
+    let store = Intercepted(PaxosV1::new(watermarks, chance.clone()));
+    let connect = || match declaration {
+        Declaration::Independent => databases.handle_to(store.clone()),
+        _ => StoreHandle::new(store.clone()),
+    };
+
+    let catalog = Catalog::new(&connect()).entropy(Arc::new(chance.clone()));
+    declare(&catalog, declaration).await.unwrap();
+    catalog.create("orders", Definition::builder().strict(true).build().unwrap()).await.unwrap();
+    databases.set(Link::Distant(Duration::from_millis(2)), Link::Distant(Duration::from_millis(1)));
+
+    let open = async |_| {
+        Sequence::open(&connect(), "orders").entropy(Arc::new(chance.clone())).await.unwrap()
+    };
+    join_all((0..count).map(open)).await
+}
+
+/// Keeps all `clients` busy for two runs, and returns the number of calls that the second has added.
+/// Panics if a call of either run fails.
+async fn calls_in_second_run(clients: &[Sequence]) -> usize {
+    let run_twice = async |client| {
+        take_ids(client, Duration::ZERO).await;
+        // The last call ends after the run.
+        take_ids(client, Duration::ZERO).await.len() - 1
+    };
+    join_all(clients.iter().map(run_twice)).await.into_iter().sum()
+}
+
+#[tokio::test(start_paused = true)]
+async fn clients_that_time_out_together_do_not_collapse_paxos_v1() {
+    for declaration in [Declaration::Independent, Declaration::Skip { allows_keys: false }] {
+        let alone = calls_in_second_run(&open_on_paxos_v1(1, declaration).await).await;
+        let clients = open_on_paxos_v1(32, declaration).await;
+        let together = calls_in_second_run(&clients).await;
+
+        // Most first writes time out, because the clients do not know of each other yet.
+        let timeouts: u64 = clients.iter().map(|client| client.statistics().unknown).sum();
+        assert!((16..64).contains(&timeouts), "{declaration:?}: {timeouts} timeouts");
+        assert!(together >= alone * 7 / 10, "{declaration:?}: {together} calls, {alone} alone");
+    }
 }

@@ -15,6 +15,8 @@ pub(super) struct Wait {
     write: LamportTimestamp,
     end: Instant,
     backoff: Backoff,
+    /// See [`Protection::take_yielded`].
+    has_yielded: bool,
 }
 
 impl Protection<'_> {
@@ -32,8 +34,14 @@ impl Protection<'_> {
             write: row.timestamp,
             end,
             backoff: Backoff::default(),
+            has_yielded: true,
         });
         wait.backoff.wait(&self.protocol.rng, wait.end).await
+    }
+
+    /// Returns whether the client has waited for another client's claim. Each wait is reported once.
+    pub(in crate::protocol) fn take_yielded(&mut self) -> bool {
+        self.wait.as_mut().is_some_and(|wait| std::mem::take(&mut wait.has_yielded))
     }
 
     /// Claims the IDs from `old` to `new`, and returns whether this client owns them.
