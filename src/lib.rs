@@ -137,6 +137,7 @@ pub mod __private {
     /// The operations on a [`Catalog`](crate::Catalog) that only the commands and the server use.
     pub mod admin {
         pub use crate::catalog::creation::{Created, Creation, CreationReport};
+        pub use crate::catalog::disk::disk_wait;
         pub use crate::catalog::inventory::{
             known_names, list_lost, list_omitted, restore_creations, sequences,
         };

@@ -1,10 +1,13 @@
 //! Runs a benchmark. Cases are interleaved in rounds, so changing machine load affects all alike.
+//!
+//! The exception is a case whose blocks wait for the cluster's disks. Its clients would have to wait
+//! again after every restart, and would fill their buffers in every pause, so it runs all of its
+//! rounds in one trial.
 
+use std::panic::resume_unwind;
 use std::process::Command;
-use std::thread::sleep;
+use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
-
-use lamport_seq::SequenceName;
 
 use crate::error::Error;
 use crate::mode::Mode;
@@ -29,11 +32,11 @@ pub struct Plan {
     pub callers: Vec<u64>,
     /// Whether each client runs in its own process.
     pub processes: bool,
-    /// The number of trials per case.
+    /// The number of measurements per case.
     pub rounds: u64,
-    /// The unmeasured time at the start of each trial.
+    /// The unmeasured time of each trial after its clients have started.
     pub warm_up: Duration,
-    /// The measured time of each trial.
+    /// The measured time of each case in each round.
     pub duration: Duration,
     /// The timeout per call.
     pub timeout: Duration,
@@ -54,7 +57,7 @@ pub struct Progress {
     pub mode: Mode,
     /// The current number of clients.
     pub clients: u64,
-    /// The elapsed part of [`Plan::length`].
+    /// The elapsed part of [`Plan::length`]. It does not advance while clients are starting.
     pub measured: Duration,
 }
 
@@ -70,7 +73,7 @@ pub struct Outcome {
 }
 
 impl Default for Plan {
-    /// Returns the defaults of `lseq bench`: two modes, one client and three ten-second rounds.
+    /// Returns the defaults of `lseq bench`: two modes, one client and three five-second rounds.
     fn default() -> Self {
         Self {
             modes: vec![Mode::Reserve, Mode::Buffered],
@@ -79,7 +82,7 @@ impl Default for Plan {
             processes: false,
             rounds: 3,
             warm_up: Duration::from_secs(2),
-            duration: Duration::from_secs(10),
+            duration: Duration::from_secs(5),
             timeout: Duration::from_secs(10),
             rate: None,
             block: None,
@@ -119,26 +122,35 @@ impl Plan {
         watch: &mut dyn FnMut(Progress),
     ) -> Result<Outcome, Error> {
         self.check()?;
+
         let mut rows: Vec<Row> = self.cases().into_iter().map(Row::new).collect();
-        let (mut duplicates, mut out_of_order, mut measured) = (0, 0, Duration::ZERO);
+        let mut duplicates = 0;
+        let mut out_of_order = 0;
+        let mut measured = Duration::ZERO;
         for round in 1..=self.rounds {
-            for row in &mut rows {
+            for row in rows.iter_mut().filter(|row| row.rounds() < round) {
                 let Case { mode, clients, .. } = row.case;
-                let mut watch = |since: Duration| {
-                    watch(Progress { round, mode, clients, measured: measured + since });
+                let mut watch = |elapsed: Duration| {
+                    let finished = self.finished_rounds(elapsed);
+                    // Consecutive rounds share the warm-up that `length` counts for each.
+                    let measured = measured + elapsed + self.warm_up * finished;
+                    watch(Progress { round: round + u64::from(finished), mode, clients, measured });
                 };
-                let report = self.trial(row.case, subjects, worker, &mut watch)?;
-                measured += self.trial_length();
-                duplicates += report.duplicates;
-                out_of_order += report.out_of_order;
-                row.add(report, self.duration);
+
+                for report in self.trial(row.case, subjects, worker, &mut watch)? {
+                    measured += self.trial_length();
+                    duplicates += report.duplicates;
+                    out_of_order += report.out_of_order;
+                    row.add(report, self.duration);
+                }
             }
         }
+
         compare(&mut rows);
         Ok(Outcome { rows, twice: duplicates + subjects.duplicates(), backwards: out_of_order })
     }
 
-    /// Returns the total duration of all trials, excluding connection time.
+    /// Returns the total duration of all trials, excluding the time that clients take to start.
     pub fn length(&self) -> Duration {
         let trials = self.rounds.saturating_mul(self.cases().len() as u64);
         self.trial_length().saturating_mul(u32::try_from(trials).unwrap_or(u32::MAX))
@@ -146,6 +158,12 @@ impl Plan {
 
     fn trial_length(&self) -> Duration {
         self.warm_up + self.duration
+    }
+
+    /// Returns how many rounds of a trial have ended at this time after the start of its warm-up.
+    fn finished_rounds(&self, elapsed: Duration) -> u32 {
+        let rounds = elapsed.saturating_sub(self.warm_up).as_nanos() / self.duration.as_nanos();
+        u32::try_from(rounds).unwrap_or(u32::MAX)
     }
 
     /// Lists the cases so that the modes being compared run consecutively.
@@ -160,47 +178,74 @@ impl Plan {
         cases
     }
 
+    /// Runs a case in new workers, and returns a report for each round that they have measured.
     fn trial(
         &self,
         case: Case,
         subjects: &mut Subjects,
         worker: &dyn Fn() -> Command,
         watch: &mut dyn FnMut(Duration),
-    ) -> Result<Report, Error> {
+    ) -> Result<Vec<Report>, Error> {
         watch(Duration::ZERO);
-        let mut subject = subjects.of(case.mode);
-        let name = subject.as_ref().map(|subject| &subject.name);
-        let mut pool = WorkerPool::spawn(worker, &self.shares(case, name))?;
-        pool.start()?;
+        let shares = self.shares(case, subjects);
+        let mut pool = WorkerPool::spawn(worker, &shares)?;
+        let initial_wait = start(&mut pool, &mut || watch(Duration::ZERO))?;
+
+        let rounds = shares.first().map_or(1, |share| share.rounds);
         let began = Instant::now();
-        while began.elapsed() < self.trial_length() {
+        let mut elapsed = Duration::ZERO;
+        while self.finished_rounds(elapsed) < rounds {
+            watch(elapsed);
             sleep(TICK);
-            watch(began.elapsed().min(self.trial_length()));
+            elapsed = began.elapsed();
         }
-        pool.reports(subject.as_mut().map(|subject| &mut subject.issued))
+
+        let reports = pool.reports(subjects.of(case.mode).map(|subject| &mut subject.issued))?;
+        Ok(reports.into_iter().map(|report| Report { initial_wait, ..report }).collect())
     }
 
     /// Divides a case among the worker processes.
-    fn shares(&self, case: Case, name: Option<&SequenceName>) -> Vec<Trial> {
+    fn shares(&self, case: Case, subjects: &mut Subjects) -> Vec<Trial> {
         let Case { mode, clients, callers } = case;
-        let (processes, clients) = if self.processes { (clients, 1) } else { (1, clients) };
+        let processes = if self.processes { clients } else { 1 };
+        let clients = clients / processes;
         let each = clients * callers;
+
+        let disk_wait = subjects.disk_wait(mode);
+        let rounds = if disk_wait.is_zero() { 1 } else { self.rounds };
+        let name = subjects.of(mode).map_or("bench", |subject| subject.name.as_str());
+
         let share = |number| Trial {
             mode,
-            sequence: name.map_or("bench", SequenceName::as_str).to_owned(),
+            sequence: name.to_owned(),
             clients,
             callers,
             block: self.block,
             ceiling: self.ceiling,
             timeout: self.timeout,
+            disk_wait,
             warm_up: self.warm_up,
             duration: self.duration,
+            rounds: u32::try_from(rounds).unwrap_or(u32::MAX),
             rate: self.rate,
             first: number * each,
             all: processes * each,
         };
         (0..processes).map(share).collect()
     }
+}
+
+/// Runs [`WorkerPool::start`], and calls `tick` regularly while that blocks.
+fn start(pool: &mut WorkerPool, tick: &mut dyn FnMut()) -> Result<Duration, Error> {
+    thread::scope(|scope| {
+        let starting = thread::Builder::new().spawn_scoped(scope, || pool.start());
+        let starting = starting.map_err(Error::Start)?;
+        while !starting.is_finished() {
+            tick();
+            sleep(TICK);
+        }
+        starting.join().unwrap_or_else(|panic| resume_unwind(panic))
+    })
 }
 
 #[cfg(test)]
@@ -232,6 +277,6 @@ mod tests {
     #[test]
     fn length_sums_all_trials() {
         let plan = Plan { clients: vec![1, 4], callers: vec![1, 2, 3], ..Plan::default() };
-        assert_eq!(plan.length(), Duration::from_secs(2 * 2 * 3 * 3 * 12));
+        assert_eq!(plan.length(), Duration::from_secs(2 * 2 * 3 * 3 * 7));
     }
 }

@@ -1,5 +1,8 @@
 //! The sequences that a benchmark allocates from.
 
+use std::time::Duration;
+
+use lamport_seq::__private::admin;
 use lamport_seq::__private::concurrent::join_all;
 use lamport_seq::{Catalog, Definition, SequenceName};
 use uuid::Uuid;
@@ -24,6 +27,8 @@ pub(crate) struct Subject {
 pub struct Subjects {
     /// Whether the sequences were created for this run.
     is_temporary: bool,
+    /// How long a large block waits for the cluster's disks.
+    disk_wait: Duration,
     all: Vec<Subject>,
 }
 
@@ -44,23 +49,30 @@ impl Subjects {
             Some(name) => name.to_string(),
             None => format!("bench-{:08x}", Uuid::new_v4().as_fields().0),
         };
-        let mut subjects = Self { is_temporary: true, all: Vec::new() };
-        let first = modes.iter().find(|mode| mode.is_shared() && **mode != Mode::Strict);
-        for mode in modes.iter().filter(|mode| mode.is_shared()) {
-            if subjects.of(*mode).is_none() {
-                let name =
-                    if Some(mode) == first { name.clone() } else { format!("{name}-{mode}") };
-                let created = create_subject(catalog, &name, *mode).await;
-                match created {
-                    Ok(subject) => subjects.all.push(subject),
-                    Err(error) => {
-                        subjects.drop(catalog).await;
-                        return Err(error.into());
-                    }
-                }
+        let planned = plan_subjects(&name, modes)?;
+        let disk_wait = admin::disk_wait(catalog).await?;
+
+        // If the name is taken, let its creation fail before the others leave dropped rows behind.
+        if let Some(first) = planned.first()
+            && catalog.get(&first.name).await.is_ok()
+        {
+            catalog.create(&first.name, Definition::default()).await?;
+        }
+
+        // Concurrent creations share their wait for the cluster's disks.
+        let creations = planned.into_iter().map(|subject| create_subject(catalog, subject));
+        let mut subjects = Self { is_temporary: true, disk_wait, all: Vec::new() };
+        let mut failure = None;
+        for created in join_all(creations).await {
+            match created {
+                Ok(subject) => subjects.all.push(subject),
+                Err(error) => failure = failure.or(Some(error)),
             }
         }
-        Ok(subjects)
+
+        let Some(error) = failure else { return Ok(subjects) };
+        subjects.drop(catalog).await;
+        Err(error.into())
     }
 
     /// Uses an existing sequence. A benchmark can consume millions of its IDs per second.
@@ -78,12 +90,18 @@ impl Subjects {
             return Err(Error::Unsuited { mode: *mode, sequence: name });
         }
         let subject = Subject { name, issued: IssuedIds::new(definition.increment_by()), modes };
-        Ok(Self { is_temporary: false, all: vec![subject] })
+        let disk_wait = admin::disk_wait(catalog).await?;
+        Ok(Self { is_temporary: false, disk_wait, all: vec![subject] })
     }
 
     /// Returns the sequence for `mode`, if it needs one.
     pub(crate) fn of(&mut self, mode: Mode) -> Option<&mut Subject> {
         self.all.iter_mut().find(|subject| subject.modes.contains(&mode))
+    }
+
+    /// Returns how long a refill of the buffer can wait for the cluster's disks in `mode`.
+    pub(crate) fn disk_wait(&self, mode: Mode) -> Duration {
+        if matches!(mode, Mode::Buffered | Mode::Local) { self.disk_wait } else { Duration::ZERO }
     }
 
     /// Counts the IDs duplicated across trials or processes.
@@ -107,13 +125,28 @@ impl Subjects {
     }
 }
 
+/// Names a sequence for each of `modes` that needs one.
+fn plan_subjects(name: &str, modes: &[Mode]) -> Result<Vec<Subject>, lamport_seq::Error> {
+    let shared = || modes.iter().copied().filter(|mode| mode.is_shared());
+    let first = shared().find(|mode| *mode != Mode::Strict);
+
+    let mut subjects: Vec<Subject> = Vec::new();
+    for mode in shared() {
+        if subjects.iter().any(|subject| subject.modes.contains(&mode)) {
+            continue;
+        }
+        let name = if Some(mode) == first { name.to_owned() } else { format!("{name}-{mode}") };
+        let name = SequenceName::new(name.as_str())?;
+        subjects.push(Subject { name, issued: IssuedIds::new(1), modes: vec![mode] });
+    }
+    Ok(subjects)
+}
+
 async fn create_subject(
     catalog: &Catalog,
-    name: &str,
-    mode: Mode,
+    subject: Subject,
 ) -> Result<Subject, lamport_seq::Error> {
-    let name = SequenceName::new(name)?;
-    let definition = Definition::builder().strict(mode == Mode::Strict).build()?;
-    catalog.create(&name, definition).await?;
-    Ok(Subject { name, issued: IssuedIds::new(1), modes: vec![mode] })
+    let definition = Definition::builder().strict(subject.modes.contains(&Mode::Strict)).build()?;
+    catalog.create(&subject.name, definition).await?;
+    Ok(subject)
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
-use super::Catalog;
+use super::{Catalog, skipping};
 use crate::error::Error;
 use crate::evidence::{POLL_INTERVAL, POLL_TIMEOUT};
 use crate::runtime::boxed;
@@ -26,6 +26,13 @@ pub(crate) async fn await_sync(catalog: &Catalog, began: Instant) -> Result<(), 
     let elapsed = began.elapsed();
     let after = poll(catalog, &before).await?.unwrap_or_default();
     if may_have_crashed(&before, &after, elapsed) { Err(not_on_disk(catalog)) } else { Ok(()) }
+}
+
+/// Returns how long a reservation beyond the margin waits for the disks. That is zero unless the
+/// store skips ahead and its nodes sync periodically.
+pub async fn disk_wait(catalog: &Catalog) -> Result<Duration, Error> {
+    let admission = skipping::enter(catalog).await?;
+    Ok(admission.ticket.map_or(Duration::ZERO, |_| catalog.store.guard().sync_time()))
 }
 
 /// Logs that a change waits for the disks. `lseq` shows `wait_seconds` as a countdown.

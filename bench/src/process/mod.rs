@@ -2,6 +2,7 @@
 
 mod pool;
 mod report;
+mod run;
 mod worker;
 
 pub(crate) use self::pool::WorkerPool;

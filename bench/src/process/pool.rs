@@ -2,10 +2,14 @@
 
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
+use std::time::Duration;
 
 use super::report::{Report, Response};
 use crate::error::Error;
 use crate::workload::{IssuedIds, Trial};
+
+/// How many workers connect at once. Hundreds would overload this machine and time out.
+const CONNECTING_WORKERS: usize = 4;
 
 /// The workers of one trial. They are killed on drop.
 pub(crate) struct WorkerPool(Vec<Process>);
@@ -21,33 +25,67 @@ impl WorkerPool {
     /// Starts a process for each of `trials`, and waits until all are ready.
     pub(crate) fn spawn(worker: &dyn Fn() -> Command, trials: &[Trial]) -> Result<Self, Error> {
         let mut pool = Self(Vec::new());
-        for trial in trials {
-            pool.0.push(Process::start(worker(), trial)?);
-        }
-        for process in &mut pool.0 {
-            let Response::Ready = process.response()? else { return Err(unexpected_message()) };
+        for batch in trials.chunks(CONNECTING_WORKERS) {
+            let ready = pool.0.len();
+            for trial in batch {
+                pool.0.push(Process::start(worker(), trial)?);
+            }
+            for process in &mut pool.0[ready..] {
+                let Response::Ready = process.response()? else { return Err(unexpected_message()) };
+            }
         }
         Ok(pool)
     }
 
-    /// Signals all workers to start measuring.
-    pub(crate) fn start(&mut self) -> io::Result<()> {
-        self.0.iter_mut().try_for_each(|process| process.stdin.write_all(b"start\n"))
-    }
+    /// Starts the callers, and begins the warm-up once all clients have started. Returns the
+    /// longest initial wait.
+    pub(crate) fn start(&mut self) -> Result<Duration, Error> {
+        self.signal(b"start\n")?;
 
-    /// Waits for and merges all reports. Adds the IDs to `issued` if the workers share a sequence.
-    pub(crate) fn reports(mut self, mut issued: Option<&mut IssuedIds>) -> Result<Report, Error> {
-        let mut all = Report::default();
+        let mut longest = Duration::ZERO;
         for process in &mut self.0 {
-            let Response::Done(mut report) = process.response()? else {
+            let Response::Started { initial_wait } = process.response()? else {
                 return Err(unexpected_message());
             };
-            if let Some(issued) = &mut issued {
-                issued.add(std::mem::take(&mut report.issued));
-            }
-            all.merge(*report);
+            longest = longest.max(initial_wait);
         }
-        Ok(all)
+
+        self.signal(b"warm up\n")?;
+        Ok(longest)
+    }
+
+    fn signal(&mut self, line: &[u8]) -> Result<(), Error> {
+        for process in &mut self.0 {
+            if let Err(error) = process.stdin.write_all(line) {
+                // The worker has exited, and may have reported why.
+                process.response()?;
+                return Err(error.into());
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits for all reports, and merges those of each round. Adds the IDs to `issued` if the
+    /// workers share a sequence.
+    pub(crate) fn reports(
+        mut self,
+        mut issued: Option<&mut IssuedIds>,
+    ) -> Result<Vec<Report>, Error> {
+        let mut rounds = Vec::new();
+        for process in &mut self.0 {
+            let Response::Done(reports) = process.response()? else {
+                return Err(unexpected_message());
+            };
+
+            rounds.resize_with(reports.len(), Report::default);
+            for (round, mut report) in rounds.iter_mut().zip(reports) {
+                if let Some(issued) = &mut issued {
+                    issued.add(std::mem::take(&mut report.issued));
+                }
+                round.merge(report);
+            }
+        }
+        Ok(rounds)
     }
 }
 

@@ -1,5 +1,7 @@
 //! Messages from a worker to its parent.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 
 use crate::workload::{Reservations, Span, Tally};
@@ -9,16 +11,23 @@ use crate::workload::{Reservations, Span, Tally};
 pub(crate) enum Response {
     /// The worker is connected and waiting for the start signal.
     Ready,
-    Done(Box<Report>),
+    /// The worker's clients have started, and keep running until the warm-up begins.
+    Started {
+        initial_wait: Duration,
+    },
+    /// The report of each round. Whatever concerns the whole trial is in the last one.
+    Done(Vec<Report>),
     Failed(String),
 }
 
-/// The results of one worker, or the merged results of several.
+/// The results of one worker in one round, or the merged results of several.
 #[derive(Debug, Default, Deserialize, Serialize)]
 pub(crate) struct Report {
     /// The number of IDs that each client received.
     pub(crate) shares: Vec<u64>,
     pub(crate) tally: Tally,
+    /// How long the slowest client took to start.
+    pub(crate) initial_wait: Duration,
     pub(crate) reservations: Reservations,
     /// The busiest client's block size over time, as `(seconds, size)`, including the warm-up.
     pub(crate) blocks: Vec<(f64, u64)>,
@@ -29,6 +38,15 @@ pub(crate) struct Report {
 }
 
 impl Report {
+    /// Adds the results of one of the callers of `client`.
+    pub(crate) fn add(&mut self, client: usize, tally: &Tally) {
+        if self.shares.len() <= client {
+            self.shares.resize(client + 1, 0);
+        }
+        self.shares[client] += tally.ids;
+        self.tally.merge(tally);
+    }
+
     /// Merges another worker's results, except `issued`. Keeps the busiest client's block sizes.
     pub(crate) fn merge(&mut self, other: Self) {
         if other.shares.iter().max() > self.shares.iter().max() {

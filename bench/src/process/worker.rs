@@ -1,22 +1,19 @@
 //! The worker side of a trial.
 
 use std::io::{self, Write as _};
-use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use lamport_seq::__private::MemoryStore;
 use lamport_seq::__private::concurrent::spawn_blocking;
-use lamport_seq::__private::{MemoryStore, lock};
 use lamport_seq::StoreHandle;
 use lamport_seq::store::cql::CqlStore;
-use tokio::task::JoinSet;
 
-use super::report::{Report, Response};
+use super::report::Response;
+use super::run::{Run, WarmUpSignal};
 use crate::error::Error;
 use crate::mode::Mode;
-use crate::workload::{
-    Caller, IdTracker, IssuedIds, Naive, Reservations, Schedule, Source, Tally, Trial, Window,
-};
+use crate::workload::{Naive, Source, Trial};
 
 /// Runs one trial in a process started by [`Plan::run`](crate::Plan::run).
 ///
@@ -61,9 +58,12 @@ impl Worker {
             let clients = open(&self.trial, target).await?;
             send(&Response::Ready)?;
             spawn_blocking(next_line).await.map_err(io::Error::from)??;
-            exit_with_parent()?;
-            let report = run_callers(&self.trial, &clients).await?;
-            Ok(send(&Response::Done(Box::new(report)))?)
+
+            let mut run = Run::start(&self.trial, clients, follow_parent()?);
+            let initial_wait = run.await_start_up().await?;
+            send(&Response::Started { initial_wait })?;
+
+            Ok(send(&Response::Done(run.finish().await?))?)
         })
     }
 
@@ -107,73 +107,16 @@ async fn open(trial: &Trial, target: Target) -> Result<Vec<Source>, Error> {
     Ok(clients)
 }
 
-/// Exits the process when stdin closes, which happens when the parent exits.
-fn exit_with_parent() -> io::Result<()> {
-    let wait = || {
-        drop(io::copy(&mut io::stdin(), &mut io::sink()));
-        std::process::exit(1);
-    };
-    thread::Builder::new().spawn(wait).map(drop)
-}
-
-/// Runs all callers until the end of the trial.
-async fn run_callers(trial: &Trial, clients: &[Source]) -> Result<Report, Error> {
-    let began = Instant::now();
-    let from = began + trial.warm_up;
-    let window = Window { from, until: from + trial.duration };
-    let increment = clients.first().map_or(1, Source::increment);
-    let issued = Arc::new(Mutex::new(IssuedIds::new(increment)));
-    let mut report = Report { shares: vec![0; clients.len()], ..Report::default() };
-    let mut tasks = JoinSet::new();
-    let mut numbers = trial.first..;
-    for (client, source) in clients.iter().enumerate() {
-        for number in numbers.by_ref().take(usize::try_from(trial.callers).unwrap_or(usize::MAX)) {
-            let caller = Caller {
-                source: source.for_caller(number),
-                tracker: IdTracker::new(increment, &issued),
-                window,
-                tally: Tally::default(),
-            };
-            let schedule =
-                trial.rate.map(|rate| Schedule { began, number, stride: trial.all, rate });
-            tasks.spawn(async move { (client, caller.run(schedule).await) });
+/// Listens for the signal that begins the warm-up. Exits the process when stdin closes, which
+/// happens when the parent exits.
+fn follow_parent() -> io::Result<WarmUpSignal> {
+    let signal = WarmUpSignal::default();
+    let warm_up = signal.clone();
+    thread::Builder::new().spawn(move || {
+        while next_line().is_ok() {
+            warm_up.get_or_init(Instant::now);
         }
-    }
-    let mut samples = sample_blocks(clients, began, window.from).await;
-    let before = reservations(clients);
-    samples.extend(sample_blocks(clients, began, window.until).await);
-    report.reservations = reservations(clients).since(before);
-    while let Some(ended) = tasks.join_next().await {
-        let (client, outcome) = ended.map_err(io::Error::from)?;
-        let (tally, out_of_order) = outcome?;
-        report.shares[client] += tally.ids;
-        report.tally.merge(&tally);
-        report.out_of_order += out_of_order;
-    }
-    let busiest = (0..clients.len()).max_by_key(|client| report.shares[*client]);
-    let block = |(seconds, sizes): &(f64, Vec<u64>)| Some((*seconds, sizes[busiest?]));
-    report.blocks = samples.iter().filter_map(block).collect();
-    let mut issued = lock(&issued);
-    report.duplicates = issued.duplicates;
-    report.issued = issued.take();
-    Ok(report)
-}
-
-fn reservations(clients: &[Source]) -> Reservations {
-    let all = clients.iter().map(Source::reservations);
-    all.reduce(Reservations::and).unwrap_or_default()
-}
-
-/// Samples each client's block size up to `until`. Times are in seconds since `began`.
-async fn sample_blocks(clients: &[Source], began: Instant, until: Instant) -> Vec<(f64, Vec<u64>)> {
-    const SAMPLES: u32 = 100;
-    let now = Instant::now();
-    let step = until.saturating_duration_since(now) / SAMPLES;
-    let mut blocks = Vec::new();
-    for sample in 1..=SAMPLES {
-        tokio::time::sleep_until((now + step * sample).into()).await;
-        let sizes = clients.iter().map(|client| client.reservations().block);
-        blocks.push((began.elapsed().as_secs_f64(), sizes.collect()));
-    }
-    blocks
+        std::process::exit(1);
+    })?;
+    Ok(signal)
 }

@@ -12,7 +12,7 @@ pub(crate) struct Metric {
 }
 
 /// All metrics in display order. Modes are compared by the first.
-pub(crate) const METRICS: [Metric; 12] = [
+pub(crate) const METRICS: [Metric; 13] = [
     plain("ids_per_second", "IDS/S", |report, seconds| count(report.tally.ids) / seconds),
     plain("reservations_per_second", "RESERVED/S", |report, seconds| {
         count(report.reservations.applied) / seconds
@@ -27,6 +27,7 @@ pub(crate) const METRICS: [Metric; 12] = [
     time("p99_ns", "P99", |report, _| report.tally.latency.percentile(99.0)),
     time("p999_ns", "P99.9", |report, _| report.tally.latency.percentile(99.9)),
     time("max_ns", "MAX", |report, _| report.tally.latency.percentile(100.0)),
+    time("initial_wait_ns", "START", |report, _| report.initial_wait.as_secs_f64() * 1e9),
 ];
 
 type Formula = fn(&Report, f64) -> f64;

@@ -23,26 +23,28 @@ pub fn page(rows: &[Row], command: &str, facts: &[Fact]) -> String {
     page += "<h1>ID throughput and latency</h1>\n";
     page += "<p>Medians over all rounds. No duplicate IDs were found.</p>\n";
     let _ = writeln!(page, "<code>{}</code>", escaped(command));
+
     let columns = table::columns(rows);
-    let legend = legend(rows, &columns);
-    let results = format!("<div class=\"scroll\">{}</div>{legend}", cells(&columns));
-    section(&mut page, "Results", "", &results);
+    section(&mut page, "Results", "", &(tables(&columns) + &legend(rows, &columns)));
+
     // Plot latency and block size for the last client count, which is usually the largest.
     let last = rows.last().map(|row| (row.case.clients, row.case.callers)).unwrap_or_default();
     let is_last = |row: &&Row| (row.case.clients, row.case.callers) == last;
     let of = size_text(last);
     if rows.iter().any(|row| !is_last(&row)) {
         let what = "Total IDs per second, on a logarithmic scale.";
-        section(&mut page, "Throughput by number of clients", what, &throughput(rows).svg());
+        section(&mut page, throughput_title(rows), what, &throughput(rows).svg());
     }
+
     let rows: Vec<&Row> = rows.iter().filter(is_last).collect();
     let what = format!("Latency percentiles with {of}.");
     section(&mut page, "Latency", &what, &latency(&rows).svg());
     let blocks = blocks(&rows);
     if !blocks.lines.is_empty() {
-        let what = format!("The busiest client's block size during the last round, with {of}.");
+        let what = format!("The busiest client's block size during its last trial, with {of}.");
         section(&mut page, "Block size", &what, &blocks.svg());
     }
+
     section(&mut page, "Environment", "", &list(facts));
     page + "</main>\n</body>\n</html>\n"
 }
@@ -54,6 +56,17 @@ fn section(page: &mut String, title: &str, what: &str, body: &str) {
         let _ = writeln!(page, "<p>{what}</p>");
     }
     let _ = write!(page, "{body}\n</section>\n");
+}
+
+/// Renders throughput and latency as two tables, because one would be wider than the page. Both
+/// begin with the columns that identify the case.
+fn tables(columns: &[Column]) -> String {
+    let position = |heading| columns.iter().position(|column| column[0] == heading);
+    let case = &columns[..position("IDS/S").unwrap_or_default()];
+    let (throughput, latency) = columns.split_at(position("WAITS").unwrap_or_default());
+
+    let scrolled = |columns: &[Column]| format!("<div class=\"scroll\">{}</div>", cells(columns));
+    scrolled(throughput) + &scrolled(&[case, latency].concat())
 }
 
 fn cells(columns: &[Column]) -> String {
@@ -85,6 +98,18 @@ fn legend(rows: &[Row], columns: &[Column]) -> String {
         Some(format!("<dt>{heading}</dt><dd>{}</dd>", table::meaning(heading)?))
     });
     format!("<dl class=\"legend\">{}</dl>", modes.chain(entries).collect::<String>())
+}
+
+/// Names the counts that vary along the x-axis of the throughput plot.
+fn throughput_title(rows: &[Row]) -> &'static str {
+    let varies = |number: fn(&Case) -> u64| {
+        rows.windows(2).any(|pair| number(&pair[0].case) != number(&pair[1].case))
+    };
+    match (varies(|case| case.clients), varies(|case| case.callers)) {
+        (true, true) => "Throughput by number of clients and callers",
+        (false, true) => "Throughput by number of callers",
+        (_, false) => "Throughput by number of clients",
+    }
 }
 
 /// Plots each mode's throughput by client and caller count.
@@ -167,4 +192,20 @@ fn list(facts: &[Fact]) -> String {
 
 fn escaped(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_throughput_plot_names_what_varies() {
+        let row = |clients, callers| Row::new(Case { mode: Mode::Strict, clients, callers });
+        for (last, varied) in
+            [(row(4, 1), "clients"), (row(1, 4), "callers"), (row(4, 4), "clients and callers")]
+        {
+            let title = throughput_title(&[row(1, 1), last]);
+            assert_eq!(title, format!("Throughput by number of {varied}"));
+        }
+    }
 }

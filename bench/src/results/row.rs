@@ -53,6 +53,11 @@ impl Row {
         self.blocks = report.blocks;
     }
 
+    /// Returns the number of rounds that have been measured.
+    pub(crate) fn rounds(&self) -> u64 {
+        self.trials.len() as u64
+    }
+
     /// Returns the median IDs per second.
     pub(crate) fn ids(&self) -> f64 {
         self.median(&METRICS[0])
@@ -76,9 +81,10 @@ impl Row {
     }
 
     /// Returns the median of the per-round throughput ratios, so that a slow round cancels out.
+    /// A round in which `other` issued nothing has no ratio, and the result is 0 if none has one.
     fn against(&self, other: &Self) -> f64 {
         let pairs = self.values(&METRICS[0]).zip(other.values(&METRICS[0]));
-        median(pairs.map(|(own, others)| ratio(own, others)))
+        median(pairs.filter(|(_, others)| *others > 0.0).map(|(own, others)| own / others))
     }
 
     /// Returns the row and its trials as JSON. `lseq bench --help` lists the keys.
@@ -160,6 +166,12 @@ mod tests {
         let expected = json!([[1.0, 1.0], [2.0, 1.0], [1.0, 0.5], [3.0, 0.75]]);
         assert_eq!(ratios.collect::<Value>(), expected);
         assert_eq!(json!(rows[0].spread()), json!(1.8));
+    }
+
+    #[test]
+    fn a_round_in_which_the_baseline_issued_nothing_has_no_ratio() {
+        let baseline = row(Mode::Naive, 16, &[0.0, 2.0, 0.0]);
+        assert_eq!(json!(row(Mode::Reserve, 16, &[40.0; 3]).against(&baseline)), json!(20.0));
     }
 
     #[test]

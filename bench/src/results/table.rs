@@ -25,15 +25,20 @@ pub(crate) fn columns(rows: &[Row]) -> Vec<Column> {
         columns.push(column("SPREAD", rows, |row| format!("±{:.0}%", row.spread() * 50.0)));
         if has(&|row| row.case.mode != first.mode) {
             let heading = format!("x {}", first.mode).to_uppercase();
-            columns.push(column(&heading, rows, |row| times(row.to_first_mode)));
+            columns.push(column(&heading, rows, |row| relative(row.to_first_mode)));
         }
         if has(&|row| (row.case.clients, row.case.callers) != (first.clients, first.callers)) {
-            columns.push(column("X FIRST", rows, |row| times(row.to_first_size)));
+            columns.push(column("X FIRST", rows, |row| relative(row.to_first_size)));
         }
     }
     let is_shown = |metric: &&Metric| !metric.hide_if_zero || has(&|row| row.median(metric) > 0.0);
     columns.extend(others.iter().filter(is_shown).map(|other| metric(other, rows)));
     columns
+}
+
+/// Formats a ratio of two rows, which is 0 if either has issued nothing.
+fn relative(ratio: f64) -> String {
+    if ratio > 0.0 { times(ratio) } else { "-".to_owned() }
 }
 
 /// Explains the column with this heading.
@@ -56,6 +61,7 @@ pub(crate) fn meaning(heading: &str) -> Option<&'static str> {
         "P99" => "The 99th percentile of latency",
         "P99.9" => "The 99.9th percentile of latency",
         "MAX" => "The highest latency",
+        "START" => "The initial wait until every client had a steady supply of IDs",
         _ if heading.starts_with("X ") => {
             "Throughput relative to that mode with the same number of clients"
         }

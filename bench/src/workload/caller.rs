@@ -17,6 +17,13 @@ pub(crate) struct Window {
     pub(crate) until: Instant,
 }
 
+impl Window {
+    /// Returns a window that is preceded by a warm-up until `end`, and has no measured time.
+    pub(crate) fn empty_at(end: Instant) -> Self {
+        Self { from: end, until: end }
+    }
+}
+
 /// One caller's share of a fixed-rate schedule: call `number`, then every `stride`-th call, out of
 /// `rate` calls per second in total.
 #[derive(Clone, Copy)]
@@ -66,21 +73,38 @@ impl Tally {
 }
 
 pub(crate) struct Caller {
-    pub(crate) source: Source,
-    pub(crate) tracker: IdTracker,
-    pub(crate) window: Window,
-    pub(crate) tally: Tally,
+    source: Source,
+    tracker: IdTracker,
+    window: Window,
+    tally: Tally,
 }
 
 impl Caller {
-    /// Requests IDs until the window closes or a permanent error occurs. Returns the tally and the
-    /// number of out-of-order IDs.
-    pub(crate) async fn run(mut self, schedule: Option<Schedule>) -> Result<(Tally, u64), Error> {
+    pub(crate) fn new(source: Source, tracker: IdTracker) -> Self {
+        Self { source, tracker, window: Window::empty_at(Instant::now()), tally: Tally::default() }
+    }
+
+    /// Requests IDs until `window` closes or a permanent error occurs.
+    pub(crate) async fn run(
+        &mut self,
+        window: Window,
+        schedule: Option<&mut Schedule>,
+    ) -> Result<(), Error> {
+        self.window = window;
         match schedule {
-            None => self.run_unthrottled().await?,
-            Some(schedule) => self.run_scheduled(schedule).await?,
+            None => self.run_unthrottled().await,
+            Some(schedule) => self.run_scheduled(schedule).await,
         }
-        Ok((self.tally, self.tracker.finish()))
+    }
+
+    /// Returns the results since the previous call.
+    pub(crate) fn take_tally(&mut self) -> Tally {
+        std::mem::take(&mut self.tally)
+    }
+
+    /// Returns the number of IDs that were out of order.
+    pub(crate) fn finish(self) -> u64 {
+        self.tracker.finish()
     }
 
     async fn run_unthrottled(&mut self) -> Result<(), Error> {
@@ -121,18 +145,18 @@ impl Caller {
 
     /// Makes calls on schedule. Latency is measured from when each call was due, which avoids
     /// coordinated omission: a slow call also counts against the calls it delays.
-    async fn run_scheduled(&mut self, mut schedule: Schedule) -> Result<(), Error> {
+    async fn run_scheduled(&mut self, schedule: &mut Schedule) -> Result<(), Error> {
         loop {
             let due = schedule.due();
             sleep_until(due.min(self.window.until)).await;
             let now = Instant::now();
             if due < self.window.from && now >= self.window.from {
-                // Discard any backlog from the warm-up.
+                // Discard any backlog from the warm-up or the previous round.
                 schedule.number += schedule.left(self.window.from) * schedule.stride;
                 continue;
             }
             if now >= self.window.until {
-                self.add_late(schedule);
+                self.add_late(*schedule);
                 return Ok(());
             }
             schedule.number += schedule.stride;
@@ -238,14 +262,13 @@ mod tests {
     async fn warm_up_backlog_is_discarded() {
         let from = Instant::now();
         let began = from.checked_sub(Duration::from_secs(1)).unwrap();
-        let caller = Caller {
-            source: Source::Noop(0),
-            tracker: IdTracker::new(1, &Arc::new(Mutex::new(IssuedIds::new(1)))),
-            window: Window { from, until: from + Duration::from_millis(50) },
-            tally: Tally::default(),
-        };
-        let schedule = Schedule { began, number: 0, stride: 1, rate: 1000 };
-        let (tally, _) = caller.run(Some(schedule)).await.unwrap();
+        let tracker = IdTracker::new(1, &Arc::new(Mutex::new(IssuedIds::new(1))));
+        let mut caller = Caller::new(Source::Noop(0), tracker);
+        let window = Window { from, until: from + Duration::from_millis(50) };
+        let mut schedule = Schedule { began, number: 0, stride: 1, rate: 1000 };
+
+        caller.run(window, Some(&mut schedule)).await.unwrap();
+        let tally = caller.take_tally();
         assert_eq!((tally.ids + tally.late, tally.latency.calls()), (50, 50), "{tally:?}");
     }
 }

@@ -6,6 +6,7 @@ mod latency;
 mod naive;
 mod reservations;
 mod source;
+mod start_up;
 mod trial;
 
 pub(crate) use self::caller::{Caller, Schedule, Tally, Window};
@@ -14,4 +15,5 @@ pub(crate) use self::latency::Latency;
 pub(crate) use self::naive::Naive;
 pub(crate) use self::reservations::Reservations;
 pub(crate) use self::source::Source;
+pub(crate) use self::start_up::{Sample, StartUp};
 pub(crate) use self::trial::Trial;

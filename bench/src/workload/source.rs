@@ -101,7 +101,7 @@ impl Source {
         }
     }
 
-    fn sequence(&self) -> Option<&Sequence> {
+    pub(crate) fn sequence(&self) -> Option<&Sequence> {
         match self {
             Self::Buffered(sequence)
             | Self::Local(sequence, _)

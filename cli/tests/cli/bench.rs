@@ -141,10 +141,11 @@ fn default_output_is_a_table() {
     assert_eq!(
         heading.join(" "),
         "MODE CLIENTS IDS/S SPREAD X NOOP RESERVED/S CONFLICTS UNKNOWN WAITS SLOWEST P50 P99 \
-         P99.9 MAX"
+         P99.9 MAX START"
     );
     assert!(lines[1].starts_with("noop ") && lines[2].starts_with("buffered "), "{shown}");
-    assert_snapshot!(lines[3..].join("\n"), @"
+    assert_snapshot!(lines[4..].join("\n"), @"
+    Protection: none
     --- exit 0
     note: dropped temporary sequence mine; its row remains in the store
     ");
@@ -158,7 +159,8 @@ fn html_report_is_self_contained() {
     let page = env.read("page.html");
     assert!(page.starts_with("<!doctype html>") && page.ends_with("</html>\n"), "{page}");
     assert_eq!(page.matches("<svg").count(), 3, "throughput, latency, block size");
-    assert_eq!(page.matches("<tr>").count(), 7, "a heading and six rows");
+    assert_eq!(page.matches("<tr>").count(), 2 * 7, "two tables with a heading and six rows");
+    assert!(page.contains("<dt>Protection</dt><dd>none</dd>"), "{page}");
     for (heading, _) in page.split("<th>").filter_map(|rest| rest.split_once("</th>")) {
         assert!(page.contains(&format!("<dt>{heading}</dt>")), "{heading} is not explained");
     }
@@ -233,6 +235,7 @@ fn existing_sequence_requires_a_flag() {
 
     hint: omit the name to use a temporary sequence, or pass --existing to consume millions of this sequence's IDs
     ");
+    env.fails(1, "does not exist", &["status", "orders-buffered"]);
     assert_eq!(env.ok(&["alloc", "orders"]), "-1\n");
     measure_until(&env, &["orders", "--existing", "--mode", "reserve,buffered"], has_ids);
     env.ok(&["alloc", "orders"]);
@@ -314,4 +317,23 @@ fn live_per_key_bench_compares_with_the_baseline() {
     };
     let rows = measure_until(&live.env, &["--per-key", "--keys=4", "--callers=2"], is_consistent);
     assert_eq!(rows.len(), 3);
+}
+
+#[test]
+#[ignore = "stock: needs a default Cassandra node"]
+fn one_node_plain_bench_measures_after_the_waits_for_the_disks() {
+    let live = crate::live::Live::new();
+    live.env.ok(&["init", "--rf=1", "--protection=skip-ahead"]);
+    live.env.fails(1, "nothing was created", &["bench", "--per-key"]);
+
+    let rows = measure(&live.env, &["--html=page.html"]);
+    let [reserve, buffered] = &rows[..] else { panic!("{rows:?}") };
+    for row in [reserve, buffered] {
+        let rounds = row["turns"].as_array().unwrap();
+        assert!(rounds.len() == 3 && rounds.iter().all(has_ids), "{row}");
+    }
+    assert!(figure(buffered, "initial_wait_ns") > 1e10, "no wait for the disks: {buffered}");
+
+    let page = live.env.read("page.html");
+    assert!(page.contains("<dd>skip-ahead</dd>") && page.contains("<dd>periodic</dd>"), "{page}");
 }

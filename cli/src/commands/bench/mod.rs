@@ -1,5 +1,6 @@
 //! `lseq bench`
 
+mod environment;
 mod page;
 mod per_key;
 mod worker;
@@ -9,11 +10,14 @@ use std::process::Command;
 use std::time::Duration;
 
 use clap::ArgAction;
+use lamport_seq::__private::admin;
+use lamport_seq::__private::text::visible;
 use lamport_seq::SequenceName;
-use lamport_seq_bench::{Error, Mode, Outcome, Plan, Row, Subjects, table};
+use lamport_seq_bench::{Error, Fact, Mode, Outcome, Plan, Row, Subjects, table};
 use serde_json::Value;
 
-use self::page::{Page, facts};
+use self::environment::{caption, facts};
+use self::page::Page;
 use crate::connection::Connection;
 use crate::context::Context;
 use crate::duration;
@@ -24,14 +28,14 @@ use crate::report::Diagnostic;
 
 /// The largest block size that the library accepts.
 const MAX_BLOCK: u64 = 1 << 30;
-const PROGRESS: &str = "{bar:32} {msg}, {eta} left";
+const PROGRESS: &str = "{bar:24} {elapsed_precise} {msg}";
 
 /// Measure ID throughput, latency and store load
 ///
-/// Runs a trial of each mode and client count in every round, and prints the medians. Creates a
+/// Measures each mode and client count in several rounds, and prints the medians. Creates a
 /// temporary sequence for each mode and drops them afterward. Exits with 1 if any ID is duplicated
-/// or out of order, or if a result is 0 IDs per second. docs/guides/benchmarking.md explains the
-/// results.
+/// or out of order, or if a result is 0 IDs per second, unless contention has stalled the naive
+/// baseline. docs/guides/benchmarking.md explains the results.
 #[derive(Debug, clap::Args)]
 #[command(after_help = AFTER_HELP)]
 #[expect(clippy::struct_excessive_bools, reason = "command-line flags")]
@@ -55,12 +59,12 @@ pub(crate) struct Args {
     /// Run each client in its own process
     #[arg(long)]
     processes: bool,
-    /// Unmeasured time at the start of each trial
+    /// Unmeasured time after the clients have started
     #[arg(long, value_name = "TIME", default_value = "2s", value_parser = duration::parse)]
     #[arg(hide_short_help = true)]
     warm_up: Duration,
-    /// Measured time of each trial
-    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration::parse)]
+    /// Measured time of each round
+    #[arg(long, value_name = "TIME", default_value = "5s", value_parser = duration::parse)]
     duration: Duration,
     /// Number of rounds
     #[arg(long, value_name = "N", default_value = "3", value_parser = super::count)]
@@ -100,7 +104,7 @@ const AFTER_HELP: &str = "\
 With --json: one object for each mode and number of clients:
 {\"mode\":..,\"clients\":..,\"callers\":..,\"ids_per_second\":..,\"reservations_per_second\":..,
 \"conflicts\":..,\"unknown\":..,\"waits\":..,\"failed\":..,\"late\":..,\"slowest_share\":..,
-\"p50_ns\":..,\"p99_ns\":..,\"p999_ns\":..,\"max_ns\":..,\"ratio_to_first_mode\":..,
+\"p50_ns\":..,\"p99_ns\":..,\"p999_ns\":..,\"max_ns\":..,\"initial_wait_ns\":..,\"ratio_to_first_mode\":..,
 \"ratio_to_first_size\":..,\"turns\":[{..}]}. `turns` holds the same metrics for each round.
 
 With --per-key --json: {\"workload\":..,\"callers\":..,\"ids_per_second\":..,\"failed\":..,
@@ -116,27 +120,32 @@ impl Args {
         if self.per_key {
             return per_key::run(context, self.plan(), self.keys);
         }
+
         let name = self.name.as_deref().map(super::name).transpose()?;
         let mut plan = self.plan();
         plan.check().map_err(explain)?;
         let page = self.html.as_deref().map(Page::create).transpose()?;
+
         let connection = self.connect(context)?;
         let mut subjects = Subjects::default();
         if let Some(connection) = &connection {
             plan.timeout = connection.timeout();
+            self.announce_waits(connection, context.printer)?;
             subjects = self.subjects(connection, name)?;
         }
+
         let outcome = measure(&plan, &mut subjects, context);
-        let facts = page.is_some().then(|| facts(connection.as_ref()));
+        let facts = facts(connection.as_ref());
         if let Some(connection) = &connection {
             finish(subjects, connection, context.printer);
         }
+
         let outcome = outcome?;
-        let printed =
-            print(context.printer, &table(&outcome.rows), outcome.rows.iter().map(Row::object));
+        let objects = || outcome.rows.iter().map(Row::object);
+        let printed = print(context.printer, &table(&outcome.rows), &facts, objects());
         check_ids(outcome.twice, outcome.backwards)?;
-        page.map_or(Ok(()), |page| page.write(&outcome, &facts.unwrap_or_default()))?;
-        check_issued(outcome.rows.iter().map(Row::object))?;
+        page.map_or(Ok(()), |page| page.write(&outcome, &facts))?;
+        check_issued(objects())?;
         // Handle output errors last: a closed pipe must not hide duplicates or skip the report.
         printed?;
         Ok(())
@@ -172,6 +181,21 @@ impl Args {
         context.connect_with(settings, !self.existing).map(Some)
     }
 
+    /// Explains the delay if the buffered modes will start by waiting for the cluster's disks.
+    fn announce_waits(&self, connection: &Connection, printer: Printer) -> anyhow::Result<()> {
+        let has_buffer = self.mode.iter().any(|mode| matches!(mode, Mode::Buffered | Mode::Local));
+        let wait = connection.wait(admin::disk_wait(&connection.catalog()))?;
+        if has_buffer && !wait.is_zero() {
+            printer.note(&format!(
+                "with skip-ahead, a large block waits about {} s for the cluster's disks, so \
+                 buffered clients are measured once their blocks last that long; START shows \
+                 the initial wait",
+                wait.as_secs()
+            ));
+        }
+        Ok(())
+    }
+
     fn subjects(
         &self,
         connection: &Connection,
@@ -196,11 +220,18 @@ fn measure(plan: &Plan, subjects: &mut Subjects, context: &Context) -> anyhow::R
         command.args(["bench", "--measure"]).args(&arguments);
         command
     };
+
     let mut bar = Progress::new(context.printer, PROGRESS);
+    let mut previous = Duration::ZERO;
     let mut watch = |at: lamport_seq_bench::Progress| {
-        let (done, all) = (at.measured.as_secs(), plan.length().as_secs());
-        let trial = format!("round {} of {}: {} x {}", at.round, plan.rounds, at.mode, at.clients);
-        bar.update(done, all, trial);
+        let is_starting = std::mem::replace(&mut previous, at.measured) == at.measured;
+        let phase = if is_starting {
+            "waiting for IDs".to_owned()
+        } else {
+            format!("round {} of {}", at.round, plan.rounds)
+        };
+        let message = format!("{} x {}: {phase}", at.mode, at.clients);
+        bar.update(at.measured.as_secs(), plan.length().as_secs(), message);
     };
     plan.run(subjects, &worker, &mut watch).map_err(explain)
 }
@@ -223,13 +254,16 @@ fn finish(subjects: Subjects, connection: &Connection, printer: Printer) {
 fn print(
     printer: Printer,
     table: &str,
+    facts: &[Fact],
     objects: impl Iterator<Item = Value>,
 ) -> Result<(), OutputError> {
     if printer.is_json() {
         return Printer::objects(objects);
     }
+
     let (heading, rows) = table.split_once('\n').unwrap_or((table, ""));
-    Printer::lines(&format!("{}\n{rows}\n", Printer::heading(heading)))
+    let caption = caption(facts).map(|line| format!("\n{}\n", visible(&line))).unwrap_or_default();
+    Printer::lines(&format!("{}\n{rows}\n{caption}", Printer::heading(heading)))
 }
 
 fn check_ids(duplicates: u64, out_of_order: u64) -> Result<(), Failure> {
@@ -243,15 +277,23 @@ fn check_ids(duplicates: u64, out_of_order: u64) -> Result<(), Failure> {
 
 /// Fails if a row of the results measured nothing.
 fn check_issued(rows: impl Iterator<Item = Value>) -> Result<(), Failure> {
-    let rates: Vec<_> = rows.map(|row| row["ids_per_second"].as_f64()).collect();
-    let empty = rates.iter().filter(|rate| **rate == Some(0.0)).count();
+    let rows: Vec<_> = rows.collect();
+    let empty = rows.iter().filter(|row| has_measured_nothing(row)).count();
     if empty == 0 {
         return Ok(());
     }
-    let message = format!("{empty} of {} results are 0 IDs per second", rates.len());
-    let hint = "the store or this machine may be overloaded; reduce --clients or --callers, or \
-                increase --duration";
+
+    let message = format!("{empty} of {} results are 0 IDs per second", rows.len());
+    let hint = "the calls may have waited longer than a round, for an overloaded store or for the \
+                cluster's disks; increase --duration, or reduce --clients, --callers or --block";
     Err(Failure::refused(message).hint(hint))
+}
+
+fn has_measured_nothing(row: &Value) -> bool {
+    // Naive callers can preempt each other until none succeeds, which is a valid result.
+    let has_rivals = row["clients"] != 1 || row["callers"] != 1;
+    let is_contended_baseline = row["mode"] == "naive" && has_rivals;
+    row["ids_per_second"] == 0 && !is_contended_baseline
 }
 
 /// Adds an exit code and a hint to a benchmark error.
@@ -292,5 +334,23 @@ fn at_most(max: u64) -> impl Fn(&str) -> Result<u64, String> + Clone {
     move |text| match super::count(text)? {
         count if count <= max => Ok(count),
         _ => Err(format!("must be at most {max}")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_a_contended_baseline_may_issue_nothing() {
+        for (mode, clients, is_valid) in
+            [("naive", 16, true), ("naive", 1, false), ("reserve", 16, false)]
+        {
+            let row =
+                json!({ "mode": mode, "clients": clients, "callers": 1, "ids_per_second": 0 });
+            assert_eq!(check_issued([row].into_iter()).is_ok(), is_valid, "{mode} x {clients}");
+        }
     }
 }

@@ -4,11 +4,9 @@ use std::ffi::OsStr;
 use std::fs::File;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
-use std::time::SystemTime;
 
-use lamport_seq_bench::{Fact, Outcome, cluster, machine, page};
+use lamport_seq_bench::{Fact, Outcome, page};
 
-use crate::connection::Connection;
 use crate::failure::Failure;
 use crate::secret;
 
@@ -41,20 +39,4 @@ impl Page {
                 .hint("the results were still printed to standard output")
         })
     }
-}
-
-/// Describes the benchmark environment.
-pub(super) fn facts(connection: Option<&Connection>) -> Vec<Fact> {
-    let mut facts = vec![("lseq", env!("CARGO_PKG_VERSION").to_owned())];
-    facts.push(("Date", humantime::format_rfc3339_seconds(SystemTime::now()).to_string()));
-    facts.extend(machine());
-    if let Some(connection) = connection {
-        facts.push(("Store", connection.store.location().to_owned()));
-        let origins = connection.store.watermark_origins();
-        let locations: Vec<_> = origins.iter().map(|origin| &*origin.location).collect();
-        facts.push(("Watermarks", locations.join(", ")));
-        let details = connection.cluster().map(|store| connection.wait(cluster(&store)));
-        facts.extend(details.unwrap_or_default());
-    }
-    facts
 }
