@@ -63,11 +63,11 @@ enum Suite {
     Features,
     /// The tests of the safety rules, the history checker and `lseq alloc`, on optimized code
     Optimized,
-    /// All workspace tests on optimized code, which needs another build of everything
+    /// All workspace tests and the simulation with new seeds, which needs another optimized build
     OptimizedAll,
     /// A limit on the size of the generated code
     CodeSize,
-    /// The model checker, and deterministic simulation with fixed and new seeds, on optimized code
+    /// The model checker, and deterministic simulation with fixed seeds, on optimized code
     Simulation,
     /// The random operator, with enough seeds to meet every kind of incident
     Operator,
@@ -230,9 +230,7 @@ fn run_suite(
         Suite::Lints => lints::run(),
         Suite::Features => lints::features(),
         Suite::Optimized => optimized(),
-        Suite::OptimizedAll => {
-            step::run_tests(cargo::test().args(["--tests", "--profile", cargo::OPTIMIZED]))
-        }
+        Suite::OptimizedAll => optimized_all(),
         Suite::CodeSize => code_size::run(),
         Suite::Operator => step::run_tests(&mut cargo::ignored_tests("::operator_meets_every", 1)),
         Suite::Simulation => simulate(),
@@ -289,24 +287,36 @@ fn optimized() -> anyhow::Result<usize> {
     Ok(step::run_tests(cli.env(BINARY, lseq))? + step::run_tests(&mut cargo::optimized_tests())?)
 }
 
-/// Checks the model, and simulates fixed seeds and seeds that differ on every run. Returns the
-/// number of seeds.
+/// Runs all tests on optimized code. Unlike the gate, this draws seeds that differ on every run.
+fn optimized_all() -> anyhow::Result<usize> {
+    let seed = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs() * 1_000_000;
+    out::note(format_args!("the property tests use PROPTEST_RNG_SEED={seed}"));
+
+    let mut tests = cargo::test();
+    tests.args(["--tests", "--profile", cargo::OPTIMIZED]);
+    let passed = step::run_tests(tests.env("PROPTEST_RNG_SEED", seed.to_string()))?;
+
+    let mut simulator = Command::new(cargo::build_optimized("lamport-seq-simulate")?);
+    step::run(simulator.args(["--from", &seed.to_string(), "--seeds", "2000"]))?;
+    Ok(passed)
+}
+
+/// Checks the model, and simulates fixed seeds. Returns the number of seeds.
 fn simulate() -> anyhow::Result<usize> {
     step::run_tests(&mut cargo::model_tests())?;
     let simulator = cargo::build_optimized("lamport-seq-simulate")?;
-    let fresh = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs() * 1_000_000;
+
     let mut total = 0;
     // Each seed of the default scenario also runs that of `--rollbacks`.
-    for (scenario, from, seeds) in [
-        (None, 0, 10_000),
-        (None, fresh, 2_000),
-        (Some("--keys"), 0, 500),
-        (Some("--crashes"), 0, 300),
-        (Some("--claims"), 0, 2_000),
-        (Some("--leases"), 0, 100),
+    for (scenario, seeds) in [
+        (None, 10_000),
+        (Some("--keys"), 500),
+        (Some("--crashes"), 300),
+        (Some("--claims"), 2_000),
+        (Some("--leases"), 100),
     ] {
         let mut command = Command::new(&simulator);
-        command.args(scenario).args(["--from", &from.to_string(), "--seeds", &seeds.to_string()]);
+        command.args(scenario).args(["--from", "0", "--seeds", &seeds.to_string()]);
         step::run(&mut command)?;
         total += seeds;
     }
