@@ -41,6 +41,11 @@ pub(crate) struct DemandTracker {
     slowest: Duration,
     /// Whether callers ran out of IDs while the last block waited for the disk.
     was_starved: bool,
+    /// Whether the latest block was cut to leave room for other clients.
+    was_cut: bool,
+    /// If the next reservation begins before this time, callers have spent most of their time waiting
+    /// for a block that was cut. Their rate then shows the supply rather than their demand.
+    throttled_until: Option<Instant>,
     /// The IDs to keep buffered for a wait for the disks, which another client can cause at any time.
     lead: u64,
     /// The lead once the current reservation has succeeded.
@@ -69,6 +74,8 @@ impl DemandTracker {
             conflicts: 0,
             slowest: Duration::ZERO,
             was_starved: false,
+            was_cut: false,
+            throttled_until: None,
             lead: 0,
             next_lead: 0,
         }
@@ -85,7 +92,9 @@ impl DemandTracker {
         // A few IDs over a short interval are too small a sample.
         let is_usable = time >= Duration::from_secs(1) || ids > self.last_block / 4;
         if is_usable && !time.is_zero() {
-            self.ids_per_second = per_second(ids, time);
+            let rate = per_second(ids, time);
+            let is_throttled = self.throttled_until.is_some_and(|until| now < until);
+            self.ids_per_second = if is_throttled { rate.max(self.ids_per_second) } else { rate };
             self.measured = (now, issued);
         }
 
@@ -102,6 +111,7 @@ impl DemandTracker {
 
     /// Returns the size of the next block, given the `preferred` one, and plans the lead that follows.
     pub(super) fn fit(&mut self, preferred: u64, ahead: Duration, limits: Option<Limits>) -> u64 {
+        self.was_cut = false;
         let Some(Limits { room, wait, least, most }) = limits else {
             self.next_lead = 0;
             return preferred;
@@ -122,6 +132,7 @@ impl DemandTracker {
         // is at least half a block, because the rate is unknown until the second reservation.
         let growth = if room >= Room::AMPLE { size / 2 } else { 0 };
         self.next_lead = full_lead.min(self.lead + growth).max(size.min(Room::SMALL_REQUEST) / 2);
+        self.was_cut = size < preferred;
         size
     }
 
@@ -156,7 +167,10 @@ impl DemandTracker {
         if let Some(issued) = starved_at {
             self.measured = (Instant::now(), issued);
         }
-        self.slowest = self.began.elapsed().max(self.slowest.mul_f64(0.9));
+
+        let took = self.began.elapsed();
+        self.throttled_until = (self.was_cut && buffered == 0).then(|| Instant::now() + took);
+        self.slowest = took.max(self.slowest.mul_f64(0.9));
     }
 
     pub(crate) fn last_block(&self) -> u64 {
@@ -172,5 +186,38 @@ impl DemandTracker {
         let is_whole = ahead > refills && !self.was_starved;
         let limit = if is_whole { self.last_block } else { self.last_block / 2 };
         self.ids_for(ahead.max(refills)).min(limit).max(self.lead)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::advance;
+
+    use super::*;
+
+    const LATENCY: Duration = Duration::from_millis(20);
+
+    /// Returns the measured rate of callers that take a large block at once, then wait for a block
+    /// that is cut, and use that up within `time`.
+    async fn rate_after_cut_block(time: Duration) -> u64 {
+        let mut tracker = DemandTracker::new();
+        advance(LATENCY).await;
+        tracker.begin(MARGIN_IDS);
+
+        let wait = Duration::from_secs(25);
+        let limits = Limits { room: Room::AMPLE, wait, least: 1, most: u64::MAX };
+        let size = tracker.fit(MARGIN_IDS, MIN_LOOKAHEAD, Some(limits));
+        advance(LATENCY).await;
+        tracker.end(size, 0, 0, None);
+
+        advance(time).await;
+        tracker.begin(MARGIN_IDS + size);
+        tracker.ids_for(Duration::from_secs(1))
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn waiting_for_a_cut_block_does_not_lower_the_measured_demand() {
+        assert!(rate_after_cut_block(Duration::from_millis(1)).await > 40 * MARGIN_IDS);
+        assert!(rate_after_cut_block(Duration::from_secs(1)).await < MARGIN_IDS / 10);
     }
 }
