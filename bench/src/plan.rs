@@ -73,7 +73,7 @@ pub struct Outcome {
 }
 
 impl Default for Plan {
-    /// Returns the defaults of `lseq bench`: two modes, one client and three five-second rounds.
+    /// Returns the defaults of `lseq bench`: two modes, one client and three ten-second rounds.
     fn default() -> Self {
         Self {
             modes: vec![Mode::Reserve, Mode::Buffered],
@@ -82,7 +82,7 @@ impl Default for Plan {
             processes: false,
             rounds: 3,
             warm_up: Duration::from_secs(2),
-            duration: Duration::from_secs(5),
+            duration: Duration::from_secs(10),
             timeout: Duration::from_secs(10),
             rate: None,
             block: None,
@@ -277,6 +277,6 @@ mod tests {
     #[test]
     fn length_sums_all_trials() {
         let plan = Plan { clients: vec![1, 4], callers: vec![1, 2, 3], ..Plan::default() };
-        assert_eq!(plan.length(), Duration::from_secs(2 * 2 * 3 * 3 * 7));
+        assert_eq!(plan.length(), Duration::from_secs(2 * 2 * 3 * 3 * 12));
     }
 }

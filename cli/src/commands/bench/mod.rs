@@ -63,9 +63,11 @@ pub(crate) struct Args {
     #[arg(long, value_name = "TIME", default_value = "2s", value_parser = duration::parse)]
     #[arg(hide_short_help = true)]
     warm_up: Duration,
-    /// Measured time of each round
-    #[arg(long, value_name = "TIME", default_value = "5s", value_parser = duration::parse)]
-    duration: Duration,
+    /// Measured time of each round [default: 10s]
+    ///
+    /// The default is halved if the buffered modes must first wait for the cluster's disks.
+    #[arg(long, value_name = "TIME", value_parser = duration::parse)]
+    duration: Option<Duration>,
     /// Number of rounds
     #[arg(long, value_name = "N", default_value = "3", value_parser = super::count)]
     repeat: u64,
@@ -130,7 +132,7 @@ impl Args {
         let mut subjects = Subjects::default();
         if let Some(connection) = &connection {
             plan.timeout = connection.timeout();
-            self.announce_waits(connection, context.printer)?;
+            self.allow_for_waits(&mut plan, connection, context.printer)?;
             subjects = self.subjects(connection, name)?;
         }
 
@@ -159,7 +161,7 @@ impl Args {
             processes: self.processes,
             rounds: self.repeat,
             warm_up: self.warm_up,
-            duration: self.duration,
+            duration: self.duration.unwrap_or(Plan::default().duration),
             timeout: crate::context::TIMEOUT,
             rate: self.rate,
             block: self.block,
@@ -181,11 +183,18 @@ impl Args {
         context.connect_with(settings, !self.existing).map(Some)
     }
 
-    /// Explains the delay if the buffered modes will start by waiting for the cluster's disks.
-    fn announce_waits(&self, connection: &Connection, printer: Printer) -> anyhow::Result<()> {
+    /// If the buffered modes will start by waiting for the cluster's disks, explains that delay, and
+    /// makes up for it with shorter rounds.
+    fn allow_for_waits(
+        &self,
+        plan: &mut Plan,
+        connection: &Connection,
+        printer: Printer,
+    ) -> anyhow::Result<()> {
         let has_buffer = self.mode.iter().any(|mode| matches!(mode, Mode::Buffered | Mode::Local));
         let wait = connection.wait(admin::disk_wait(&connection.catalog()))?;
         if has_buffer && !wait.is_zero() {
+            plan.duration = self.duration.unwrap_or(plan.duration / 2);
             printer.note(&format!(
                 "with skip-ahead, a large block waits about {} s for the cluster's disks, so \
                  buffered clients are measured once their blocks last that long; START shows \
