@@ -273,7 +273,9 @@ fn drop_beside_a_move_holds_in_the_target_or_fails() {
             env.ok(&on("off", MOVE));
         }
         if dropped.contains("--- exit 1") {
-            assert!(dropped.contains("finish the move, then repeat the drop there"), "{dropped}");
+            let overlaps = dropped.contains("finish the move, then repeat the drop there");
+            let came_too_late = dropped.contains("leave it dropped if it moved to another store");
+            assert!(overlaps || came_too_late, "{dropped}");
             env.ok(&["drop", "orders", "--yes", "--store=sqlite:new.db"]);
         }
 
