@@ -5,9 +5,13 @@ use std::time::Duration;
 
 use lamport_seq::__private::admin;
 use lamport_seq::recovery::RecoveryOptions;
-use lamport_seq::store::{Change, Row, Store, StoreError, StoreErrorKind, Swapped, WatermarkStore};
+use lamport_seq::store::{
+    Change, DurableWatermark, Row, Store, StoreError, StoreErrorKind, Swapped, WatermarkStore,
+};
 use lamport_seq::testing::MemoryStore;
-use lamport_seq::{Advance, Catalog, Definition, PerKeySequence, Sequence, SequenceName};
+use lamport_seq::{
+    Advance, Catalog, Definition, PerKeySequence, Sequence, SequenceName, StoreHandle,
+};
 use test_support::outage::Databases;
 use test_support::{Intercepted, Interceptor, StoreResult};
 use tokio::time::{Instant, sleep};
@@ -113,6 +117,57 @@ async fn s30_repair_does_not_overtake_a_claim() {
     };
     let (_, reserved) = tokio::join!(open(3), reserve);
     assert_eq!(reserved.first(), 3, "only the repair may skip an ID");
+}
+
+/// A store that is slow to read creation records, which a repair does after it has read the stops.
+struct SlowCreationRecords(MemoryStore);
+
+impl Interceptor for SlowCreationRecords {
+    fn inner(&self) -> &dyn Store {
+        &self.0
+    }
+
+    fn watermarks(&self) -> Option<Arc<dyn WatermarkStore>> {
+        Some(Arc::new(self.0.clone()))
+    }
+
+    async fn read_birth(&self, name: &SequenceName, end: Instant) -> StoreResult<Option<Uuid>> {
+        sleep(Duration::from_secs(1)).await;
+        self.0.read_birth(name, end).await
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn s30_watermark_that_is_published_during_a_repair_does_not_allow_it() {
+    let databases = Databases::start().await;
+    databases.catalog().create("orders", Definition::default()).await.unwrap();
+    let memory = MemoryStore::new();
+    let host = MemoryStore::new();
+    let options = || databases.options().host(Arc::new(host.clone()));
+    let quick = StoreHandle::new(Intercepted(Slow(memory.clone(), Duration::ZERO)));
+    let slow = StoreHandle::new(Intercepted(SlowCreationRecords(memory.clone())));
+    let open = async |store: &StoreHandle| {
+        Sequence::open(&store.with_watermarks(options()), "orders").await
+    };
+    open(&quick).await.unwrap().reserve(1).await.unwrap();
+
+    // Both databases have lost a reservation of this host.
+    let name = SequenceName::new("orders").unwrap();
+    let end = Instant::now() + Duration::from_secs(60);
+    let row = memory.read(&name, end).await.unwrap().unwrap();
+    let mut lost = row;
+    lost.timestamp.value += 5;
+    let identity = quick.store().identity(end).await.unwrap();
+    let watermark = DurableWatermark::new(lost, identity.instance);
+    host.raise_watermark(&identity.scope, &name, watermark, end).await.unwrap();
+
+    let publish = async {
+        sleep(Duration::from_millis(100)).await;
+        open(&quick).await
+    };
+    let (overtaken, publisher) = tokio::join!(open(&slow), publish);
+    assert_eq!(memory.read(&name, end).await.unwrap(), Some(row), "the row must show the loss");
+    assert!(overtaken.unwrap_err().stop().is_some() && publisher.unwrap_err().stop().is_some());
 }
 
 /// No time passes, so the client still has its reading of the drop when it reserves.

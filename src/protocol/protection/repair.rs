@@ -188,14 +188,20 @@ impl Protocol {
         let lost =
             hosts.map(|it| it.watermark).filter(|it| row.is_none_or(|row| it.is_beyond(row)));
         let Some(lost) = lost.max_by_key(DurableWatermark::position) else { return Ok(true) };
+
         // The independent store is raised first, so it must be read last.
-        let (root, rows) = (&self.root().state.watermarks, [(self.name().clone(), lost.row)]);
+        let root = &self.root().state.watermarks;
+        let rows = [(self.name().clone(), lost.row)];
         let read = || self.locations.unrecorded(root, &rows, deadline);
         let is_recorded = self.retry_locations(&mut Retry::until(deadline), read).await?.is_empty();
         if !is_recorded {
             self.root().decide(Kind::Margin, true, Uuid::nil(), deadline).await?;
+            return Ok(false);
         }
-        Ok(is_recorded)
+
+        // Another client of this host may just have stopped the sequence and published that very
+        // watermark. A repair would then erase the only proof that the store has lost writes.
+        Ok(!self.read_decisions(deadline).await?.is_in_doubt())
     }
 
     /// Returns whether the write was applied.
