@@ -28,7 +28,10 @@ pub enum Concern {
     #[error("ID {0} lies past the end of the sequence; check its source, or widen the bounds")]
     OutOfBounds(i64),
     /// The operator's input would skip this many IDs, which needs confirmation.
-    #[error("the given evidence and margin would irreversibly skip {0} IDs; pass --yes to confirm")]
+    #[error(
+        "the given evidence and margin would irreversibly skip at least {0} IDs; check that they \
+         belong to this sequence, and pass --yes to confirm"
+    )]
     LargeJump(u64),
     /// No IDs remain after the recovery.
     #[error("no IDs remain; widen the bounds, then recover again")]

@@ -49,6 +49,7 @@ impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let definition = self.definition.strict_if(self.per_key).build()?;
         let names = parse_names(&self.names)?;
+        let columns = &context.tables()?.columns;
         let connection = context.connect_or_create(true)?.after_skip()?;
         let catalog = connection.catalog();
 
@@ -73,6 +74,15 @@ impl Args {
         }
         let printed =
             done.iter().try_for_each(|created| show(created, definition, context.printer));
+        for Created { name, .. } in done.iter().filter(|created| created.is_new) {
+            if let Some((_, column)) = columns.iter().find(|(sequence, _)| sequence == name) {
+                // After a TRUNCATE of the store, only the configuration remembers the sequence.
+                context.printer.warning(&format!(
+                    "the IDs of `{name}` go to {column}, which was not read; if that table has \
+                     rows, follow docs/guides/recovery.md before you take an ID"
+                ));
+            }
+        }
         warn_of_obstacles(&done, context, &connection);
 
         if let Some(error) = failure {

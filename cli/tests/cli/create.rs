@@ -43,3 +43,16 @@ fn one_unusable_name_prevents_every_creation() {
         assert_eq!(env.ok(&["list"]), before, "{arguments:?}");
     }
 }
+
+#[test]
+fn a_new_sequence_with_a_configured_column_points_to_the_recovery() {
+    let env = TestEnv::embedded().with("LSEQ_CONFIG", "lseq.toml");
+    env.write("lseq.toml", "[columns]\norders = 'shop.orders.id'");
+    let warnings = || {
+        let shown = env.run(&["create", "orders", "users", "--if-not-exists"]);
+        shown.matches("docs/guides/recovery.md").count()
+    };
+
+    assert_eq!(warnings(), 1);
+    assert_eq!(warnings(), 0, "the sequence exists already");
+}

@@ -164,7 +164,9 @@ pub(super) fn require_supported(
         None => {
             Err(refused("the tables have no format version").after_data_loss().with_hint(format!(
                 "if replicas were added, replaced or restored, first run {}. Otherwise the tables \
-                 were truncated, or their initialization did not finish; run {}",
+                 were truncated, or their initialization did not finish; run {}. After a \
+                 TRUNCATE, then follow docs/guides/recovery.md instead of creating the sequences \
+                 again, which would repeat their IDs",
                 repair_instruction(&executor.tables.keyspace, executor.distribution()),
                 Suggestion::Init
             )))
