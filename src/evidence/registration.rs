@@ -100,10 +100,10 @@ pub(crate) fn wrong_store() -> StoreError {
         "the store requires an independent store that this client does not use, so a crash could \
          cause duplicates",
         "give this client the servers' LSEQ_WATERMARK_STORE, or the new URL if that database was \
-         replaced. If it was removed, the store has lost writes: recover it with the old URL. In \
-         Rust, `Client` reads that variable, but a store handle needs \
-         `WatermarkOptions::independent`. For a replacement or a removal, see \
-         docs/reference/lost-writes.md",
+         replaced. If it was removed, the store has lost writes: recover it with the old URL, \
+         unless `init` has since added it again. In Rust, `Client` reads that variable, but a \
+         store handle needs `WatermarkOptions::independent`. For a replacement or a removal, \
+         see docs/reference/lost-writes.md",
     )
 }
 

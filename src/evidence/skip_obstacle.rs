@@ -72,8 +72,8 @@ impl SkipObstacle {
             Self::TooFewIds { definition, .. } => {
                 let is_ascending = definition.increment_by() > 0;
                 format!(
-                    "widen it with {}, if its columns can hold the new IDs and no other system \
-                     issues them. Otherwise {AVOID_SKIPS}",
+                    "widen it with {} so that far more than {MIN_IDS_TO_SKIP} IDs remain, if its \
+                     columns can hold them and no other system issues them. Otherwise {AVOID_SKIPS}",
                     Suggestion::Widen { name: name.as_str(), is_ascending }
                 )
             }

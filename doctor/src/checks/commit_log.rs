@@ -88,6 +88,6 @@ fn after_a_crash(facts: &Facts, cause: &str, retune: Fix) -> Draft {
         let found = Draft::new(problem, or_independent_store(retune)).sequences(&per_key);
         return found.advice_if(facts.declaration == Declaration::Skip { allows_keys: true });
     };
-    let fix = retune.after("for a guarantee without conditions:");
+    let fix = retune.after("so that a crash loses nothing:");
     Draft::new(format!("{cause}; {outcome}"), fix).advice_if(true)
 }

@@ -13,7 +13,8 @@ const PAUSE: &str = "reservations would pause during the change, for about 20 se
 const RESTART_WITH: &str = "clients could not reserve again until you restart them with the new \
     LSEQ_WATERMARK_STORE";
 const RESTART_WITHOUT: &str = "afterward, restart every client without LSEQ_WATERMARK_STORE, \
-    including scheduled jobs, and only then switch that database off";
+    including scheduled jobs, and only then switch that database off. Running `init` with that \
+    setting would add it again";
 const RESTORE: &str = "from then on, a restore of the store would need a recovery before clients \
     reserve; docs/guides/recovery.md says how to prepare for one";
 const NEW_BACKUP: &str = "take a new snapshot of the store after the change, because an earlier one \

@@ -47,14 +47,14 @@ fn automatic_recovery_lowers_the_risk_of_a_periodic_commit_log() {
     facts.sequence("orders", Definition::default(), 100);
     assert_eq!(facts.findings(), []);
     facts.set(1, "commitlog_sync", "periodic");
-    facts.assert_finding(ID, Advice, "skip a million IDs", "for a guarantee without conditions");
+    facts.assert_finding(ID, Advice, "skip a million IDs", "so that a crash loses nothing");
     assert_eq!(facts.only_finding().mend, ["commitlog_sync: batch"]);
     facts.has_independent_store = true;
     facts.assert_finding(ID, Advice, "sequences and keys continue", "`commitlog_sync: batch`");
     facts.auto_recover = false;
     facts.assert_finding(ID, Danger, "can cause duplicate IDs", "run `lseq init`");
     facts.declaration = Declaration::Skip { allows_keys: false };
-    facts.assert_finding(ID, Advice, "every client skips", "for a guarantee without conditions");
+    facts.assert_finding(ID, Advice, "every client skips", "so that a crash loses nothing");
 }
 
 #[tokio::test]
