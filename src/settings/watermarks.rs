@@ -136,7 +136,8 @@ impl Independent {
         if let (None, Some(name)) = (&password.text, fallback) {
             password.text = super::password_variable(name)?;
         }
-        let hint = "use postgres://USER@HOST/DATABASE or mysql://USER@HOST/DATABASE";
+        let hint = "use postgres://USER@HOST/DATABASE or mysql://USER@HOST/DATABASE, with the \
+                    parameters in docs/reference/configuration.md";
         let database = SqlWatermarks::new(url)
             .map_err(|why| invalid_setting(why.to_string(), why.hint().or(Some(hint))))?;
         let database = password.text.into_iter().fold(database, SqlWatermarks::password);

@@ -11,8 +11,10 @@ use crate::error::Suggestion;
 use crate::store::{StoreError, StoreErrorKind, refused};
 use crate::text;
 
-const PASSWORD_HINT: &str =
-    "set LSEQ_WATERMARK_PASSWORD or LSEQ_WATERMARK_PASSWORD_FILE to its password";
+const TLS_HINT: &str = "check that the server has TLS enabled, and that the URL names the host in \
+    its certificate and the PEM file of the CA that signed it";
+const PASSWORD_HINT: &str = "check that its URL names the right user, and set LSEQ_WATERMARK_PASSWORD \
+    or LSEQ_WATERMARK_PASSWORD_FILE to that user's password";
 /// MySQL's error number for a wrong password.
 const ACCESS_DENIED: u16 = 1045;
 /// Precedes the name of a subscription in the state of a server.
@@ -167,8 +169,13 @@ pub(super) fn of_driver(error: sqlx::Error) -> StoreError {
     }
     let error = match error {
         sqlx::Error::Database(error) => error,
+        // rustls reports a failed handshake as invalid data.
+        sqlx::Error::Io(error) if error.kind() == std::io::ErrorKind::InvalidData => {
+            return unavailable(error).with_hint(TLS_HINT);
+        }
         sqlx::Error::Io(error) => return unavailable(error),
-        sqlx::Error::Tls(_) | sqlx::Error::Protocol(_) => return unavailable(error),
+        sqlx::Error::Tls(_) => return unavailable(error).with_hint(TLS_HINT),
+        sqlx::Error::Protocol(_) => return unavailable(error),
         error => return refused(format!("cannot use the watermark store: {error}")),
     };
     let number = mysql_number(&*error);
