@@ -24,6 +24,8 @@ use crate::store::Row;
 use crate::values::{Definition, InvalidName, SequenceName};
 
 const BLOCK_SIZES: RangeInclusive<u64> = 1..=1 << 30;
+/// By default, a block that waits for the disks must last for a minute even in a tight loop.
+const WAITING_BLOCK_SIZES: RangeInclusive<u64> = 1..=1 << 37;
 const LOOKAHEAD_RANGE: RangeInclusive<Duration> = MIN_LOOKAHEAD..=Duration::from_secs(24 * 3600);
 
 /// A builder that opens a [`Sequence`] when awaited. Created by
@@ -317,7 +319,10 @@ impl SequenceBuilder {
         let supervisor = self.supervisor.clone();
         Ok(Policy {
             blocks,
-            sizes: self.blocks.limits(),
+            sizes: match self.blocks {
+                BlockSizing::Default => Some(WAITING_BLOCK_SIZES),
+                _ => self.blocks.limits(),
+            },
             room_wait: self.room_wait,
             prefetch,
             ahead,

@@ -58,7 +58,9 @@ const REFILLS_AHEAD: u32 = 4;
 pub(crate) const MIN_LOOKAHEAD: Duration = Duration::from_secs(3);
 /// The maximum ratio of a block that waits for the disks to the recently issued IDs. Other blocks grow
 /// more slowly, but here each step takes a whole wait.
-const MAX_GROWTH_PER_WAIT: u64 = 64;
+const MAX_GROWTH_PER_WAIT: u64 = 32;
+/// Callers that take this many IDs from one block have outlasted a wait, so they are no burst.
+const SUSTAINED_IDS: u64 = 10 * MARGIN_IDS;
 
 impl DemandTracker {
     pub(crate) fn new() -> Self {
@@ -122,8 +124,8 @@ impl DemandTracker {
         let full_lead = (self.waiting_block(wait) / 2).max(lookahead).min(most);
 
         let size = preferred.min(room.share().max(Room::SMALL_REQUEST)).max(least);
-        if !room.holds(size) {
-            // This block waits whatever its size, so it may as well make the next wait unnoticeable.
+        if !room.holds(size) || self.outruns_disks(wait) {
+            // A wait is unavoidable, so this block may as well make the next one unnoticeable.
             self.next_lead = full_lead;
             return size.max(self.waiting_block(wait).min(most));
         }
@@ -138,8 +140,16 @@ impl DemandTracker {
 
     /// Returns the size of a block that lasts for two waits for the disks.
     pub(super) fn waiting_block(&self, wait: Duration) -> u64 {
+        if self.outruns_disks(wait) {
+            return self.ids_for(2 * wait);
+        }
         let burst_limit = self.recently_issued.saturating_mul(MAX_GROWTH_PER_WAIT).max(MARGIN_IDS);
         self.ids_for(2 * wait).min(burst_limit)
+    }
+
+    /// Returns whether the callers have lastingly taken far more IDs than the margin holds.
+    fn outruns_disks(&self, wait: Duration) -> bool {
+        self.last_block.min(self.recently_issued).min(self.ids_for(wait)) > SUSTAINED_IDS
     }
 
     /// Returns how many IDs the callers take within `time`.

@@ -40,17 +40,17 @@ async fn s33_no_call_waits_after_the_first_minute() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s33_a_caller_at_forty_million_ids_per_second_waits_twice() {
+async fn s33_a_caller_at_200_million_ids_per_second_waits_twice() {
     let sequence = open(&declared().await).await.unwrap();
     let began = Instant::now();
     let mut waits = Vec::new();
     while began.elapsed() < 2 * MINUTE {
         let called = Instant::now();
-        sequence.next_ids(200_000).await.unwrap();
+        sequence.next_ids(400_000).await.unwrap();
         if !called.elapsed().is_zero() {
             waits.push(called - began);
         }
-        sleep(Duration::from_millis(5)).await;
+        sleep(Duration::from_millis(2)).await;
     }
     assert_eq!(waits.len(), 2, "{waits:?}");
 }
