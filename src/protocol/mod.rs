@@ -285,7 +285,8 @@ impl Protocol {
 
         // With Paxos v1, a serial read preempts other clients as a write does. If every client that
         // has timed out read the row at once, they would all time out again.
-        let awaits_turn = is_congestion(took) && self.can_peek();
+        let is_alone = self.turns.is_alone(old.timestamp.node, &self.rng);
+        let awaits_turn = is_congestion(took) && !is_alone && self.can_peek();
         if awaits_turn {
             self.turns.timed_out(took);
             let row = self.poll_until_turn(*old, Some(target), retry).await?;

@@ -280,6 +280,13 @@ impl Turns {
         !is_alone && !self.skips_turns(&state)
     }
 
+    /// Returns whether this client has itself written `node`, and knows of no rivals. Its timeouts then
+    /// suggest a fault, which waiting for a turn would only prolong.
+    pub(crate) fn is_alone(&self, node: Uuid, rng: &ClientRng) -> bool {
+        let state = lock(&self.state);
+        Tag::of(node) == rng.tag() && state.rivals.is_empty() && state.congestion.is_zero()
+    }
+
     /// Returns whether no other client's turn comes between the write of `node` and this client's.
     pub(crate) fn is_next(&self, node: Uuid, rng: &ClientRng) -> bool {
         let state = lock(&self.state);
