@@ -14,7 +14,7 @@ pub(super) const IS_SUPPORTED: bool = cfg!(all(target_os = "linux", target_arch 
 /// The kilobytes of each crate in the build of the tests.
 const DEBUG: [(&str, u64); 6] = [
     ("lamport_seq", 12_368),
-    ("lamport_seq_bench", 672),
+    ("lamport_seq_bench", 791),
     ("lamport_seq_cli", 4_331),
     ("lamport_seq_doctor", 2_648),
     ("lamport_seq_migrate", 5_025),
