@@ -24,7 +24,7 @@ GRANT MODIFY ON reservations TO lseq_client;
 GRANT SELECT ON reservations TO lseq_client;
 
 -- For a role that creates or recreates sequences (`lseq create`, `alloc --create`, `lseq recover`),
--- and for every client of an independent store, which restores lost sequences:
+-- and for every client of a watermark store, which restores lost sequences:
 GRANT MODIFY ON sequences TO lseq_client;
 
 -- Only for a role that may also hold leases (`lseq lease run`):

@@ -49,7 +49,7 @@ spec:
           env:
             # cql/grants.cql creates this role.
             - {name: LSEQ_STORE, value: "cassandra://lseq_client@cassandra/lseq"}
-            # With an independent store, add LSEQ_WATERMARK_STORE and LSEQ_WATERMARK_PASSWORD_FILE,
+            # With a watermark store, add LSEQ_WATERMARK_STORE and LSEQ_WATERMARK_PASSWORD_FILE,
             # also in kubernetes-init.yaml, and add that password to both secrets.
             - {name: LSEQ_WATERMARK_DIR, value: /var/lib/lseq/watermarks}
             - {name: LSEQ_PASSWORD_FILE, value: /run/secrets/lseq/store-password}

@@ -13,7 +13,7 @@
 //!
 //! # Guarantee
 //!
-//! With PostgreSQL, MySQL or MariaDB as an *independent store*, **an ID can be issued twice only if
+//! With PostgreSQL, MySQL or MariaDB as a *watermark store*, **an ID can be issued twice only if
 //! both databases lose their record of it.** With Cassandra alone, sequences can instead skip ahead
 //! after a crash. An operator chooses once, in `lseq init`, and a [`Client`] takes part and recovers
 //! by itself. Without such a choice, a cluster with default settings can repeat IDs after a crash.
@@ -48,7 +48,7 @@
 //! - `cassandra` (default): the CQL store for Cassandra and ScyllaDB, using the `scylla` driver, which
 //!   is re-exported as `store::cql::scylla`.
 //! - `tls`: TLS for the CQL store, using rustls.
-//! - `postgres` and `mysql`: an independent store in PostgreSQL, and in MySQL or MariaDB. They need
+//! - `postgres` and `mysql`: a watermark store in PostgreSQL, and in MySQL or MariaDB. They need
 //!   Rust 1.94, and work beside sqlx 0.8 and 0.9. `sql` enables both.
 //! - `sqlite`: an embedded store for a single machine, and compact watermarks for keys on each host.
 //!   It links SQLite, and so conflicts with sqlx 0.8.
@@ -163,7 +163,7 @@ pub mod __private {
     pub mod simulation {
         pub use crate::testing::simulation::internals::*;
     }
-    /// What the independent store shares with the sources of a migration.
+    /// What the watermark store shares with the sources of a migration.
     #[cfg(any(feature = "mysql", feature = "postgres"))]
     pub mod sql {
         pub use crate::store::sql::login::{is_wrong_password, unsupported};

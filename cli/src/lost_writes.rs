@@ -41,7 +41,7 @@ pub(crate) fn hint_for_all<'a>(
     let catalog = connection.client().catalog();
     let is_repairable = |name| {
         let mut evidence = connection.wait(catalog.evidence(name))?;
-        // This reads every key, which is pointless without an independent store.
+        // This reads every key, which is pointless without a watermark store.
         if evidence.is_per_key && connection.store.declaration() == Declaration::Independent {
             connection.wait(admin::compare_keys(&catalog, &mut evidence))?;
         }
@@ -55,7 +55,7 @@ pub(crate) fn hint_for_all<'a>(
 
 fn repair_hint() -> String {
     format!(
-        "run {} to repair the store from its independent store. If the problem remains, follow \
+        "run {} to repair the store from its watermark store. If the problem remains, follow \
          docs/guides/recovery.md",
         Suggestion::Init
     )

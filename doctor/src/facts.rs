@@ -69,7 +69,7 @@ pub(crate) struct Facts {
     pub(crate) auto_recover: bool,
     pub(crate) has_independent_store: bool,
     pub(crate) declaration: Declaration,
-    /// `None` unless the store declares an independent store.
+    /// `None` unless the store declares a watermark store.
     pub(crate) unrecorded: Option<ReadResult<Unrecorded>>,
 }
 
@@ -93,7 +93,7 @@ impl Facts {
         }
     }
 
-    /// Returns whether every client claims its ranges in the independent store.
+    /// Returns whether every client claims its ranges in the watermark store.
     pub(crate) fn has_claims(&self) -> bool {
         self.declaration == Declaration::Independent
     }
@@ -105,7 +105,7 @@ impl Facts {
     }
 }
 
-/// The sequences for which, or for whose keys, the independent store is behind.
+/// The sequences for which, or for whose keys, the watermark store is behind.
 #[derive(Clone, Debug)]
 pub(crate) struct Unrecorded {
     pub(crate) sequences: Vec<SequenceName>,
@@ -124,7 +124,7 @@ pub(crate) struct Losses {
     pub(crate) moving: Vec<SequenceName>,
     /// The sequences that another store has taken over.
     pub(crate) moved: Vec<SequenceName>,
-    /// The sequences whose lost writes, if any, clients repair from the independent store (S30).
+    /// The sequences whose lost writes, if any, clients repair from the watermark store (S30).
     pub(crate) repairable: BTreeSet<SequenceName>,
     /// The failed reads, each with the sequences that it affects.
     pub(crate) unreadable: BTreeMap<Unreadable, Vec<SequenceName>>,

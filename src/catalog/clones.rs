@@ -1,4 +1,4 @@
-//! Keeps a clone that has inherited its original's independent store from deciding for both.
+//! Keeps a clone that has inherited its original's watermark store from deciding for both.
 //!
 //! Claims keep the IDs of the two apart (S29), but a drop, a move or a widening applies to every
 //! store in the scope. A clone looks like a restore into new tables, so only an operator can tell
@@ -11,12 +11,12 @@ use crate::error::{Error, Suggestion};
 use crate::evidence::{Access, Kind, WatermarkKind, name_of, refused};
 use crate::runtime::boxed;
 
-/// Fails if the store has declared an independent store, but may not record a decision there.
+/// Fails if the store has declared a watermark store, but may not record a decision there.
 #[boxed]
 pub(crate) async fn check_original(catalog: &Catalog) -> Result<(), Error> {
     let store = &catalog.store;
     match catalog.check_settings(Access::Read).await {
-        // The store has only registered an independent store (S26).
+        // The store has only registered a watermark store (S26).
         Err(Error::Refused { .. })
             if !store.locations().claims() && !store.has_independent_store() => {}
         result => result?,
@@ -24,7 +24,7 @@ pub(crate) async fn check_original(catalog: &Catalog) -> Result<(), Error> {
     if standing(catalog).await? != Standing::PossibleClone {
         return Ok(());
     }
-    let message = "this store may be a clone that shares the independent store of its original, \
+    let message = "this store may be a clone that shares the watermark store of its original, \
         so nothing was changed";
     let hint = format!(
         "if it is a clone, detach it as docs/reference/lost-writes.md describes; if it has \
@@ -47,7 +47,7 @@ pub(crate) async fn record_original(catalog: &Catalog) -> Result<(), Error> {
     }
 }
 
-/// What the declared independent store knows about a store.
+/// What the declared watermark store knows about a store.
 #[derive(PartialEq, Eq)]
 enum Standing {
     /// It has recorded this store, or none is declared.

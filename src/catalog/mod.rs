@@ -118,7 +118,7 @@ impl Catalog {
     /// Creates a sequence.
     ///
     /// This takes two conditional writes, and reads that need every replica unless the store has
-    /// declared an independent store. It also reads and raises the durable watermarks.
+    /// declared a watermark store. It also reads and raises the durable watermarks.
     ///
     /// # Errors
     ///

@@ -71,7 +71,7 @@ pub(crate) async fn forget_move(catalog: &Catalog, name: &SequenceName) -> Resul
 }
 
 /// Returns the name of the lock that one `run` of a move takes. It begins with the store's tag,
-/// because the target may share the store's scope in the independent store.
+/// because the target may share the store's scope in the watermark store.
 pub(crate) async fn lock_name(catalog: &Catalog, run: Uuid) -> Result<SequenceName, Error> {
     Ok(SequenceName::new(format!("{}.{run}", store_tag(catalog).await?))?)
 }

@@ -219,7 +219,7 @@ impl Operation {
             self.end_drop(&new).await?;
             return Ok(self.protocol.create_unchecked(new, self.deadline).await?.map(|_| advanced));
         }
-        // S30: once the drop has ended, a repair may put an older row into service. The independent
+        // S30: once the drop has ended, a repair may put an older row into service. The watermark
         // store must by then cover the IDs that another system has issued in the meantime.
         if let Some(row) = row.as_mut().filter(|row| row.retired)
             && self.protocol.handle.has_independent_store()

@@ -101,7 +101,7 @@ impl Catalog {
         self.retry(&|until| Box::pin(request(self.store.locations().journal(until)))).await
     }
 
-    /// Fails if the store requires an independent store or a scope that the handle does not use.
+    /// Fails if the store requires a watermark store or a scope that the handle does not use.
     #[boxed]
     pub(crate) async fn check_settings(&self, access: Access) -> Result<(), Error> {
         self.with_journal(|journal| async move { journal.check_settings(access).await }).await

@@ -89,7 +89,7 @@ pub(crate) async fn enter_for(
     Ok(Admission::without_ticket(catalog))
 }
 
-/// Like [`enter`], for an operation that works without a registered independent store.
+/// Like [`enter`], for an operation that works without a registered watermark store.
 pub(crate) async fn enter_if_declared(catalog: &Catalog) -> Result<Admission, Error> {
     match enter(catalog).await {
         Err(Error::Refused { .. }) if !catalog.store.guard().is_declared() => {
@@ -118,7 +118,7 @@ impl Admission {
                 log_wait(self.catalog.store.guard().sync_time());
                 await_disk(&self.catalog, ticket, names).await.map_err(Error::after_change)
             }
-            // The independent store has committed every decision.
+            // The watermark store has committed every decision.
             None if self.catalog.store.locations().claims() => Ok(()),
             None => await_sync(&self.catalog, self.entered).await,
         }

@@ -138,13 +138,13 @@ impl ClientBuilder {
         Self { ahead: time, ..self }
     }
 
-    /// Sets the URL of the independent store. `postgres://USER@HOST/DATABASE` requires the `postgres`
+    /// Sets the URL of the watermark store. `postgres://USER@HOST/DATABASE` requires the `postgres`
     /// feature, and `mysql://USER@HOST/DATABASE` the `mysql` feature.
     pub fn watermark_store(self, url: impl Into<String>) -> Self {
         self.set("watermark_store", url.into())
     }
 
-    /// Sets the password of the independent store.
+    /// Sets the password of the watermark store.
     pub fn watermark_password(self, password: impl Into<String>) -> Self {
         self.set("watermark_password", password.into())
     }
@@ -158,7 +158,7 @@ impl ClientBuilder {
         self.set("watermark_dir", directory.to_owned())
     }
 
-    /// Sets the store's name in the independent store and the watermark directory. All clients of a
+    /// Sets the store's name in the watermark store and the watermark directory. All clients of a
     /// store must use the same one.
     pub fn watermark_scope(self, scope: impl Into<String>) -> Self {
         self.set("watermark_scope", scope.into())
@@ -263,8 +263,8 @@ impl IntoFuture for ClientBuilder {
     /// # Errors
     ///
     /// - [`Error::InvalidSetting`] or [`Error::InvalidOption`] if a setting is missing or invalid.
-    /// - [`Error::Refused`] if the store is not initialized, rejects the login, or requires an
-    ///   independent store that this client lacks.
+    /// - [`Error::Refused`] if the store is not initialized, rejects the login, or requires a
+    ///   watermark store that this client lacks.
     /// - [`Error::Unavailable`] if a database does not respond.
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(self.connect())

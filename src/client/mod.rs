@@ -189,7 +189,7 @@ pub fn without_background_work(store: StoreHandle, timeout: Duration) -> Client 
     Client { store, supervisor: None, timeout, ahead: MIN_LOOKAHEAD, creates: false }
 }
 
-/// Fails if the store needs an independent store that the client lacks, or nodes that it cannot watch.
+/// Fails if the store needs a watermark store that the client lacks, or nodes that it cannot watch.
 async fn check_protection(
     store: &StoreHandle,
     auto_recover: bool,

@@ -52,7 +52,7 @@ impl StoreHandle {
     /// Returns a builder that connects to the store at `url` when awaited.
     ///
     /// To take IDs, use [`Client::connect`](crate::Client::connect). This function reads no
-    /// settings, so the handle has no independent store and no watermark directory.
+    /// settings, so the handle has no watermark store and no watermark directory.
     ///
     /// | URL | store | feature |
     /// |---|---|---|

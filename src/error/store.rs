@@ -95,7 +95,7 @@ impl StoreError {
         self
     }
 
-    /// Attributes the error to the independent store.
+    /// Attributes the error to the watermark store.
     pub(crate) fn in_independent_store(mut self) -> Self {
         self.details_mut().place.get_or_insert(Place::IndependentStore);
         self

@@ -1,4 +1,4 @@
-//! Claims in the independent store of a store that has declared it (S29).
+//! Claims in the watermark store of a store that has declared it (S29).
 
 use std::time::Duration;
 
@@ -80,20 +80,20 @@ impl Locations {
             && !raised.any(|it| it.watermark.has_reached(row))
     }
 
-    /// Returns whether the independent store knows `name` as a sequence, rather than as a key.
+    /// Returns whether the watermark store knows `name` as a sequence, rather than as a key.
     #[boxed]
     pub(crate) async fn has_sequence(
         &self,
         name: &SequenceName,
         deadline: Instant,
     ) -> Result<bool, StoreError> {
-        // A client that lacks the independent store is refused by the check of its settings.
+        // A client that lacks the watermark store is refused by the check of its settings.
         let Some(location) = self.independent() else { return Ok(false) };
         let scope = location.scope(&self.identity(deadline).await?, None);
         Ok(location.read(&scope, name, deadline).await?.iter().any(|it| !it.row.is_key()))
     }
 
-    /// Raises only the independent store to `row`.
+    /// Raises only the watermark store to `row`.
     #[boxed]
     pub(crate) async fn raise_independent(
         &self,
@@ -110,7 +110,7 @@ impl Locations {
             .await
     }
 
-    /// Returns the independent store, once it has the watermark through which a key is found.
+    /// Returns the watermark store, once it has the watermark through which a key is found.
     pub(super) async fn prepare(
         &self,
         state: &WatermarkState,

@@ -22,7 +22,7 @@ pub enum Declaration {
     /// No operator has chosen, so each client follows its own settings.
     #[default]
     None,
-    /// Every range is claimed in the independent store.
+    /// Every range is claimed in the watermark store.
     Independent,
     /// Ordinary sequences skip ahead after a crash.
     Skip {
@@ -49,7 +49,7 @@ pub(super) struct Declared {
     passed: Option<(Instant, Access)>,
     /// What was declared at that check.
     accepted: Option<Choice>,
-    /// Whether the independent store had been removed when it last failed. Only hints use this.
+    /// Whether the watermark store had been removed when it last failed. Only hints use this.
     pub(super) has_seen_removal: bool,
 }
 
@@ -91,7 +91,7 @@ impl Declared {
         if !is_outdated || error.is_transient() {
             return error;
         }
-        let message = "the store's independent store has changed since this client started";
+        let message = "the store's watermark store has changed since this client started";
         StoreError::new(StoreErrorKind::NotApplied, message)
             .with_hint("restart this client with the new LSEQ_WATERMARK_STORE")
     }
@@ -108,19 +108,19 @@ impl Locations {
         self.assumed.unwrap_or(lock(&self.declared).entry.unwrap_or_default().choice.declaration())
     }
 
-    /// Returns whether the declared independent store was at `url`, which is this client's location
+    /// Returns whether the declared watermark store was at `url`, which is this client's location
     /// for it, in any spelling.
     pub(crate) fn is_declared_at(&self, url: &str) -> bool {
         let choice = lock(&self.declared).entry.unwrap_or_default().choice;
         choice.is_at(url) || self.other_spellings().iter().any(|spelling| choice.is_at(spelling))
     }
 
-    /// Returns the locations of the other spellings of the independent store's URL.
+    /// Returns the locations of the other spellings of the watermark store's URL.
     pub(super) fn other_spellings(&self) -> &[String] {
         self.independent().map_or(&[], |it| it.store.other_spellings())
     }
 
-    /// Returns whether ranges must be claimed in the independent store (S29).
+    /// Returns whether ranges must be claimed in the watermark store (S29).
     pub(crate) fn claims(&self) -> bool {
         self.declaration() == Declaration::Independent
     }
@@ -128,7 +128,7 @@ impl Locations {
 
 impl<'a> Journal<'a> {
     /// Reads the declaration unless that was done recently, and fails if this client lacks the
-    /// independent store or the scope that the store requires. A client that reserves also
+    /// watermark store or the scope that the store requires. A client that reserves also
     /// copies these entries to the locations that lack them.
     pub(crate) fn check_settings(&'a self, access: Access) -> StoreFuture<'a, ()> {
         self.check_every(DECLARATION_LIFETIME / 2, access)
@@ -233,7 +233,7 @@ impl<'a> Journal<'a> {
         }
         tracing::warn!(
             hint = format!("run {} and follow docs/guides/recovery.md", Suggestion::Recover),
-            "the store was restored to a time before its independent store was removed, so every \
+            "the store was restored to a time before its watermark store was removed, so every \
              sequence was stopped"
         );
         self.write_declaration(removal).await
@@ -250,7 +250,7 @@ impl<'a> Journal<'a> {
 }
 
 pub(crate) fn disputed(kind: StoreErrorKind) -> StoreError {
-    let message = "the store has given up its independent store, but that database has no record \
+    let message = "the store has given up its watermark store, but that database has no record \
                    of the change, so the store may lack IDs that were issued";
     StoreError::new(kind, message).with_hint(format!(
         "if the store was recreated, repair it by running {} with these settings; for a clone or \

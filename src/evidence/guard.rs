@@ -35,9 +35,9 @@ pub(crate) const TICK: Duration = Duration::from_millis(200);
 pub(crate) enum Method {
     /// Ordinary sequences skip ahead after every possible loss (S25).
     Skip,
-    /// Whatever is behind the independent store moves up to it (S26).
+    /// Whatever is behind the watermark store moves up to it (S26).
     Evidence,
-    /// Ranges are claimed in the independent store, so the nodes do not matter (S29).
+    /// Ranges are claimed in the watermark store, so the nodes do not matter (S29).
     Claims,
 }
 
@@ -279,7 +279,7 @@ impl Guard {
             return Err(refused(
                 "a crash of this cluster could repeat the numbers of keys, so none was reserved",
                 format!(
-                    "use an independent store, set `commitlog_sync: batch` on every node, or accept \
+                    "use a watermark store, set `commitlog_sync: batch` on every node, or accept \
                      the risk with {}",
                     Suggestion::AllowUnsafeKeys
                 ),

@@ -69,7 +69,7 @@ impl<'a> Journal<'a> {
         self.write_heartbeat(WatermarkKind::Store, &self.tagged_name(ELECTION), entry).await
     }
 
-    /// A comparison says nothing about another independent store, so the name includes the tag.
+    /// A comparison says nothing about another watermark store, so the name includes the tag.
     fn tagged_name(self, prefix: &str) -> SequenceName {
         let tag = lock(&self.locations.server_in_use).choice.tag();
         SequenceName::new(format!("{prefix}/{tag}")).expect("the name is valid")
@@ -82,7 +82,7 @@ impl<'a> Journal<'a> {
         checked.inspect_err(|_| lock(&self.locations.declared).expire())
     }
 
-    /// Writes a heartbeat to the independent store only, under a name that no client reads.
+    /// Writes a heartbeat to the watermark store only, under a name that no client reads.
     pub(crate) async fn send_test_heartbeat(self) -> Result<(), StoreError> {
         let name = &SequenceName::new("test").expect("the name is valid");
         // A write that changes nothing may not wait for the disk or for a standby.

@@ -46,7 +46,7 @@ impl Locations {
         Ok(report)
     }
 
-    /// Returns the furthest row of a sequence or key that the independent store has for this store
+    /// Returns the furthest row of a sequence or key that the watermark store has for this store
     /// instance. Fails if there is no such store.
     pub(crate) async fn independent_row(
         &self,
@@ -82,7 +82,7 @@ impl Locations {
         Ok((names, failures))
     }
 
-    /// Lists the sequences that the store or the independent store has a watermark for.
+    /// Lists the sequences that the store or the watermark store has a watermark for.
     pub(super) async fn list_shared(
         &self,
         deadline: Instant,
@@ -95,7 +95,7 @@ impl Locations {
         Ok(names)
     }
 
-    /// Fails if the registered independent store was not read, unless `failures` already show that
+    /// Fails if the registered watermark store was not read, unless `failures` already show that
     /// evidence is missing.
     async fn check_complete(
         &self,

@@ -116,7 +116,7 @@ impl Location {
         WatermarkFailure { origin: self.origin.clone(), error: self.attributed(error) }
     }
 
-    /// Keeps a failure of the independent store from being reported as one of the store.
+    /// Keeps a failure of the watermark store from being reported as one of the store.
     fn attributed(&self, error: StoreError) -> StoreError {
         match self.origin.kind {
             WatermarkKind::Independent => error.in_independent_store(),

@@ -27,7 +27,7 @@ use crate::values::SequenceName;
 pub(crate) enum Urgency {
     /// Follows the [`Upkeep`] of each location.
     Reservation,
-    /// Like `Reservation`, for a row that the independent store already has. No request waits for
+    /// Like `Reservation`, for a row that the watermark store already has. No request waits for
     /// a [remote](Locations::is_remote) location.
     Claimed,
     /// Contacts every location.
@@ -85,7 +85,7 @@ impl Locations {
         self.all.iter().map(AsRef::as_ref).find(|it| it.origin.kind == WatermarkKind::Independent)
     }
 
-    /// Returns whether `location` is a cluster's own table or the independent store.
+    /// Returns whether `location` is a cluster's own table or the watermark store.
     pub(super) fn is_remote(&self, location: &Location) -> bool {
         location.upkeep() == Upkeep::Coalesced || self.is_independent(location)
     }
@@ -209,7 +209,7 @@ impl Locations {
                 return read(location).await;
             }
             if urgency == Urgency::Reservation && self.claims() {
-                // S29: this table only follows the independent store.
+                // S29: this table only follows the watermark store.
                 return Ok(Vec::new());
             }
             if urgency == Urgency::Reservation
@@ -311,7 +311,7 @@ impl Locations {
         let is_claimed = urgency == Urgency::Claimed;
         let is_ordered = is_claimed || self.claims();
         if is_ordered && !is_claimed {
-            // S30: a watermark that is ahead of the independent store must prove a loss there.
+            // S30: a watermark that is ahead of the watermark store must prove a loss there.
             self.raise_independent(state, row, parent_row, deadline).await?;
         }
         let is_done = |it: &Location| is_ordered && self.is_independent(it);

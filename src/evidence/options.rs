@@ -50,7 +50,7 @@ impl WatermarkOptions {
         self.with(Location::optional(WatermarkKind::Host, location))
     }
 
-    /// Adds an independent store. Reservations fail while it cannot be read or written.
+    /// Adds a watermark store. Reservations fail while it cannot be read or written.
     pub fn independent(self, location: Arc<dyn WatermarkStore>) -> Self {
         self.with(Location::required(WatermarkKind::Independent, location))
     }

@@ -1,4 +1,4 @@
-//! The requests with which a refill compares rows with the independent store (S31).
+//! The requests with which a refill compares rows with the watermark store (S31).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ use crate::store::{DurableWatermark, Row, StoreError};
 use crate::values::SequenceName;
 
 impl Locations {
-    /// Returns how many rows one request to the independent store may cover.
+    /// Returns how many rows one request to the watermark store may cover.
     pub(crate) fn batch_size(&self) -> usize {
         self.independent().map_or(1, |location| location.store.batch_size().max(1))
     }
@@ -30,7 +30,7 @@ impl Locations {
         Ok(names)
     }
 
-    /// Returns those of `rows` that the independent store has not reached. They are either the row
+    /// Returns those of `rows` that the watermark store has not reached. They are either the row
     /// of `sequence`, or one [batch](Self::batch_size) of its keys.
     #[boxed]
     pub(crate) async fn unrecorded(
@@ -59,7 +59,7 @@ impl Locations {
         Ok(rows.into_iter().collect())
     }
 
-    /// Raises the independent store to `rows`. With a `parent_row`, they are one
+    /// Raises the watermark store to `rows`. With a `parent_row`, they are one
     /// [batch](Self::batch_size) of the keys of `sequence`, and otherwise its own row.
     #[boxed]
     pub(crate) async fn refill(

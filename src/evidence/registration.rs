@@ -1,8 +1,8 @@
-//! Makes every client of a store use the same independent store, under the same scope.
+//! Makes every client of a store use the same watermark store, under the same scope.
 //!
-//! Automatic recovery takes the independent store's evidence to be complete (S26), so it would
+//! Automatic recovery takes the watermark store's evidence to be complete (S26), so it would
 //! reissue the IDs of a client that keeps its watermarks elsewhere. A store therefore names its
-//! independent store with a random tag, which that store holds too. The first client to reserve
+//! watermark store with a random tag, which that store holds too. The first client to reserve
 //! adds its scope there.
 
 use uuid::Uuid;
@@ -16,7 +16,7 @@ use crate::store::watermark::crc;
 use crate::values::SequenceName;
 
 impl<'a> Journal<'a> {
-    /// Fails unless this client has the independent store and the scope of `registration`. The
+    /// Fails unless this client has the watermark store and the scope of `registration`. The
     /// first client that reserves registers its scope.
     #[boxed]
     pub(crate) async fn check_registered(
@@ -44,7 +44,7 @@ impl<'a> Journal<'a> {
         Ok(())
     }
 
-    /// Registers the independent store under `tag` with this client's scope, unless it is
+    /// Registers the watermark store under `tag` with this client's scope, unless it is
     /// registered. Fails if another is.
     pub(crate) async fn register_with_scope(self, tag: Uuid) -> Result<(), StoreError> {
         // The next reservation checks the outcome, even if this call fails.
@@ -97,7 +97,7 @@ pub(super) fn tag_of_scope(scope: &str) -> Uuid {
 
 pub(crate) fn wrong_store() -> StoreError {
     refused(
-        "the store requires an independent store that this client does not use, so a crash could \
+        "the store requires a watermark store that this client does not use, so a crash could \
          cause duplicates",
         "give this client the servers' LSEQ_WATERMARK_STORE, or the new URL if that database was \
          replaced. If it was removed, the store has lost writes: recover it with the old URL, \
@@ -109,7 +109,7 @@ pub(crate) fn wrong_store() -> StoreError {
 
 fn lost_store() -> StoreError {
     refused(
-        "the independent store has lost its contents, so a crash could cause duplicates",
+        "the watermark store has lost its contents, so a crash could cause duplicates",
         format!(
             "to fill it again from the store, run {}. If the store has lost writes too, then follow \
              docs/guides/recovery.md before clients reserve",

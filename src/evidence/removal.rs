@@ -1,4 +1,4 @@
-//! Tells a client that the independent store in its settings has been removed from the store.
+//! Tells a client that the watermark store in its settings has been removed from the store.
 //!
 //! Such a client keeps using that database, and so fails once it is switched off.
 
@@ -14,7 +14,7 @@ use crate::store::{StoreError, StoreErrorKind};
 
 const SLOW_READ: Duration = Duration::from_secs(1);
 
-const REMOVE_SETTING: &str = "the store no longer uses an independent store, so remove \
+const REMOVE_SETTING: &str = "the store no longer uses a watermark store, so remove \
     LSEQ_WATERMARK_STORE, --watermark-store or `watermark_store` from this client's settings, and \
     restart it";
 
@@ -63,7 +63,7 @@ impl Journal<'_> {
         }
     }
 
-    /// Returns whether the other locations show the removal of the independent store. If so, it also
+    /// Returns whether the other locations show the removal of the watermark store. If so, it also
     /// warns, because the caller may time out before it receives an error.
     async fn look_for_removal(self) -> bool {
         let Some(independent) = self.locations.independent() else { return false };

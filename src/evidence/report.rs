@@ -94,7 +94,7 @@ pub struct WatermarkReport {
     pub instance: Uuid,
     /// Earlier instances that the store's own watermarks show, and which it therefore descends from.
     pub(super) ancestors: Vec<Uuid>,
-    /// Whether ranges are claimed, so that everything in the independent store applies (S29).
+    /// Whether ranges are claimed, so that everything in the watermark store applies (S29).
     pub(super) is_claimed: bool,
     /// The journal's entries for the sequence, if they were read.
     pub(crate) decisions: Decisions,

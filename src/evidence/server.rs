@@ -1,4 +1,4 @@
-//! Makes all clients use the same server for the declared independent store (S35).
+//! Makes all clients use the same server for the declared watermark store (S35).
 //!
 //! An old primary, a writable replica and a copy all hold the registration, so their contents cannot
 //! tell them apart. The store therefore records which server is in use, and heartbeats renew that
@@ -48,7 +48,7 @@ enum Step {
     TakeOver,
     /// Other clients still use the recorded server.
     Wait,
-    /// Nothing links the client's URL to the independent store.
+    /// Nothing links the client's URL to the watermark store.
     Refuse,
 }
 
@@ -87,7 +87,7 @@ impl ServerInUse {
 }
 
 impl Locations {
-    /// Returns the server of the independent store that has responded last.
+    /// Returns the server of the watermark store that has responded last.
     fn server(&self) -> Option<Uuid> {
         self.independent()?.store.server().map(|id| Uuid::from_u128(id.into()))
     }
@@ -149,7 +149,7 @@ impl<'a> Journal<'a> {
                 let time = Entry::time_after(entry).saturating_add(TAKEOVER_LEAD);
                 self.record_server(*choice, server, time).await?;
                 lock(&locations.server_in_use).takeovers += 1;
-                tracing::warn!("the independent store was restarted, restored or failed over");
+                tracing::warn!("the watermark store was restarted, restored or failed over");
             }
         }
 
@@ -196,7 +196,7 @@ fn server_name(choice: Choice) -> SequenceName {
 
 fn other_server_in_use() -> StoreError {
     let message = "the SQL server has just restarted or failed over, or else this client and the \
-                   store's other clients reach different copies of the independent store";
+                   store's other clients reach different copies of the watermark store";
     let hint = "retry in a few seconds. If the error persists, give all clients the same \
                 LSEQ_WATERMARK_STORE, and check that it leads to the primary server on every host";
     StoreError::new(StoreErrorKind::NotApplied, message).with_hint(hint).in_independent_store()
@@ -204,7 +204,7 @@ fn other_server_in_use() -> StoreError {
 
 fn unknown_url() -> StoreError {
     let message = "this client has a new URL, so it and the store's other clients may reach \
-                   different copies of the independent store, and a crash could cause duplicates";
+                   different copies of the watermark store, and a crash could cause duplicates";
     let hint = "give all clients the same LSEQ_WATERMARK_STORE. If this is the same server after a \
                 restart, run the `init` command once with a URL that has worked before, and then \
                 retry. If no such URL works any longer, see docs/reference/lost-writes.md";

@@ -7,7 +7,7 @@ use crate::text::visible_name;
 use crate::values::{Definition, SequenceName};
 
 /// The remedies that make skipping unnecessary.
-const AVOID_SKIPS: &str = "use an independent store, or set `commitlog_sync: batch` on every node";
+const AVOID_SKIPS: &str = "use a watermark store, or set `commitlog_sync: batch` on every node";
 
 /// Why a sequence cannot skip ahead. This matters only on a cluster that can lose reservations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

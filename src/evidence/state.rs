@@ -13,7 +13,7 @@ use crate::values::{LamportTimestamp, SequenceName};
 
 /// The shortest interval between requests for one sequence to a coalesced location.
 const COALESCING_INTERVAL: Duration = Duration::from_millis(100);
-/// How long a write to a coalesced location is delayed if the independent store has the range.
+/// How long a write to a coalesced location is delayed if the watermark store has the range.
 const CLAIMED_WRITE_DELAY: Duration = Duration::from_secs(1);
 
 /// The watermarks of one sequence or key that were read, or have yet to be written.
@@ -110,7 +110,7 @@ impl WatermarkState {
         lock(&self.inner).decisions = Some(Box::new((sent, *decisions)));
     }
 
-    /// Notes that the independent store has reached `row`, and that no rival was seen.
+    /// Notes that the watermark store has reached `row`, and that no rival was seen.
     pub(crate) fn set_claimed(&self, row: &Row) {
         let mut inner = lock(&self.inner);
         (inner.claimed, inner.was_claimed) = (Some(row.timestamp), true);

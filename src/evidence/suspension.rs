@@ -22,7 +22,7 @@ impl Journal<'_> {
         if !entry.is_suspended {
             // A database that cannot be written must fail before the clients are affected.
             self.write_declaration(entry).await?;
-            // Without the independent store, hosts may have later entries than the store has.
+            // Without the watermark store, hosts may have later entries than the store has.
             let now = Entry::time_after(Some(entry.encode()));
             suspended.time =
                 if self.locations.independent().is_some() { entry.time + 1 } else { now };
@@ -30,7 +30,7 @@ impl Journal<'_> {
         self.write_declaration(suspended).await.map(|()| suspended)
     }
 
-    /// Replaces `entry` in the independent store, or else in the store, and returns the entry for
+    /// Replaces `entry` in the watermark store, or else in the store, and returns the entry for
     /// the other locations. All operators end a suspension with the same time, so the first stays.
     pub(crate) async fn choose_successor(
         self,

@@ -32,7 +32,7 @@ pub(super) fn without_name(store: &StoreIdentity) -> Option<StoreIdentity> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Usage {
     Named,
-    /// The independent store is registered under the unnamed scope. That must stay so, because
+    /// The watermark store is registered under the unnamed scope. That must stay so, because
     /// claims exclude each other only within one scope.
     Unnamed,
     /// Evidence is written under the named scope, and read from both.

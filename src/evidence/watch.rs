@@ -63,7 +63,7 @@ impl Guard {
         nodes: &Nodes,
         previous: &Nodes,
     ) -> Result<BTreeMap<Uuid, NodeStatus>, StoreError> {
-        // S26: otherwise, the independent store shows any loss before this process started.
+        // S26: otherwise, the watermark store shows any loss before this process started.
         if !self.skips() {
             return Ok(BTreeMap::new());
         }

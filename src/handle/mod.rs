@@ -180,7 +180,7 @@ impl StoreHandle {
         checked.map_err(|error| Error::from_read_error(self.0.location.clone(), timeout, error))
     }
 
-    /// Fails if the store requires an independent store or a scope that this handle does not use.
+    /// Fails if the store requires a watermark store or a scope that this handle does not use.
     #[doc(hidden)]
     pub async fn check_independent_store(&self, deadline: Instant) -> Result<(), StoreError> {
         self.0.locations.journal(deadline).check_settings(Access::Read).await
@@ -200,7 +200,7 @@ impl StoreHandle {
         self.0.locations.declaration()
     }
 
-    /// Makes clients that start from now on use this handle's independent store, and fails if the
+    /// Makes clients that start from now on use this handle's watermark store, and fails if the
     /// store requires another.
     #[doc(hidden)]
     pub async fn register_independent_store(&self, timeout: Duration) -> Result<(), Error> {
@@ -210,7 +210,7 @@ impl StoreHandle {
         self.retry_read(&rng, deadline, || Box::pin(journal.register_with_scope(tag))).await
     }
 
-    /// Returns whether the [declaration](Self::declaration) names an independent store at `url`.
+    /// Returns whether the [declaration](Self::declaration) names a watermark store at `url`.
     #[doc(hidden)]
     pub fn is_declared_at(&self, url: &str) -> bool {
         self.0.locations.is_declared_at(url)

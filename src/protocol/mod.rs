@@ -15,7 +15,7 @@
 //!    turn, and is omitted if another client has written meanwhile.
 //!
 //! If the row is ever missing or behind what the client has seen, the client stops permanently.
-//! If the store has declared an independent store, the client repairs the row instead, and owns IDs
+//! If the store has declared a watermark store, the client repairs the row instead, and owns IDs
 //! only once it has also claimed them there.
 //!
 //! Uniqueness depends on the rules below. `docs/design.md` explains why each is needed, and code
@@ -48,16 +48,16 @@
 //! | S23 | Evicting a key loses no IDs and no stop | `keys.rs`, `sequence/per_key/` |
 //! | S24 | With automatic recovery, a reservation that overlaps a possible loss is burned | `protection/`, `evidence/guard.rs` |
 //! | S25 | After a possible loss, an ordinary sequence skips ahead before its next reservation | `recovery/automatic/` |
-//! | S26 | With an independent store, a sequence continues from its watermarks | `recovery/automatic/`, `evidence/registration.rs` |
+//! | S26 | With a watermark store, a sequence continues from its watermarks | `recovery/automatic/`, `evidence/registration.rs` |
 //! | S27 | A drop, a move or an unfinished recovery in the journal stops a sequence, whatever its row shows | `evidence/journal/`, `protection/decisions.rs`, `catalog/dropping.rs` |
 //! | S28 | Of several simultaneous moves, one proceeds | `recovery/move_lock.rs` |
-//! | S29 | With a declared independent store, IDs are used only after a conditional write there | `protection/claim.rs`, `evidence/claims.rs` |
+//! | S29 | With a declared watermark store, IDs are used only after a conditional write there | `protection/claim.rs`, `evidence/claims.rs` |
 //! | S30 | A client then repairs a row that has lost writes, unless both databases have | `evidence/repair.rs`, `protection/repair.rs` |
-//! | S31 | Servers refill an independent store that has lost writes | `recovery/reconcile.rs`, `recovery/heartbeat.rs` |
+//! | S31 | Servers refill a watermark store that has lost writes | `recovery/reconcile.rs`, `recovery/heartbeat.rs` |
 //! | S32 | Every client obeys the protection that the store declares | `evidence/declaration.rs`, `catalog/skipping.rs` |
 //! | S33 | If it declares skipping, IDs beyond the margin are issued only once they are on disk | `evidence/checkpoint.rs` |
 //! | S34 | Reservations are suspended while an operator changes the protection | `recovery/change/`, `evidence/suspension.rs` |
-//! | S35 | All clients claim in the same server of the independent store | `evidence/server.rs`, `store/sql/pool.rs` |
+//! | S35 | All clients claim in the same server of the watermark store | `evidence/server.rs`, `store/sql/pool.rs` |
 //! | S36 | A command succeeds only when what it has recorded is on disk | `catalog/disk.rs` |
 
 mod await_turn;

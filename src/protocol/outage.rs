@@ -63,7 +63,7 @@ impl OutageTracker {
         self.end_if(state, |cause| cause.watermark_place().is_none());
     }
 
-    /// Records a response of the watermark directory and the independent store.
+    /// Records a response of the watermark directory and the watermark store.
     pub(crate) fn locations_responded(&self, state: &SequenceState) {
         self.end_if(state, |cause| cause.watermark_place().is_some());
     }

@@ -85,7 +85,7 @@ pub(super) async fn publish(catalog: &Catalog, plan: &Plan) -> Result<(), Error>
     let (fresh, decisions) = (catalog.for_recovery(), plan.evidence.decisions());
     let instances = &plan.evidence.instances();
     fresh.with_journal(|journal| decisions.publish(journal.of(instances), name)).await?;
-    // S30: clients would take the copies in the independent store for complete evidence.
+    // S30: clients would take the copies in the watermark store for complete evidence.
     let has_lost_keys =
         plan.keys.as_ref().is_some_and(|keys| keys.lost > 0) && !plan.evidence.has_key_values;
     if (has_lost_keys || !rows.is_empty())

@@ -23,7 +23,7 @@ pub(super) async fn restore_decisions(catalog: &Catalog, plan: &Plan) -> Result<
 }
 
 /// Gives every location the evidence of a dropped sequence. No reservation does that, so a new
-/// independent store would otherwise never learn of it.
+/// watermark store would otherwise never learn of it.
 pub(super) async fn spread(catalog: &Catalog, plan: &Plan) -> Result<(), Error> {
     let (catalog, evidence) = (catalog.for_recovery(), &plan.evidence);
     apply::raise_to(&catalog, &evidence.name, evidence.row).await?;

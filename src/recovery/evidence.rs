@@ -60,7 +60,7 @@ pub struct Evidence {
     pub(super) has_key_values: bool,
     /// Whether a backup has supplied the keys, as they were at that time.
     pub(super) has_saved_keys: bool,
-    /// Whether the independent store has the furthest evidence of every key.
+    /// Whether the watermark store has the furthest evidence of every key.
     pub(super) are_keys_independent: bool,
     /// The store's protection.
     declaration: Declaration,
@@ -95,7 +95,7 @@ impl Evidence {
 
     /// Returns whether other hosts may have reserved IDs that no source shows.
     ///
-    /// Only an independent store rules that out, and only if no other source shows a lost
+    /// Only a watermark store rules that out, and only if no other source shows a lost
     /// reservation that it lacks. For a per-key sequence, the keys must have been checked.
     pub fn may_be_incomplete(&self) -> bool {
         let independent =
@@ -109,9 +109,9 @@ impl Evidence {
             let definition = self.definition.unwrap_or_default();
             self.contradictions().all(|seen| !definition.is_beyond(seen.value, timestamp.value))
         };
-        // S34: clients that skip need no independent store.
+        // S34: clients that skip need no watermark store.
         let skips = matches!(self.declaration, Declaration::Skip { .. });
-        // S30: once a host has published, only the stop shows what the independent store has lacked.
+        // S30: once a host has published, only the stop shows what the watermark store has lacked.
         skips || !has_all || self.decisions().is_in_doubt() || !self.unreadable.is_empty()
     }
 

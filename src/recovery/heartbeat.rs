@@ -1,5 +1,5 @@
 //! The heartbeat, which shows whether a reservation would succeed. It also notices that the store
-//! or its declared independent store has lost writes, even if no client uses what was lost (S31).
+//! or its declared watermark store has lost writes, even if no client uses what was lost (S31).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -109,7 +109,7 @@ pub async fn check_admission(catalog: &Catalog) -> Result<(), Error> {
     catalog.with_journal(Journal::check_admission).await
 }
 
-/// Fails unless the independent store accepts a write, which affects no client.
+/// Fails unless the watermark store accepts a write, which affects no client.
 #[boxed]
 pub async fn send_test_heartbeat(catalog: &Catalog) -> Result<(), Error> {
     catalog.with_journal(Journal::send_test_heartbeat).await

@@ -114,8 +114,8 @@ impl Catalog {
 impl Follower {
     /// Also recovers the handle's sequences after a crash, as `lseq serve --auto-recover` does.
     ///
-    /// If `lseq init` has declared a protection for the store, that one applies. Otherwise, with an
-    /// [independent store](crate::store::WatermarkOptions::independent), sequences and keys
+    /// If `lseq init` has declared a protection for the store, that one applies. Otherwise, with a
+    /// [watermark store](crate::store::WatermarkOptions::independent), sequences and keys
     /// continue from its watermarks, and clients that start without it are refused. Without one,
     /// every ordinary sequence of the store skips at least a million IDs whenever the cluster may
     /// have lost writes. A generator that has stopped in the meantime

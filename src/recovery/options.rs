@@ -140,7 +140,7 @@ impl RecoveryOptions {
     /// Sets the time that running servers get to publish their evidence before a recovery, and to
     /// discard their buffered IDs after it.
     ///
-    /// The default is 5 seconds, or none with a SQLite store or an independent store.
+    /// The default is 5 seconds, or none with a SQLite store or a watermark store.
     pub fn wait(mut self, time: Duration) -> Self {
         self.wait = Some(time);
         self
@@ -154,7 +154,7 @@ impl RecoveryOptions {
     /// are limited to 1% of the remaining IDs.
     ///
     /// For each key of a per-key sequence, the default is 100 IDs, but at most 1% of the capacity.
-    /// A `Recovery` gives keys and strict sequences none if an independent store has all their
+    /// A `Recovery` gives keys and strict sequences none if a watermark store has all their
     /// evidence.
     pub fn margin(mut self, ids: u64) -> Self {
         self.margin = Some(ids);

@@ -1,4 +1,4 @@
-//! Gives the store and its declared independent store whatever only the other one has, including
+//! Gives the store and its declared watermark store whatever only the other one has, including
 //! the sequences and keys that nobody uses (S30, S31).
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -90,7 +90,7 @@ struct Failures {
     timeouts: usize,
 }
 
-/// Repairs the store from its declared independent store, and refills that from the store.
+/// Repairs the store from its declared watermark store, and refills that from the store.
 /// Returns the sequences that were refilled. `on_progress` receives the number of rows done.
 ///
 /// A sequence or key that cannot be repaired makes the call fail once the others are done.
@@ -128,7 +128,7 @@ pub(super) async fn examine_host(catalog: &Catalog) -> Result<(), Error> {
     run.finish(Vec::new()).map(drop)
 }
 
-/// Returns the sequences for which the declared independent store is behind, judging by about
+/// Returns the sequences for which the declared watermark store is behind, judging by about
 /// `max_rows` rows. Changes nothing.
 #[boxed]
 pub async fn unrecorded(catalog: &Catalog, max_rows: u64) -> Result<Vec<SequenceName>, Error> {
@@ -264,7 +264,7 @@ impl Reconciliation {
         let position = protocol.position(deadline).await?;
         let mut row = position.row;
         if self.writes {
-            // Even if this fails, the independent store is refilled with the row and its keys.
+            // Even if this fails, the watermark store is refilled with the row and its keys.
             let repaired = self.defer_failure(self.repair_sequence(&protocol, position).await)?;
             row = repaired.flatten().or(row);
         }
@@ -304,8 +304,8 @@ impl Reconciliation {
         Ok(repaired)
     }
 
-    /// Returns the sequences with a row that is ahead of the independent store, and the keys
-    /// that were listed. A run that `writes` raises the independent store.
+    /// Returns the sequences with a row that is ahead of the watermark store, and the keys
+    /// that were listed. A run that `writes` raises the watermark store.
     #[boxed]
     async fn compare_rows(
         &self,
@@ -350,7 +350,7 @@ impl Reconciliation {
         Ok((found.into_iter().collect(), listed))
     }
 
-    /// Removes the rows that the independent store has reached.
+    /// Removes the rows that the watermark store has reached.
     async fn keep_unrecorded<'a>(
         &self,
         all: Vec<Counters<'a>>,
@@ -367,7 +367,7 @@ impl Reconciliation {
         Ok(kept.collect())
     }
 
-    /// Raises the independent store to the rows.
+    /// Raises the watermark store to the rows.
     async fn refill(&self, all: &[Counters<'_>]) -> Result<(), Error> {
         let writes = all.iter().map(|Counters { sequence, parent_row, rows }| async move {
             let Protocol { locations, state, .. } = sequence;
@@ -376,7 +376,7 @@ impl Reconciliation {
         try_join_limited(CONCURRENCY, writes).await.map(drop)
     }
 
-    /// Repairs the keys that are behind the independent store. Those of a dropped sequence get
+    /// Repairs the keys that are behind the watermark store. Those of a dropped sequence get
     /// their final values, from which a revival continues.
     #[boxed]
     async fn repair_keys(&self, parent: &Arc<Parent>, listed: &ListedKeys) -> Result<(), Error> {

@@ -2,7 +2,7 @@
 //!
 //! A sequence is never in service in both stores. Each step can be repeated:
 //!
-//! 1. Give the target the source's protection and independent store.
+//! 1. Give the target the source's protection and watermark store.
 //! 2. Create each sequence in the target as dropped, so that no client creates it from its start,
 //!    and record there that it must not be revived yet.
 //! 3. Lock the source for this target, so that no move to another one proceeds.
@@ -158,7 +158,7 @@ impl<I: Input> Transfer<I> {
         }
     }
 
-    /// Repairs the store that has the sequences, if it has declared an independent store (S31). With
+    /// Repairs the store that has the sequences, if it has declared a watermark store (S31). With
     /// a shared scope, a repair of the other one would copy them.
     async fn repair(&self, target: &Catalog, tag: Uuid) -> Result<(), Error> {
         clones::check_original(&self.source).await?;
@@ -178,7 +178,7 @@ impl<I: Input> Transfer<I> {
         if let Some(target) = target.filter(|target| !target.store.has_independent_store())
             && self.needs_independent_store().await?
         {
-            let message = "the source requires an independent store, but the target has none";
+            let message = "the source requires a watermark store, but the target has none";
             let hint = "nothing was moved; give the target the same watermark options";
             return Err(target.store.refused(refused(message, hint)));
         }

@@ -15,7 +15,7 @@ use crate::store::sql::SqlWatermarks;
 use crate::store::{WatermarkDirectory, WatermarkStore};
 use crate::text::{self, SqlUrl};
 
-/// The forms of the URL of an independent store.
+/// The forms of the URL of a watermark store.
 const URL_HINT: &str = "use postgres://USER@HOST/DATABASE, mysql://USER@HOST/DATABASE, sqlite:FILE \
                         or cassandra://HOST/KEYSPACE";
 
@@ -24,7 +24,7 @@ const URL_HINT: &str = "use postgres://USER@HOST/DATABASE, mysql://USER@HOST/DAT
 pub struct Watermarks {
     /// The host location and the scope.
     options: WatermarkOptions,
-    /// The independent store, if there is one.
+    /// The watermark store, if there is one.
     pub independent: Option<Independent>,
     /// Whether the default host location applies, but the user has no state directory.
     lacks_state_dir: bool,
@@ -95,7 +95,7 @@ impl Watermarks {
 }
 
 impl Independent {
-    /// Returns the configured independent store, without connecting.
+    /// Returns the configured watermark store, without connecting.
     pub fn new(config: &Config) -> Result<Option<Self>, Error> {
         let Some(url) = value(config, "watermark_store")? else { return Ok(None) };
         let scheme = url.split_once(':').unwrap_or_default().0.to_ascii_lowercase();
@@ -171,7 +171,7 @@ async fn connect_beside(
         }
         _ if other.file().is_some_and(|path| !Path::new(path).exists()) => refused(
             format!("{} does not exist", other.file().unwrap_or_default()),
-            "check the path and its volume. If another independent store has replaced the file, \
+            "check the path and its volume. If another watermark store has replaced the file, \
              use that one, and if the store no longer has one, remove this setting. \
              If the file is new or permanently lost, create and fill it: run the \
              `init` command with these settings and `--protection independent`. If the store has \

@@ -14,7 +14,7 @@ use test_support::faulty::orders;
 use test_support::{Intercepted, Interceptor, StoreResult};
 use tokio::time::{Instant, sleep, timeout};
 
-/// A store with an independent store, the sequence `orders` and the per-key sequence `tickets`.
+/// A store with a watermark store, the sequence `orders` and the per-key sequence `tickets`.
 #[derive(Default)]
 struct Site {
     rows: MemoryStore,

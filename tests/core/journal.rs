@@ -307,10 +307,10 @@ async fn s27_registration_fixes_the_scope_and_follows_a_restore_and_a_move() {
     let cluster = cluster.restore(&backup, 1).await;
     cluster.next_id(&options).await.unwrap();
     let target = Cluster::new("new", 2);
-    assert_contains!(refusal(&cluster, nowhere()).await, "requires an independent store");
+    assert_contains!(refusal(&cluster, nowhere()).await, "requires a watermark store");
     cluster.move_to(&target, &options).await.unwrap();
     for store in [&cluster, &target] {
-        assert_contains!(refusal(store, nowhere()).await, "requires an independent store");
+        assert_contains!(refusal(store, nowhere()).await, "requires a watermark store");
         assert_contains!(refusal(store, options.clone().scope("other")).await, "watermark scope");
     }
 }

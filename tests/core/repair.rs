@@ -1,4 +1,4 @@
-//! Repairs from a declared independent store (S30).
+//! Repairs from a declared watermark store (S30).
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-"""The recommended set-up: a keyspace, an independent store and two servers."""
+"""The recommended set-up: a keyspace, a watermark store and two servers."""
 
 import json
 import os

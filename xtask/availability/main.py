@@ -56,7 +56,7 @@ def parse_arguments() -> Namespace:
     add("sequences", type=int)
     add("--seconds", type=int, default=30, help="the time to settle, and then to count queries")
     add("--directory", type=Path, help="keep the sequences for the next run with this directory")
-    scenario("change", maintenance.change, "replace the independent store, and then remove it")
+    scenario("change", maintenance.change, "replace the watermark store, and then remove it")
     options = parser.parse_args()
     if options.name == "scale" and options.sequences < 2 * scale.REQUESTED:
         parser.error(f"`scale` needs at least {2 * scale.REQUESTED} sequences")

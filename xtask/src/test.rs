@@ -85,7 +85,7 @@ enum Suite {
     PowerLoss,
     /// A crash after each kind of command, and pauses, restarts and power losses of three such nodes
     Crashes,
-    /// Restores and node changes of three such nodes, with an independent store in SQL
+    /// Restores and node changes of three such nodes, with a watermark store in SQL
     DataLoss,
     /// The guides' move from PostgreSQL and MySQL to three such nodes, and a recovery from the rows
     MovingRows,

@@ -105,7 +105,7 @@ struct Found {
 
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
-        // The store is initialized without its independent store, which may not be ready yet.
+        // The store is initialized without its watermark store, which may not be ready yet.
         let mut settings = context.store_settings(!self.dry_run)?;
         settings.watermarks = Watermarks::scope_only(context.config()?)?;
         let request = self.protection.resolve(context.config()?)?;

@@ -125,7 +125,7 @@ fn a_dry_run_describes_a_removal_and_changes_nothing() {
     assert!(files() == before);
     env.without("LSEQ_WATERMARK_STORE").fails(
         1,
-        "requires an independent store",
+        "requires a watermark store",
         &["alloc", "orders"],
     );
 }

@@ -20,7 +20,7 @@ fn url(env: &TestEnv, file: &str) -> String {
     format!("sqlite:{}", env.path(file).display())
 }
 
-/// Returns a store with the sequence `orders`, whose declared independent store is `marks.db`.
+/// Returns a store with the sequence `orders`, whose declared watermark store is `marks.db`.
 fn protected() -> TestEnv {
     let env = TestEnv::embedded().with("LSEQ_WATERMARK_STORE", "sqlite:marks.db");
     env.ok(&["init", "--protection", "independent"]);
@@ -57,7 +57,7 @@ fn a_client_reads_the_variables_and_the_file_of_the_command() {
     env.copy("ids.db", "old.db");
     assert_eq!(program(&env).trim(), "1");
     restore(&env, "old.db");
-    assert!(ids(program(&env).as_bytes())[0] > 100, "the independent store has repaired the row");
+    assert!(ids(program(&env).as_bytes())[0] > 100, "the watermark store has repaired the row");
     let env = env.without("LSEQ_WATERMARK_STORE");
     assert_contains!(program(&env), "the servers' LSEQ_WATERMARK_STORE");
     let file = "store = 'sqlite:ids.db'\nwatermark_store = 'sqlite:marks.db'\n[serve]\nthreads = 1";

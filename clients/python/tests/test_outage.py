@@ -11,7 +11,7 @@ from servers import PATIENT, Scripted, http, sends, state
 
 pytestmark = pytest.mark.usefixtures("clock", "in_order")
 
-DOWN = http({"kind": "unavailable", "detail": "the independent store is down"}, 503)
+DOWN = http({"kind": "unavailable", "detail": "the watermark store is down"}, 503)
 
 
 @pytest.mark.parametrize("sign", [1, -1])
@@ -32,7 +32,7 @@ def test_a_reason_from_the_server_replaces_other_failures() -> None:
     responses = iter([b"", DOWN])
     with (
         Scripted(lambda peer: sends(next(responses, b""))(peer)) as server,
-        pytest.raises(Unavailable, match=f"{server.url}: the independent store is down"),
+        pytest.raises(Unavailable, match=f"{server.url}: the watermark store is down"),
     ):
         Client(server.url, timeout=PATIENT).sequence("orders").next_id()
 
@@ -43,7 +43,7 @@ def test_a_recent_reason_explains_a_timeout(clock: Clock) -> None:
         with pytest.raises(Unavailable):
             orders.next_id()
     buffer = orders._attach()
-    with pytest.raises(Unavailable, match="recently reported: the independent store is down"):
+    with pytest.raises(Unavailable, match="recently reported: the watermark store is down"):
         buffer.wait(clock.now)
     with buffer._requesting, pytest.raises(Unavailable, match=r"a refill; .* store is down"):
         buffer.wait(clock.now)

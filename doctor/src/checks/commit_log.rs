@@ -72,7 +72,7 @@ fn after_a_crash(facts: &Facts, cause: &str, retune: Fix) -> Draft {
     let refuses_keys = facts.declaration == Declaration::Skip { allows_keys: false };
 
     let outcome = if facts.has_independent_store && !is_declared {
-        "sequences and keys continue after a crash, provided that the independent store keeps its \
+        "sequences and keys continue after a crash, provided that the watermark store keeps its \
          writes and every client uses it"
     } else if refuses_keys || (has_no_keys && is_declared) {
         "every client skips a million IDs after a crash, but a restore still needs a recovery"

@@ -25,9 +25,9 @@ pub(super) fn rolled_back(name: &SequenceName, cause: &str, losses: &Losses) -> 
         return Draft::new(format!("{cause}; IDs can be reissued"), recover(Suggestion::Recover));
     }
     let fix = Fix::run([Suggestion::Init.line()])
-        .after("a server repairs this from the independent store; to do that now:")
+        .after("a server repairs this from the watermark store; to do that now:")
         .and("if the finding remains, follow docs/guides/recovery.md");
-    Draft::new(format!("{cause}; IDs can be reissued if the independent store loses them too"), fix)
+    Draft::new(format!("{cause}; IDs can be reissued if the watermark store loses them too"), fix)
 }
 
 pub(super) fn lost_writes(facts: &Facts) -> CheckResult {

@@ -1,4 +1,4 @@
-//! What a declared independent store changes, and whether it has every reservation (S29, S31).
+//! What a declared watermark store changes, and whether it has every reservation (S29, S31).
 
 use lamport_seq::__private::Suggestion;
 use lamport_seq::SequenceName;
@@ -27,7 +27,7 @@ const COVERED: [&str; 7] = [
 pub(super) fn lower_if_covered(finding: &mut Finding) {
     if finding.level == Level::Danger && COVERED.contains(&finding.id) {
         finding.level = Level::Advice;
-        finding.problem.insert_str(0, "only the independent store protects against this: ");
+        finding.problem.insert_str(0, "only the watermark store protects against this: ");
     }
 }
 
@@ -43,7 +43,7 @@ pub(super) fn independent_behind(facts: &Facts) -> CheckResult {
     let Unrecorded { sequences, is_partial } = applicable(facts.unrecorded.as_ref())?.as_ref()?;
     let names: Vec<_> = sequences.iter().map(SequenceName::as_str).collect();
     let problem = format!(
-        "the independent store lacks the latest reservations of {}; if the store loses them too, \
+        "the watermark store lacks the latest reservations of {}; if the store loses them too, \
          IDs can be reissued",
         join_sequences(&names)
     );
@@ -51,7 +51,7 @@ pub(super) fn independent_behind(facts: &Facts) -> CheckResult {
         .after("running servers refill it by themselves; to do that now:");
     let mut found = Draft::new(problem, fix).sequences(&names).when(!names.is_empty());
     if *is_partial {
-        let reason = "only some of the keys were compared with the independent store".to_owned();
+        let reason = "only some of the keys were compared with the watermark store".to_owned();
         let grant = Some(Suggestion::DoctorAll.line());
         found.push(Draft::unreadable(&Unreadable { reason, grant }));
     }

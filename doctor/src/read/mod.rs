@@ -99,7 +99,7 @@ impl Options {
     }
 }
 
-/// Runs all applicable checks on a store, without writing to it. If it has declared an independent
+/// Runs all applicable checks on a store, without writing to it. If it has declared a watermark
 /// store, one heartbeat is written there, to test whether a reservation would succeed.
 ///
 /// For stores other than Cassandra, ScyllaDB and SQLite, only the rows and their evidence are

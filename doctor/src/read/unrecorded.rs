@@ -1,4 +1,4 @@
-//! Finds the reservations that a declared independent store lacks.
+//! Finds the reservations that a declared watermark store lacks.
 
 use lamport_seq::__private::admin;
 use lamport_seq::store::Row;
@@ -9,7 +9,7 @@ use crate::facts::{Facts, ReadResult, Unreadable, Unrecorded};
 
 /// The number of rows among which keys are compared, unless all are requested.
 const MAX_ROWS: u32 = 10_000;
-const CONTEXT: &str = "cannot compare the rows with the independent store";
+const CONTEXT: &str = "cannot compare the rows with the watermark store";
 
 pub(super) async fn read(
     store: &StoreHandle,

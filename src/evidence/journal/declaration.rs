@@ -10,7 +10,7 @@ use crate::store::watermark::crc;
 /// Marks the tag of a suspended declaration. The variant of a UUID leaves this bit clear.
 const SUSPENDED: u128 = 1 << 62;
 
-/// A [`Declaration`] that also identifies its independent store.
+/// A [`Declaration`] that also identifies its watermark store.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Choice {
     #[default]
@@ -26,7 +26,7 @@ pub(crate) enum Choice {
 }
 
 impl Choice {
-    /// Returns a new tag for the independent store at `url`.
+    /// Returns a new tag for the watermark store at `url`.
     pub(crate) fn independent(url: &str, random: Uuid) -> Self {
         Self::Independent { url_checksum: crc(url), id: random.as_u64_pair().1 }
     }
@@ -47,12 +47,12 @@ impl Choice {
         matches!(self, Self::Skip { .. })
     }
 
-    /// Returns whether this is an independent store that was declared at `url`.
+    /// Returns whether this is a watermark store that was declared at `url`.
     pub(crate) fn is_at(self, url: &str) -> bool {
         matches!(self, Self::Independent { url_checksum, .. } if url_checksum == crc(url))
     }
 
-    /// Returns the stored form, under which an independent store is also registered.
+    /// Returns the stored form, under which a watermark store is also registered.
     pub(crate) fn tag(self) -> Uuid {
         match self {
             Self::None => Uuid::nil(),
@@ -72,7 +72,7 @@ pub(crate) struct DeclarationEntry {
 }
 
 impl DeclarationEntry {
-    /// An unknown tag counts as an independent store, so that it refuses the client.
+    /// An unknown tag counts as a watermark store, so that it refuses the client.
     pub(crate) fn decode(Entry { time, is_open, tag }: Entry) -> Self {
         let choice = match Uuid::from_u128(tag.as_u128() & !SUSPENDED).as_u64_pair() {
             _ if !is_open => Choice::None,
@@ -111,7 +111,7 @@ impl Declarations {
         later(host, shared)
     }
 
-    /// Returns the entry of an independent store that the [current](Self::current) one has left
+    /// Returns the entry of a watermark store that the [current](Self::current) one has left
     /// without telling it. That entry may come from recreated tables, which lack the claimed IDs.
     pub(crate) fn disputed(&self) -> Option<DeclarationEntry> {
         let recorded = later(self.remembered, Some(self.independent?))?;

@@ -43,9 +43,9 @@ pub(crate) enum Kind {
     Node,
     /// [Single](Self::name). Open if the store in the tag has replaced this one.
     Replacement,
-    /// [Single](Self::name). Open while clients need the independent store that knows the tag.
+    /// [Single](Self::name). Open while clients need the watermark store that knows the tag.
     Registration,
-    /// Named after the tag of a registration, by which an independent store is recognized.
+    /// Named after the tag of a registration, by which a watermark store is recognized.
     Registered,
     /// Named likewise. The tag identifies the scope that all clients must use.
     Scope,
@@ -67,7 +67,7 @@ enum Place {
     Everywhere,
     /// The store's own scope names the instance too.
     EverywhereByInstance,
-    /// In the independent store, the scope names no instance, so the entry outlasts the tables.
+    /// In the watermark store, the scope names no instance, so the entry outlasts the tables.
     EverywhereForAllInstances,
     /// Likewise, but not on the host.
     BothStores,

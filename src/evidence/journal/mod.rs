@@ -102,7 +102,7 @@ impl<'a> Journal<'a> {
         }
         let latest = |is_clone| {
             let group = stored.iter().filter(|it| instances.may_be_clone(it.instance) == is_clone);
-            // Clients with different independent stores must agree on which one is required.
+            // Clients with different watermark stores must agree on which one is required.
             let wins_tie =
                 |it: &Stored| it.location == WatermarkKind::Store && kind == Kind::Registration;
             let ranked = group.filter_map(|it| {

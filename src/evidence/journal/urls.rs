@@ -16,7 +16,7 @@ use crate::values::SequenceName;
 /// The time of a location's entry once it is bound, so that it replaces an unbound entry.
 const BOUND: i64 = 1;
 
-/// How a client's URL relates to the declared independent store.
+/// How a client's URL relates to the declared watermark store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Standing {
     Unknown,
@@ -24,7 +24,7 @@ enum Standing {
     Accepted,
     /// Likewise, and it differs from the declared URL only in its user or its parameters.
     AtDeclaredLocation,
-    /// The independent store was declared at this address.
+    /// The watermark store was declared at this address.
     Declared,
 }
 
@@ -56,7 +56,7 @@ impl UrlRecord {
 }
 
 impl<'a> Journal<'a> {
-    /// Reads what links this client's URL to the independent store `choice`.
+    /// Reads what links this client's URL to the watermark store `choice`.
     #[boxed]
     pub(crate) async fn read_url(self, choice: &'a Choice) -> Result<UrlRecord, StoreError> {
         let Some(independent) = self.locations.independent() else {

@@ -1,4 +1,4 @@
-//! Claims a confirmed range in the independent store, which alone then makes it unique (S29).
+//! Claims a confirmed range in the watermark store, which alone then makes it unique (S29).
 
 use tokio::time::Instant;
 
@@ -82,7 +82,7 @@ impl Protection<'_> {
         if self.known == Some(old.timestamp) {
             state.watermarks.set_claimed(new);
         }
-        // S34: an operator who replaces the independent store does not see a late claim.
+        // S34: an operator who replaces the watermark store does not see a late claim.
         Ok(is_owned && !self.has_new_declaration(deadline).await?)
     }
 }

@@ -51,7 +51,7 @@ impl Protocol {
     }
 
     /// Returns the decisions that allow or stop the next attempt. S29: a claim fails unless the
-    /// independent store still agrees with them, so only the local locations are read again.
+    /// watermark store still agrees with them, so only the local locations are read again.
     pub(super) async fn decisions_for_attempt(
         &self,
         deadline: Instant,
@@ -117,7 +117,7 @@ impl Protocol {
         self.retry_locations(&mut Retry::until(deadline), write).await
     }
 
-    /// Records the sequence's bounds in a declared independent store. A widening does not move the
+    /// Records the sequence's bounds in a declared watermark store. A widening does not move the
     /// row, so no watermark shows it.
     #[boxed]
     pub(crate) async fn record_bounds(

@@ -2,7 +2,7 @@
 //!
 //! This file checks (S17) and raises (S18) the watermarks around a reservation. `position.rs`
 //! applies the verdict, `decisions.rs` uses the journal (S27), `publish.rs` tells other clients
-//! of a loss (S19), and `follow/` listens to them (S20). If the store has declared an independent
+//! of a loss (S19), and `follow/` listens to them (S20). If the store has declared a watermark
 //! store, `claim.rs` claims each range there (S29), and `repair.rs` repairs lost writes (S30).
 
 mod claim;
@@ -98,7 +98,7 @@ impl<'a> Protection<'a> {
                 // A write that cannot be claimed would leave a gap.
                 && protocol.current_outage().is_none();
             if is_claimed {
-                // S29: the next claim fails if the independent store has moved on.
+                // S29: the next claim fails if the watermark store has moved on.
                 self.refresh_evidence(&start.row, Urgency::Claimed, retry).await?;
             } else {
                 // S17: read before every attempt, because the retries can span a crash.

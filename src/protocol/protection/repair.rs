@@ -1,4 +1,4 @@
-//! Moves a row that has lost writes up to the independent store, so that its clients continue (S30).
+//! Moves a row that has lost writes up to the watermark store, so that its clients continue (S30).
 //!
 //! Claims keep IDs unique whatever the row shows, so any client may do this at any time. Where a
 //! repair returns `None`, the caller goes on to the checks that stop the sequence. This file reads
@@ -189,7 +189,7 @@ impl Protocol {
             hosts.map(|it| it.watermark).filter(|it| row.is_none_or(|row| it.is_beyond(row)));
         let Some(lost) = lost.max_by_key(DurableWatermark::position) else { return Ok(true) };
 
-        // The independent store is raised first, so it must be read last.
+        // The watermark store is raised first, so it must be read last.
         let root = &self.root().state.watermarks;
         let rows = [(self.name().clone(), lost.row)];
         let read = || self.locations.unrecorded(root, &rows, deadline);
@@ -235,7 +235,7 @@ impl Protocol {
         self.state.continue_from(row);
         if has_written {
             self.handle.recoveries().add_recovered(self.root().name(), 0);
-            tracing::warn!(sequence = %self.name(), "the store had lost writes, and was repaired from the independent store");
+            tracing::warn!(sequence = %self.name(), "the store had lost writes, and was repaired from the watermark store");
         }
         Some(row)
     }

@@ -1,4 +1,4 @@
-//! Moves a sequence and its keys up to the independent store's watermarks (S26).
+//! Moves a sequence and its keys up to the watermark store's watermarks (S26).
 
 use super::{Outcome, keep_dropped, objection};
 use crate::catalog::Catalog;
@@ -27,7 +27,7 @@ pub(super) async fn recover(
         }
         None if plan.action == Action::Keep => return Ok(Outcome::Kept { is_synced: true }),
         None if plan.evidence.may_be_incomplete() => {
-            let reason = "the independent store lacks some of its reservations";
+            let reason = "the watermark store lacks some of its reservations";
             // This is tried again, because a watermark may be on its way.
             if !is_last_attempt {
                 return Err(plan.blocked(reason));

@@ -97,7 +97,7 @@ impl Automatic {
         }
     }
 
-    /// Registers the independent store at the start and after each possible loss, which may have
+    /// Registers the watermark store at the start and after each possible loss, which may have
     /// undone that. `registered` is the number of losses at the last time.
     async fn register_if_due(
         &self,
@@ -113,7 +113,7 @@ impl Automatic {
             Err(error) if error.is_retryable() => return Err(error),
             // Reservations make the same check, and fail if another store or scope is registered.
             Err(error) => {
-                tracing::warn!(%error, hint = error.hint(), "cannot register the independent store");
+                tracing::warn!(%error, hint = error.hint(), "cannot register the watermark store");
             }
             Ok(()) => {}
         }

@@ -16,18 +16,18 @@ const RECOVERY_HINT: &str = "follow docs/guides/recovery.md with the settings fr
 pub(super) fn refusal(catalog: &Catalog, refusal: Refusal) -> Error {
     catalog.store.refused(match refusal {
         Refusal::CannotClaim => refused(
-            "this protection needs an independent store in PostgreSQL, MySQL, MariaDB or SQLite",
+            "this protection needs a watermark store in PostgreSQL, MySQL, MariaDB or SQLite",
             "set LSEQ_WATERMARK_STORE to the URL of one",
         ),
         Refusal::WrongStore => wrong_store(),
         Refusal::WrongFormer => refused(
-            "the store requires an independent store other than the old one that was named, so its \
+            "the store requires a watermark store other than the old one that was named, so its \
              protection was not changed",
             "use the clients' URL; if that database or its contents are permanently gone, see \
              docs/reference/lost-writes.md",
         ),
         Refusal::StillRequired => refused(
-            "the store requires an independent store, so its protection was not changed",
+            "the store requires a watermark store, so its protection was not changed",
             "to give that up, add `--watermark-store off`",
         ),
         Refusal::Disputed => disputed(StoreErrorKind::Refused),
@@ -53,7 +53,7 @@ pub(super) async fn check_no_loss(catalog: &Catalog) -> Result<(), Error> {
     })
 }
 
-/// A stopped sequence is not repaired, so its recovery needs the independent store.
+/// A stopped sequence is not repaired, so its recovery needs the watermark store.
 pub(super) async fn check_no_stop(catalog: &Catalog) -> Result<(), Error> {
     let stops = catalog.list_entries(Kind::Margin).await?;
     let mut stopped: Vec<_> = stops.into_iter().filter(|it| it.1.is_open).map(|it| it.0).collect();
@@ -92,7 +92,7 @@ pub(super) async fn poll_nodes(catalog: &Catalog) -> Result<Nodes, Error> {
 }
 
 pub(super) fn lost_writes(catalog: &Catalog) -> Error {
-    let message = "the independent store was added, but writes were lost in the meantime, so \
+    let message = "the watermark store was added, but writes were lost in the meantime, so \
                    every sequence was stopped";
     let hint = format!("run {} and follow docs/guides/recovery.md", Suggestion::Recover);
     catalog.store.refused(refused(message, hint))

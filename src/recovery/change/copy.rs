@@ -1,4 +1,4 @@
-//! Copies one independent store to another.
+//! Copies one watermark store to another.
 
 use std::collections::BTreeSet;
 

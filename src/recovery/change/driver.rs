@@ -23,7 +23,7 @@ use crate::store::WatermarkStore;
 use crate::values::SequenceName;
 
 /// Gives the store the `wanted` protection, or else completes its own. Returns how many sequences
-/// were copied from the store to the independent store. `on_progress` receives the rows done.
+/// were copied from the store to the watermark store. `on_progress` receives the rows done.
 #[boxed]
 pub async fn change_protection(
     catalog: &Catalog,
@@ -111,7 +111,7 @@ async fn prepare(
     Ok((driver, steps))
 }
 
-/// Compares the catalog's independent store with the `required` one.
+/// Compares the catalog's watermark store with the `required` one.
 #[boxed]
 async fn examine(
     catalog: &Catalog,
@@ -262,7 +262,7 @@ impl Driver {
         self.new.with_journal(|it| it.has_kept(Kind::Heartbeat, name, self.heartbeat)).await
     }
 
-    /// The evidence of an independent store counts as complete. If it was filled from rows that have
+    /// The evidence of a watermark store counts as complete. If it was filled from rows that have
     /// lost writes, only a stop makes a later recovery add the margin.
     async fn stop_if_restored(&mut self) -> Result<(), Error> {
         if !self.has_heartbeat().await? {
@@ -275,7 +275,7 @@ impl Driver {
     }
 }
 
-/// Returns the catalog with the independent store that clients have used so far, if it is given.
+/// Returns the catalog with the watermark store that clients have used so far, if it is given.
 fn with_former(catalog: &Catalog, former: &Former<Arc<dyn WatermarkStore>>) -> Catalog {
     match former {
         Former::Given(old) => with_independent(catalog, Some(old.clone())),

@@ -20,15 +20,15 @@ use crate::store::WatermarkStore;
 
 /// Makes every client of the store obey a protection, as `lseq init --protection` does.
 ///
-/// [`Declaration::Independent`] declares the independent store of the catalog's handle, whose table
-/// must exist, and fills it. To give up an independent store, use [`declare_replacing`].
+/// [`Declaration::Independent`] declares the watermark store of the catalog's handle, whose table
+/// must exist, and fills it. To give up a watermark store, use [`declare_replacing`].
 ///
 /// Clients can keep running, but may be unable to reserve until the call returns. It reads every
 /// sequence and key, and waits for the cluster's disks. The catalog's timeout applies to each request.
 ///
 /// # Errors
 ///
-/// [`Error::Refused`] if the store requires another independent store, if a sequence must be
+/// [`Error::Refused`] if the store requires another watermark store, if a sequence must be
 /// recovered first, or if another operator has chosen a different protection at the same time.
 ///
 /// After an error, or if the future is dropped, reservations may stay suspended. Call again to
@@ -50,7 +50,7 @@ pub async fn declare(catalog: &Catalog, protection: Declaration) -> Result<(), E
     change_protection(catalog, Some(protection), Former::Kept, &mut |_| ()).await.map(drop)
 }
 
-/// Like [`declare`], but gives up the `old` independent store after taking over its evidence.
+/// Like [`declare`], but gives up the `old` watermark store after taking over its evidence.
 ///
 /// The catalog must have the new settings. Create it from a [`StoreHandle`](crate::StoreHandle),
 /// because a [`Client`](crate::Client) with those settings is refused until the change is complete.
@@ -61,7 +61,7 @@ pub async fn declare(catalog: &Catalog, protection: Declaration) -> Result<(), E
 ///
 /// # Errors
 ///
-/// See [`declare`]. The call is also refused if `old` is not the store's independent store.
+/// See [`declare`]. The call is also refused if `old` is not the store's watermark store.
 pub async fn declare_replacing(
     catalog: &Catalog,
     protection: Declaration,

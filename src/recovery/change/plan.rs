@@ -5,18 +5,18 @@
 
 use crate::evidence::{Choice, Declaration, Declarations};
 
-/// What the store and the independent stores of a request have recorded.
+/// What the store and the watermark stores of a request have recorded.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Recorded {
-    /// Includes the entry of the old independent store if it is given, and otherwise the new one's.
+    /// Includes the entry of the old watermark store if it is given, and otherwise the new one's.
     pub(super) declarations: Declarations,
-    /// The independent store of an open registration.
+    /// The watermark store of an open registration.
     pub(super) registration: Option<Choice>,
-    /// The independent store in the new settings.
+    /// The watermark store in the new settings.
     pub(super) new: Option<Database>,
 }
 
-/// An independent store that the operator has named.
+/// A watermark store that the operator has named.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Database {
     /// Whether it has the tag of the [required](Recorded::required) one. A copy has it too.
@@ -27,7 +27,7 @@ pub(super) struct Database {
     pub(super) candidate: Option<Choice>,
 }
 
-/// What becomes of the independent store that clients have used so far.
+/// What becomes of the watermark store that clients have used so far.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Former<T> {
     /// If there is one, it is also in the new settings.
@@ -38,7 +38,7 @@ pub enum Former<T> {
     Lost,
 }
 
-/// The independent store that a step uses beside the store.
+/// The watermark store that a step uses beside the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Side {
     Neither,
@@ -49,13 +49,13 @@ pub(super) enum Side {
 /// One step of a change. Each is safe to repeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Step {
-    /// Fails unless the command has the settings that clients of this independent store need.
+    /// Fails unless the command has the settings that clients of this watermark store need.
     CheckSettings(Side, Choice),
     /// Fails if the restarts of the nodes cannot be seen.
     CheckNodes,
     /// Fails if a sequence or key needs a recovery.
     CheckNoLoss(Side),
-    /// Repairs the store from an independent store, and fails if a sequence stays stopped.
+    /// Repairs the store from a watermark store, and fails if a sequence stays stopped.
     Repair(Side),
     /// Fails if there are keys that skipping would refuse.
     CheckKeys,
@@ -71,24 +71,24 @@ pub(super) enum Step {
     StopIfRestored,
     /// Fails if that heartbeat is lost.
     CheckNotRestored,
-    /// Gives the new independent store its tag.
+    /// Gives the new watermark store its tag.
     Register(Choice),
     /// Suspends the declaration, and waits until no client reserves.
     Suspend(Side),
-    /// Copies the old independent store to the new one.
+    /// Copies the old watermark store to the new one.
     Copy(Choice),
-    /// Fills the new independent store before it is declared.
+    /// Fills the new watermark store before it is declared.
     Fill,
-    /// Writes the next declaration to this independent store, or else to the store. Fails if another
+    /// Writes the next declaration to this watermark store, or else to the store. Fails if another
     /// operator has written a different one first.
     Decide(Side, Choice),
-    /// Lets clients start without the former independent store.
+    /// Lets clients start without the former watermark store.
     Unregister,
     /// Writes the declaration to every location of the new settings.
     Spread,
     /// Waits until running clients have read the declaration.
     AwaitClients,
-    /// Gives the store and its declared independent store whatever only the other one has.
+    /// Gives the store and its declared watermark store whatever only the other one has.
     Reconcile,
 }
 
@@ -97,13 +97,13 @@ pub(super) enum Step {
 pub(super) enum Refusal {
     /// The new settings have no database that can claim ranges.
     CannotClaim,
-    /// The settings lack the required independent store.
+    /// The settings lack the required watermark store.
     WrongStore,
     /// The database that is to be given up is not the required one.
     WrongFormer,
-    /// Skipping cannot begin while an independent store is required.
+    /// Skipping cannot begin while a watermark store is required.
     StillRequired,
-    /// The store has left an independent store that has no record of that.
+    /// The store has left a watermark store that has no record of that.
     Disputed,
 }
 
@@ -112,7 +112,7 @@ impl Recorded {
         self.declarations.current().unwrap_or_default().choice
     }
 
-    /// Returns the independent store whose evidence the IDs so far depend on.
+    /// Returns the watermark store whose evidence the IDs so far depend on.
     pub(super) fn required(&self) -> Option<Choice> {
         let declared = Some(self.current()).filter(|choice| choice.is_independent());
         declared.or(self.registration).or(self.declarations.disputed().map(|entry| entry.choice))
@@ -148,7 +148,7 @@ pub(super) fn plan(
     Ok(Transition { recorded, current, next, holder, is_kept, has_old }.steps())
 }
 
-/// Returns the tag under which the new independent store is declared. A new tag locks out every
+/// Returns the tag under which the new watermark store is declared. A new tag locks out every
 /// other copy of that database, including its backups, so the old one is kept where possible.
 fn choose_independent(recorded: &Recorded, is_kept: bool) -> Result<Choice, Refusal> {
     let Some(Database { has_tag, has_url, candidate: Some(candidate) }) = recorded.new else {
@@ -166,7 +166,7 @@ fn choose_independent(recorded: &Recorded, is_kept: bool) -> Result<Choice, Refu
     }
 }
 
-/// Returns where the required independent store is, unless there is none or it is lost.
+/// Returns where the required watermark store is, unless there is none or it is lost.
 fn find_holder(
     recorded: &Recorded,
     next: Choice,
@@ -247,7 +247,7 @@ impl Transition<'_> {
         let Self { recorded, current, next, holder, is_kept, .. } = *self;
         let (register, watch) = (Step::Register(next), Step::Watch(current.declaration()));
         // Claims would repair a row from incomplete evidence, and so end its stop. What a disputing
-        // independent store has beyond the rows was claimed, and can be repaired.
+        // watermark store has beyond the rows was claimed, and can be repaired.
         let is_disputed = recorded.declarations.disputed().is_some();
         let check = Step::CheckNoLoss(if is_disputed { Side::Neither } else { Side::New });
         match (current, next) {

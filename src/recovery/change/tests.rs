@@ -9,7 +9,7 @@ const CANDIDATE: Choice = Choice::Independent { url_checksum: 3, id: 3 };
 const SKIP: Choice = Choice::Skip { allows_keys: false };
 const SKIP_KEYS: Choice = Choice::Skip { allows_keys: true };
 
-/// The required independent store, at its own URL.
+/// The required watermark store, at its own URL.
 const INTACT: Database = Database { has_tag: true, has_url: true, candidate: Some(CANDIDATE) };
 
 #[derive(Debug)]
@@ -44,7 +44,7 @@ impl Case {
         self.decision().map_or(self.current(), |(_, choice)| choice)
     }
 
-    /// Returns whether the operator has named the required independent store on this side.
+    /// Returns whether the operator has named the required watermark store on this side.
     fn has_tag(&self, side: Side) -> bool {
         match (side, self.former) {
             (Side::Old, Former::Given(old)) => old.has_tag,

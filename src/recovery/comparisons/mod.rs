@@ -157,12 +157,12 @@ impl Comparisons {
                 if !refilled.is_empty() {
                     tracing::warn!(
                         sequences = refilled.len(),
-                        "the independent store was behind, and was refilled from the store"
+                        "the watermark store was behind, and was refilled from the store"
                     );
                 }
             }
             Err(error) => {
-                tracing::warn!(%error, hint = error.hint(), "cannot compare the store with its independent store; this will be retried");
+                tracing::warn!(%error, hint = error.hint(), "cannot compare the store with its watermark store; this will be retried");
                 self.require_own();
             }
         }

@@ -32,7 +32,7 @@ pub struct KeyValues {
     current: u64,
     /// What `check` has found out about the evidence itself.
     findings: KeyReport,
-    /// Whether `check` has found the furthest evidence of every key in the independent store.
+    /// Whether `check` has found the furthest evidence of every key in the watermark store.
     pub(super) is_independent: bool,
 }
 

@@ -24,7 +24,7 @@ pub(in crate::recovery) async fn read_key_watermarks(
     let (locations, name) = (catalog.store.locations(), &evidence.name);
     let sources = |until| Box::pin(locations.key_sources(name, &instances, until)) as _;
     let mut sources: Vec<KeySource> = catalog.retry(&sources).await?;
-    // Otherwise a concurrent reservation could seem to have bypassed the independent store.
+    // Otherwise a concurrent reservation could seem to have bypassed the watermark store.
     sources.sort_by_key(|source| source.origin.kind == WatermarkKind::Independent);
     for source in sources {
         let origin = Source::Watermark(source.origin.clone());

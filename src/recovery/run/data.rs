@@ -57,7 +57,7 @@ fn is_needed(catalog: &Catalog, plan: &Plan, options: &RecoveryOptions) -> bool 
     match options.answer() {
         Complete => false,
         Incomplete => true,
-        // The keys have not been compared with the independent store yet. If it lacks any, the
+        // The keys have not been compared with the watermark store yet. If it lacks any, the
         // sequence is blocked until a run has the application's keys.
         Unstated if plan.evidence.is_per_key => !catalog.store.has_independent_store(),
         Unstated => plan.evidence.may_be_incomplete(),

@@ -13,7 +13,7 @@ impl<I: Input> Recovery<I> {
     /// Revises the plans in the light of all sequences.
     pub(super) async fn decide(&mut self) {
         let answer = self.options.answer();
-        // A loss that the independent store does not cover shows that a client bypasses it.
+        // A loss that the watermark store does not cover shows that a client bypasses it.
         let is_bypassed =
             self.candidates.iter().any(|it| it.shows_loss() && it.may_be_incomplete());
         let is_in_doubt = |candidate: &Candidate| {

@@ -66,7 +66,7 @@ impl PerKeySequence {
     ///
     /// This takes one conditional write and one serial read, which concurrent callers of the key
     /// share, and one quorum read, which all keys share. The key's durable watermarks are read
-    /// before the write and raised after it. With an independent store, one claim replaces both.
+    /// before the write and raised after it. With a watermark store, one claim replaces both.
     ///
     /// # Errors
     ///

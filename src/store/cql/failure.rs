@@ -225,7 +225,7 @@ fn hint_for(error: &DbError, reason: &str) -> Option<&'static str> {
     static MISSING_TABLE_HINT: LazyLock<String> = LazyLock::new(|| {
         format!(
             "{} creates the tables and, with the clients' settings, restores their sequences from a \
-             declared independent store. If the tables held sequences and there is no such store, \
+             declared watermark store. If the tables held sequences and there is no such store, \
              follow docs/guides/recovery.md instead, or IDs will be reissued",
             Suggestion::Init
         )
@@ -514,7 +514,10 @@ mod tests {
     #[test]
     fn missing_table_needs_no_restore_with_an_independent_store() {
         let hint = hint_for(&DbError::Invalid, "unconfigured table counters").unwrap();
-        assert!(hint.contains("restores their sequences from a declared independent"), "{hint}");
+        assert!(
+            hint.contains("restores their sequences from a declared watermark store"),
+            "{hint}"
+        );
     }
 
     #[test]

@@ -102,7 +102,7 @@ fn unwatchable(cause: &StoreError) -> StoreError {
     let message =
         format!("crashes cannot be detected, because no node reports its start time: {cause}");
     refused(message).with_hint(
-        "connect to the nodes without a proxy, or protect the store with an independent store",
+        "connect to the nodes without a proxy, or protect the store with a watermark store",
     )
 }
 

@@ -1,4 +1,4 @@
-//! An independent store in PostgreSQL, MySQL or MariaDB: the table `lseq_watermarks`.
+//! A watermark store in PostgreSQL, MySQL or MariaDB: the table `lseq_watermarks`.
 //!
 //! A [`Client`](crate::Client) needs only the URL. Use [`SqlWatermarks`] to configure a
 //! [`StoreHandle`](crate::StoreHandle) yourself.

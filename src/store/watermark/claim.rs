@@ -1,4 +1,4 @@
-//! The conditional write by which a client claims a range in an independent store (S29).
+//! The conditional write by which a client claims a range in a watermark store (S29).
 
 use tokio::time::Instant;
 

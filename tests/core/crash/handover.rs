@@ -1,4 +1,4 @@
-//! Changes between skipping and an independent store (S34), and claims on a slow cluster (S6, S31).
+//! Changes between skipping and a watermark store (S34), and claims on a slow cluster (S6, S31).
 
 use lamport_seq::__private::admin;
 use lamport_seq::Error;
@@ -8,7 +8,7 @@ use tempfile::TempDir;
 
 use super::*;
 
-/// Returns an independent store, and the directory of its file.
+/// Returns a watermark store, and the directory of its file.
 async fn independent() -> (TempDir, Arc<dyn WatermarkStore>) {
     let directory = tempfile::tempdir().unwrap();
     let url = format!("sqlite:{}", directory.path().join("independent.db").display());

@@ -67,7 +67,7 @@ struct Fleet {
 }
 
 impl Fleet {
-    /// Returns a store with ten keys that the independent store lacks.
+    /// Returns a store with ten keys that the watermark store lacks.
     async fn new() -> Self {
         let fleet = Self { databases: Databases::start().await, store: Observed::default() };
         let catalog = Catalog::new(&fleet.handle());

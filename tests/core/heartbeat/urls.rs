@@ -1,4 +1,4 @@
-//! Simulates which URLs may follow a restart of the independent store (S35).
+//! Simulates which URLs may follow a restart of the watermark store (S35).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ enum Release {
     Current,
 }
 
-/// The independent store behind one URL.
+/// The watermark store behind one URL.
 struct Url {
     databases: Databases,
     location: String,

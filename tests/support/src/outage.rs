@@ -1,4 +1,4 @@
-//! A store and its declared independent store, either of which can go down.
+//! A store and its declared watermark store, either of which can go down.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
@@ -46,7 +46,7 @@ struct Database {
     requests: Arc<AtomicU32>,
 }
 
-/// A store at `cassandra://db1/lseq`, and its independent store at `postgres://sql1/lseq`.
+/// A store at `cassandra://db1/lseq`, and its watermark store at `postgres://sql1/lseq`.
 pub struct Databases {
     store: Database,
     independent: Database,
@@ -83,7 +83,7 @@ impl Databases {
         StoreHandle::new(store).with_watermarks(self.options())
     }
 
-    /// Returns the options that name the independent store.
+    /// Returns the options that name the watermark store.
     pub fn options(&self) -> WatermarkOptions {
         WatermarkOptions::default().independent(Arc::new(self.independent.clone()))
     }
@@ -116,7 +116,7 @@ impl Databases {
         Self { store: self.store.clone(), independent }
     }
 
-    /// Returns these databases as seen by a host with its own link to the independent store.
+    /// Returns these databases as seen by a host with its own link to the watermark store.
     #[must_use]
     pub fn with_own_link(&self) -> Self {
         let link = Arc::new(Mutex::new(Link::Up));
@@ -124,7 +124,7 @@ impl Databases {
         Self { store: self.store.clone(), independent }
     }
 
-    /// Makes the URL of the independent store lead to `server`.
+    /// Makes the URL of the watermark store lead to `server`.
     pub fn switch_to(&self, server: u64) {
         *self.independent.server.lock().unwrap() = server;
     }

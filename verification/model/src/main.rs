@@ -26,7 +26,7 @@ struct Args {
     /// Check only automatic recovery
     #[arg(long, conflicts_with_all = ["leases", "keys"])]
     crashes: bool,
-    /// Check only claims in an independent store
+    /// Check only claims in a watermark store
     #[arg(long, conflicts_with_all = ["leases", "keys", "crashes"])]
     claims: bool,
     /// Use smaller setups that finish in under a minute

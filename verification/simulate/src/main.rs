@@ -36,7 +36,7 @@ struct Args {
     /// Simulate automatic recovery from crashes of the cluster
     #[arg(long, conflicts_with_all = ["leases", "rollbacks", "keys"])]
     crashes: bool,
-    /// Simulate a store and a declared independent store, either of which loses data
+    /// Simulate a store and a declared watermark store, either of which loses data
     #[arg(long, conflicts_with_all = ["leases", "rollbacks", "keys", "crashes"])]
     claims: bool,
     /// Number of seeds to run

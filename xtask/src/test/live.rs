@@ -78,7 +78,7 @@ pub(super) fn stock(
     Ok(passed)
 }
 
-/// Runs the test in which the cluster and the independent store lose data in turn.
+/// Runs the test in which the cluster and the watermark store lose data in turn.
 pub(super) fn data_loss(cluster: &mut Guard) -> anyhow::Result<usize> {
     let databases = Databases::find()?;
     let spec = ClusterSpec { kind: BackendKind::Maven, stock: true, ..cluster.plain };

@@ -18,7 +18,7 @@ const RESTART_WITHOUT: &str = "afterward, restart every client without LSEQ_WATE
 const RESTORE: &str = "from then on, a restore of the store would need a recovery before clients \
     reserve; docs/guides/recovery.md says how to prepare for one";
 const NEW_BACKUP: &str = "take a new snapshot of the store after the change, because an earlier one \
-    still requires the old independent store";
+    still requires the old watermark store";
 
 /// Describes the protection of a store whose schema has yet to be created or completed.
 pub(super) fn of_new_store(context: &Context, request: &Request) {
@@ -28,7 +28,7 @@ pub(super) fn of_new_store(context: &Context, request: &Request) {
 }
 
 /// Describes what `request` would do to an initialized store. Fails if it would be refused, as far
-/// as that is known without a new independent store, which may not exist yet.
+/// as that is known without a new watermark store, which may not exist yet.
 pub(super) fn of_change(
     context: &Context,
     settings: &Settings,
@@ -46,7 +46,7 @@ pub(super) fn of_change(
             name(next)
         ));
     } else if request.is_replacement {
-        printer.note("the independent store would be replaced");
+        printer.note("the watermark store would be replaced");
     } else {
         printer.note(&format!("the protection would stay {}", name(current)));
     }

@@ -1,4 +1,4 @@
-//! Declares how a store is protected against lost writes, and fills its independent store.
+//! Declares how a store is protected against lost writes, and fills its watermark store.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use crate::failure::Failure;
 use crate::key_report::counted;
 use crate::progress::Progress;
 
-const UNREAD: &str = "the old independent store was not read; if the store has lost writes too, \
+const UNREAD: &str = "the old watermark store was not read; if the store has lost writes too, \
                       follow docs/guides/recovery.md before you restart the clients";
 
 #[derive(Debug, clap::Args)]
@@ -31,18 +31,18 @@ pub(super) struct ProtectionArgs {
     /// With `--protection skip-ahead`, accept that a crash can repeat the numbers of keys
     #[arg(long, requires = "protection")]
     allow_unsafe_keys: bool,
-    /// Copy the independent store at this URL to --watermark-store, which replaces it. Pass `lost`
+    /// Copy the watermark store at this URL to --watermark-store, which replaces it. Pass `lost`
     /// if the old database is permanently gone
     #[arg(long, value_name = "URL", conflicts_with = "protection")]
     replace_watermark_store: Option<String>,
-    /// Read the password of the old independent store from this file [default: that of the new one]
+    /// Read the password of the old watermark store from this file [default: that of the new one]
     #[arg(long, value_name = "FILE", requires = "replace_watermark_store")]
     old_password_file: Option<PathBuf>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 enum Protection {
-    /// Claim every range in the independent store
+    /// Claim every range in the watermark store
     Independent,
     /// Skip ahead after a crash of the cluster
     #[value(alias = "skip")]
@@ -55,10 +55,10 @@ enum Protection {
 pub(super) struct Request {
     pub(super) wanted: Option<Declaration>,
     pub(super) independent: Option<Independent>,
-    /// Whether the store is to need no independent store any more.
+    /// Whether the store is to need no watermark store any more.
     pub(super) is_removal: bool,
     pub(super) is_replacement: bool,
-    /// The independent store that is removed or replaced, unless it is lost.
+    /// The watermark store that is removed or replaced, unless it is lost.
     former: Option<Independent>,
 }
 
@@ -81,7 +81,7 @@ impl Request {
         self.is_removal || self.is_replacement
     }
 
-    /// Connects to the store with the new independent store, and to the one that is given up.
+    /// Connects to the store with the new watermark store, and to the one that is given up.
     fn connect(
         &self,
         context: &Context,
@@ -146,7 +146,7 @@ impl ProtectionArgs {
                 Err(Failure::usage(message).hint("nothing was changed; omit that option"))
             }
             Some(Protection::Independent) if !is_sql && !is_file => {
-                let message = "this protection needs an independent store in PostgreSQL, MySQL, \
+                let message = "this protection needs a watermark store in PostgreSQL, MySQL, \
                                MariaDB or SQLite";
                 let hint = "nothing was changed; set LSEQ_WATERMARK_STORE to the URL of one";
                 Err(Failure::usage(message).hint(hint))
@@ -168,7 +168,7 @@ pub(super) fn check(
     Ok(connection.wait(admin::check_change(&connection.catalog(), request.wanted, former))?)
 }
 
-/// Declares the protection in an initialized store, whose `settings` lack the independent store.
+/// Declares the protection in an initialized store, whose `settings` lack the watermark store.
 pub(super) fn apply(
     context: &Context,
     settings: &Settings,
@@ -205,11 +205,11 @@ pub(super) fn apply(
 
     if filled > 0 {
         let sequences = counted(filled as u64, "sequence");
-        printer.note(&format!("copied {sequences} to the independent store"));
+        printer.note(&format!("copied {sequences} to the watermark store"));
     }
     match (connection.store.declaration(), created) {
         (Declaration::Independent, _) => {
-            printer.note("every client must claim its IDs in the independent store");
+            printer.note("every client must claim its IDs in the watermark store");
         }
         (Declaration::Skip { .. }, _) => {
             printer.note(connection.wait(describe_skip(&connection.client().catalog())));
@@ -246,7 +246,7 @@ async fn describe_skip(catalog: &Catalog) -> &'static str {
     "the store syncs every reservation, so a crash needs no skip; a restore needs a recovery"
 }
 
-/// Connects to the independent store that is given up, and checks that it responds.
+/// Connects to the watermark store that is given up, and checks that it responds.
 fn connect_to_former(
     connection: &Connection,
     former: &Independent,
@@ -258,7 +258,7 @@ fn connect_to_former(
     };
     connection.wait(connect).map_err(|error| {
         let message =
-            format!("cannot read the old independent store, so it was not given up: {error:#}");
+            format!("cannot read the old watermark store, so it was not given up: {error:#}");
         Failure::refused(message).hint(
             "check its URL and password. Only if that database is permanently gone, pass `lost` to \
              --replace-watermark-store or, for a removal, delete its URL from your settings",

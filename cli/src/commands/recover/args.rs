@@ -49,7 +49,7 @@ pub(crate) struct Args {
         "revive", "yes", "complete", "incomplete",
     ])]
     pub(super) publish: bool,
-    /// Every client host has published, all clients have used an intact independent store since the
+    /// Every client host has published, all clients have used an intact watermark store since the
     /// backup, or no client or command has run since the backup was started; keys continue without
     /// a gap
     #[arg(long, conflicts_with = "incomplete")]

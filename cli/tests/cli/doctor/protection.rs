@@ -1,4 +1,4 @@
-//! A store and its declared independent store, each of which loses data.
+//! A store and its declared watermark store, each of which loses data.
 
 use test_support::assert_contains;
 
@@ -6,7 +6,7 @@ use super::rollbacks::{assert_healthy, execute};
 use crate::env::TestEnv;
 
 /// Returns a store in which a sequence and a key have moved from 1 to 2 since `backup.db`, a copy of
-/// its independent store.
+/// its watermark store.
 fn declared() -> TestEnv {
     let env = TestEnv::embedded().with("LSEQ_WATERMARK_STORE", "sqlite:independent.db");
     env.ok(&["init", "--protection=independent"]);

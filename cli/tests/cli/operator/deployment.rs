@@ -42,7 +42,7 @@ impl Protection {
 #[derive(Clone)]
 pub(super) struct SetUp {
     pub(super) protection: Protection,
-    /// The file of the independent store, which clients can use without a declaration.
+    /// The file of the watermark store, which clients can use without a declaration.
     pub(super) independent: Option<String>,
 }
 
@@ -96,7 +96,7 @@ impl Deployment {
         self.set_up.independent.is_some()
     }
 
-    /// Returns whether clients must claim their ranges in the independent store.
+    /// Returns whether clients must claim their ranges in the watermark store.
     pub(super) fn claims(&self) -> bool {
         self.set_up.protection == Protection::Independent
     }

@@ -26,7 +26,7 @@ pub(super) struct Snapshot {
 #[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 pub(super) struct History {
     snapshots: Vec<Snapshot>,
-    /// Copies of the declared independent store.
+    /// Copies of the declared watermark store.
     pub(super) independent_snapshots: Vec<String>,
     /// With claims, the database that has lost data since the last `lseq init`.
     pub(super) behind: Option<Database>,
@@ -40,7 +40,7 @@ pub(super) struct History {
     pub(super) has_lost_host: bool,
     /// The sequences that were revived in the current store.
     pub(super) revived: BTreeSet<&'static str>,
-    /// Whether the current store has had its independent store registered.
+    /// Whether the current store has had its watermark store registered.
     pub(super) is_registered: bool,
     /// A counter that must continue without a gap, and its last ID.
     pub(super) gapless: Option<(Counter, i64)>,

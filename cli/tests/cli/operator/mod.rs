@@ -9,7 +9,7 @@
 //! - No client issues an ID of a dropped or moved sequence while the journal entry of that drop
 //!   survives where it looks. The operator repeats a drop only if `lseq recover` cannot see it.
 //! - Of two simultaneous moves to different targets, exactly one succeeds.
-//! - Once the independent store is registered, a client with other watermark options is refused.
+//! - Once the watermark store is registered, a client with other watermark options is refused.
 //! - A move, and a recovery of keys from complete evidence, leave no gap.
 //! - Following the advice restores service in a bounded number of steps.
 //! - Nothing stops unless data was lost.

@@ -264,7 +264,7 @@ impl Oracle {
         self.is_loss_unrecovered = false;
     }
 
-    /// Records that the store, and the independent store if there now is one, have all evidence.
+    /// Records that the store, and the watermark store if there now is one, have all evidence.
     pub(super) fn reconcile(&mut self, has_independent_store: bool) {
         self.has_independent_store = has_independent_store;
         let drops = self.drops.values_mut().map(|entry| &mut entry.places);

@@ -10,7 +10,7 @@ use super::oracle::{Client, Counter, sequence_of};
 use super::repairs::Database;
 use super::scenario::Operator;
 
-/// No change of a declared independent store takes effect sooner (S34).
+/// No change of a declared watermark store takes effect sooner (S34).
 const SUSPENSION: Duration = Duration::from_secs(2);
 
 /// A `lseq init` command, and the set-up to which it leads.
@@ -124,7 +124,7 @@ impl Operator {
         self.history.is_registered = self.deployment.claims();
         self.restart_independent_snapshots()?;
         if had_independent_store && !self.deployment.claims() {
-            // An earlier snapshot would require the independent store again.
+            // An earlier snapshot would require the watermark store again.
             self.restart_snapshots()?;
         }
         self.start_servers(&servers);
@@ -151,7 +151,7 @@ impl Operator {
         }
         let output = self.deployment.lseq(host, &allocate)?;
         ensure!(!output.is_success, "ended stop: {counter} is issued after `lseq {command}`");
-        // Only a recovery can give an independent store the evidence of the other hosts.
+        // Only a recovery can give a watermark store the evidence of the other hosts.
         ensure!(!self.deployment.claims(), "`lseq {command}` accepts a store that has lost writes");
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! Registers the independent store, and runs clients with the wrong watermark options.
+//! Registers the watermark store, and runs clients with the wrong watermark options.
 
 use anyhow::{Result, bail, ensure};
 use rustix::process::Signal;
@@ -9,10 +9,10 @@ use super::deployment::Host;
 use super::oracle::Counter;
 use super::scenario::Operator;
 
-const REQUIRED: &str = "requires an independent store";
+const REQUIRED: &str = "requires a watermark store";
 
 impl Operator {
-    /// Runs a client without the independent store, and one with another scope.
+    /// Runs a client without the watermark store, and one with another scope.
     pub(super) fn use_wrong_settings(&mut self, counter: Counter) -> Result<()> {
         self.register()?;
         // A reservation sets the scope, and returns the registration to a restored store.
@@ -25,7 +25,7 @@ impl Operator {
         Ok(())
     }
 
-    /// Registers the independent store, unless that was done, by briefly running a server with
+    /// Registers the watermark store, unless that was done, by briefly running a server with
     /// automatic recovery.
     pub(super) fn register(&mut self) -> Result<()> {
         if self.history.is_registered {
@@ -49,17 +49,17 @@ impl Operator {
             }
             std::thread::sleep(POLL_INTERVAL);
         }
-        bail!("the server on {host} did not register the independent store")
+        bail!("the server on {host} did not register the watermark store")
     }
 
-    /// Checks that a client without the independent store is refused.
+    /// Checks that a client without the watermark store is refused.
     pub(super) fn omit_independent_store(&mut self, counter: Counter) -> Result<()> {
         let host = self.any_host();
         let command = format!("alloc {counter} {}", self.without_independent_store(host));
         self.expect_refusal(host, &command, REQUIRED)
     }
 
-    /// Writes a configuration that lacks the independent store, and returns the option for it.
+    /// Writes a configuration that lacks the watermark store, and returns the option for it.
     fn without_independent_store(&mut self, host: Host) -> &'static str {
         let store = &self.deployment.store;
         let text = format!("store = \"{store}\"\nwatermark_dir = \"{host}\"\ntimeout = \"1m\"\n");

@@ -56,7 +56,7 @@ impl Operator {
         Ok(file)
     }
 
-    /// Sets the independent store back to one of its snapshots.
+    /// Sets the watermark store back to one of its snapshots.
     pub(super) fn restore_independent_store(&mut self) -> Result<()> {
         self.prepare_loss(Database::Independent)?;
         self.events.push(Event::IndependentStoreRestored);
@@ -65,21 +65,21 @@ impl Operator {
         self.watch_servers()
     }
 
-    /// Deletes the independent store. Clients must refuse until `lseq init` has filled a new one.
+    /// Deletes the watermark store. Clients must refuse until `lseq init` has filled a new one.
     pub(super) fn lose_independent_store(&mut self, counter: Counter) -> Result<()> {
         self.prepare_loss(Database::Independent)?;
         self.events.push(Event::IndependentStoreLost);
         let (servers, host) = (self.stop_servers(), self.any_host());
         self.deployment.remove_database(&self.deployment.independent_file())?;
         let output = self.deployment.lseq(host, &format!("alloc {counter}"))?;
-        ensure!(!output.is_success, "{counter} is issued without the independent store");
+        ensure!(!output.is_success, "{counter} is issued without the watermark store");
         self.reconcile()?;
         self.restart_independent_snapshots()?;
         self.start_servers(&servers);
         Ok(())
     }
 
-    /// Discards the snapshots of the previous independent store, and takes one of the current one.
+    /// Discards the snapshots of the previous watermark store, and takes one of the current one.
     pub(super) fn restart_independent_snapshots(&mut self) -> Result<()> {
         self.history.independent_snapshots.clear();
         if self.deployment.claims() {

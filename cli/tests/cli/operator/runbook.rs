@@ -124,7 +124,7 @@ impl Operator {
         self.publish_everywhere()
     }
 
-    /// Publishes the evidence of every host, unless the independent store has it.
+    /// Publishes the evidence of every host, unless the watermark store has it.
     fn publish_everywhere(&mut self) -> Result<()> {
         if self.deployment.has_independent_store() {
             return Ok(());

@@ -21,7 +21,7 @@ fn delete(env: &TestEnv, file: &str) {
     std::fs::remove_file(env.path(file)).unwrap();
 }
 
-/// Kills a command once it has written to the declaration in the old independent store.
+/// Kills a command once it has written to the declaration in the old watermark store.
 fn interrupt(env: &TestEnv, command: &[&str]) {
     let old = rusqlite::Connection::open(env.path("independent.db")).unwrap();
     let sql = "SELECT position FROM watermarks WHERE scope LIKE 'journal/protection%'";

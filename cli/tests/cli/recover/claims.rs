@@ -1,4 +1,4 @@
-//! A store that has declared its independent store: either of the two may lose data.
+//! A store that has declared its watermark store: either of the two may lose data.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use crate::env::{TestEnv, finish, ids, wait_until};
 pub(super) const VARIABLE: &str = "LSEQ_WATERMARK_STORE";
 pub(super) const URL: &str = "sqlite:independent.db";
 const DECLARE: [&str; 2] = ["init", "--protection=independent"];
-pub(super) const REQUIRED: &str = "requires an independent store";
+pub(super) const REQUIRED: &str = "requires a watermark store";
 pub(super) const EMPTY: &str =
     "DELETE FROM counters; DELETE FROM sequences; DELETE FROM watermarks";
 
@@ -272,7 +272,7 @@ fn evidence_that_both_databases_lack_stops_every_host() {
     assert_continues(&env);
 }
 
-/// Each of the first commands copies the evidence of the host `a` to the independent store.
+/// Each of the first commands copies the evidence of the host `a` to the watermark store.
 #[test]
 fn independent_store_stays_incomplete_after_one_host_has_published() {
     for first in ["alloc orders", "alloc tickets:acme", "recover --publish", "recover --execute"] {
@@ -391,7 +391,7 @@ fn hint_for_a_lost_file_refills_it() {
 #[test]
 fn protection_is_lifted_only_on_request() {
     let env = used().without(VARIABLE);
-    env.fails(2, "needs an independent store", &DECLARE);
+    env.fails(2, "needs a watermark store", &DECLARE);
     env.fails(1, REQUIRED, &["init", "--protection=skip"]);
     env.ok(&["init"]);
     env.fails(1, REQUIRED, &["alloc", "orders"]);

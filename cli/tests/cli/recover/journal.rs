@@ -1,4 +1,4 @@
-//! Drops, moves and the registration of an independent store hold after a restore, and when two
+//! Drops, moves and the registration of a watermark store hold after a restore, and when two
 //! commands run at once.
 
 use super::hosts::on;
@@ -6,7 +6,7 @@ use crate::env::{TestEnv, finish, wait_until};
 use crate::serve::Served;
 
 const DROPPED: &str = "it was dropped";
-const REQUIRED: &str = "requires an independent store";
+const REQUIRED: &str = "requires a watermark store";
 const MOVE: &str = "move --to sqlite:new.db --execute";
 const RECOVER: &str = "recover --execute --complete";
 const INDEPENDENT_STORE: (&str, &str) = ("LSEQ_WATERMARK_STORE", "sqlite:independent.db");
@@ -17,7 +17,7 @@ const SEQUENCES: [(&str, &str); 2] = [("orders", "orders"), ("tickets", "tickets
 /// How often a test repeats commands that race.
 const RACES: usize = 5;
 
-/// Returns a store without sequences, whose clients use an independent store.
+/// Returns a store without sequences, whose clients use a watermark store.
 fn with_independent_store() -> TestEnv {
     let env = TestEnv::embedded();
     env.ok(&["init", "--store", INDEPENDENT_STORE.1]);
@@ -59,7 +59,7 @@ pub(super) fn serve(env: &TestEnv, options: &[&str]) -> Served {
     Served::attach(env.spawn(&[&["serve", "--json"], &addresses[..], options].concat()))
 }
 
-/// Registers the independent store, and issues an ID of `orders`.
+/// Registers the watermark store, and issues an ID of `orders`.
 fn register(env: TestEnv) -> TestEnv {
     let server = serve(&env, &["--auto-recover"]);
     let env = env.without(INDEPENDENT_STORE.0);

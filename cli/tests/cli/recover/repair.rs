@@ -1,4 +1,4 @@
-//! With a declared independent store, a repair restores whatever an operator has decided.
+//! With a declared watermark store, a repair restores whatever an operator has decided.
 
 use super::claims::{EMPTY, URL, VARIABLE, restore, used};
 use super::hosts::on;
@@ -82,7 +82,7 @@ fn simultaneous_widenings_of_a_lost_row_are_both_restored() {
 #[test]
 fn widening_succeeds_only_once_the_independent_store_has_it() {
     let env = exhausted().without(VARIABLE);
-    env.fails(1, "requires an independent store", &on("off", "alter orders --max 100"));
+    env.fails(1, "requires a watermark store", &on("off", "alter orders --max 100"));
     let env = env.with(VARIABLE, URL);
     fail_inserts(&env, "independent.db", "watermarks", "NEW.scope LIKE 'journal/bounds/%'");
     assert!(!env.output(&on("off", "alter orders --max 100 --timeout 2s")).status.success());

@@ -13,7 +13,7 @@ use crate::env::{TestEnv, wait_until};
 
 const RECOVERING: &str = "is being recovered";
 
-/// Creates a store with the sequence `orders`, and an independent store.
+/// Creates a store with the sequence `orders`, and a watermark store.
 fn deployment() -> TestEnv {
     let env = TestEnv::embedded();
     env.ok(&["--store=sqlite:independent.db", "init"]);
@@ -89,10 +89,10 @@ pub(super) fn wait_for_stop(server: &Served, name: &str) -> String {
     reply
 }
 
-/// The recovery would reissue IDs that are missing from the independent store.
+/// The recovery would reissue IDs that are missing from the watermark store.
 #[test]
 fn clients_without_the_independent_store_are_refused() {
-    const REQUIRED: &str = "requires an independent store that this client does not use";
+    const REQUIRED: &str = "requires a watermark store that this client does not use";
     let env = deployment();
     env.ok(&["create", "tickets", "--per-key"]);
     let store = format!("sqlite:{}", env.path("ids.db").display());
@@ -220,7 +220,7 @@ fn drop_that_was_undone_is_repeated_until_a_revival() {
 }
 
 /// Restores a backup that lacks a number of the key `busy`, after `prepare`, and starts a server.
-/// The key `idle` is older than the independent store.
+/// The key `idle` is older than the watermark store.
 fn lose_a_number(prepare: impl FnOnce(&TestEnv)) -> Served {
     let env = TestEnv::embedded();
     env.ok(&["alloc", "tickets", "--key=idle", "--create"]);
@@ -244,7 +244,7 @@ fn import_all_keys(env: &TestEnv) {
 
 #[test]
 fn keys_that_the_independent_store_lacks_need_an_operator() {
-    lose_a_number(|_| ()).wait_for_log("the independent store lacks", 1);
+    lose_a_number(|_| ()).wait_for_log("the watermark store lacks", 1);
     lose_a_number(import_all_keys).wait_for_log("recovered the sequence automatically", 1);
 }
 

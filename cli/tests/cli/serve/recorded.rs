@@ -60,5 +60,5 @@ fn one_node_files_protections_and_new_sequences_survive() {
     crash_after(&live.env, "create orders");
     assert_eq!(live.new_env().ok(&words("alloc orders")), "1000001\n");
     crash_after(&live.env, "init --protection independent --watermark-store sqlite:other.db");
-    live.new_env().fails(1, "requires an independent store", &words("alloc orders"));
+    live.new_env().fails(1, "requires a watermark store", &words("alloc orders"));
 }

@@ -23,7 +23,7 @@ fn claims_make_crashes_and_node_changes_safe() {
         facts.set(1, "dynamic_snitch", "true");
         assert_eq!(facts.findings(), []);
         facts.keyspace().durable_writes = false;
-        facts.assert_finding("durable-writes", Advice, "only the independent store", "ALTER");
+        facts.assert_finding("durable-writes", Advice, "only the watermark store", "ALTER");
     }
 }
 

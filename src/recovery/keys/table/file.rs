@@ -45,7 +45,7 @@ impl KeyTable {
         self.execute("REPLACE INTO keys VALUES (?, ?, ?, ?)", values)
     }
 
-    /// Counts the entries that the caller has not supplied, and those that the independent store
+    /// Counts the entries that the caller has not supplied, and those that the watermark store
     /// lacks.
     pub(crate) fn count_lacking(&self) -> Result<(u64, u64), Error> {
         let sql = "SELECT count(*) FILTER (WHERE NOT is_supplied), \

@@ -16,7 +16,7 @@ pub(crate) struct Entry {
     pub(super) value: i64,
     /// Whether the caller has supplied a value, in addition to any watermark.
     pub(super) is_supplied: bool,
-    /// Whether the independent store has `value`.
+    /// Whether the watermark store has `value`.
     pub(super) is_independent: bool,
 }
 

@@ -52,7 +52,7 @@ struct Busy {
 enum Host<'a> {
     /// Nowhere, like a release that predates the watermarks of keys.
     Unprotected,
-    /// In the store, in any independent store, and in this location, if any.
+    /// In the store, in any watermark store, and in this location, if any.
     Protected(Option<&'a Location>),
 }
 

@@ -8,7 +8,7 @@ use self::model::{ChangeModel, UNIQUE};
 use crate::checker::suite::{Case, Outcome, Scenario, Suite};
 use crate::checker::trace::Trace;
 
-/// What the operator does with the independent store.
+/// What the operator does with the watermark store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Change {
     /// It takes over from skipping.
@@ -28,13 +28,13 @@ pub enum Change {
 /// A deviation from S34.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Flaw {
-    /// The old independent store is not told of the change.
+    /// The old watermark store is not told of the change.
     OldStoreUntold,
     /// The command does not wait for the clients to notice the suspension.
     SuspensionUnawaited,
     /// A client does not check the declaration after its claim.
     LateClaimOwned,
-    /// The new independent store is filled from the repaired store.
+    /// The new watermark store is filled from the repaired store.
     CopiedThroughStore,
     /// The command does not wait for the disk.
     Unsynced,
@@ -69,7 +69,7 @@ const CASES: [Case<Change>; 10] = [
         "old-store-untold",
         Change::Replace,
         Flaw::OldStoreUntold,
-        "the old independent store is not told of the change",
+        "the old watermark store is not told of the change",
     ),
     case(
         "suspension-unawaited",
@@ -87,7 +87,7 @@ const CASES: [Case<Change>; 10] = [
         "copied-through-store",
         Change::Replace,
         Flaw::CopiedThroughStore,
-        "the new independent store is filled from the repaired store",
+        "the new watermark store is filled from the repaired store",
     ),
     case(
         "addition-unsynced",
@@ -117,7 +117,7 @@ const CASES: [Case<Change>; 10] = [
         "latest-declaration-obeyed",
         Change::RemoveOrRecreate,
         Flaw::LatestObeyed,
-        "a client leaves an independent store that has not recorded the change",
+        "a client leaves a watermark store that has not recorded the change",
     ),
     case(
         "lost-removal-obeyed",
@@ -167,6 +167,6 @@ impl fmt::Display for Change {
             Self::RemoveOrRecreate => "removed, or the store is recreated",
             Self::RemoveAndRestore => "removed, and the store is restored",
         };
-        write!(f, "2 clients, 3 IDs; the independent store is {verb}")
+        write!(f, "2 clients, 3 IDs; the watermark store is {verb}")
     }
 }

@@ -11,7 +11,7 @@ const IDS: u8 = 3;
 /// The ID that was issued and lost before [`Change::AddAfterRestore`].
 const LOST_ID: u8 = 1;
 
-/// The indexes of the two clients, and of their independent stores.
+/// The indexes of the two clients, and of their watermark stores.
 const OLD: usize = 0;
 const NEW: usize = 1;
 
@@ -98,7 +98,7 @@ impl ChangeModel {
         }
     }
 
-    /// Returns whether the store has left an independent store that has no record of that.
+    /// Returns whether the store has left a watermark store that has no record of that.
     fn is_disputed(&self, state: &State) -> bool {
         self.change == Change::RemoveOrRecreate
             && state.store.declared == Declared::New
@@ -106,7 +106,7 @@ impl ChangeModel {
             && !self.has(Flaw::LatestObeyed)
     }
 
-    /// Returns whether the store declares claims that the independent store knows to have ended.
+    /// Returns whether the store declares claims that the watermark store knows to have ended.
     fn has_lost_removal(&self, state: &State) -> bool {
         self.change == Change::RemoveAndRestore
             && state.store.declared == Declared::Old
@@ -203,11 +203,11 @@ impl ChangeModel {
             }
             Command::Transfer => {
                 new.value = new.value.max(old.value);
-                (Command::Choose, "copies the old independent store")
+                (Command::Choose, "copies the old watermark store")
             }
             Command::Sync if self.has(Flaw::CopiedThroughStore) => {
                 new.value = new.value.max(store.value);
-                (Command::Choose, "fills the new independent store")
+                (Command::Choose, "fills the new watermark store")
             }
             Command::Sync if self.has(Flaw::Unsynced) => (Command::Choose, "ignores the disk"),
             Command::Sync => {

@@ -119,7 +119,7 @@ const REQUIRED: [Case<Setup>; 28] = [
     Case {
         name: "row-unrepaired",
         rule: "S30",
-        description: "a client stops when the row is behind the independent store",
+        description: "a client stops when the row is behind the watermark store",
         rules: Some(Flaw::RowUnrepaired),
         setup: Setup::new(1, Losses::Store, &[Key]),
         outcome: Outcome::Violates(CONTINUES),
@@ -159,7 +159,7 @@ const REQUIRED: [Case<Setup>; 28] = [
     Case {
         name: "watermark-unfilled",
         rule: "S31",
-        description: "a reconciliation does not raise the independent store",
+        description: "a reconciliation does not raise the watermark store",
         rules: Some(Flaw::WatermarkUnfilled),
         setup: Setup::new(1, Losses::InTurn, &[Key, Reconcile]),
         outcome: Outcome::Violates(UNIQUE),
@@ -175,7 +175,7 @@ const REQUIRED: [Case<Setup>; 28] = [
     Case {
         name: "drop-unfilled",
         rule: "S31",
-        description: "a reconciliation does not copy a drop to the independent store",
+        description: "a reconciliation does not copy a drop to the watermark store",
         rules: Some(Flaw::DropUnfilled),
         setup: Setup::new(1, Losses::InTurn, &[Key, Reconcile, Move]),
         outcome: Outcome::Violates(UNIQUE),
@@ -207,7 +207,7 @@ const REQUIRED: [Case<Setup>; 28] = [
     Case {
         name: "declaration-ignored",
         rule: "S32",
-        description: "a client without the independent store ignores the declaration",
+        description: "a client without the watermark store ignores the declaration",
         rules: Some(Flaw::DeclarationIgnored),
         setup: Setup::new(1, Losses::Store, &[Key, Unconfigured]),
         outcome: Outcome::Violates(UNIQUE),
@@ -231,7 +231,7 @@ const REQUIRED: [Case<Setup>; 28] = [
     Case {
         name: "filled-early",
         rule: "S32",
-        description: "`init` fills the independent store before all clients obey the declaration",
+        description: "`init` fills the watermark store before all clients obey the declaration",
         rules: Some(Flaw::FilledEarly),
         setup: Setup::new(1, Losses::InTurn, &[Key, Init, Unconfigured, Reconcile]),
         outcome: Outcome::Violates(UNIQUE),
@@ -259,7 +259,7 @@ const WINDOWS: [Case<Setup>; 5] = [
     Case {
         name: "declaration-lost",
         rule: "S32",
-        description: "a client without the independent store finds a store that has lost the \
+        description: "a client without the watermark store finds a store that has lost the \
             declaration",
         rules: None,
         setup: Setup::new(1, Losses::Store, &[Key, Unconfigured, LostDeclaration]),

@@ -1,4 +1,4 @@
-//! The model of claims: a store and an independent store, either of which loses data (S29 to S32).
+//! The model of claims: a store and a watermark store, either of which loses data (S29 to S32).
 
 mod cases;
 mod client;

@@ -19,7 +19,7 @@ pub(super) enum Action {
         index: usize,
         copy: usize,
     },
-    /// A client begins an attempt without reading the independent store.
+    /// A client begins an attempt without reading the watermark store.
     Resume {
         index: usize,
         knows_other_lineage: bool,

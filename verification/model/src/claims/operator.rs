@@ -67,7 +67,7 @@ impl ClaimModel {
         Some(())
     }
 
-    /// Declares the protection. The reconciliation that follows fills the independent store.
+    /// Declares the protection. The reconciliation that follows fills the watermark store.
     pub(super) fn declare(&self, state: &mut State) {
         (state.is_declared, state.rows[0].is_declared) = (true, true);
         if !self.has(Flaw::FilledEarly) {

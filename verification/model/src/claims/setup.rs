@@ -33,7 +33,7 @@ pub enum Flaw {
     SlowClaimUnchecked,
     /// S29: a client raises its host's watermark before its claim.
     HostRaisedFirst,
-    /// S30: a client stops when the row is behind the independent store.
+    /// S30: a client stops when the row is behind the watermark store.
     RowUnrepaired,
     /// S30: a repair moves a key past its watermark.
     RepairSkips,
@@ -43,11 +43,11 @@ pub enum Flaw {
     DropRepaired,
     /// S30: a client continues from a host's watermark that is ahead of both databases.
     DoubleLossRepaired,
-    /// S31: a reconciliation does not raise the independent store.
+    /// S31: a reconciliation does not raise the watermark store.
     WatermarkUnfilled,
     /// S31: a refill does not wait for the claims in flight.
     RefillOvertakes,
-    /// S31: a reconciliation does not copy a drop to the independent store.
+    /// S31: a reconciliation does not copy a drop to the watermark store.
     DropUnfilled,
     /// S31: a reconciliation does not flag a row that has lost its drop.
     DropUnrepeated,
@@ -55,13 +55,13 @@ pub enum Flaw {
     MissingRowUnlisted,
     /// S31: a reconciliation does not wait for the reservations that overlap the loss.
     ReconciledEarly,
-    /// S32: a client without the independent store ignores the declaration.
+    /// S32: a client without the watermark store ignores the declaration.
     DeclarationIgnored,
     /// S32: a client reads the declaration only when it starts.
     DeclarationReadOnce,
     /// S32: the declaration is kept only in the store.
     DeclarationOnlyInStore,
-    /// S32: `init` fills the independent store before all clients obey the declaration.
+    /// S32: `init` fills the watermark store before all clients obey the declaration.
     FilledEarly,
 }
 
@@ -74,7 +74,7 @@ pub enum Losses {
     Store,
     /// The store goes back only when its nodes restart.
     Crashes,
-    /// The independent store goes back.
+    /// The watermark store goes back.
     Independent,
     /// Either goes back, once the other's last loss has been reconciled.
     InTurn,
@@ -105,7 +105,7 @@ pub enum Feature {
     Host,
     /// Client B is release 0.1.4 with automatic recovery.
     Legacy,
-    /// Client B lacks the independent store.
+    /// Client B lacks the watermark store.
     Unconfigured,
     /// The protection is declared while the clients run.
     Init,
@@ -138,7 +138,7 @@ impl fmt::Display for Setup {
             Losses::None => "no data loss",
             Losses::Store => "the store loses data",
             Losses::Crashes => "the store crashes",
-            Losses::Independent => "the independent store loses data",
+            Losses::Independent => "the watermark store loses data",
             Losses::InTurn => "the databases lose data in turn",
             Losses::Both | Losses::Unreconciled => "both databases lose data",
         };
@@ -154,7 +154,7 @@ impl fmt::Display for Setup {
                 Feature::Reconcile => "reconciliation",
                 Feature::Host => "A has a host watermark",
                 Feature::Legacy => "B is release 0.1.4",
-                Feature::Unconfigured => "B lacks the independent store",
+                Feature::Unconfigured => "B lacks the watermark store",
                 Feature::Init => "no declaration at first",
                 Feature::LostDeclaration => "the declaration can be lost",
                 Feature::Pauses => "long pauses",

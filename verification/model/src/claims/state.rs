@@ -20,7 +20,7 @@ pub(super) struct Row {
     pub(super) is_declared: bool,
 }
 
-/// The contents of the independent store.
+/// The contents of the watermark store.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Independent {
     /// The watermark of each lineage.

@@ -41,9 +41,9 @@ impl Trace for ClaimModel {
                     "The store is RESTORED into other tables."
                 }
                 Fault::StoreGoesBack(_) => "The store GOES BACK.",
-                Fault::IndependentGoesBack(_) => "The independent store GOES BACK.",
+                Fault::IndependentGoesBack(_) => "The watermark store GOES BACK.",
                 Fault::Split(Database::Store) => "The store SPLITS.",
-                Fault::Split(Database::Independent) => "The independent store SPLITS.",
+                Fault::Split(Database::Independent) => "The watermark store SPLITS.",
                 Fault::Keep(_) => "The split ends, and one copy is DISCARDED.",
             },
         };

@@ -24,7 +24,7 @@ const REQUIRED: [Case<Setup>; 19] = [
     Case {
         name: "unchecked-after-write-independent",
         rule: "S24, S26",
-        description: "a server with an independent store does not check the nodes after its write",
+        description: "a server with a watermark store does not check the nodes after its write",
         rules: Some(Flaw::UncheckedAfterWrite),
         setup: INDEPENDENT,
         outcome: Outcome::Violates(UNIQUE),
@@ -187,7 +187,7 @@ const LIMITATIONS: [Case<Setup>; 3] = [
     Case {
         name: "drop-lost",
         rule: "S25",
-        description: "a crash loses a drop, and there is no independent store to record it",
+        description: "a crash loses a drop, and there is no watermark store to record it",
         rules: None,
         setup: Setup { drop: true, ..Setup::BASE },
         outcome: Outcome::Violates(NO_REVIVAL),

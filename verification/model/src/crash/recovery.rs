@@ -1,4 +1,4 @@
-//! Automatic recovery: skipping ahead (S25), and continuing from an independent store (S26).
+//! Automatic recovery: skipping ahead (S25), and continuing from a watermark store (S26).
 
 use super::model::CrashModel;
 use super::property::Event;

@@ -60,7 +60,7 @@ pub struct Setup {
     pub lost_ids: u8,
     /// Maximum number of server restarts, with or without the host directory.
     pub restarts: u8,
-    /// Whether an independent store is configured.
+    /// Whether a watermark store is configured.
     pub independent: bool,
     /// Whether the operator drops the sequence.
     pub drop: bool,
@@ -107,7 +107,7 @@ impl fmt::Display for Setup {
             crashes => write!(f, "{crashes} crashes that each lose up to {lost}")?,
         }
         if self.independent {
-            f.write_str("; an independent store")?;
+            f.write_str("; a watermark store")?;
         } else {
             write!(f, "; a margin of {MARGIN}")?;
         }

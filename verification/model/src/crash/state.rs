@@ -81,7 +81,7 @@ pub(super) enum Phase {
     Waiting,
     /// About to record the start times.
     Recording,
-    /// About to move the row to the value, beyond the independent store's evidence.
+    /// About to move the row to the value, beyond the watermark store's evidence.
     Moving(Position, u8),
 }
 

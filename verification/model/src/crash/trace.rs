@@ -31,7 +31,7 @@ impl Trace for CrashModel {
             Action::Drop => {
                 let step = match before.operator {
                     Operator::Record if self.setup.independent => {
-                        "records the drop in the independent store"
+                        "records the drop in the watermark store"
                     }
                     Operator::Record => "records the drop on the operator's own host",
                     Operator::Flag | Operator::Done => "DROPS the sequence",

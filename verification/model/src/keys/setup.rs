@@ -84,7 +84,7 @@ pub enum Locations {
     Store,
     /// In the store and on one host each.
     Hosts,
-    /// In the store and in an independent store, which also stands for a shared host.
+    /// In the store and in a watermark store, which also stands for a shared host.
     Independent,
 }
 
@@ -95,7 +95,7 @@ pub enum Recovery {
     Complete,
     /// It reads the application's data at any time.
     Early,
-    /// It reads the watermarks in the store and in the independent store.
+    /// It reads the watermarks in the store and in the watermark store.
     Watermarks,
     /// It does the same after `recover --publish` has run on each host.
     Published,
@@ -196,7 +196,7 @@ impl fmt::Display for Setup {
             (self.locations == Locations::None, "; no watermarks"),
             (self.locations != Locations::None, "; watermarks in the store"),
             (self.locations == Locations::Hosts, " and on each host"),
-            (self.locations == Locations::Independent, " and in an independent store"),
+            (self.locations == Locations::Independent, " and in a watermark store"),
             (self.unprotected_client, "; B keeps no watermarks"),
             (self.legacy_client, "; C creates an ordinary sequence with the key's name"),
             (self.loss == Some(Loss::Key), "; a key row is rolled back"),

@@ -96,7 +96,7 @@ pub struct Setup {
     pub timing: Timing,
     /// Where the clients keep host watermarks.
     pub hosts: Hosts,
-    /// Whether an independent store is configured.
+    /// Whether a watermark store is configured.
     pub independent: bool,
     /// Whether reservations raise the cluster's watermark in the background.
     pub coalesced: bool,
@@ -148,7 +148,7 @@ impl fmt::Display for Setup {
             (self.coalesced, " (coalesced)"),
             (self.hosts == Hosts::Separate, " and on each host"),
             (self.hosts == Hosts::Shared, " and on a shared host"),
-            (self.independent, " and in an independent store"),
+            (self.independent, " and in a watermark store"),
             (self.legacy_client, "; B keeps no watermarks"),
             (self.command == Some(Command::Advance), "; A follows `advance --above 1`"),
             (self.command == Some(Command::Recover), "; A follows `recover`"),

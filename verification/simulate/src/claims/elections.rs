@@ -12,7 +12,7 @@ use crate::rng::ChanceExt as _;
 const SERVERS: usize = 3;
 
 impl Scenario {
-    /// Lets the independent store lose a reservation once or twice, while all servers but one end.
+    /// Lets the watermark store lose a reservation once or twice, while all servers but one end.
     /// The store later loses the same reservation, so only a refill in between prevents a duplicate.
     pub(super) async fn lose_during_election(&self) -> Result<(), Error> {
         let mut servers = Vec::new();

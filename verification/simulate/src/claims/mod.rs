@@ -1,4 +1,4 @@
-//! Deterministic simulation of a store that has declared an independent store (S29 to S32).
+//! Deterministic simulation of a store that has declared a watermark store (S29 to S32).
 //!
 //! In each round, all clients call at once while a database loses data. A run checks that:
 //!
@@ -7,7 +7,7 @@
 //!   Only a server of release 0.1.4 may need a restart;
 //! - keys have no gaps, unless a fault overlaps a call;
 //! - a `Client` issues its reserve throughout an outage, and follows a drop and a revival;
-//! - a client that lacks the independent store is refused;
+//! - a client that lacks the watermark store is refused;
 //! - a sequence stops for all clients once a host shows that both databases have lost data.
 
 mod continuity;
@@ -197,8 +197,7 @@ impl Scenario {
         if !running.is_err_and(|it| it.is_retryable())
             || !matches!(started, Err(Error::Refused { .. }))
         {
-            self.monitor
-                .report("a client without the independent store was not refused".to_owned());
+            self.monitor.report("a client without the watermark store was not refused".to_owned());
         }
         // Release 0.1.4 needs the sequences to have reached the disks.
         sleep(2 * NodeStatus::DEFAULT_SYNC_PERIOD).await;
@@ -239,7 +238,7 @@ impl Scenario {
         drop(join(Process::start(self, Role::Library).call(STRICT, false), crash).await);
     }
 
-    /// Replaces the store with empty tables, and later lets the independent store lose a drop.
+    /// Replaces the store with empty tables, and later lets the watermark store lose a drop.
     async fn lose_drop_in_turn(&self) -> Result<(), Error> {
         // S30: new tables may drop a sequence only after `lseq init`, whose record may have been lost.
         admin::reconcile(&self.catalog(), &mut |_| ()).await?;
@@ -249,7 +248,7 @@ impl Scenario {
             Ok(_) | Err(Error::Stopped(_)) => {}
             Err(error) => return Err(error),
         }
-        // The independent store first forgets the drop, and that the tables were replaced before.
+        // The watermark store first forgets the drop, and that the tables were replaced before.
         self.store.change_instance();
         admin::reconcile(&self.catalog(), &mut |_| ()).await?;
         self.independent.servers().restore(&before_drop);

@@ -88,7 +88,7 @@ impl Scenario {
         Ok(())
     }
 
-    /// Replaces the only server by two others around a loss in the independent store, and later
+    /// Replaces the only server by two others around a loss in the watermark store, and later
     /// lets the store lose the same reservation. Only a refill in between prevents a duplicate.
     pub(super) async fn lose_during_restart(&self) -> Result<(), Error> {
         let counter = self.pick(&[STRICT, (PER_KEY, Some("a"))]);
@@ -145,11 +145,11 @@ impl Scenario {
             let event = match self.rng.number(0..=if is_independent { 5 } else { 7 }) {
                 0..=3 => {
                     database.restore_any();
-                    if is_independent { "independent store went back" } else { "store went back" }
+                    if is_independent { "watermark store went back" } else { "store went back" }
                 }
                 4 | 5 => {
                     database.split();
-                    if is_independent { "independent store split" } else { "store split" }
+                    if is_independent { "watermark store split" } else { "store split" }
                 }
                 6 => {
                     database.servers().restore(&MemoryStore::new());
@@ -178,7 +178,7 @@ impl Scenario {
         }
     }
 
-    /// The independent store is away for as long as the cluster, so that claims span the crash.
+    /// The watermark store is away for as long as the cluster, so that claims span the crash.
     async fn cut_power(&self, cluster: &Cluster) {
         sleep(self.rng.millis(50..=300)).await;
         self.independent.network.go_away(Instant::now() + Duration::from_secs(3600));

@@ -37,7 +37,7 @@ pub(super) enum Role {
     Command,
     /// A server that cannot see the declaration, so it follows the rules of release 0.1.4.
     Legacy,
-    /// Lacks the independent store.
+    /// Lacks the watermark store.
     Unconfigured,
 }
 
@@ -126,7 +126,7 @@ impl<'a> Process<'a> {
             while let Err(error) = self.call(counter, true).await
                 && counter != DROPPED
             {
-                // Release 0.1.4 leaves a sequence stopped if the independent store lacks a burned
+                // Release 0.1.4 leaves a sequence stopped if the watermark store lacks a burned
                 // range of it (S26), even after a newer client has repaired the row. Released
                 // code cannot be fixed, so `docs/guides/upgrading.md` tells operators to restart it.
                 if Instant::now() > end && error.stop().is_some() && take(&mut may_restart) {

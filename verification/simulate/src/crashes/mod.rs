@@ -5,7 +5,7 @@
 //!
 //! - no ID is issued twice;
 //! - every server can reserve from every sequence after the faults end, unless it cannot skip;
-//! - no sequence skips ahead, unless the cluster can lose writes and there is no independent store;
+//! - no sequence skips ahead, unless the cluster can lose writes and there is no watermark store;
 //! - a sequence that was dropped before a crash issues no further ID, and no recovery moves it.
 
 mod commands;
@@ -35,11 +35,11 @@ use crate::rng::ChanceExt as _;
 const BUFFERED: &str = "orders";
 /// Reserves for every call.
 const STRICT: &str = "invoices";
-/// Has a counter for each key. Only an independent store protects it.
+/// Has a counter for each key. Only a watermark store protects it.
 const PER_KEY: &str = "tickets";
 /// Has too few IDs for a skip, so it must stop after a power loss.
 const BOUNDED: &str = "seats";
-/// Is dropped just before the first power loss, if there is an independent store.
+/// Is dropped just before the first power loss, if there is a watermark store.
 const DROPPED: &str = "retired";
 /// Issues large ranges to commands, if the store declares skipping.
 const BULK: &str = "imports";
@@ -59,7 +59,7 @@ pub enum Deployment {
     Unsynced,
     /// Likewise, but the store declares skipping. No client opts in, and some are commands.
     Declared,
-    /// Default settings and power losses, with an independent store.
+    /// Default settings and power losses, with a watermark store.
     Independent,
 }
 
@@ -69,7 +69,7 @@ struct Scenario {
     deployment: Deployment,
     store: SimulatedStore,
     cluster: Arc<Cluster>,
-    /// Carries the requests to host directories and the independent store, which have no faults.
+    /// Carries the requests to host directories and the watermark store, which have no faults.
     elsewhere: SimulatedStore,
     independent: Option<MemoryStore>,
     monitor: Monitor,

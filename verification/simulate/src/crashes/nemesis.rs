@@ -29,7 +29,7 @@ impl Server {
         Self { process: Process::start(scenario, directory.as_ref()), directory }
     }
 
-    /// Starts a server on a new host. With an independent store, it needs no directory.
+    /// Starts a server on a new host. With a watermark store, it needs no directory.
     fn start_afresh(scenario: &Arc<Scenario>) -> Self {
         Self::start(scenario, scenario.independent.is_none().then(MemoryStore::new))
     }

@@ -31,7 +31,7 @@ pub(super) struct Process {
     tasks: JoinSet<()>,
 }
 
-/// Returns a handle that keeps watermarks in the store, any independent store, and `directory`.
+/// Returns a handle that keeps watermarks in the store, any watermark store, and `directory`.
 pub(super) fn connect(
     scenario: &Scenario,
     directory: Option<&MemoryStore>,

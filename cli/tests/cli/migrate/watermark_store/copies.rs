@@ -1,10 +1,10 @@
-//! Old primaries and copies of the independent store (S35).
+//! Old primaries and copies of the watermark store (S35).
 
 use super::{ALLOC, Durable};
 use crate::env::wait_until;
 use crate::serve::Served;
 
-const OTHER_SERVER: &str = "reach different copies of the independent store";
+const OTHER_SERVER: &str = "reach different copies of the watermark store";
 
 /// Like a DNS record, the default `search_path` directs only new connections to another table.
 #[test]

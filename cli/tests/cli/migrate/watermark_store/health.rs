@@ -8,7 +8,7 @@ use crate::env::{TestEnv, wait_until};
 use crate::serve::Served;
 use crate::serve::health::{assert_available, assert_outage, serve};
 
-/// A server whose independent store is behind a proxy. The fields are dropped in this order.
+/// A server whose watermark store is behind a proxy. The fields are dropped in this order.
 struct Deployment {
     server: Served,
     proxy: Proxy,

@@ -1,4 +1,4 @@
-//! PostgreSQL, MySQL and MariaDB as the independent store.
+//! PostgreSQL, MySQL and MariaDB as the watermark store.
 
 mod connections;
 #[cfg(all(unix, feature = "serve"))]
@@ -298,7 +298,7 @@ fn sources_init_creates_a_table_that_migration_ignores() {
 #[test]
 #[ignore = "sources: needs PostgreSQL"]
 fn sources_every_client_must_use_the_database_of_init() {
-    const REQUIRED: &str = "requires an independent store that this client does not use";
+    const REQUIRED: &str = "requires a watermark store that this client does not use";
     let (right, wrong) = (Durable::postgres(), Durable::postgres());
     let env = right.initialized_host();
     env.ok(ALLOC);

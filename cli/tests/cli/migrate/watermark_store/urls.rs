@@ -66,7 +66,7 @@ const MYSQL_FRAMEWORKS: &[&str] = &[
 
 const SOCKET: &str = ".s.PGSQL.5432";
 
-/// An independent store in use, which can also be reached through a Unix socket.
+/// A watermark store in use, which can also be reached through a Unix socket.
 struct Fixture {
     env: TestEnv,
     folder: tempfile::TempDir,
@@ -198,7 +198,7 @@ fn sources_copy_that_a_parameter_selects_is_refused_until_it_replaces_the_origin
 
     env.ok(&["init", "--watermark-store", &copy, "--replace-watermark-store", &original]);
     assert_eq!(fixture.alloc(&copy), "3\n");
-    env.fails(1, "requires an independent store that this client does not use", ALLOC);
+    env.fails(1, "requires a watermark store that this client does not use", ALLOC);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Two servers, a batch job and a Rust service that share an independent store.
+//! Two servers, a batch job and a Rust service that share a watermark store.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -113,7 +113,7 @@ impl Application {
     }
 }
 
-/// Returns the URL of the independent store, and its password.
+/// Returns the URL of the watermark store, and its password.
 fn login(sql: &Durable) -> (String, String) {
     let [_, password, ..] = sql.database.parts();
     (sql.database.url().replace(&format!(":{password}@"), "@"), password)

@@ -1,4 +1,4 @@
-//! With an independent store, either database may lose data while every client keeps running.
+//! With a watermark store, either database may lose data while every client keeps running.
 //!
 //! `cargo xtask test data-loss` takes a PostgreSQL and a MySQL application through the same faults of
 //! one cluster with default settings.
