@@ -17,7 +17,7 @@ mod journal;
 mod location;
 mod locations;
 mod options;
-mod refill;
+mod reconcile;
 mod registration;
 mod removal;
 mod repair;

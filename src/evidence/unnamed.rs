@@ -231,7 +231,7 @@ impl WatermarkStore for Aliased {
         })
     }
 
-    /// Omits the secondary scope, because a refill asks what the primary one lacks.
+    /// Omits the secondary scope, because a reconciliation asks what the primary one lacks.
     fn read_many_watermarks<'a>(
         &'a self,
         scope: &'a str,

@@ -53,7 +53,7 @@
 //! | S28 | Of several simultaneous moves, one proceeds | `recovery/move_lock.rs` |
 //! | S29 | With a declared watermark store, IDs are used only after a conditional write there | `protection/claim.rs`, `evidence/claims.rs` |
 //! | S30 | A client then repairs a row that has lost writes, unless both databases have | `evidence/repair.rs`, `protection/repair.rs` |
-//! | S31 | Servers refill a watermark store that has lost writes | `recovery/reconcile.rs`, `recovery/heartbeat.rs` |
+//! | S31 | Servers reconcile a watermark store that has lost writes | `recovery/reconcile.rs`, `recovery/heartbeat.rs` |
 //! | S32 | Every client obeys the protection that the store declares | `evidence/declaration.rs`, `catalog/skipping.rs` |
 //! | S33 | If it declares skipping, IDs beyond the margin are issued only once they are on disk | `evidence/checkpoint.rs` |
 //! | S34 | Reservations are suspended while an operator changes the protection | `recovery/change/`, `evidence/suspension.rs` |

@@ -90,8 +90,8 @@ struct Failures {
     timeouts: usize,
 }
 
-/// Repairs the store from its declared watermark store, and refills that from the store.
-/// Returns the sequences that were refilled. `on_progress` receives the number of rows done.
+/// Repairs the store from its declared watermark store, and raises that to the rows.
+/// Returns the sequences that were reconciled. `on_progress` receives the number of rows done.
 ///
 /// A sequence or key that cannot be repaired makes the call fail once the others are done.
 #[boxed]
@@ -158,14 +158,14 @@ impl Reconciliation {
         }
         clones::record_original(catalog).await?;
         moves::spread(catalog).await?;
-        let (refilled, listed) = self.compare_rows(&sequences, u64::MAX, on_progress).await?;
+        let (reconciled, listed) = self.compare_rows(&sequences, u64::MAX, on_progress).await?;
         for (row, protocol) in sequences.into_values() {
             if row.is_per_key() && !row.is_awaiting_recovery() {
                 let parent = Arc::new(Parent::unchecked(protocol, row.definition()));
                 self.defer_failure(self.repair_keys(&parent, &listed).await)?;
             }
         }
-        self.finish(refilled)
+        self.finish(reconciled)
     }
 
     /// Returns whether to repeat a request after `error`. First waits for the end of an
@@ -264,7 +264,7 @@ impl Reconciliation {
         let position = protocol.position(deadline).await?;
         let mut row = position.row;
         if self.writes {
-            // Even if this fails, the watermark store is refilled with the row and its keys.
+            // Even if this fails, the watermark store is raised to the row and its keys.
             let repaired = self.defer_failure(self.repair_sequence(&protocol, position).await)?;
             row = repaired.flatten().or(row);
         }
@@ -342,7 +342,7 @@ impl Reconciliation {
             }
             let behind = self.keep_unrecorded(take(&mut pending)).await?;
             if self.writes {
-                self.refill(&behind).await?;
+                self.raise_watermarks(&behind).await?;
             }
             found.extend(behind.iter().map(|counters| counters.sequence.name().clone()));
         }
@@ -368,10 +368,11 @@ impl Reconciliation {
     }
 
     /// Raises the watermark store to the rows.
-    async fn refill(&self, all: &[Counters<'_>]) -> Result<(), Error> {
+    async fn raise_watermarks(&self, all: &[Counters<'_>]) -> Result<(), Error> {
         let writes = all.iter().map(|Counters { sequence, parent_row, rows }| async move {
             let Protocol { locations, state, .. } = sequence;
-            self.send(&|until| locations.refill(&state.watermarks, *parent_row, rows, until)).await
+            self.send(&|until| locations.reconcile(&state.watermarks, *parent_row, rows, until))
+                .await
         });
         try_join_limited(CONCURRENCY, writes).await.map(drop)
     }

@@ -122,7 +122,7 @@ async fn examine(
     let required = required.unwrap_or_default();
     let has_tag = catalog.read_entry(Kind::Registered, &name_of(required.tag())).await?.is_some();
 
-    // Another user may refill a lost database, but a copy must not keep the original's tag.
+    // Another user may fill a lost database, but a copy must not keep the original's tag.
     let url = catalog.with_journal(|it| it.read_url(&required)).await?;
     let has_url = if has_tag { url.is_declared() } else { url.is_at_declared_location() };
 

@@ -152,11 +152,11 @@ impl Comparisons {
         }
 
         match result {
-            Ok(refilled) => {
+            Ok(reconciled) => {
                 self.set_compared();
-                if !refilled.is_empty() {
+                if !reconciled.is_empty() {
                     tracing::warn!(
-                        sequences = refilled.len(),
+                        sequences = reconciled.len(),
                         "the watermark store was behind, and was refilled from the store"
                     );
                 }

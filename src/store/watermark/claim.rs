@@ -29,5 +29,5 @@ pub struct Claim<'a> {
 }
 
 /// The watermarks for each of [`Claim::reads`], or `None` unless this very request has durably
-/// stored the claim. An equal watermark proves nothing, because a refill can have written it.
+/// stored the claim. An equal watermark proves nothing, because reconciling can write it too.
 pub type Claimed = Option<Vec<Vec<DurableWatermark>>>;

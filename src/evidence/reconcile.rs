@@ -1,4 +1,4 @@
-//! The requests with which a refill compares rows with the watermark store (S31).
+//! The requests with which a reconciliation compares rows with the watermark store (S31).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -62,7 +62,7 @@ impl Locations {
     /// Raises the watermark store to `rows`. With a `parent_row`, they are one
     /// [batch](Self::batch_size) of the keys of `sequence`, and otherwise its own row.
     #[boxed]
-    pub(crate) async fn refill(
+    pub(crate) async fn reconcile(
         &self,
         sequence: &WatermarkState,
         parent_row: Option<Row>,
