@@ -32,7 +32,7 @@ pub(crate) async fn await_sync(catalog: &Catalog, began: Instant) -> Result<(), 
 /// store skips ahead and its nodes sync periodically.
 pub async fn disk_wait(catalog: &Catalog) -> Result<Duration, Error> {
     let admission = skipping::enter(catalog).await?;
-    Ok(admission.ticket.map_or(Duration::ZERO, |_| catalog.store.guard().sync_time()))
+    Ok(admission.era.map_or(Duration::ZERO, |_| catalog.store.guard().sync_time()))
 }
 
 /// Logs that a change waits for the disks. `lseq` shows `wait_seconds` as a countdown.

@@ -119,7 +119,7 @@ impl Operation {
             let recorded = evidence.decisions.without_clones().drop();
             let flagged = async {
                 let tag = recorded.map_or(target, |entry| entry.tag);
-                protocol.decide(Kind::Drop, true, tag, deadline).await?;
+                protocol.open_entry(Kind::Drop, tag, deadline).await?;
                 self.flag(row).await
             };
             let last = match flagged.await {
@@ -130,7 +130,7 @@ impl Operation {
                 }
                 // A client that may not write the row must not stop the sequence through the journal.
                 Err(error @ Error::Refused { .. }) if recorded.is_none() && target.is_nil() => {
-                    let undo = protocol.decide(Kind::Drop, false, target, deadline);
+                    let undo = protocol.close_entry(Kind::Drop, target, deadline);
                     return Err(undo.await.map_or_else(Error::after_change, |()| error));
                 }
                 Err(error) => return Err(error.after_change()),
@@ -163,7 +163,7 @@ impl Operation {
         let mut retry = Retry::until(self.deadline);
         while !row.retired && !self.try_change(&row, Change::Retire).await? {
             self.back_off(&mut retry).await?;
-            match self.protocol.read_unchecked(&mut retry).await? {
+            match self.protocol.read_and_complete(&mut retry).await? {
                 Some(found) if found.created == row.created => row = found,
                 _ => return Ok(None),
             }
@@ -181,7 +181,7 @@ impl Operation {
             .await?;
         if !evidence.decisions.was_never_dropped() {
             self.protocol
-                .decide(Kind::Drop, false, new.created.unwrap_or_default(), self.deadline)
+                .close_entry(Kind::Drop, new.created.unwrap_or_default(), self.deadline)
                 .await?;
         }
         Ok(())
@@ -193,7 +193,7 @@ impl Operation {
     pub(super) async fn confirm_revival(&self) -> Result<(), Error> {
         if let Some(entry) = self.protocol.read_decisions(self.deadline).await?.revival()
             && let Some(Row { created: Some(created), retired: false, .. }) =
-                self.read_unchecked().await?.0
+                self.read_and_complete().await?.0
         {
             self.protocol.amend(Kind::Drop, entry, created, self.deadline).await?;
         }

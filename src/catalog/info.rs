@@ -66,7 +66,7 @@ impl SequenceInfo {
         let name = protocol.name().clone();
         Ok(match row {
             Ok(row) => {
-                let stop = protocol.stop_of_listed(&row, deadline).await?;
+                let stop = protocol.diagnose_listed_row(&row, deadline).await?;
                 Ok(Self::compared(name, &row, stop.as_deref()))
             }
             Err(problem) => Err(CorruptSequence { name, problem }),

@@ -7,7 +7,7 @@ use super::read::inspect;
 use super::{Catalog, CorruptSequence, SequenceInfo};
 use crate::error::Error;
 use crate::error::missing::KnownNames;
-use crate::protocol::creation_grace;
+use crate::protocol::{Creator, creation_grace};
 use crate::runtime::boxed;
 use crate::store::pages::Pages;
 use crate::store::{DurableWatermark, Listed, WatermarkStore};
@@ -86,7 +86,9 @@ pub async fn list_omitted(catalog: &Catalog) -> Result<Vec<SequenceName>, Error>
     }
     let mut omitted = BTreeSet::new();
     for name in unrecorded_names(catalog).await? {
-        match catalog.run(&name, |operation| async move { operation.read_unchecked().await }).await
+        match catalog
+            .run(&name, |operation| async move { operation.read_and_complete().await })
+            .await
         {
             Ok((Some(_), None)) => omitted.extend([name]),
             Ok(_) | Err(Error::IsKey { .. }) => {}
@@ -138,7 +140,9 @@ pub async fn restore_creations(catalog: &Catalog, dry_run: bool) -> Result<u64, 
             let restore = catalog.run(&name, |operation| async move {
                 let (protocol, deadline) = (&operation.protocol, operation.deadline);
                 Ok(protocol.read_creation(deadline).await?.is_none()
-                    && (dry_run || protocol.write_creation(created, None, deadline).await?))
+                    && (dry_run
+                        || protocol.write_creation(created, None, deadline).await?
+                            == Creator::ThisCall))
             });
             count += u64::from(restore.await?);
         }

@@ -63,7 +63,7 @@ pub(super) async fn open_unchecked(
     let catalog = catalog.for_recovery();
     let open = |operation: Operation| async move {
         check_name(operation.protocol.name())?;
-        operation.check_restorable(operation.read_unchecked().await?.0, definition)?;
+        operation.check_restorable(operation.read_and_complete().await?.0, definition)?;
         Ok(Parent::unchecked(operation.protocol, definition))
     };
     Ok(KeyCatalog { parent: Arc::new(catalog.run(name, open).await?), catalog })
@@ -142,7 +142,7 @@ impl KeyCatalog {
         let protocol = Protocol::for_key(&self.parent, key)?;
         let deadline = deadline(self.catalog.timeout)?;
         let (row, lacks_watermark) = if !self.parent.is_checked {
-            (protocol.read_key_unchecked(deadline).await?, false)
+            (protocol.read_key_ignoring_watermarks(deadline).await?, false)
         } else if is_read_only {
             protocol.check_stop()?;
             let Position { row, stop, .. } = protocol.position(deadline).await?;

@@ -53,11 +53,11 @@ pub(crate) async fn forget_move(catalog: &Catalog, name: &SequenceName) -> Resul
     let forget = catalog.run(name, |Operation { protocol, deadline, .. }| async move {
         let decisions = protocol.position(deadline).await?.evidence.decisions;
         if decisions.arrival().is_some() {
-            protocol.decide(Kind::Arrival, false, Uuid::nil(), deadline).await?;
+            protocol.close_entry(Kind::Arrival, Uuid::nil(), deadline).await?;
         }
         let has_left = decisions.target().is_some();
         if has_left {
-            protocol.decide(Kind::Departure, false, Uuid::nil(), deadline).await?;
+            protocol.close_entry(Kind::Departure, Uuid::nil(), deadline).await?;
         }
         Ok(has_left)
     });

@@ -9,10 +9,10 @@ use super::info::{Advance, Advanced, SequenceInfo};
 use crate::error::{Error, Stop, StopCause, invalid};
 use crate::evidence::Verdict;
 use crate::handle::RecordFields;
-use crate::protocol::{Plan, Position, Protocol, Retry, creation_grace};
+use crate::protocol::{Creator, Plan, Position, Protocol, Retry, creation_grace};
 use crate::recording::MaybeRecorder;
 use crate::runtime::boxed;
-use crate::store::{Change, RecordKind, Row};
+use crate::store::{Change, RecordKind, Row, Swapped};
 use crate::values::{Definition, LamportTimestamp, SequenceName};
 
 /// The context of one catalog operation.
@@ -59,8 +59,8 @@ impl Operation {
 
     /// Reads the row and creation record without validating them, so that operators can inspect a
     /// stopped sequence.
-    pub(crate) async fn read_unchecked(&self) -> Result<(Option<Row>, Option<Uuid>), Error> {
-        let row = self.protocol.read_unchecked(&mut Retry::until(self.deadline)).await?;
+    pub(crate) async fn read_and_complete(&self) -> Result<(Option<Row>, Option<Uuid>), Error> {
+        let row = self.protocol.read_and_complete(&mut Retry::until(self.deadline)).await?;
         Ok((row, self.protocol.read_creation(self.deadline).await?))
     }
 
@@ -173,7 +173,7 @@ impl Operation {
         let mut retry = Retry::until(self.deadline);
         let grace_deadline = creation_grace(self.deadline);
         loop {
-            let (row, creation) = self.read_unchecked().await?;
+            let (row, creation) = self.read_and_complete().await?;
             // S22: only a recovery of its keys may recreate a per-key sequence.
             self.check_ordinary(creation)?;
             if creation.is_none() && row.is_some() {
@@ -250,8 +250,8 @@ impl Operation {
             self.end_drop(&new).await?;
         }
         // S6: write the creation record first, so no client mistakes the new row for the old one.
-        let is_written = self.protocol.write_creation(created, creation, self.deadline).await?;
-        let won = is_written
+        let creator = self.protocol.write_creation(created, creation, self.deadline).await?;
+        let won = creator == Creator::ThisCall
             && match row {
                 Some(row) => self.try_change(&row, Change::Revive { to, created }).await?,
                 None => {
@@ -279,7 +279,7 @@ impl Operation {
     async fn reconcile_creation_record(&self) -> Result<(), Error> {
         let mut retry = Retry::until(self.deadline);
         loop {
-            let (row, creation) = self.read_unchecked().await?;
+            let (row, creation) = self.read_and_complete().await?;
             let created = row.filter(|row| !row.retired).and_then(|row| row.created);
             match (created, creation) {
                 (Some(created), Some(creation)) if created != creation => {
@@ -331,12 +331,12 @@ impl Operation {
         let (protocol, mut retry) = (&self.protocol, Retry::until(self.deadline));
         let write =
             protocol.write(&mut retry, |p, until| p.store.swap(p.name(), row, change, until));
-        let is_applied = write.await?;
+        let is_applied = write.await? == Swapped::Applied;
         if is_applied || retry.doubt.is_none() {
             return Ok(is_applied);
         }
         // S3: an earlier attempt may have been applied.
-        let (found, _) = self.read_unchecked().await?;
+        let (found, _) = self.read_and_complete().await?;
         Ok(found.is_some_and(|found| shows(&found, row, change)))
     }
 }

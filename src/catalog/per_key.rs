@@ -76,7 +76,7 @@ impl Operation {
     pub(super) async fn restore_parent(&self, definition: Definition) -> Result<(), Error> {
         let mut retry = Retry::until(self.deadline);
         loop {
-            let (old, creation) = self.read_unchecked().await?;
+            let (old, creation) = self.read_and_complete().await?;
             self.check_restorable(old, definition)?;
             let stored = old.map_or(definition, |old| old.definition());
             let new = Row::parent(stored, self.protocol.rng.creation()?);

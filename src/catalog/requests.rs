@@ -67,7 +67,7 @@ impl Catalog {
         name: &SequenceName,
     ) -> Result<(Option<Row>, Option<Uuid>), Error> {
         self.run(name, |operation| async move {
-            let (row, creation) = operation.read_unchecked().await?;
+            let (row, creation) = operation.read_and_complete().await?;
             let corrupt = |problem| operation.stopped(StopCause::Corrupt(problem));
             Ok((row.map(Row::checked).transpose().map_err(corrupt)?, creation))
         })

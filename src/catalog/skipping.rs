@@ -7,7 +7,7 @@ use tokio::time::{Instant, timeout};
 use super::disk::{await_sync, log_wait, not_on_disk};
 use super::{CONCURRENT_READS, Catalog};
 use crate::error::Error;
-use crate::evidence::{Access, NotOnDisk, Ticket};
+use crate::evidence::{Access, Era, NotOnDisk};
 use crate::runtime::concurrent::try_join_limited;
 use crate::runtime::{self, boxed};
 use crate::store::Row;
@@ -18,7 +18,7 @@ pub(crate) struct Admission {
     catalog: Catalog,
     entered: Instant,
     /// `None` unless the store skips.
-    pub(crate) ticket: Option<Ticket>,
+    pub(crate) era: Option<Era>,
     /// How long a skip has delayed the operation.
     pub(crate) delay: Duration,
 }
@@ -36,7 +36,7 @@ pub async fn await_skip_of(catalog: &Catalog, name: &SequenceName) -> Result<(),
         // This also covers the checks for reading, so the declaration is read once.
         catalog.check_settings(Access::Reserve).await?;
     }
-    if let Admission { ticket: Some(_), delay, .. } = enter_for(catalog, Some(name)).await? {
+    if let Admission { era: Some(_), delay, .. } = enter_for(catalog, Some(name)).await? {
         let all = async {
             while catalog.store.guard().may_skip_soon() {
                 catalog.store.guard().changed().await;
@@ -66,9 +66,9 @@ pub(crate) async fn enter_for(
     while guard.is_declared() {
         let error = match store.active_guard(&catalog.entropy).admit(name) {
             Ok(None) => break,
-            Ok(ticket) => {
+            Ok(era) => {
                 let delay = skip_began.map_or(Duration::ZERO, |it| it.elapsed());
-                return Ok(Admission { ticket, delay, ..Admission::without_ticket(catalog) });
+                return Ok(Admission { era, delay, ..Admission::without_era(catalog) });
             }
             Err(error) => error,
         };
@@ -86,37 +86,32 @@ pub(crate) async fn enter_for(
         }
         guard.changed().await;
     }
-    Ok(Admission::without_ticket(catalog))
+    Ok(Admission::without_era(catalog))
 }
 
 /// Like [`enter`], for an operation that works without a registered watermark store.
 pub(crate) async fn enter_if_declared(catalog: &Catalog) -> Result<Admission, Error> {
     match enter(catalog).await {
         Err(Error::Refused { .. }) if !catalog.store.guard().is_declared() => {
-            Ok(Admission::without_ticket(catalog))
+            Ok(Admission::without_era(catalog))
         }
         entered => entered,
     }
 }
 
 impl Admission {
-    fn without_ticket(catalog: &Catalog) -> Self {
-        Self {
-            catalog: catalog.clone(),
-            entered: Instant::now(),
-            ticket: None,
-            delay: Duration::ZERO,
-        }
+    fn without_era(catalog: &Catalog) -> Self {
+        Self { catalog: catalog.clone(), entered: Instant::now(), era: None, delay: Duration::ZERO }
     }
 
     /// S36: waits until the changes since [`enter`] would survive a crash. If the store skips, the
     /// clients of `names` then need not wait again (S33).
     pub(crate) async fn leave(&self, names: Vec<SequenceName>) -> Result<(), Error> {
-        let ticket = self.ticket.filter(|_| !self.catalog.store.guard().max_wait().is_zero());
-        match ticket {
-            Some(ticket) => {
+        let era = self.era.filter(|_| !self.catalog.store.guard().max_wait().is_zero());
+        match era {
+            Some(era) => {
                 log_wait(self.catalog.store.guard().sync_time());
-                await_disk(&self.catalog, ticket, names).await.map_err(Error::after_change)
+                await_disk(&self.catalog, era, names).await.map_err(Error::after_change)
             }
             // The watermark store has committed every decision.
             None if self.catalog.store.locations().claims() => Ok(()),
@@ -127,23 +122,23 @@ impl Admission {
     /// S33: waits until a skip would find the sequence, and pass the value that it has now.
     #[boxed]
     pub(super) async fn cover(&self, name: &SequenceName) -> Result<(), Error> {
-        let (catalog, Some(ticket)) = (&self.catalog, self.ticket) else { return Ok(()) };
+        let (catalog, Some(era)) = (&self.catalog, self.era) else { return Ok(()) };
         let row = catalog.retry(&|until| catalog.store.store().read(name, until)).await;
         let row = row.map_err(Error::after_change)?.ok_or_else(|| not_on_disk(catalog))?;
         self.await_creation(name, row).await?;
         let guard = catalog.store.guard();
-        guard.cover(ticket, name, &row).await.map_err(|NotOnDisk| not_on_disk(catalog))?;
-        if guard.is_outdated(ticket) { Err(not_on_disk(catalog)) } else { Ok(()) }
+        guard.cover(era, name, &row).await.map_err(|NotOnDisk| not_on_disk(catalog))?;
+        if guard.is_outdated(era) { Err(not_on_disk(catalog)) } else { Ok(()) }
     }
 
     /// S33: waits until the creation or revival of `row` is on disk. The wait has a task of its own,
     /// so that callers with a shorter timeout do not start it over forever.
     pub(crate) async fn await_creation(&self, name: &SequenceName, row: Row) -> Result<(), Error> {
-        let (catalog, Some(ticket)) = (&self.catalog, self.ticket) else { return Ok(()) };
+        let (catalog, Some(era)) = (&self.catalog, self.era) else { return Ok(()) };
         let (owned, name) = (catalog.clone(), name.clone());
         let deadline = Instant::now() + catalog.timeout + catalog.store.guard().max_wait();
         let wait = async move {
-            let awaited = owned.store.guard().await_creation(ticket, &name, &row).await;
+            let awaited = owned.store.guard().await_creation(era, &name, &row).await;
             awaited.map_err(|NotOnDisk| not_on_disk(&owned))
         };
         runtime::detached(catalog.store.location_arc(), deadline, wait).await
@@ -154,7 +149,7 @@ impl Admission {
 #[boxed]
 pub(crate) async fn await_disk(
     catalog: &Catalog,
-    ticket: Ticket,
+    era: Era,
     mut names: Vec<SequenceName>,
 ) -> Result<(), Error> {
     let guard = catalog.store.guard();
@@ -170,5 +165,5 @@ pub(crate) async fn await_disk(
     });
     let rows = try_join_limited(CONCURRENT_READS, reads).await?;
     let rows: Vec<_> = rows.into_iter().flatten().collect();
-    guard.await_disk(ticket, &rows).await.map_err(|NotOnDisk| not_on_disk(catalog))
+    guard.await_disk(era, &rows).await.map_err(|NotOnDisk| not_on_disk(catalog))
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::guard::{Guard, POLL_INTERVAL, POLL_TIMEOUT, Ticket, View};
+use super::guard::{Era, Guard, POLL_INTERVAL, POLL_TIMEOUT, View};
 use super::journal::{Checkpoint, Kind, name_of};
 use crate::runtime::boxed;
 use crate::store::Row;
@@ -58,7 +58,7 @@ struct Confirmed {
     /// When it was confirmed, on the client's clock.
     time: Duration,
     /// Changes with every possible loss, which may have included this value.
-    ticket: Ticket,
+    era: Era,
 }
 
 impl SyncProgress {
@@ -71,8 +71,8 @@ impl SyncProgress {
     }
 
     /// Returns the latest confirmed value that `view` shows to be on disk, and forgets earlier ones.
-    pub(super) fn latest_on_disk(&mut self, ticket: Ticket, view: &View) -> Option<i64> {
-        self.pending.retain(|confirmed| confirmed.ticket == ticket);
+    pub(super) fn latest_on_disk(&mut self, era: Era, view: &View) -> Option<i64> {
+        self.pending.retain(|confirmed| confirmed.era == era);
         let latest = self.pending.iter().rposition(|confirmed| view.is_synced(confirmed.time))?;
         self.pending.drain(..latest);
         Some(self.pending[0].value)
@@ -89,7 +89,7 @@ impl Guard {
     #[boxed]
     pub(crate) async fn await_creation(
         &self,
-        ticket: Ticket,
+        era: Era,
         name: &SequenceName,
         row: &Row,
     ) -> Result<(), NotOnDisk> {
@@ -110,13 +110,13 @@ impl Guard {
             wait_seconds = self.sync_time().as_secs(),
             "waiting until the new sequence is on the cluster's disks"
         );
-        self.await_disk(ticket, &[(name.clone(), *row)]).await
+        self.await_disk(era, &[(name.clone(), *row)]).await
     }
 
     /// Waits until a skip would pass the confirmed `row`.
     pub(crate) async fn cover(
         &self,
-        ticket: Ticket,
+        era: Era,
         name: &SequenceName,
         row: &Row,
     ) -> Result<(), NotOnDisk> {
@@ -128,16 +128,16 @@ impl Guard {
                 "waiting for the cluster's disks, because a crash could lose over a million IDs"
             );
         };
-        self.await_within(MARGIN_IDS, ticket, name, row, &on_wait).await
+        self.await_within(MARGIN_IDS, era, name, row, &on_wait).await
     }
 
     /// Waits until the confirmed `row` is at most `limit` IDs beyond a value that is on disk. Calls
-    /// `on_wait` unless it is already. `ticket` must be from before the row was confirmed.
+    /// `on_wait` unless it is already. `era` must be from before the row was confirmed.
     #[boxed]
     pub(super) async fn await_within(
         &self,
         limit: u64,
-        ticket: Ticket,
+        era: Era,
         name: &SequenceName,
         row: &Row,
         on_wait: &(dyn Fn() + Sync),
@@ -149,7 +149,7 @@ impl Guard {
             return Ok(());
         }
 
-        let confirmed = Confirmed { value, time: self.clock.elapsed(), ticket };
+        let confirmed = Confirmed { value, time: self.clock.elapsed(), era };
         self.with_progress(name, |progress| progress.add(row.definition(), confirmed));
 
         let end = Instant::now() + self.max_wait();
@@ -159,7 +159,7 @@ impl Guard {
         }
 
         let mut on_wait = Some(on_wait);
-        while Instant::now() < end && !self.is_outdated(ticket) {
+        while Instant::now() < end && !self.is_outdated(era) {
             synced = self.renew_checkpoint(name, row, confirmed, synced).await;
             if unsynced(synced) <= limit {
                 return Ok(());
@@ -183,13 +183,13 @@ impl Guard {
     ) -> i64 {
         let definition = row.definition();
         let checkpoint = self.read_checkpoint(name, row).await;
-        let Some(view) = self.view(confirmed.ticket) else { return known };
+        let Some(view) = self.view(confirmed.era) else { return known };
 
         let (shared, has_pending) = checkpoint.map_or((known, false), |it| it.on_disk(&view));
         let own = if view.is_synced(confirmed.time) {
             Some(confirmed.value)
         } else {
-            self.with_progress(name, |progress| progress.latest_on_disk(confirmed.ticket, &view))
+            self.with_progress(name, |progress| progress.latest_on_disk(confirmed.era, &view))
         };
         let synced = own
             .into_iter()
@@ -210,18 +210,18 @@ impl Guard {
     /// Waits until the writes so far are on disk, and records that for `rows`.
     pub(crate) async fn await_disk(
         &self,
-        ticket: Ticket,
+        era: Era,
         rows: &[(SequenceName, Row)],
     ) -> Result<(), NotOnDisk> {
         let written = self.clock.elapsed();
         let end = Instant::now() + self.sync_timeout();
-        while Instant::now() < end && !self.is_outdated(ticket) {
-            if let Some(view) = self.view(ticket).filter(|view| view.is_synced(written)) {
+        while Instant::now() < end && !self.is_outdated(era) {
+            if let Some(view) = self.view(era).filter(|view| view.is_synced(written)) {
                 for (name, row) in rows {
                     self.raise_synced(name, row, row.timestamp.value);
                     self.save_checkpoint(name, row, row.timestamp.value, &view).await;
                 }
-                return if self.is_outdated(ticket) { Err(NotOnDisk) } else { Ok(()) };
+                return if self.is_outdated(era) { Err(NotOnDisk) } else { Ok(()) };
             }
             self.changed().await;
         }

@@ -1,6 +1,6 @@
 //! Keeps reservations away from ranges that the cluster may have lost in a crash (S24, S25).
 //!
-//! `watch.rs` polls the nodes. A reservation asks the guard for a ticket, and automatic recovery
+//! `watch.rs` polls the nodes. A reservation asks the guard for the current era, and automatic recovery
 //! asks it for the losses and reports the sequences that it has dealt with.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -45,7 +45,7 @@ pub(crate) enum Method {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Losses {
     pub(crate) count: u64,
-    pub(crate) ticket: Ticket,
+    pub(crate) era: Era,
     /// When the latest one ended, on a node's clock.
     pub(crate) at: i64,
     /// The nodes since then.
@@ -70,7 +70,7 @@ impl Losses {
 
 /// Identifies the time between two possible losses, or changes of the method.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Ticket(u64);
+pub(crate) struct Era(u64);
 
 /// A conclusive view of the nodes.
 #[derive(Clone, Copy, Debug)]
@@ -114,7 +114,7 @@ pub(crate) struct Guard {
 struct State {
     /// The method that the other fields belong to.
     method: Option<Method>,
-    ticket: Ticket,
+    era: Era,
     restarts: Restarts,
     view: Option<View>,
     /// Why the nodes cannot be watched.
@@ -215,7 +215,7 @@ impl Guard {
     /// Forgets the nodes, because automatic recovery starts over with `method`.
     pub(crate) fn reset(&self, method: Option<Method>) {
         let mut state = lock(&self.state);
-        *state = State { method, ticket: Ticket(state.ticket.0 + 1), ..State::default() };
+        *state = State { method, era: Era(state.era.0 + 1), ..State::default() };
     }
 
     /// Waits for a new view or the release of all sequences, but no longer than a [`TICK`].
@@ -237,8 +237,8 @@ impl Guard {
     }
 
     /// Lets an attempt on this sequence, or on any, begin, or fails until it may (S25). Returns
-    /// `None` if the attempt needs no [confirmation](Self::confirm).
-    pub(crate) fn admit(&self, name: Option<&SequenceName>) -> Result<Option<Ticket>, StoreError> {
+    /// `None` if the attempt needs no [confirmation](Self::is_current).
+    pub(crate) fn admit(&self, name: Option<&SequenceName>) -> Result<Option<Era>, StoreError> {
         if !self.watches() {
             return Ok(None);
         }
@@ -251,7 +251,7 @@ impl Guard {
             name.inspect(|name| self.want(name));
             return Err(waiting("the cluster may have lost writes, and is being recovered"));
         }
-        Ok(Some(state.ticket))
+        Ok(Some(state.era))
     }
 
     /// Tells automatic recovery that a caller waits for this sequence.
@@ -269,7 +269,7 @@ impl Guard {
     }
 
     /// Like [`admit`](Self::admit), but for a key, which cannot skip.
-    pub(crate) fn admit_key(&self) -> Result<Option<Ticket>, StoreError> {
+    pub(crate) fn admit_key(&self) -> Result<Option<Era>, StoreError> {
         if !self.skips() {
             return self.admit(None);
         }
@@ -289,19 +289,19 @@ impl Guard {
     }
 
     /// S24: returns whether no loss has overlapped an attempt, or fails until that is known.
-    pub(crate) fn confirm(&self, ticket: Ticket) -> Result<bool, StoreError> {
+    pub(crate) fn is_current(&self, era: Era) -> Result<bool, StoreError> {
         let state = lock(&self.state);
-        if state.ticket == ticket { self.demand_view(&state).map(|_| true) } else { Ok(false) }
+        if state.era == era { self.demand_view(&state).map(|_| true) } else { Ok(false) }
     }
 
-    pub(crate) fn is_outdated(&self, ticket: Ticket) -> bool {
-        lock(&self.state).ticket != ticket
+    pub(crate) fn is_outdated(&self, era: Era) -> bool {
+        lock(&self.state).era != era
     }
 
-    /// Returns the current view, if it confirms `ticket`.
-    pub(super) fn view(&self, ticket: Ticket) -> Option<View> {
+    /// Returns the current view, if it confirms `era`.
+    pub(super) fn view(&self, era: Era) -> Option<View> {
         let state = lock(&self.state);
-        self.demand_view(&state).ok().filter(|_| state.ticket == ticket)
+        self.demand_view(&state).ok().filter(|_| state.era == era)
     }
 
     /// Like [`check_view`](Self::check_view), but also asks for the next poll. The view therefore
@@ -351,9 +351,9 @@ impl Guard {
     }
 
     /// Returns the latest view, however old it is. It suffices only for estimates.
-    pub(super) fn latest_view(&self) -> Option<(Ticket, View)> {
+    pub(super) fn latest_view(&self) -> Option<(Era, View)> {
         let state = lock(&self.state);
-        state.view.map(|view| (state.ticket, view))
+        state.view.map(|view| (state.era, view))
     }
 
     /// Returns when a reservation of this sequence last began to wait for the disk (S33).
@@ -408,7 +408,7 @@ impl Guard {
         if let Some(time) = finding.loss {
             state.losses += 1;
             state.loss_time = time;
-            state.ticket.0 += 1;
+            state.era.0 += 1;
             state.released.clear();
         }
         if finding.is_conclusive {
@@ -442,7 +442,7 @@ impl Guard {
         };
         is_known.then(|| Losses {
             count: state.losses,
-            ticket: state.ticket,
+            era: state.era,
             at: state.loss_time,
             nodes: state.restarts.known.clone(),
         })
@@ -457,19 +457,24 @@ impl Guard {
         state.settled == Some(state.losses) || state.released.contains(name)
     }
 
-    /// Lets reservations of these sequences, or of all, continue after `losses`. Returns `false`,
-    /// and does nothing, if there has been a further loss.
-    pub(crate) fn release(&self, losses: &Losses, names: &[SequenceName], is_all: bool) -> bool {
+    /// Lets reservations of these sequences continue after `losses`. Returns `false`, and does
+    /// nothing, if there has been a further loss.
+    pub(crate) fn release(&self, losses: &Losses, names: &[SequenceName]) -> bool {
         let mut state = lock(&self.state);
         if state.losses != losses.count {
             return false;
         }
         state.released.extend(names.iter().cloned());
-        if is_all {
+        true
+    }
+
+    /// Lets all reservations continue after `losses`, unless there has been a further loss.
+    pub(crate) fn release_all(&self, losses: &Losses) {
+        let mut state = lock(&self.state);
+        if state.losses == losses.count {
             state.settled = Some(losses.count);
             self.changes.notify_waiters();
         }
-        true
     }
 }
 

@@ -31,7 +31,7 @@ impl<'a> Journal<'a> {
         previous: Option<Heartbeat>,
     ) -> Result<(Heartbeat, bool), StoreError> {
         let Self { locations, deadline, .. } = self;
-        let entry = self.set(Kind::Heartbeat, name, false, Uuid::nil()).await?;
+        let entry = self.close(Kind::Heartbeat, name, Uuid::nil()).await?;
         let is_kept = async {
             let Some(previous) = &previous else { return Ok(false) };
             self.has_kept(Kind::Heartbeat, &previous.name, previous.entry).await

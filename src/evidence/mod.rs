@@ -39,7 +39,7 @@ pub(crate) use self::decisions::Decisions;
 pub use self::declaration::Declaration;
 pub(crate) use self::declaration::{Access, DECLARATION_LIFETIME, disputed, refused};
 pub(crate) use self::guard::{
-    Guard, Losses, MIN_RESTART, Method, POLL_INTERVAL, POLL_TIMEOUT, TICK, Ticket,
+    Era, Guard, Losses, MIN_RESTART, Method, POLL_INTERVAL, POLL_TIMEOUT, TICK,
 };
 pub(crate) use self::heartbeat::Heartbeat;
 pub(crate) use self::inspect::KeySource;
@@ -50,7 +50,7 @@ pub(crate) use self::journal::{
 pub(crate) use self::locations::{Locations, Urgency};
 pub use self::options::WatermarkOptions;
 pub(crate) use self::registration::wrong_store;
-pub(crate) use self::repair::{Repair, Step};
+pub(crate) use self::repair::{Repair, RepairWrite};
 pub use self::report::{
     FoundWatermark, WatermarkFailure, WatermarkKind, WatermarkOrigin, WatermarkReport,
 };

@@ -55,8 +55,8 @@ impl<'a> Journal<'a> {
             .is_none_or(|it| !it.is_open)
         {
             // In this order, an interruption cannot lock out the clients.
-            self.set(Kind::Registered, &name_of(tag), true, tag).await?;
-            self.set(Kind::Registration, &Kind::Registration.name(), true, tag).await?;
+            self.open(Kind::Registered, &name_of(tag), tag).await?;
+            self.open(Kind::Registration, &Kind::Registration.name(), tag).await?;
         }
         lock(&self.locations.declared).expire();
         self.check_settings(Access::Reserve).await

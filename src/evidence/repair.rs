@@ -1,6 +1,6 @@
 //! Plans the repair of a row that has lost writes (S30). Performs no I/O.
 //!
-//! [`Repair`] derives from the evidence what a row must show, and [`Step`] chooses the writes that
+//! [`Repair`] derives from the evidence what a row must show, and [`RepairWrite`] chooses the writes that
 //! lead there. Clients, servers and `lseq init` take the result as it is. `lseq recover` adds the
 //! operator's evidence and a margin.
 
@@ -90,13 +90,13 @@ impl Repair<'_> {
 
 /// One conditional write of a repair.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Step {
-    WriteCreation { created: Uuid, replaces: Option<Uuid> },
+pub(crate) enum RepairWrite {
+    Creation { created: Uuid, replaces: Option<Uuid> },
     Insert(Row),
     Change(Row, Change),
 }
 
-impl Step {
+impl RepairWrite {
     /// Returns the next write that brings `row` and its `creation` record to `goal`. It never moves
     /// a row backward or narrows its bounds, and only a revival changes its identity.
     pub(crate) fn toward(goal: Row, row: Option<Row>, creation: Option<Uuid>) -> Option<Self> {
@@ -112,7 +112,7 @@ impl Step {
             && creation != Some(created)
             && !may_be_reviving
         {
-            return Some(Self::WriteCreation { created, replaces: creation });
+            return Some(Self::Creation { created, replaces: creation });
         }
         let Some(row) = row.filter(|row| !row.is_absent_key()) else {
             return (!goal.is_absent_key()).then_some(Self::Insert(goal));
@@ -151,10 +151,10 @@ mod tests {
         let mut creation = None;
         for _ in 0..4 {
             let repair = Repair { row, seen: seen.to_vec(), decisions: &Decisions::default() };
-            match Step::toward(repair.goal(creation, ATTEMPT).unwrap(), row, creation) {
-                Some(Step::WriteCreation { created, .. }) => creation = Some(created),
-                Some(Step::Insert(new)) => row = Some(new),
-                Some(Step::Change(old, change)) => row = Some(old.changed(change)),
+            match RepairWrite::toward(repair.goal(creation, ATTEMPT).unwrap(), row, creation) {
+                Some(RepairWrite::Creation { created, .. }) => creation = Some(created),
+                Some(RepairWrite::Insert(new)) => row = Some(new),
+                Some(RepairWrite::Change(old, change)) => row = Some(old.changed(change)),
                 None => return row.filter(|row| row.created == creation).unwrap(),
             }
         }

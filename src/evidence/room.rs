@@ -8,7 +8,7 @@
 //! each write, in `checkpoint.rs`.
 
 use super::checkpoint::{MARGIN_IDS, NotOnDisk, has_reached};
-use super::guard::{Guard, Ticket};
+use super::guard::{Era, Guard};
 use crate::runtime::boxed;
 use crate::store::Row;
 use crate::values::SequenceName;
@@ -59,8 +59,8 @@ impl Guard {
             return None;
         }
 
-        let own = self.latest_view().and_then(|(ticket, view)| {
-            self.with_progress(name, |progress| progress.latest_on_disk(ticket, &view))
+        let own = self.latest_view().and_then(|(era, view)| {
+            self.with_progress(name, |progress| progress.latest_on_disk(era, &view))
         });
         let definition = row.definition();
         let synced = own
@@ -91,12 +91,12 @@ impl Guard {
     pub(crate) async fn await_room(
         &self,
         needed: Room,
-        ticket: Ticket,
+        era: Era,
         name: &SequenceName,
         row: &Row,
         on_wait: &(dyn Fn() + Sync),
     ) -> Result<(), NotOnDisk> {
-        self.await_within(MARGIN_IDS - needed.0, ticket, name, row, on_wait).await
+        self.await_within(MARGIN_IDS - needed.0, era, name, row, on_wait).await
     }
 
     /// Warns that moving a row by `ids` is about to use up its room.

@@ -84,12 +84,18 @@ impl Recoveries {
         state.stopped.contains(name) && !state.refused.contains_key(name)
     }
 
-    /// Removes a sequence that has been examined, and remembers whether it is left to an operator.
-    pub(crate) fn finish(&self, name: &SequenceName, is_refused: bool) {
+    /// Removes a sequence that has been examined, and needs nothing more.
+    pub(crate) fn finish(&self, name: &SequenceName) {
         let mut state = lock(&self.state);
         state.stopped.remove(name);
         state.refused.remove(name);
-        state.refused.extend(is_refused.then(|| (name.clone(), self.clock.elapsed())));
+    }
+
+    /// Removes a sequence that stays stopped, and delays its next examination.
+    pub(crate) fn leave_to_operator(&self, name: &SequenceName) {
+        let mut state = lock(&self.state);
+        state.stopped.remove(name);
+        state.refused.insert(name.clone(), self.clock.elapsed());
     }
 
     pub(crate) fn add_recovered(&self, name: &SequenceName, skipped: u64) {

@@ -70,7 +70,7 @@ impl Protocol {
     /// Refreshes `row` with the store's cheapest read. Returns `None` if a peek fails.
     async fn poll(&self, row: &Row, retry: &mut Retry) -> Result<Option<Row>, Error> {
         let Some(peek) = self.store.peek(self.name(), retry.deadline) else {
-            return self.read_row(retry).await.map(Some);
+            return self.read_or_repair(retry).await.map(Some);
         };
         let Ok(Some(found)) = peek.await else { return Ok(None) };
         let moved = hinted(row, found).inspect(|_| self.turns.saw(found.node, &self.rng));

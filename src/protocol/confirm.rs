@@ -20,14 +20,14 @@ const QUORUM_READ_TIMEOUT: Duration = Duration::from_millis(500);
 
 impl Protocol {
     /// Checks that after an applied write, the row shows this attempt or a later value.
-    pub(super) async fn cross_check(
+    pub(super) async fn confirm_or_repair(
         &self,
         target: LamportTimestamp,
         retry: &mut Retry,
     ) -> Result<(), Error> {
         retry.add_doubt("the write was applied, but the confirming read failed");
         let sent = self.state.row();
-        let found = self.read_unchecked(retry).await?;
+        let found = self.read_and_complete(retry).await?;
         if self
             .repair_if_lost(sent.as_ref(), found.as_ref(), retry.deadline)
             .await

@@ -13,6 +13,13 @@ use crate::runtime::{Backoff, boxed};
 use crate::store::{Row, Swapped};
 use crate::values::Definition;
 
+/// Who has won the race to write a creation record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Creator {
+    ThisCall,
+    Other,
+}
+
 impl Protocol {
     /// Returns the sequence's row, or `None` if it was never created.
     ///
@@ -102,7 +109,7 @@ impl Protocol {
                 None => Err(self.state.describe(StopCause::Missing).into()),
             };
         }
-        if !self.write_new(&row, deadline).await? {
+        if self.write_new(&row, deadline).await? == Creator::Other {
             return Ok(None);
         }
         self.raise_watermarks(&row, deadline).await?;
@@ -125,39 +132,51 @@ impl Protocol {
         self.retry_read(&mut retry, |p, until| p.store.confirm_absent(p.name(), until)).await
     }
 
-    /// Writes the creation record and row, atomically if the store supports that. Returns whether
-    /// this call created them.
-    async fn write_new(&self, row: &Row, deadline: Instant) -> Result<bool, Error> {
+    /// Writes the creation record and row, atomically if the store supports that.
+    async fn write_new(&self, row: &Row, deadline: Instant) -> Result<Creator, Error> {
         let mut retry = Retry::until(deadline);
         while let Some(creating) = self.store.create_at_once(self.name(), row, deadline) {
             match creating.await {
-                Ok(Swapped::Applied) => return Ok(true),
-                // S3: an earlier attempt may have been applied, so compare identities.
-                Ok(Swapped::NotApplied { .. }) => {
-                    return Ok(self.read_creation(deadline).await? == row.created);
-                }
+                Ok(swapped) => return self.creator(swapped, row.created, deadline).await,
                 Err(error) => retry.write_failed(error, &self.state)?,
             }
             retry.wait(&self.rng, &self.state).await?;
         }
-        if !self.write_creation(row.created.unwrap_or_default(), None, deadline).await? {
-            return Ok(false);
+
+        let creator = self.write_creation(row.created.unwrap_or_default(), None, deadline).await?;
+        if creator == Creator::ThisCall {
+            self.insert(row, deadline).await?;
         }
-        self.insert(row, deadline).await.map(|()| true)
+        Ok(creator)
     }
 
-    /// Writes the creation record. Returns `false` if a conflicting record exists.
+    /// Writes the creation record, unless a conflicting one exists.
     pub(crate) async fn write_creation(
         &self,
         created: Uuid,
         replaces: Option<Uuid>,
         deadline: Instant,
-    ) -> Result<bool, Error> {
+    ) -> Result<Creator, Error> {
         let mut retry = Retry::until(deadline);
-        let write = self
-            .write(&mut retry, |p, until| p.store.write_birth(p.name(), created, replaces, until));
-        // S3: an earlier attempt may have been applied, so compare identities.
-        Ok(write.await? || self.read_creation(deadline).await? == Some(created))
+        let swapped = self
+            .write(&mut retry, |p, until| p.store.write_birth(p.name(), created, replaces, until))
+            .await?;
+        self.creator(swapped, Some(created), deadline).await
+    }
+
+    /// Interprets the outcome of the last attempt to write a creation record with `identity`.
+    async fn creator(
+        &self,
+        swapped: Swapped,
+        identity: Option<Uuid>,
+        deadline: Instant,
+    ) -> Result<Creator, Error> {
+        // The conflicting record may be that of an earlier attempt whose response was lost (S3).
+        if swapped == Swapped::Applied || self.read_creation(deadline).await? == identity {
+            Ok(Creator::ThisCall)
+        } else {
+            Ok(Creator::Other)
+        }
     }
 
     /// Inserts the row for a creation record that this client wrote.
@@ -166,7 +185,7 @@ impl Protocol {
     pub(crate) async fn insert(&self, row: &Row, deadline: Instant) -> Result<(), Error> {
         let mut retry = Retry::until(deadline);
         let insert = self.write(&mut retry, |p, until| p.store.insert(p.name(), row, until));
-        if insert.await? {
+        if insert.await? == Swapped::Applied {
             return Ok(());
         }
         let found = self.read_optional(deadline).await?.and_then(|found| found.created);

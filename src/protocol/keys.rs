@@ -96,7 +96,7 @@ impl Parent {
             let number = self.sent.fetch_add(1, Ordering::SeqCst) + 1;
             // S4: only a serial read can stop the sequence or widen its bounds.
             if !self.is_unchanged(deadline).await {
-                let row = self.protocol.read_row(&mut retry).await;
+                let row = self.protocol.read_or_repair(&mut retry).await;
                 self.protocol.publish_if_lost(row, deadline).await?;
             }
             self.confirmed.fetch_max(number, Ordering::SeqCst);
@@ -155,9 +155,12 @@ impl Protocol {
     }
 
     /// Reads a key's row, which is [absent](Row::absent_key) until its first reservation.
-    pub(crate) async fn read_key_unchecked(&self, deadline: Instant) -> Result<Row, Error> {
+    pub(crate) async fn read_key_ignoring_watermarks(
+        &self,
+        deadline: Instant,
+    ) -> Result<Row, Error> {
         self.check_stop()?;
-        self.read_row(&mut Retry::until(deadline)).await
+        self.read_or_repair(&mut Retry::until(deadline)).await
     }
 
     /// Reads a key's watermarks and its row, and stops the sequence if they conflict (S17).
@@ -169,13 +172,13 @@ impl Protocol {
         let (claims, retry) = (self.locations.claims(), &mut Retry::until(deadline));
         let (evidence, mut row, is_sequence) = try_join3(
             self.read_evidence(Urgency::Immediate, retry),
-            self.read_key_unchecked(deadline),
+            self.read_key_ignoring_watermarks(deadline),
             self.is_known_as_sequence(deadline),
         )
         .await?;
         if evidence.verdict(Some(&row)) != Verdict::Continue {
             // S17: only a read that follows the watermarks can show a loss.
-            row = self.read_key_unchecked(deadline).await?;
+            row = self.read_key_ignoring_watermarks(deadline).await?;
         } else if claims && !is_sequence && !self.locations.awaits_claim(&evidence, &row) {
             self.state.watermarks.set_claimed(&row);
         }

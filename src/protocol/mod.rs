@@ -78,7 +78,7 @@ use std::time::Duration;
 use futures_util::future::join;
 use tokio::time::Instant;
 
-pub(crate) use self::create::creation_grace;
+pub(crate) use self::create::{Creator, creation_grace};
 pub(crate) use self::keys::Parent;
 use self::pending::Pending;
 pub use self::protection::Follower;
@@ -133,7 +133,7 @@ impl Protocol {
         // 1. Start from the last known row.
         let known = match self.state.row() {
             Some(known) => known,
-            None => self.read_row(&mut retry).await?,
+            None => self.read_or_repair(&mut retry).await?,
         };
         self.turns.begin();
         let mut old = self.await_turn(known, &mut retry).await?;
@@ -152,7 +152,7 @@ impl Protocol {
                 // The known row may be stale, so only a fresh read justifies not writing.
                 Ok(Plan::Keep(_)) | Err(_) => {
                     self.check_parent(Retry::until(deadline)).await?;
-                    old = Start::fresh(self.read_row(&mut retry).await?);
+                    old = Start::fresh(self.read_or_repair(&mut retry).await?);
                     continue;
                 }
             };
@@ -191,7 +191,7 @@ impl Protocol {
                 }
                 Attempt::ReadAgain => {
                     retry.wait(&self.rng, &self.state).await?;
-                    Start::fresh(self.read_row(&mut retry).await?)
+                    Start::fresh(self.read_or_repair(&mut retry).await?)
                 }
             };
         }
@@ -236,7 +236,7 @@ impl Protocol {
                 }
                 if self.verify == Verify::Always || !self.is_in_service(row, retry.deadline).await {
                     let parent = self.confirm_parent(retry.deadline);
-                    let (own, parent) = join(self.cross_check(target, retry), parent).await;
+                    let (own, parent) = join(self.confirm_or_repair(target, retry), parent).await;
                     let confirmed = own.and(parent);
                     if confirmed.as_ref().is_err_and(Error::is_unknown) {
                         self.counts.unknown.fetch_add(1, Ordering::Relaxed);
@@ -298,7 +298,7 @@ impl Protocol {
 
         // S3: the write may have been applied. Read the row, and use the range only under S1.
         let read_began = Instant::now();
-        let found = self.read_row(retry).await?;
+        let found = self.read_or_repair(retry).await?;
         if found.timestamp == target {
             // S1: the second proof of ownership, a serial read of this attempt's UUID and value.
             self.check_write_times(&found)?;
@@ -318,9 +318,9 @@ impl Protocol {
 
     /// Reads the row, retrying until the deadline, and checks it against the known row (S4).
     #[boxed]
-    async fn read_row(&self, retry: &mut Retry) -> Result<Row, Error> {
+    async fn read_or_repair(&self, retry: &mut Retry) -> Result<Row, Error> {
         let sent = self.state.row();
-        let found = self.read_unchecked(retry).await?;
+        let found = self.read_and_complete(retry).await?;
         let row = self.check_read(sent.as_ref(), found, retry.deadline).await?;
         // The writer of the first row that a client reads may be long gone.
         if sent.is_some_and(|sent| sent.timestamp != row.timestamp) {
@@ -354,7 +354,7 @@ impl Protocol {
 
     /// Reads the row without checking it against the known row.
     #[boxed]
-    pub(crate) async fn read_unchecked(&self, retry: &mut Retry) -> Result<Option<Row>, Error> {
+    pub(crate) async fn read_and_complete(&self, retry: &mut Retry) -> Result<Option<Row>, Error> {
         loop {
             let found = self.read_serially(retry).await?;
             match found.filter(|row| row.created.is_none() && self.locations.claims()) {
@@ -401,18 +401,18 @@ impl Protocol {
         Ok(response)
     }
 
-    /// Retries an idempotent write until the store responds or the deadline passes. Returns whether
-    /// the last attempt was applied.
+    /// Retries an idempotent write until the store responds or the deadline passes. Returns the
+    /// outcome of the last attempt.
     ///
-    /// S3: even after `false`, an earlier attempt may have been applied, possibly late.
+    /// S3: even after *not applied*, an earlier attempt may have been applied, possibly late.
     pub(crate) async fn write<'a>(
         &'a self,
         retry: &mut Retry,
         write: impl Fn(&'a Self, Instant) -> StoreFuture<'a, Swapped>,
-    ) -> Result<bool, Error> {
+    ) -> Result<Swapped, Error> {
         loop {
             match write(self, retry.deadline).await {
-                Ok(swapped) => return Ok(swapped == Swapped::Applied),
+                Ok(swapped) => return Ok(swapped),
                 Err(error) => retry.write_failed(error, &self.state)?,
             }
             retry.wait(&self.rng, &self.state).await?;
@@ -423,7 +423,7 @@ impl Protocol {
     pub(crate) async fn read_optional(&self, deadline: Instant) -> Result<Option<Row>, Error> {
         let mut retry = Retry::until(deadline);
         let sent = self.state.row();
-        match self.read_unchecked(&mut retry).await? {
+        match self.read_and_complete(&mut retry).await? {
             None if sent.is_none() => Ok(None),
             found => Ok(Some(self.check_read(sent.as_ref(), found, deadline).await?)),
         }

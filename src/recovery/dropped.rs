@@ -5,10 +5,10 @@ use uuid::Uuid;
 use super::{Plan, Target, apply};
 use crate::catalog::{Catalog, Operation, changed, dropping};
 use crate::error::Error;
-use crate::evidence::{Kind, Step, Verdict};
+use crate::evidence::{Kind, RepairWrite, Verdict};
 use crate::protocol::Retry;
 use crate::runtime::boxed;
-use crate::store::Row;
+use crate::store::{Row, Swapped};
 use crate::values::{LamportTimestamp, SequenceName};
 
 /// Repeats a drop that the plan's row has lost (S27), and keeps a move that only a backup shows.
@@ -57,16 +57,16 @@ pub(super) async fn write(catalog: &Catalog, name: &SequenceName, goal: Row) -> 
     let write = catalog.run(name, |operation| async move {
         let (protocol, mut retry) = (&operation.protocol, Retry::until(operation.deadline));
         loop {
-            let (row, creation) = operation.read_unchecked().await?;
+            let (row, creation) = operation.read_and_complete().await?;
             if row.is_some_and(|row| !row.retired) {
                 return Err(changed(protocol.name()));
             }
-            let Some(step) = Step::toward(goal, row, creation) else {
+            let Some(write) = RepairWrite::toward(goal, row, creation) else {
                 protocol.record_bounds(goal.definition(), retry.deadline).await?;
                 return protocol.raise_watermarks(&row.unwrap_or(goal), retry.deadline).await;
             };
             retry.check(&protocol.state)?;
-            if !protocol.take_step(step, &mut retry).await? {
+            if protocol.send_repair(write, &mut retry).await? != Swapped::Applied {
                 operation.back_off(&mut retry).await?;
             }
         }
@@ -81,7 +81,7 @@ pub(super) async fn add_entry(catalog: &Catalog, name: &SequenceName) -> Result<
         .run(name, |Operation { protocol, deadline, .. }| async move {
             match protocol.position(deadline).await?.evidence.decisions.drop() {
                 Some(_) => Ok(()),
-                None => protocol.decide(Kind::Drop, true, Uuid::nil(), deadline).await,
+                None => protocol.open_entry(Kind::Drop, Uuid::nil(), deadline).await,
             }
         })
         .await

@@ -237,7 +237,7 @@ impl<I: Input> Transfer<I> {
             .run(&sequence.name, |operation| async move {
                 let (protocol, deadline) = (&operation.protocol, operation.deadline);
                 if !is_flagged {
-                    protocol.decide(Kind::Departure, true, tag, deadline).await?;
+                    protocol.open_entry(Kind::Departure, tag, deadline).await?;
                 }
                 match dropping::retire(&source, &operation, tag).await {
                     Err(error) if !error.is_dropped() => return Err(error),
@@ -256,7 +256,7 @@ impl<I: Input> Transfer<I> {
         // Without this entry, a repeated move would take the drop to be its own.
         dropped::add_entry(&self.source, name).await?;
         let depart = self.source.run(name, |Operation { protocol, deadline, .. }| async move {
-            protocol.decide(Kind::Departure, true, tag, deadline).await
+            protocol.open_entry(Kind::Departure, tag, deadline).await
         });
         depart.await
     }

@@ -21,7 +21,7 @@ use super::location::Location;
 use super::{Instances, Locations, WatermarkFailure, WatermarkKind};
 use crate::runtime::boxed;
 use crate::runtime::concurrent::{join_all, try_join_all};
-use crate::store::{NodeStatus, StoreError, StoreErrorKind};
+use crate::store::{NodeStatus, StoreError, StoreErrorKind, StoreFuture};
 use crate::values::SequenceName;
 
 /// The journal of one store, for requests with one deadline.
@@ -166,6 +166,28 @@ impl<'a> Journal<'a> {
         Ok(entries)
     }
 
+    /// Opens an entry as of now.
+    pub(crate) fn open(
+        self,
+        kind: Kind,
+        name: &'a SequenceName,
+        tag: Uuid,
+    ) -> StoreFuture<'a, Entry> {
+        let is_open = true;
+        self.set(kind, name, is_open, tag)
+    }
+
+    /// Closes an entry as of now.
+    pub(crate) fn close(
+        self,
+        kind: Kind,
+        name: &'a SequenceName,
+        tag: Uuid,
+    ) -> StoreFuture<'a, Entry> {
+        let is_open = false;
+        self.set(kind, name, is_open, tag)
+    }
+
     /// Opens or closes an entry as of now.
     #[boxed]
     pub(crate) async fn set(
@@ -183,7 +205,7 @@ impl<'a> Journal<'a> {
     /// Makes every client refuse a sequence until an operator has recovered it (S25).
     pub(crate) async fn stop(self, name: &'a SequenceName) -> Result<(), StoreError> {
         if !self.read(Kind::Margin, name).await?.is_some_and(|entry| entry.is_open) {
-            self.set(Kind::Margin, name, true, Uuid::nil()).await?;
+            self.open(Kind::Margin, name, Uuid::nil()).await?;
         }
         Ok(())
     }

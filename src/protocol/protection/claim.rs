@@ -74,7 +74,7 @@ impl Protection<'_> {
         // A client of release 0.1.4 does not claim, so a crash may have let it take the range.
         let is_owned = self.began.elapsed() < MIN_RESTART
             || protocol
-                .read_unchecked(retry)
+                .read_and_complete(retry)
                 .await?
                 .is_some_and(|row| row.timestamp == new.timestamp);
         protocol.raise_at(Urgency::Claimed, new, deadline).await?;

@@ -85,19 +85,32 @@ impl Protocol {
         self.retry_locations(&mut Retry::until(deadline), publish).await
     }
 
-    /// Opens or closes one of this sequence's entries.
+    /// Opens one of this sequence's entries in the journal.
     #[boxed]
-    pub(crate) async fn decide(
+    pub(crate) async fn open_entry(
         &self,
         kind: Kind,
-        is_open: bool,
         tag: Uuid,
         deadline: Instant,
     ) -> Result<(), Error> {
         let instances = self.instances(deadline).await?;
         let journal = self.locations.journal(deadline).of(&instances);
-        let set = || journal.set(kind, self.name(), is_open, tag);
-        self.retry_locations::<Entry>(&mut Retry::until(deadline), set).await.map(drop)
+        let open = || journal.open(kind, self.name(), tag);
+        self.retry_locations(&mut Retry::until(deadline), open).await.map(drop)
+    }
+
+    /// Closes one of this sequence's entries in the journal.
+    #[boxed]
+    pub(crate) async fn close_entry(
+        &self,
+        kind: Kind,
+        tag: Uuid,
+        deadline: Instant,
+    ) -> Result<(), Error> {
+        let instances = self.instances(deadline).await?;
+        let journal = self.locations.journal(deadline).of(&instances);
+        let close = || journal.close(kind, self.name(), tag);
+        self.retry_locations(&mut Retry::until(deadline), close).await.map(drop)
     }
 
     /// Replaces the tag of a closed entry. An entry that is opened in the meantime stays open,

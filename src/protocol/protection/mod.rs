@@ -24,7 +24,7 @@ pub(crate) use self::lost_keys::escalated;
 pub(crate) use self::position::Position;
 use super::{Protocol, Retry, Start, hinted};
 use crate::error::Error;
-use crate::evidence::{Access, Declaration, Ticket, Urgency, Verdict, WatermarkReport};
+use crate::evidence::{Access, Declaration, Era, Urgency, Verdict, WatermarkReport};
 use crate::handle::SequenceState;
 use crate::runtime::boxed;
 use crate::store::{Row, StoreError, StoreErrorKind, StoreFuture};
@@ -45,7 +45,7 @@ pub(super) struct Protection<'a> {
     purpose: Purpose,
     evidence: WatermarkReport,
     /// The state of the cluster before the latest attempt, if the client watches it (S24).
-    ticket: Option<Ticket>,
+    era: Option<Era>,
     /// The protection that the latest attempt has obeyed (S32).
     declared: Declaration,
     /// When the latest attempt began.
@@ -61,7 +61,7 @@ impl<'a> Protection<'a> {
             protocol,
             purpose,
             evidence: WatermarkReport::default(),
-            ticket: None,
+            era: None,
             declared: Declaration::None,
             began: Instant::now(),
             wait: None,
@@ -92,7 +92,7 @@ impl<'a> Protection<'a> {
         };
         loop {
             self.declared = protocol.locations.declaration();
-            self.ticket = protocol.ask_guard(retry, admit).await?;
+            self.era = protocol.ask_guard(retry, admit).await?;
             let is_claimed = protocol.state.watermarks.take_claimed(&start.row)
                 && self.declared == Declaration::Independent
                 // A write that cannot be claimed would leave a gap.
@@ -107,7 +107,7 @@ impl<'a> Protection<'a> {
                 try_join(evidence, new_key).await?;
             }
             let read_for = start.row.timestamp;
-            // S32: that has also read the declaration, on which the ticket depends.
+            // S32: that has also read the declaration, on which the era depends.
             if protocol.locations.declaration() != self.declared {
                 continue;
             }
@@ -127,8 +127,8 @@ impl<'a> Protection<'a> {
 
     /// Returns whether no possible loss has occurred since the attempt began (S24).
     async fn is_undisturbed(&self, retry: &mut Retry) -> Result<bool, Error> {
-        let Some(ticket) = self.ticket else { return Ok(true) };
-        self.protocol.ask_guard(retry, || self.protocol.handle.guard().confirm(ticket)).await
+        let Some(era) = self.era else { return Ok(true) };
+        self.protocol.ask_guard(retry, || self.protocol.handle.guard().is_current(era)).await
     }
 
     /// Compares the row to write from with the watermarks, and reads it again if it is behind.
@@ -140,7 +140,7 @@ impl<'a> Protection<'a> {
         if self.evidence.verdict(Some(&row)) == Verdict::Continue {
             return Ok(Start { row, ..start });
         }
-        let row = protocol.read_row(retry).await?;
+        let row = protocol.read_or_repair(retry).await?;
         // S27: a revival or a recovery may have closed the entry since it was read.
         if matches!(self.evidence.verdict(Some(&row)), Verdict::DropLost | Verdict::InDoubt) {
             self.evidence.decisions = protocol.refresh_decisions(retry.deadline).await?;
@@ -164,8 +164,8 @@ impl<'a> Protection<'a> {
         }
         // S33: wait first, because the watermark of a lost range this large would prevent the skip.
         let (guard, began) = (self.protocol.handle.guard(), Instant::now());
-        if let Some(ticket) = self.ticket
-            && guard.cover(ticket, self.protocol.name(), row).await.is_err()
+        if let Some(era) = self.era
+            && guard.cover(era, self.protocol.name(), row).await.is_err()
         {
             return Err(self.burned());
         }

@@ -63,7 +63,7 @@ impl Protocol {
         let (is_open, mut retry) = (self.state.row().is_some(), Retry::until(deadline));
         // S17: read the watermarks first, or a concurrent reservation would look like lost writes.
         let mut evidence = self.read_evidence(Urgency::Immediate, &mut retry).await?;
-        let row = self.read_unchecked(&mut retry).await?;
+        let row = self.read_and_complete(&mut retry).await?;
         if self.parent.is_none() {
             evidence = self.attribute(evidence, row.as_ref(), is_open, deadline).await?;
             evidence.decisions = self.read_all_decisions(row, deadline).await?;
@@ -73,7 +73,7 @@ impl Protocol {
 
     /// Returns the loss that a listed row shows. A listing may be stale, so a contradiction is
     /// confirmed by a serial read.
-    pub(crate) async fn stop_of_listed(
+    pub(crate) async fn diagnose_listed_row(
         &self,
         listed: &Row,
         deadline: Instant,

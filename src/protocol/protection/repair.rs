@@ -8,11 +8,13 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use crate::error::Error;
-use crate::evidence::{Kind, Repair, Step, Urgency, Verdict, WatermarkKind, WatermarkReport};
+use crate::evidence::{
+    Kind, Repair, RepairWrite, Urgency, Verdict, WatermarkKind, WatermarkReport,
+};
 use crate::handle::SequenceState;
 use crate::protocol::{Protocol, Retry};
 use crate::runtime::boxed;
-use crate::store::{Change, DurableWatermark, Row};
+use crate::store::{Change, DurableWatermark, Row, Swapped};
 
 /// A repair takes up to three writes. A row that ignores many more was written without a condition.
 const MAX_WRITES: u32 = 12;
@@ -93,10 +95,10 @@ impl Protocol {
             let creation = if keeps_creation { creation } else { goal.created };
             let own = row.filter(|row| Some(row.timestamp) == written);
             // One move is enough. A clone can claim ranges faster than the row could follow.
-            let is_due = |step: &Step| {
-                own.is_none() || !matches!(step, Step::Change(_, Change::Move { .. }))
+            let is_due = |write: &RepairWrite| {
+                own.is_none() || !matches!(write, RepairWrite::Change(_, Change::Move { .. }))
             };
-            let Some(step) = Step::toward(goal, row, creation).filter(is_due) else {
+            let Some(write) = RepairWrite::toward(goal, row, creation).filter(is_due) else {
                 // Raising the watermarks to another client's write would burn its claim.
                 if let Some(row) = own {
                     self.raise_at(Urgency::Immediate, &row, deadline).await?;
@@ -104,20 +106,21 @@ impl Protocol {
                 return Ok(self.finish_repair(known, row, writes > 0));
             };
             if matches!(
-                step,
-                Step::Insert(_) | Step::Change(_, Change::Move { .. } | Change::Revive { .. })
+                write,
+                RepairWrite::Insert(_)
+                    | RepairWrite::Change(_, Change::Move { .. } | Change::Revive { .. })
             ) {
                 written = Some(goal.timestamp);
             }
-            match self.take_step(step, &mut retry).await {
-                Ok(true) => writes += 1,
-                Ok(false) => {
+            match self.send_repair(write, &mut retry).await {
+                Ok(Swapped::Applied) => writes += 1,
+                Ok(Swapped::NotApplied { .. }) => {
                     retry.conflicts += 1;
                     retry.wait(&self.rng, &self.state).await?;
                 }
                 // A role may be allowed to reserve but not to create, and claims need no record.
                 Err(error @ Error::Refused { .. })
-                    if matches!(step, Step::WriteCreation { .. }) =>
+                    if matches!(write, RepairWrite::Creation { .. }) =>
                 {
                     tracing::warn!(sequence = %self.name(), %error, "cannot restore the creation record");
                     keeps_creation = false;
@@ -164,7 +167,7 @@ impl Protocol {
         };
         let Some(Row { created: Some(created), definition, .. }) = whole else { return Ok(false) };
         let change = Change::Revive { to: row.timestamp, created };
-        self.take_step(Step::Change(Row { definition, ..row }, change), retry).await?;
+        self.send_repair(RepairWrite::Change(Row { definition, ..row }, change), retry).await?;
         Ok(true)
     }
 
@@ -195,7 +198,7 @@ impl Protocol {
         let read = || self.locations.unrecorded(root, &rows, deadline);
         let is_recorded = self.retry_locations(&mut Retry::until(deadline), read).await?.is_empty();
         if !is_recorded {
-            self.root().decide(Kind::Margin, true, Uuid::nil(), deadline).await?;
+            self.root().open_entry(Kind::Margin, Uuid::nil(), deadline).await?;
             return Ok(false);
         }
 
@@ -204,15 +207,19 @@ impl Protocol {
         Ok(!self.read_decisions(deadline).await?.is_in_doubt())
     }
 
-    /// Returns whether the write was applied.
+    /// Sends one write of a repair.
     #[boxed]
-    pub(crate) async fn take_step(&self, step: Step, retry: &mut Retry) -> Result<bool, Error> {
-        self.write(retry, |p, until| match &step {
-            Step::WriteCreation { created, replaces } => {
+    pub(crate) async fn send_repair(
+        &self,
+        write: RepairWrite,
+        retry: &mut Retry,
+    ) -> Result<Swapped, Error> {
+        self.write(retry, |p, until| match &write {
+            RepairWrite::Creation { created, replaces } => {
                 p.store.write_birth(p.name(), *created, *replaces, until)
             }
-            Step::Insert(row) => p.store.insert(p.name(), row, until),
-            Step::Change(row, change) => p.store.swap(p.name(), row, *change, until),
+            RepairWrite::Insert(row) => p.store.insert(p.name(), row, until),
+            RepairWrite::Change(row, change) => p.store.swap(p.name(), row, *change, until),
         })
         .await
     }

@@ -54,10 +54,10 @@ impl Protocol {
     ) {
         let guard = self.handle.active_guard(self.rng.entropy());
         let awaited = async {
-            // Take the ticket before the read, so that a crash that loses the value outdates it.
+            // Take the era before the read, so that a crash that loses the value outdates it.
             let mut retry = Retry::until(deadline);
-            let ticket = self.ask_guard(&mut retry, || guard.admit(Some(self.name()))).await;
-            let Ok(Some(ticket)) = ticket else { return Err(NotOnDisk) };
+            let era = self.ask_guard(&mut retry, || guard.admit(Some(self.name()))).await;
+            let Ok(Some(era)) = era else { return Err(NotOnDisk) };
 
             let known = self.state.row();
             let row = self.store.read(self.name(), deadline).await;
@@ -68,7 +68,7 @@ impl Protocol {
                 return Err(NotOnDisk);
             }
 
-            guard.await_room(needed, ticket, self.name(), &row, on_wait).await
+            guard.await_room(needed, era, self.name(), &row, on_wait).await
         };
         if awaited.await.is_err() {
             sleep(POLL_INTERVAL).await;

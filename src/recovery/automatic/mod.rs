@@ -129,7 +129,7 @@ impl Automatic {
     ) -> Result<(), Error> {
         if losses.count == 0 {
             self.save_nodes(losses, saved).await?;
-            self.guard().release(losses, &[], true);
+            self.guard().release_all(losses);
         } else if !self.guard().is_settled(losses) {
             self.skip_all(losses).await?;
         }
@@ -150,7 +150,7 @@ impl Automatic {
         };
         let (skipped, others) = join(self.sweep(used.clone(), losses), others).await;
         skipped.and(others)?;
-        self.guard().release(losses, &[], true);
+        self.guard().release_all(losses);
         Ok(())
     }
 
@@ -166,7 +166,7 @@ impl Automatic {
         }
         let (names, listed) = self.names().await;
         result.and(listed).and(self.sweep(&names - &stopped, losses).await)?;
-        self.guard().release(losses, &[], true);
+        self.guard().release_all(losses);
         Ok(())
     }
 
@@ -190,12 +190,12 @@ impl Automatic {
             let has_moved = was_stopped && matches!(outcome, Outcome::Moved(_));
             self.has_moved.fetch_or(has_moved, Ordering::Relaxed);
             self.conclude(name, outcome, was_stopped).await;
-        } else if must_skip && !self.guard().is_outdated(losses.ticket) {
+        } else if must_skip && !self.guard().is_outdated(losses.era) {
             let outcome =
                 self.examine(name, losses, |is_last| self.skip(name, losses, is_last)).await?;
             drop(permit);
             self.release(name, outcome, losses).await?;
-        } else if was_stopped && self.guard().confirm(losses.ticket).unwrap_or(false) {
+        } else if was_stopped && self.guard().is_current(losses.era).unwrap_or(false) {
             // No new crash explains this stop, so the margin may not cover its cause.
             let outcome = self.examine(name, losses, |_| self.pass_lost_skip(name)).await?;
             drop(permit);
@@ -222,7 +222,7 @@ impl Automatic {
             Outcome::Ignored | Outcome::Kept { is_synced: true } => {}
             _ => {
                 self.wait_for_sync(losses, names).await;
-                if self.guard().is_outdated(losses.ticket) {
+                if self.guard().is_outdated(losses.era) {
                     return Ok(());
                 }
                 // S25: the next reservation hides the skip, so other clients must find it recorded.
@@ -230,7 +230,7 @@ impl Automatic {
             }
         }
         // A crash during the wait may not have been seen yet, but a reservation waits for that.
-        if self.guard().release(losses, names, false) {
+        if self.guard().release(losses, names) {
             self.conclude(name, outcome, true).await;
         }
         Ok(())
@@ -238,8 +238,8 @@ impl Automatic {
 
     /// Waits until the skips of `names` are on disk, or a further loss has made that pointless.
     async fn wait_for_sync(&self, losses: &Losses, names: &[SequenceName]) {
-        while skipping::await_disk(&self.catalog(0), losses.ticket, names.to_vec()).await.is_err()
-            && !self.guard().is_outdated(losses.ticket)
+        while skipping::await_disk(&self.catalog(0), losses.era, names.to_vec()).await.is_err()
+            && !self.guard().is_outdated(losses.era)
         {
             sleep(TICK).await;
         }
@@ -281,7 +281,7 @@ impl Automatic {
         if self.method == Method::Skip && matches!(outcome, Outcome::Refused(_)) {
             self.guard().await_view(Instant::now() + POLL_TIMEOUT).await;
             // What a further crash has lost is for the next skip to pass.
-            if !self.guard().confirm(losses.ticket).unwrap_or(false) {
+            if !self.guard().is_current(losses.era).unwrap_or(false) {
                 return Err(disk::not_on_disk(&self.catalog(0)));
             }
             apply::stop(&self.catalog(0), name).await?;
@@ -312,17 +312,18 @@ impl Automatic {
             Outcome::Moved(_) => true,
             Outcome::Kept { .. } if !may_resume => return,
             Outcome::Kept { .. } => self.queue().is_recovering(name),
-            Outcome::Ignored | Outcome::Missing => {
-                return self.queue().finish(name, self.queue().is_stopped(name));
+            Outcome::Ignored | Outcome::Missing if self.queue().is_stopped(name) => {
+                return self.queue().leave_to_operator(name);
             }
-            Outcome::Refused(_) => return self.queue().finish(name, true),
+            Outcome::Ignored | Outcome::Missing => return self.queue().finish(name),
+            Outcome::Refused(_) => return self.queue().leave_to_operator(name),
         };
         if is_recovered {
             resume_recovered(&self.store, name, self.entropy.clone()).await;
             // Without the notice, a client that has not opted in stays stopped.
             drop(self.catalog(0).post(NoticeKind::Change, name).await);
         }
-        self.queue().finish(name, false);
+        self.queue().finish(name);
     }
 }
 

@@ -195,7 +195,7 @@ impl Driver {
             Step::WriteHeartbeat => {
                 let (name, run) = (&name_of(self.heartbeat.tag), self.heartbeat.tag);
                 self.heartbeat =
-                    new.with_journal(|it| it.set(Kind::Heartbeat, name, false, run)).await?;
+                    new.with_journal(|it| it.close(Kind::Heartbeat, name, run)).await?;
             }
             Step::StopIfRestored => self.stop_if_restored().await?,
             Step::CheckNotRestored => {

@@ -57,7 +57,7 @@ impl<I: Input> Recovery<I> {
             }
             entered => entered.map_err(Error::after_change)?,
         };
-        if entered.ticket.is_none() {
+        if entered.era.is_none() {
             return Ok(());
         }
         let plans = self.plans().flat_map(|(_, plan)| plan);

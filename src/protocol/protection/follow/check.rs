@@ -136,7 +136,7 @@ impl Protocol {
         // S17: read the watermarks before the row.
         let mut evidence = self.read_evidence(Urgency::Immediate, &mut retry).await?;
         evidence.decisions = self.refresh_decisions(deadline).await?;
-        let found = self.read_unchecked(&mut retry).await?;
+        let found = self.read_and_complete(&mut retry).await?;
         let is_usable = |row: &Row| {
             let verdict = evidence.verdict(Some(row));
             matches!(verdict, Verdict::Continue | Verdict::Behind(_)) && row.validate().is_ok()
