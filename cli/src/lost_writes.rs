@@ -23,7 +23,7 @@ pub(crate) fn check(connection: &Connection, info: &SequenceInfo) -> Result<(), 
             format!("sequence `{}` was dropped, but its row does not show that", info.name)
         }
         StopCause::AwaitingRecovery => format!("sequence `{}` has stopped: {cause}", info.name),
-        _ => format!("sequence `{}` was rolled back: {cause}", info.name),
+        _ => format!("sequence `{}` has lost writes: {cause}", info.name),
     };
     Err(Failure::refused(message).hint(hint_for_all(connection, [&info.name])))
 }

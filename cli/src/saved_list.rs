@@ -80,14 +80,14 @@ pub(crate) fn entry(object: &Value) -> anyhow::Result<Option<Entry>> {
     }
     if let Some(evidence) = object["rolled_back"].as_str() {
         // The value would pass for the last ID, although later ones were issued.
-        return Ok(Some((name, Err(unusable(&format!("it was rolled back: {evidence}"))))));
+        return Ok(Some((name, Err(unusable(&format!("it has lost writes: {evidence}"))))));
     }
     let saved = state(object).map_err(|problem| anyhow!("sequence `{name}`: {problem}"))?;
     Ok(Some((name, Ok(saved))))
 }
 
 fn unusable(problem: &str) -> StoreError {
-    let message = format!("the sequence is listed as corrupt or rolled back: {problem}");
+    let message = format!("the sequence is listed as corrupt or behind: {problem}");
     StoreError::new(StoreErrorKind::Corrupt, message)
 }
 

@@ -68,7 +68,7 @@ pub enum StopCause {
     /// A conditional write was applied, but the row does not reflect it.
     #[error(
         "{written} was applied and the row holds {found} (was the row written without a \
-         condition, or rolled back?)"
+         condition, or has it lost writes?)"
     )]
     Shadowed {
         /// The timestamp that was written.

@@ -99,11 +99,9 @@ pub(crate) fn wrong_store() -> StoreError {
     refused(
         "the store requires a watermark store that this client does not use, so a crash could \
          cause duplicates",
-        "give this client the servers' LSEQ_WATERMARK_STORE, or the new URL if that database was \
-         replaced. If it was removed, the store has lost writes: recover it with the old URL, \
-         unless `init` has since added it again. In Rust, `Client` reads that variable, but a \
-         store handle needs `WatermarkOptions::independent`. For a replacement or a removal, \
-         see docs/reference/lost-writes.md",
+        // A removed database lacks the IDs issued since, so its URL alone could cause duplicates.
+        "give this client the servers' LSEQ_WATERMARK_STORE. If the watermark store was \
+         removed, follow docs/reference/lost-writes.md instead",
     )
 }
 

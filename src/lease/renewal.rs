@@ -140,7 +140,7 @@ impl Grant {
         if found.is_none_or(|found| found.fencing_token <= self.row.fencing_token) {
             tracing::error!(
                 lease = %self.name, location = self.store.location(),
-                "the row of a held lease was deleted or rolled back (was its table truncated \
+                "the row of a held lease was deleted or has lost writes (was its table truncated \
                  or restored?); two clients may hold the lease for one TTL"
             );
         }

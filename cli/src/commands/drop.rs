@@ -45,7 +45,7 @@ impl Args {
             super::check_output(context.printer.answer(text, &object), true)?;
             if let Some(cause) = &info.rollback {
                 context.printer.important_warning(&format!(
-                    "the sequence was rolled back, so later IDs have been issued: {cause}; {}",
+                    "the sequence has lost writes, so later IDs have been issued: {cause}; {}",
                     on_the_same_store(&lost_writes::hint(), context)
                 ));
             }
@@ -66,7 +66,7 @@ impl Args {
         let message = if info.per_key {
             format!("dropping sequence `{name}` stops all its clients, for every key")
         } else if info.rollback.is_some() {
-            format!("dropping sequence `{name}`, which was rolled back, stops all its clients")
+            format!("dropping sequence `{name}`, which has lost writes, stops all its clients")
         } else {
             format!(
                 "dropping sequence `{name}` stops all its clients, and it can only be recreated \

@@ -14,7 +14,7 @@ use crate::{key_list, lost_writes, target};
 ///
 /// Prints each used key and its last value in store order, in the format that `lseq import` reads.
 /// Scans all rows of the store, and also works on a dropped sequence. The list is not a snapshot,
-/// and is complete only if the command exits with 0, which it does not if a key was rolled back.
+/// and is complete only if the command exits with 0, which it does not if a key has lost writes.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"With --json:
   {"sequence":..,"key":..,"value":..} for each key, or {"sequence":..,"key":..,"corrupt":..}."#)]
@@ -75,7 +75,7 @@ impl Args {
         let compared = connection.wait(admin::compare_keys(&catalog, &mut evidence))?;
         if let Some(KeyChange { key, evidence: reached, .. }) = compared.examples.first() {
             let message = format!(
-                "sequence `{name}` was rolled back: {} of its keys are missing or behind, such as \
+                "sequence `{name}` has lost writes: {} of its keys are missing or behind, such as \
                  `{key}`, which had reached {reached}",
                 compared.outdated()
             );

@@ -14,8 +14,9 @@ use crate::lost_writes;
 /// List sequences
 ///
 /// Lists all sequences, including dropped ones, in store order. See `lseq status --help` for USED
-/// and FULL. Sequences whose row is invalid or missing are shown as corrupt, and those that were
-/// rolled back as behind. Both cause exit code 1. A per-key sequence appears once; `lseq keys` lists its keys.
+/// and FULL. Sequences whose row is invalid or missing are shown as corrupt, and those that have
+/// lost writes as behind. Both cause exit code 1. A per-key sequence appears once; `lseq keys`
+/// lists its keys.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"With --json:
 One object per sequence, as `lseq status` prints, or {"sequence":..,"corrupt":..}."#)]
@@ -54,8 +55,11 @@ impl Args {
         if affected > 0 {
             let example =
                 lost.first().map(|name| format!("; only a watermark is left of `{name}`"));
-            let message =
-                format!("{} rolled back or lost{}", subject(affected), example.unwrap_or_default());
+            let message = format!(
+                "{} affected by lost writes{}",
+                subject(affected),
+                example.unwrap_or_default()
+            );
             return Err(Failure::refused(message)
                 .hint(lost_writes::hint_for_all(&connection, behind.iter().chain(&lost)))
                 .into());

@@ -19,7 +19,7 @@ const WARN_PERCENT: f64 = 90.0;
 /// before its start, so it shows how full a migrated column is. Warns at 90% full. The last writer
 /// is shown as a tag, which each generator picks at random when it opens.
 ///
-/// Exits with 1 if a watermark shows that the sequence was rolled back, or if a configured
+/// Exits with 1 if a watermark shows that the sequence has lost writes, or if a configured
 /// watermark location is missing or cannot be read.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"Examples:
@@ -31,7 +31,7 @@ With --json:
   "used_percent":..,"full_percent":..}.
 tag is null until the first reservation; defined is false in an adopted table. A key adds "key".
 A per-key sequence adds "per_key":true and shows the state of an unused key.
-A sequence or key that was rolled back adds "rolled_back", which describes the evidence."#)]
+A sequence or key that has lost writes adds "rolled_back", which describes the evidence."#)]
 pub(crate) struct Args {
     #[command(flatten)]
     pub(super) target: TargetArgs,

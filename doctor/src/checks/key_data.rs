@@ -30,7 +30,7 @@ pub(super) fn lost_writes(KeyLoss { name, is_stopped, keys }: &KeyLoss, losses: 
     let cause = if keys.outdated() > 0 {
         describe(name, "its watermarks", "watermark", keys)
     } else {
-        format!("a key of {name} was rolled back, and other keys may have been too")
+        format!("a key of {name} has lost writes, and other keys may have too")
     };
     let found = if *is_stopped {
         let problem = format!("{cause}; clients refuse it until it is recovered");

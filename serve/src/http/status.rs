@@ -176,7 +176,7 @@ fn problem(
                 ("stopped", cause.to_string(), Some(cause.hint()), None)
             }
             (_, Some(cause)) => {
-                let detail = format!("sequence `{name}` was rolled back: {cause}");
+                let detail = format!("sequence `{name}` has lost writes: {cause}");
                 let hint = format!(
                     "run {} to review the evidence and the fix, and follow docs/guides/recovery.md",
                     Suggestion::Recover

@@ -187,7 +187,7 @@ pub(super) fn published(plan: &Plan, sources: &[Source], context: &Context) -> (
     let (name, is_published) = (plan.evidence.name.as_str(), plan.shows_lost_writes());
     let verdict = match (plan.blockers.is_empty(), is_published) {
         (false, _) => "blocked",
-        (_, true) => "rolled back, and published",
+        (_, true) => "lost writes found and published",
         (_, false) => "nothing to publish",
     };
     let read = sources.iter().map(|source| line("read", &source.to_string()));

@@ -51,7 +51,7 @@ fn key_rollback_is_a_danger_until_it_is_recovered() {
     // The stop outlasts the evidence that caused it.
     env.fails(1, "has stopped", &["alloc", "tickets:k1"]);
     execute(&env, "DELETE FROM watermarks WHERE name != 'tickets'");
-    env.fails(1, "danger  rolled-back: a key of tickets was rolled back", &["doctor"]);
+    env.fails(1, "danger  rolled-back: a key of tickets has lost writes", &["doctor"]);
     env.write("keys.csv", "k0,1\nk1,10\nk2,1\n");
     env.ok(&["recover", "tickets", "--keys", "keys.csv", "--execute", "--complete"]);
     assert_healthy(&env);

@@ -70,7 +70,7 @@ fn a_replaced_independent_store_is_not_to_be_restored() {
     let old = "--replace-watermark-store=sqlite:independent.db";
     env.ok(&["init", "--watermark-store=sqlite:new.db", old]);
     let shown = env.run(&["doctor"]);
-    assert_contains!(shown, "outage  watermark-unavailable", "the new URL if that database was");
+    assert_contains!(shown, "outage  watermark-unavailable", "the servers' LSEQ_WATERMARK_STORE");
     assert!(!shown.contains("restore"), "{shown}");
 
     // A database that is switched off cannot show that it was replaced.

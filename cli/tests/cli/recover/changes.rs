@@ -177,7 +177,7 @@ fn removal_is_repeated_after_a_restore_only_once_the_store_is_recovered() {
     let env = env.without(VARIABLE);
     assert_eq!(env.ok(&["alloc", "orders"]), "6\n");
     restore(&env, "ids");
-    env.fails(1, "If it was removed, the store has lost writes", &["alloc", "orders"]);
+    env.fails(1, "If the watermark store was removed, follow", &["alloc", "orders"]);
     let env = env.with(VARIABLE, URL);
     env.fails(1, "it has lost writes", &REMOVE);
     env.ok(&["recover", "--execute", "--incomplete", "--without-keys"]);

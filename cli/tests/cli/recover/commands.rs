@@ -52,7 +52,11 @@ fn list_of_a_rolled_back_store_is_not_taken_as_final() {
     env.write("list.json", str::from_utf8(&listed).unwrap());
     let env = env.with("LSEQ_STORE", "sqlite:new.db");
     env.ok(&["init"]);
-    env.fails(1, "it was rolled back", &words("recover --from list.json --margin 0 --execute"));
+    env.fails(
+        1,
+        "behind: it has lost writes",
+        &words("recover --from list.json --margin 0 --execute"),
+    );
 }
 
 #[test]
@@ -61,7 +65,7 @@ fn list_reports_a_sequence_of_which_only_a_watermark_is_left() {
     sql(&env, "DELETE FROM counters; DELETE FROM sequences");
     env.fails(
         1,
-        "1 sequence is rolled back or lost; only a watermark is left of `orders`",
+        "1 sequence is affected by lost writes; only a watermark is left of `orders`",
         &["list"],
     );
 }
@@ -69,7 +73,7 @@ fn list_reports_a_sequence_of_which_only_a_watermark_is_left() {
 #[test]
 fn dropped_sequence_moves_past_its_evidence_and_stays_dropped() {
     let env = rolled_back();
-    assert!(env.run(&["drop", "orders", "--yes"]).contains("was rolled back"));
+    assert!(env.run(&["drop", "orders", "--yes"]).contains("has lost writes, so later IDs"));
     env.ok(&["recover", "--execute"]);
     let status = env.json(&["status", "orders"]);
     assert_eq!((&status["value"], &status["retired"]), (&1_000_000_050.into(), &true.into()));
