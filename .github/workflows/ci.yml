@@ -35,9 +35,12 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        suite: [features, optimized-all, secured, crashes, data-loss, moving-rows, compat, long]
-        # With the oldest and the newest version of each framework.
+        suite: [features, optimized-all, exhaustive, operator, secured, crashes, data-loss, moving-rows, compat, long]
+        # The gate runs only one case of each kind in these.
         include:
+          - suite: simulation sources
+          - suite: stock nodes
+          - suite: live
           - suite: clients
     # The `crashes` suite drops packets with nftables.
     container:

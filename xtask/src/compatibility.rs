@@ -2,7 +2,7 @@
 
 pub(crate) mod matrix;
 pub(crate) mod scylladb;
-pub(crate) mod subset;
+mod subset;
 pub(crate) mod upgrade;
 
 use std::fmt::Display;

@@ -1,6 +1,7 @@
 //! `cargo xtask test`: every check that plain `cargo test` does not run.
 
 mod code_size;
+mod coverage;
 mod lints;
 mod live;
 
@@ -9,8 +10,10 @@ use std::process::Command;
 use std::thread;
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
+use anyhow::Context as _;
 use clap::ValueEnum;
 
+use self::coverage::{Coverage, named_tests};
 pub(crate) use self::live::{OTHER_LIVE_SUITES, XTASK};
 use crate::cluster::{self, BackendOptions};
 use crate::compatibility::matrix;
@@ -21,6 +24,10 @@ use crate::{cargo, clients, interrupt, out, step};
 /// These languages cover all three protocols. `cargo xtask check clients` runs the rest.
 const LANGUAGES: [&str; 3] = ["shell", "python", "java"];
 
+/// The programs that the `tools` suite runs.
+const CLIENT_TOOLS: [Tool; 5] =
+    [Tool::Curl, Tool::OpenSsl, Tool::Psql, Tool::RedisCli, Tool::Sqlite3];
+
 /// The path of the `lseq` that the tests of the CLI run.
 const BINARY: &str = "LSEQ_TEST_BINARY";
 
@@ -30,14 +37,13 @@ Servers are started and stopped as needed. To use your own, set LSEQ_TEST_CASSAN
 comma-separated list of contact points, or set the variables that `cargo xtask databases up`
 prints. Suites that need a local cluster are skipped on an external cluster.")]
 pub(crate) struct Options {
-    /// Suites to run [default: all except those of --long]
+    /// Suites to run in full [default: one case of every kind of test, as in the gate]
     #[arg(value_enum, value_name = "SUITE")]
     suites: Vec<Suite>,
     /// Skip the suites that need Cassandra or a SQL server
     #[arg(long)]
     no_cluster: bool,
-    /// Also run the `features`, `optimized-all`, `secured`, `crashes`, `data-loss`, `moving-rows`,
-    /// `compat` and `long` suites
+    /// Run every suite in full
     #[arg(long, conflicts_with = "no_cluster")]
     long: bool,
     /// Leave the last cluster running for debugging
@@ -48,18 +54,17 @@ pub(crate) struct Options {
 }
 
 impl Options {
-    /// Returns whether to leave out the slow tests, as the gate does.
-    fn is_short(&self) -> bool {
-        self.suites.is_empty() && !self.long
+    fn coverage(&self) -> Coverage {
+        if self.suites.is_empty() && !self.long { Coverage::Short } else { Coverage::Full }
     }
 }
 
 /// The suites. `Sources` and all later suites need servers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 enum Suite {
-    /// Clippy, rustdoc and a search for rule numbers in the API documentation
+    /// Clippy, rustdoc, and builds of the benchmarks and fuzz targets
     Lints,
-    /// Builds of single features, the packaged library and the fuzz targets
+    /// Builds of single features and of the packaged library
     Features,
     /// The tests of the safety rules, the history checker and `lseq alloc`, on optimized code
     Optimized,
@@ -69,6 +74,10 @@ enum Suite {
     CodeSize,
     /// The model checker, and deterministic simulation with fixed seeds, on optimized code
     Simulation,
+    /// Races between processes, and other tests that depend on the clock
+    RealTime,
+    /// Repetitions of the quick tests with more seeds and larger inputs
+    Exhaustive,
     /// The random operator, with enough seeds to meet every kind of incident
     Operator,
     /// Tests that need programs such as psql and redis-cli
@@ -104,9 +113,11 @@ enum Suite {
 }
 
 /// The suites that are too slow for the gate. The `long` job of .github/workflows/ci.yml runs them.
-const LONG: [Suite; 8] = [
+const LONG: [Suite; 10] = [
     Suite::Features,
     Suite::OptimizedAll,
+    Suite::Exhaustive,
+    Suite::Operator,
     Suite::Secured,
     Suite::Crashes,
     Suite::DataLoss,
@@ -115,12 +126,9 @@ const LONG: [Suite; 8] = [
     Suite::Long,
 ];
 
-/// A suite that needs no server and does not depend on timing, with the function that runs it.
-type Computation = (Suite, fn() -> anyhow::Result<usize>);
-
 /// These run during `Clients`, which leaves processor time unused and never waits for Cargo's lock.
-const BESIDE_CLIENTS: [Computation; 2] =
-    [(Suite::Lints, lints::run), (Suite::Simulation, simulate)];
+/// They need no server, and do not depend on timing.
+const BESIDE_CLIENTS: [Suite; 2] = [Suite::Lints, Suite::Simulation];
 
 impl Suite {
     /// Returns the suite's name on the command line.
@@ -139,7 +147,9 @@ impl Suite {
     fn skip_reason(self, options: &Options) -> Option<&'static str> {
         match self {
             _ if options.no_cluster && self >= Self::Sources => Some("--no-cluster"),
-            _ if options.is_short() && LONG.contains(&self) => Some("needs --long"),
+            _ if options.coverage() == Coverage::Short && LONG.contains(&self) => {
+                Some("needs --long")
+            }
             Self::CodeSize if !code_size::IS_SUPPORTED => Some("needs Linux on x86-64"),
             Self::Privileged if !rustix::process::geteuid().is_root() => Some("needs root"),
             Self::MovingRows => None,
@@ -151,7 +161,8 @@ impl Suite {
     }
 }
 
-#[derive(Default)]
+/// A summary of each suite that has passed, and of everything that was skipped.
+#[derive(Debug, Default)]
 struct Report {
     passed: Vec<String>,
     skipped: Vec<String>,
@@ -167,114 +178,139 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     if suites.iter().any(|suite| *suite >= Suite::Optimized) {
         cargo::build_tests()?;
     }
-    let mut cluster = cluster::Guard::new(&options.cluster, options.keep)?;
-    let mut report = Report::default();
+
     let mut beside_clients = Vec::new();
     if suites.contains(&Suite::Clients) && Suite::Clients.skip_reason(options).is_none() {
-        beside_clients.extend(BESIDE_CLIENTS.into_iter().filter(|it| suites.contains(&it.0)));
-        suites.retain(|suite| beside_clients.iter().all(|it| it.0 != *suite));
+        (beside_clients, suites) =
+            suites.into_iter().partition(|suite| BESIDE_CLIENTS.contains(suite));
     }
+
+    let mut runner = Runner::new(options)?;
     for suite in suites {
-        if let Some(reason) = suite.skip_reason(options) {
-            report.skipped.push(format!("{} ({reason})", suite.name()));
-            continue;
+        if suite == Suite::Clients {
+            let background = || Runner::new(options)?.run_all(&beside_clients);
+            let report = run_beside(background, || runner.run(suite))?;
+            runner.report.passed.extend(report.passed);
+            runner.report.skipped.extend(report.skipped);
+        } else {
+            runner.run(suite)?;
         }
-        if suite <= Suite::Sources {
-            cluster.release();
-        }
-        let others = if suite == Suite::Clients { &beside_clients[..] } else { &[] };
-        let run = || run_suite(suite, &mut cluster, &mut report.skipped);
-        report.passed.extend(run_beside(others, || timed(suite, run))?);
     }
-    drop(cluster);
-    out::result(format_args!("\n{}", report.line()));
+
+    runner.cluster.release();
+    out::result(format_args!("\n{}", runner.report.line()));
     Ok(())
 }
 
-/// Runs a suite, and meanwhile `others` at the lowest priority. Returns the summary of each.
-fn run_beside(
-    others: &[Computation],
-    run: impl FnOnce() -> anyhow::Result<String>,
-) -> anyhow::Result<Vec<String>> {
+/// Calls `foreground`, and meanwhile `background` at the lowest priority. Fails if either does.
+fn run_beside<T: Send>(
+    background: impl FnOnce() -> anyhow::Result<T> + Send,
+    foreground: impl FnOnce() -> anyhow::Result<()>,
+) -> anyhow::Result<T> {
     thread::scope(|scope| {
-        let others = scope.spawn(|| -> anyhow::Result<Vec<String>> {
+        let background = scope.spawn(|| {
             // On Linux, this affects only the current thread and the processes that it starts.
             if cfg!(target_os = "linux") {
                 rustix::process::setpriority_process(None, 19)?;
             }
-            others.iter().map(|&(suite, run)| timed(suite, run)).collect()
+            background()
         });
-        let mut passed = vec![run()?];
-        passed.extend(others.join().unwrap_or_else(|panic| resume_unwind(panic))?);
-        Ok(passed)
+        foreground()?;
+        background.join().unwrap_or_else(|panic| resume_unwind(panic))
     })
 }
 
-/// Calls `run`, and returns a summary with the suite's number of checks and its duration.
-fn timed(suite: Suite, run: impl FnOnce() -> anyhow::Result<usize>) -> anyhow::Result<String> {
-    let (name, started) = (suite.name(), Instant::now());
-    let count =
-        run().map_err(|error| error.context(format!("`cargo xtask test {name}` failed")))?;
-    let passed = format!("{name} ({count} in {} s)", started.elapsed().as_secs());
-    out::result(format_args!("\nsuite passed: {passed}"));
-    Ok(passed)
+/// Runs suites one after another, so that they can share a cluster.
+struct Runner<'a> {
+    options: &'a Options,
+    cluster: cluster::Guard,
+    report: Report,
 }
 
-/// Runs one suite and returns the number of checks that passed.
-fn run_suite(
-    suite: Suite,
-    cluster: &mut cluster::Guard,
-    skipped: &mut Vec<String>,
-) -> anyhow::Result<usize> {
-    match suite {
-        Suite::Lints => lints::run(),
-        Suite::Features => lints::features(),
-        Suite::Optimized => optimized(),
-        Suite::OptimizedAll => optimized_all(),
-        Suite::CodeSize => code_size::run(),
-        Suite::Operator => step::run_tests(&mut cargo::ignored_tests("::operator_meets_every", 1)),
-        Suite::Simulation => simulate(),
-        Suite::Tools => {
-            tools::require(&[
-                Tool::Curl,
-                Tool::OpenSsl,
-                Tool::Psql,
-                Tool::RedisCli,
-                Tool::Sqlite3,
-            ])?;
-            step::run_tests(&mut cargo::ignored_tests("::tools_", 4))
+impl<'a> Runner<'a> {
+    fn new(options: &'a Options) -> anyhow::Result<Self> {
+        let cluster = cluster::Guard::new(&options.cluster, options.keep)?;
+        Ok(Self { options, cluster, report: Report::default() })
+    }
+
+    fn run_all(mut self, suites: &[Suite]) -> anyhow::Result<Report> {
+        for suite in suites {
+            self.run(*suite)?;
         }
-        Suite::Privileged => step::run_tests(&mut cargo::ignored_tests("::privileged_", 1)),
-        Suite::Sources => {
-            let databases = Databases::find()?;
-            step::run_tests(cargo::ignored_tests("::sources_", 4).envs(databases.variables.clone()))
+        Ok(self.report)
+    }
+
+    /// Runs or skips a suite, and adds it to the report.
+    fn run(&mut self, suite: Suite) -> anyhow::Result<()> {
+        let name = suite.name();
+        if let Some(reason) = suite.skip_reason(self.options) {
+            self.report.skipped.push(format!("{name} ({reason})"));
+            return Ok(());
         }
-        Suite::Secured => live::secured(cluster),
-        Suite::Stock => live::stock(cluster, 1, &["::stock_"], &cargo::tested_lseq()),
-        Suite::PowerLoss => {
-            let lseq = cargo::build_optimized("lseq")?;
-            live::stock(cluster, 3, &["::stock_files_sequences_skip_ahead"], &lseq)
+
+        // Even idle nodes take processor time from a suite that needs none.
+        if suite <= Suite::Sources {
+            self.cluster.release();
         }
-        Suite::Crashes => {
-            tools::require(&[Tool::Nftables])?;
-            let filters = ["_s13_quorum_reads", "::stock_files_crash", "::power_loss::"];
-            let lseq = cargo::tested_lseq();
-            Ok(live::stock(cluster, 1, &["::one_node_"], &lseq)?
-                + live::stock(cluster, 3, &filters, &lseq)?)
-        }
-        Suite::DataLoss => live::data_loss(cluster),
-        Suite::MovingRows => live::moving_rows(cluster),
-        Suite::Compat => matrix::single_node(cluster),
-        Suite::Nodes => live::with_node_faults(cluster, "live_nodes", skipped),
-        Suite::Long => live::with_node_faults(cluster, "live_long", skipped),
-        Suite::Soak => live::soak(cluster).map(|()| 1),
-        Suite::Live => live::healthy(cluster, skipped),
-        Suite::Clients => {
-            let summary = clients::run_clients(&LANGUAGES, &cargo::tested_lseq(), cluster)?;
-            skipped.extend(summary.skipped);
-            Ok(summary.passed)
+
+        let started = Instant::now();
+        let count =
+            self.check(suite).with_context(|| format!("`cargo xtask test {name}` failed"))?;
+        let summary = format!("{name} ({count} in {} s)", started.elapsed().as_secs());
+        out::result(format_args!("\nsuite passed: {summary}"));
+        self.report.passed.push(summary);
+        Ok(())
+    }
+
+    /// Runs the checks of a suite, and returns their number.
+    fn check(&mut self, suite: Suite) -> anyhow::Result<usize> {
+        let coverage = self.options.coverage();
+        let cluster = &mut self.cluster;
+        let skipped = &mut self.report.skipped;
+        let run_ignored =
+            |filter, threads| step::run_tests(&mut cargo::ignored_tests(filter, threads));
+
+        match suite {
+            Suite::Lints => lints::run(),
+            Suite::Features => lints::features(),
+            Suite::Optimized => optimized(),
+            Suite::OptimizedAll => optimized_all(),
+            Suite::CodeSize => code_size::run(),
+            Suite::Simulation => simulate(coverage),
+            Suite::RealTime => run_ignored("::real_time", 6),
+            Suite::Exhaustive => run_ignored("::exhaustive", 4),
+            Suite::Operator => run_ignored("::operator_meets_every", 1),
+            Suite::Tools => {
+                tools::require(&CLIENT_TOOLS)?;
+                run_ignored("::tools_", 4)
+            }
+            Suite::Privileged => run_ignored("::privileged_", 1),
+            Suite::Sources => sources(coverage),
+            Suite::Secured => live::secured(cluster),
+            Suite::Stock => live::stock(cluster, coverage),
+            Suite::PowerLoss => live::power_loss(cluster),
+            Suite::Crashes => live::crashes(cluster),
+            Suite::DataLoss => live::data_loss(cluster),
+            Suite::MovingRows => live::moving_rows(cluster),
+            Suite::Compat => matrix::single_node(cluster),
+            Suite::Nodes => live::with_node_faults(cluster, "live_nodes", coverage, skipped),
+            Suite::Long => live::with_node_faults(cluster, "live_long", coverage, skipped),
+            Suite::Soak => live::soak(cluster).map(|()| 1),
+            Suite::Live => live::healthy(cluster, coverage, skipped),
+            Suite::Clients => {
+                let summary = clients::run_clients(&LANGUAGES, &cargo::tested_lseq(), cluster)?;
+                skipped.extend(summary.skipped);
+                Ok(summary.passed)
+            }
         }
     }
+}
+
+/// Runs the tests that need SQL servers.
+fn sources(coverage: Coverage) -> anyhow::Result<usize> {
+    let names = coverage.find_tests("::sources_", &[])?;
+    let databases = Databases::find()?;
+    step::run_tests(named_tests(&names, 4).envs(databases.variables.clone()))
 }
 
 /// Tests the optimized library and `lseq`, because a compiler bug can make them issue duplicates.
@@ -302,7 +338,7 @@ fn optimized_all() -> anyhow::Result<usize> {
 }
 
 /// Checks the model, and simulates fixed seeds. Returns the number of seeds.
-fn simulate() -> anyhow::Result<usize> {
+fn simulate(coverage: Coverage) -> anyhow::Result<usize> {
     step::run_tests(&mut cargo::model_tests())?;
     let simulator = cargo::build_optimized("lamport-seq-simulate")?;
 
@@ -315,6 +351,7 @@ fn simulate() -> anyhow::Result<usize> {
         (Some("--claims"), 2_000),
         (Some("--leases"), 100),
     ] {
+        let seeds = coverage.seeds(seeds);
         let mut command = Command::new(&simulator);
         command.args(scenario).args(["--from", "0", "--seeds", &seeds.to_string()]);
         step::run(&mut command)?;
@@ -344,10 +381,11 @@ mod tests {
     #[test]
     fn a_suite_in_the_background_is_reported_and_can_fail_the_run() {
         let priority = || rustix::process::getpriority_process(None).unwrap();
-        let (before, run) = (priority(), || Ok("clients".to_owned()));
-        assert_eq!(run_beside(&[(Suite::Lints, || Ok(4))], run).unwrap().len(), 2);
-        let error = run_beside(&[(Suite::Lints, || anyhow::bail!("a warning"))], run).unwrap_err();
-        assert_eq!(format!("{error:#}"), "`cargo xtask test lints` failed: a warning");
+        let before = priority();
+        assert_eq!(run_beside(|| Ok(4), || Ok(())).unwrap(), 4);
+
+        let error = run_beside::<()>(|| anyhow::bail!("a warning"), || Ok(())).unwrap_err();
+        assert_eq!(error.to_string(), "a warning");
         assert_eq!(priority(), before);
     }
 

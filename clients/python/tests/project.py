@@ -36,6 +36,9 @@ NEW_ID = "print(Order.objects.create().pk)"
 
 
 def on(*databases: str) -> pytest.MarkDecorator:
+    """Repeats a test on each database. The gate runs it only on the first."""
+    if os.environ.get("LSEQ_TEST_ONE_VERSION"):
+        databases = databases[:1]
     return pytest.mark.parametrize("project", databases, indirect=True)
 
 

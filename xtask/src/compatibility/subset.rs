@@ -41,7 +41,7 @@ const EXTENDED: &[&str] = &[
 
 /// The full names of some live tests.
 #[derive(Debug)]
-pub(crate) struct Subset(BTreeSet<String>);
+pub(super) struct Subset(BTreeSet<String>);
 
 impl Subset {
     /// Finds the tests for a three-node cluster.
@@ -51,16 +51,8 @@ impl Subset {
 
     /// Finds the built tests whose names contain a filter. Fails if a filter matches none.
     pub(super) fn find(filters: &[&str]) -> anyhow::Result<Self> {
-        Self::listed_by(cargo::ignored_tests("live", 1), filters)
-    }
-
-    /// Like [`Self::find`], among the tests that `command` would run.
-    pub(crate) fn listed_by(mut command: Command, filters: &[&str]) -> anyhow::Result<Self> {
-        Self::select(&exec::capture(command.arg("--list"), cargo::BUILD_TIMEOUT)?, filters)
-    }
-
-    pub(crate) fn into_names(self) -> Vec<String> {
-        Vec::from_iter(self.0)
+        let mut tests = cargo::ignored_tests("live", 1);
+        Self::select(&exec::capture(tests.arg("--list"), cargo::BUILD_TIMEOUT)?, filters)
     }
 
     fn select(list: &str, filters: &[&str]) -> anyhow::Result<Self> {
@@ -95,7 +87,7 @@ mod tests {
     #[test]
     fn selects_only_tests_for_a_healthy_cluster() {
         let subset = Subset::select(LIST, &["per_key", "two"]).unwrap();
-        assert_eq!(subset.into_names(), ["per_key::live_two"]);
+        assert_eq!(Vec::from_iter(subset.0), ["per_key::live_two"]);
     }
 
     #[test]

@@ -19,10 +19,15 @@ pub(super) fn run() -> anyhow::Result<usize> {
     step::run(&mut clippy(&["--workspace", "--all-targets", "--all-features"]))?;
     // The README's dependency line. In the workspace, other crates enable the `sqlite` feature.
     step::run(&mut clippy(&["--package=lamport-seq", "--features=postgres"]))?;
+
+    // No test runs these, and they are built with other features than the workspace.
+    step::run(&mut clippy(&["--package=lamport-seq-bench", "--bench=hot_path"]))?;
+    step::run(&mut fuzz_targets()?)?;
+
     let mut doc = cargo::command(&["doc", "--locked", "--workspace", "--no-deps"]);
     step::run(doc.env("RUSTDOCFLAGS", "-Dwarnings"))?;
     no_rule_numbers(&cargo::target_dir().join("doc"))?;
-    Ok(4)
+    Ok(6)
 }
 
 /// Fails if the rendered documentation of a library cites a safety rule by its number, which means
@@ -36,6 +41,7 @@ fn no_rule_numbers(docs: &Path) -> anyhow::Result<()> {
         }
     }
     ensure!(!pending.is_empty(), "{} contains no library's documentation", docs.display());
+
     let mut found = Vec::new();
     while let Some(path) = pending.pop() {
         if path.is_dir() {
@@ -47,6 +53,7 @@ fn no_rule_numbers(docs: &Path) -> anyhow::Result<()> {
             found.extend(rule_numbers(&page).map(|rule| format!("{}: {rule}", path.display())));
         }
     }
+
     found.sort();
     found.dedup();
     ensure!(
@@ -67,16 +74,13 @@ fn rule_numbers(text: &str) -> impl Iterator<Item = &str> {
 
 /// Checks the builds that use other features than the workspace, and returns their count.
 pub(super) fn features() -> anyhow::Result<usize> {
-    let mut checks = vec![
-        clippy(&["--package=lamport-seq-cli", "--no-default-features"]),
-        clippy(&["--package=lamport-seq-bench", "--bench=hot_path"]),
-    ];
+    let mut checks = vec![clippy(&["--package=lamport-seq-cli", "--no-default-features"])];
     checks.extend(FEATURES.map(|feature| {
         clippy(&["--package=lamport-seq", "--no-default-features", "--features", feature])
     }));
     // Cargo builds the packaged crate, which fails if a file such as the schema is missing.
     checks.push(cargo::command(&["package", "--locked", "--package=lamport-seq", "--allow-dirty"]));
-    checks.push(fuzz_targets()?);
+
     checks.iter_mut().try_for_each(step::run)?;
     Ok(checks.len())
 }

@@ -6,8 +6,8 @@ use std::process::Command;
 use anyhow::ensure;
 
 use super::BINARY;
+use super::coverage::{Coverage, named_tests};
 use crate::cluster::{self, BackendKind, CONTACT_POINTS, ClusterSpec, Guard};
-use crate::compatibility::subset::Subset;
 use crate::databases::Databases;
 use crate::soak::Soak;
 use crate::tools::{self, Tool};
@@ -19,16 +19,25 @@ pub(crate) const XTASK: &str = "LSEQ_TEST_XTASK";
 pub(crate) const OTHER_LIVE_SUITES: [&str; 4] = ["live_nodes", "live_long", "sources_", "secured"];
 /// Each test creates tables, and a schema change takes longer with every table in the cluster. After
 /// about this many tests, starting a new cluster is faster than going on.
-const TESTS_PER_CLUSTER: usize = 25;
+const TESTS_PER_CLUSTER: usize = 30;
+/// The test that the `power-loss` suite runs on three nodes.
+const POWER_LOSS: &str = "::stock_files_sequences_skip_ahead";
 
 /// Runs the tests that need a healthy cluster.
-pub(super) fn healthy(cluster: &mut Guard, skipped: &mut Vec<String>) -> anyhow::Result<usize> {
+pub(super) fn healthy(
+    cluster: &mut Guard,
+    coverage: Coverage,
+    skipped: &mut Vec<String>,
+) -> anyhow::Result<usize> {
     let databases = Databases::find()?;
-    let all = Subset::listed_by(tests(cluster, "live", 1, skipped)?, &["live"])?;
+    let mut excluded = OTHER_LIVE_SUITES.to_vec();
+    excluded.extend(unsupported_tests(cluster, "live", skipped));
+    let names = coverage.find_tests("::live_", &excluded)?;
+
     let mut passed = 0;
-    for batch in all.into_names().chunks(TESTS_PER_CLUSTER) {
-        let mut command = cargo::ignored_tests("--exact", 4);
-        command.args(batch).env(XTASK, std::env::current_exe()?).envs(databases.variables.clone());
+    for batch in names.chunks(TESTS_PER_CLUSTER) {
+        let mut command = named_tests(batch, 4);
+        command.env(XTASK, std::env::current_exe()?).envs(databases.variables.clone());
         if let Some(hosts) = cluster::external() {
             // The cluster outlives the run, so the tests must drop their keyspaces.
             command.env(CONTACT_POINTS, hosts).env("LSEQ_TEST_TIDY", "1");
@@ -45,37 +54,64 @@ pub(super) fn healthy(cluster: &mut Guard, skipped: &mut Vec<String>) -> anyhow:
 pub(super) fn with_node_faults(
     cluster: &mut Guard,
     filter: &str,
+    coverage: Coverage,
     skipped: &mut Vec<String>,
 ) -> anyhow::Result<usize> {
+    let excluded = unsupported_tests(cluster, filter, skipped);
+    let mut command = named_tests(&coverage.find_tests(filter, excluded.as_slice())?, 1);
+
     let spec = cluster.plain.clone();
     cluster.up(&spec)?;
-    let mut command = tests(cluster, filter, 1, skipped)?;
-    let passed = step::run_tests(command.env(CONTACT_POINTS, spec.contact_points()))?;
+    command.env(XTASK, std::env::current_exe()?).env(CONTACT_POINTS, spec.contact_points());
+    let passed = step::run_tests(&mut command)?;
+
     for (node, node_state) in cluster::node_states(&spec)? {
         ensure!(node_state.is_running(), "the tests left node {node} in state {node_state:?}");
     }
     Ok(passed)
 }
 
-/// Runs tests on `nodes` nodes with default durability settings, one at a time, with the binary
-/// `lseq`.
-pub(super) fn stock(
+/// Crashes and restores one node with default durability settings.
+pub(super) fn stock(cluster: &mut Guard, coverage: Coverage) -> anyhow::Result<usize> {
+    let excluded: &[&str] = match coverage {
+        Coverage::Short => &[POWER_LOSS],
+        Coverage::Full => &[],
+    };
+    let names = coverage.find_tests("::stock_", excluded)?;
+    on_stock_nodes(cluster, 1, named_tests(&names, 1), &cargo::tested_lseq())
+}
+
+/// Cuts the power of three such nodes under an optimized `lseq`.
+pub(super) fn power_loss(cluster: &mut Guard) -> anyhow::Result<usize> {
+    let lseq = cargo::build_optimized("lseq")?;
+    on_stock_nodes(cluster, 3, cargo::ignored_tests(POWER_LOSS, 1), &lseq)
+}
+
+/// Crashes one such node after each kind of command, and then injects faults into three.
+pub(super) fn crashes(cluster: &mut Guard) -> anyhow::Result<usize> {
+    tools::require(&[Tool::Nftables])?;
+    let lseq = cargo::tested_lseq();
+
+    let mut passed = on_stock_nodes(cluster, 1, cargo::ignored_tests("::one_node_", 1), &lseq)?;
+    for filter in ["_s13_quorum_reads", "::stock_files_crash", "::power_loss::"] {
+        passed += on_stock_nodes(cluster, 3, cargo::ignored_tests(filter, 1), &lseq)?;
+    }
+    Ok(passed)
+}
+
+/// Runs `tests` with the binary `lseq`, on nodes with default durability settings.
+fn on_stock_nodes(
     cluster: &mut Guard,
     nodes: u8,
-    filters: &[&str],
+    mut tests: Command,
     lseq: &Path,
 ) -> anyhow::Result<usize> {
     // The tests access the nodes' processes and files, which containers hide.
     let spec = ClusterSpec { kind: BackendKind::Maven, nodes, stock: true, ..cluster.plain };
-    let mut passed = 0;
-    for filter in filters {
-        cluster.up(&spec)?;
-        let mut command = cargo::ignored_tests(filter, 1);
-        command.env(XTASK, std::env::current_exe()?).env(BINARY, lseq);
-        command.arg("--show-output").env(CONTACT_POINTS, spec.contact_points());
-        passed += step::run_tests(&mut command)?;
-    }
-    Ok(passed)
+    cluster.up(&spec)?;
+
+    tests.env(XTASK, std::env::current_exe()?).env(BINARY, lseq);
+    step::run_tests(tests.arg("--show-output").env(CONTACT_POINTS, spec.contact_points()))
 }
 
 /// Runs the test in which the cluster and the watermark store lose data in turn.
@@ -125,17 +161,16 @@ pub(super) fn secured(cluster: &mut Guard) -> anyhow::Result<usize> {
     )
 }
 
-fn tests(
+/// Returns the name fragment of the tests that the cluster's backend cannot run, and adds them to
+/// `skipped`.
+fn unsupported_tests(
     cluster: &Guard,
-    filter: &str,
-    threads: u8,
+    suite: &str,
     skipped: &mut Vec<String>,
-) -> anyhow::Result<Command> {
-    let mut command = cargo::ignored_tests(filter, threads);
-    command.env(XTASK, std::env::current_exe()?);
-    if cluster.plain.kind == BackendKind::Docker {
-        command.args(["--skip", "_files_"]);
-        skipped.push(format!("{filter} tests that access node files (need --backend maven)"));
+) -> Option<&'static str> {
+    if cluster.plain.kind != BackendKind::Docker {
+        return None;
     }
-    Ok(command)
+    skipped.push(format!("{suite} tests that access node files (need --backend maven)"));
+    Some("_files_")
 }
