@@ -46,6 +46,7 @@ pub(super) enum Action {
     ListFirstCreations,
     ListCreationsAfter,
     ReadFormat,
+    ReadFormatQuorum,
     WriteFormat,
     ReadLease,
     PeekLease,
@@ -94,7 +95,7 @@ impl Action {
             }
             Self::ListFirst | Self::ListAfter | Self::ListNamed => "listing the rows",
             Self::ListFirstCreations | Self::ListCreationsAfter => "listing the creation records",
-            Self::ReadFormat => "reading the format version",
+            Self::ReadFormat | Self::ReadFormatQuorum => "reading the format version",
             Self::WriteFormat => "writing the format version",
             Self::ReadLease | Self::PeekLease => "reading the lease",
             Self::GrantFirst | Self::GrantNext => "acquiring the lease",
@@ -122,7 +123,7 @@ impl Action {
             | Self::ListFirstCreations
             | Self::ListCreationsAfter
             | Self::ReplaceCreation => Tables::SEQUENCES,
-            Self::ReadFormat | Self::WriteFormat => Tables::META,
+            Self::ReadFormat | Self::ReadFormatQuorum | Self::WriteFormat => Tables::META,
             Self::ReadLease
             | Self::PeekLease
             | Self::GrantFirst
@@ -211,7 +212,9 @@ impl Action {
             Self::ListCreationsAfter => {
                 format!("SELECT name FROM {table} WHERE token(name) > token(?) LIMIT ?")
             }
-            Self::ReadFormat => format!("SELECT value FROM {table} WHERE key = '{FORMAT_KEY}'"),
+            Self::ReadFormat | Self::ReadFormatQuorum => {
+                format!("SELECT value FROM {table} WHERE key = '{FORMAT_KEY}'")
+            }
             Self::WriteFormat => format!(
                 "INSERT INTO {table} (key, value) VALUES ('{FORMAT_KEY}', '{FORMAT}') IF NOT EXISTS"
             ),

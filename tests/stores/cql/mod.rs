@@ -118,6 +118,20 @@ async fn s9_unsupported_format_is_reported() {
     assert_contains!(missing.hint().unwrap(), "run `nodetool repair --full shop` on every node.");
 }
 
+#[tokio::test]
+async fn only_a_missing_format_is_read_serially() {
+    let serial_reads = async |cluster: Cluster| {
+        let running = cluster.start().await;
+        let is_valid = running.connect().await.unwrap().check(within(60_000)).await.is_ok();
+        let reads = running.requests("shop.lseq_meta");
+        (is_valid, reads.iter().filter(|read| read.consistency.is_serial()).count())
+    };
+    assert_eq!(serial_reads(Cluster::with_tables()).await, (true, 0));
+
+    let truncated = Cluster::with_tables().each(|node| node.clear("shop.lseq_meta"));
+    assert_eq!(serial_reads(truncated).await, (false, 1));
+}
+
 /// Uses the message of Cassandra 5.0 with two of three nodes paused.
 #[tokio::test]
 async fn unavailable_auth_is_an_outage_not_a_wrong_password() {

@@ -36,9 +36,10 @@ const LEASE_STATEMENTS: [Action; 6] = [
     Action::Free,
 ];
 
+/// Validates the server, the keyspace and the tables of sequences, and prepares their statements.
 pub(crate) async fn check(executor: &Arc<Executor>, deadline: Instant) -> Result<(), StoreError> {
     let (server, layout) = server_and_layout(executor, Scope::Sequences, deadline).await?;
-    keyspace(executor, &layout)?;
+    require_durable_keyspace(executor, &layout)?;
     for expected in &SEQUENCE_TABLES {
         require_valid(
             &executor.tables,
@@ -46,11 +47,14 @@ pub(crate) async fn check(executor: &Arc<Executor>, deadline: Instant) -> Result
             expected.validate(&layout, &executor.tables),
         )?;
     }
+
     let counters = layout.tables.get(&executor.tables.name(Tables::COUNTERS));
     *lock(&executor.counters_id) = counters.and_then(|table| table.id);
+
+    // These requests are independent, and a short-lived command waits for all of them.
     let (paxos, format, prepared, _) = join4(
         require_paxos(executor, &server, deadline),
-        format(executor, deadline),
+        committed_format(executor, deadline),
         prepare(executor, &SEQUENCE_STATEMENTS, deadline),
         // The store may lack this table. Otherwise, each of the first reads would prepare it.
         prepare(executor, &[Action::ReadWatermark], deadline),
@@ -109,7 +113,7 @@ pub fn missing_keyspace_hint(session: &Session) -> String {
     format!("check the keyspace in the store URL. If it is new, create it with {create}")
 }
 
-fn keyspace(executor: &Arc<Executor>, layout: &Layout) -> Result<(), StoreError> {
+fn require_durable_keyspace(executor: &Arc<Executor>, layout: &Layout) -> Result<(), StoreError> {
     let name = quoted(&executor.tables.keyspace);
     match &layout.keyspace {
         None => Err(refused(format!("there is no keyspace {name}"))
@@ -143,13 +147,35 @@ pub(super) fn require_valid(
     Err(error)
 }
 
-/// Reads the format version from `lseq_meta`.
+/// Reads the format version, if possible without a transaction.
+///
+/// With Paxos v1, the serial reads of processes that start together preempt each other until they
+/// time out. The version is committed to a quorum, so only its absence needs a serial read, which
+/// completes an interrupted write.
+async fn committed_format(
+    executor: &Arc<Executor>,
+    deadline: Instant,
+) -> Result<Option<String>, StoreError> {
+    match read_format(executor, Action::ReadFormatQuorum, deadline).await? {
+        Some(version) => Ok(Some(version)),
+        None => format(executor, deadline).await,
+    }
+}
+
+/// Reads the format version serially.
 pub(super) async fn format(
     executor: &Arc<Executor>,
     deadline: Instant,
 ) -> Result<Option<String>, StoreError> {
-    let rows: Vec<(Option<String>,)> =
-        executor.read(Action::ReadFormat, None, (), deadline).await?;
+    read_format(executor, Action::ReadFormat, deadline).await
+}
+
+async fn read_format(
+    executor: &Arc<Executor>,
+    action: Action,
+    deadline: Instant,
+) -> Result<Option<String>, StoreError> {
+    let rows: Vec<(Option<String>,)> = executor.read(action, None, (), deadline).await?;
     Ok(rows.into_iter().next().and_then(|(value,)| value))
 }
 

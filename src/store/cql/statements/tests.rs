@@ -1,7 +1,7 @@
 use super::*;
 use crate::values::LamportTimestamp;
 
-const ALL: [Action; 39] = [
+const ALL: [Action; 40] = [
     Action::Read,
     Action::Peek,
     Action::ConfirmNoRow,
@@ -41,6 +41,7 @@ const ALL: [Action; 39] = [
     Action::ListNotices,
     Action::ReadQuorum,
     Action::ListNamed,
+    Action::ReadFormatQuorum,
 ];
 
 #[test]
