@@ -150,12 +150,14 @@ impl Config {
         // The file provides the password that a non-loopback address requires.
         options.no_password |= self.password_file.is_some();
         options.check()?;
+
         if self.require_tls && options.tls.is_none() {
             return Err(invalid("TLS is required, but no certificate is configured"));
         }
         if self.client_memory < MIB {
             return Err(invalid("the client memory limit is below the minimum of 1 MiB"));
         }
+
         let timeouts = Duration::from_millis(1)..=Duration::from_secs(24 * 3600);
         if self.idle_timeout.is_some_and(|timeout| !timeouts.contains(&timeout)) {
             return Err(invalid("the idle timeout must be between 1ms and 24h"));
@@ -163,17 +165,28 @@ impl Config {
         if !timeouts.contains(&self.http_idle_timeout) {
             return Err(invalid("the HTTP idle timeout must be between 1ms and 24h"));
         }
+
         within("key cache size", &self.key_cache, &KEY_CACHE_SIZES)?;
         for (name, sizes) in &self.block_sizes {
-            within("maximum block size", sizes.end(), &BLOCK_SIZES)?;
-            within("minimum block size", sizes.start(), &(1..=*sizes.end()))?;
-            if let Some(view) = options.views.iter().find(|view| Some(&view.name) == name.as_ref())
-            {
-                return Err(invalid(format!(
-                    "`{}` is a view; set the block size of `{}` instead",
-                    view.name, view.sequence
-                )));
-            }
+            self.check_block_sizes(name.as_ref(), sizes)?;
+        }
+        Ok(())
+    }
+
+    /// Validates the block sizes of the sequence `name`, or the default ones.
+    fn check_block_sizes(
+        &self,
+        name: Option<&SequenceName>,
+        sizes: &RangeInclusive<u64>,
+    ) -> Result<(), Error> {
+        within("maximum block size", sizes.end(), &BLOCK_SIZES)?;
+        within("minimum block size", sizes.start(), &(1..=*sizes.end()))?;
+
+        if let Some(view) = self.options.views.iter().find(|view| Some(&view.name) == name) {
+            return Err(invalid(format!(
+                "`{}` is a view; set the block size of `{}` instead",
+                view.name, view.sequence
+            )));
         }
         Ok(())
     }

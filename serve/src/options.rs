@@ -49,7 +49,7 @@ pub struct Options {
     pub wait: Duration,
     /// How long the buffered IDs should last during a store outage, 3 s to 24 h. The default is one
     /// minute. With more, the server opens every sequence and keeps a
-    /// [reserve](lamport_seq::SequenceBuilder::ahead) for it. A restart burns the buffered IDs.
+    /// [buffer](lamport_seq::SequenceBuilder::ahead) for it. A restart burns the buffered IDs.
     pub ahead: Duration,
     /// How long to keep serving after shutdown is requested, so load balancers can react, up to 1
     /// h. The default is 5 seconds.
@@ -154,13 +154,17 @@ impl Options {
         if addresses.peek().is_none() {
             return Err(invalid("no address to listen on"));
         }
-        let open = addresses.find(|address| !address.ip().is_loopback());
-        if let (Some(address), None, false) = (open, &self.password, self.no_password) {
+
+        let is_loopback_only = self.password.is_none() && !self.no_password;
+        if is_loopback_only
+            && let Some(address) = addresses.find(|address| !address.ip().is_loopback())
+        {
             return Err(Error::NoPassword(*address));
         }
         if self.password.as_ref().is_some_and(String::is_empty) {
             return Err(invalid("the password is empty"));
         }
+
         within("IDs per call", &self.ids_per_call, &IDS)?;
         within("connections", &self.connections, &CONNECTIONS)?;
         within("threads", &self.threads, &THREADS)?;
@@ -173,6 +177,7 @@ impl Options {
         if self.linger > *WAITS.end() {
             return Err(invalid("`linger` must be at most 1h"));
         }
+
         self.views.iter().try_for_each(|view| self.check_view(view))
     }
 
@@ -200,8 +205,7 @@ pub(crate) fn within<T: PartialOrd + fmt::Display>(
     if bounds.contains(value) {
         return Ok(());
     }
-    let (min, max) = (bounds.start(), bounds.end());
-    Err(invalid(format!("{what}: {value} is not between {min} and {max}")))
+    Err(invalid(format!("{what}: {value} is not between {} and {}", bounds.start(), bounds.end())))
 }
 
 pub(crate) fn invalid(message: impl Into<String>) -> Error {

@@ -8,6 +8,7 @@ use std::time::Duration;
 use lamport_seq::__private::{BoxFuture, boxed};
 use lamport_seq::StoreHandle;
 use tokio::net::TcpListener;
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
@@ -59,11 +60,13 @@ impl Server {
         if let Some(error) = ids.view_name_conflict().await {
             return Err(Error::Option(error.to_string()));
         }
+
         let reloader = Reloader::load(&config)?;
         let redis = bind(options.redis).await?;
         let postgres = bind(options.postgres).await?;
         let http = bind(options.http).await?;
         let threads = Threads::start(options.threads).map(Arc::new).map_err(Error::Threads)?;
+
         let failure = ids.client().await.err();
         let credentials = reloader.credentials.clone();
         let shared = Shared { ids, credentials, config: Arc::new(config) };
@@ -135,33 +138,35 @@ impl Server {
         let mut background = JoinSet::new();
         let work = Arc::new(Background::new(shared.ids.clone()));
         background.spawn(work.clone().run(reloader, failure));
-        let is_up = async {
+        let announce_readiness = async {
             work.ready().await;
             stage.send_replace(Stage::Serving);
             std::future::pending::<()>().await;
         };
         tokio::select! {
             () = stop => {}
-            () = is_up => {}
+            () = announce_readiness => {}
         }
 
         tracing::info!(after = ?config.options.linger, "stopping");
         stage.send_replace(Stage::Draining);
         sleep(config.options.linger).await;
         stage.send_replace(Stage::Closing);
-        let ids = shared.ids.clone();
-        background.spawn(async move {
-            sleep(DRAIN_TIMEOUT).await;
-            // Aborting a request whose write was sent would leave a gap in the key's numbers.
-            ids.finish_key_writes().await;
-            sleep(RESPONSE_TIMEOUT).await;
-            stage.send_replace(Stage::Aborting);
-        });
+        background.spawn(abort_after_drain(shared.ids.clone(), stage));
 
         while listeners.join_next().await.is_some() {}
         background.shutdown().await;
         shared.ids.close().await;
     }
+}
+
+/// Gives the open connections time to finish, and then aborts them.
+async fn abort_after_drain(ids: Arc<Ids>, stage: watch::Sender<Stage>) {
+    sleep(DRAIN_TIMEOUT).await;
+    // Aborting a request whose write was sent would leave a gap in the key's numbers.
+    ids.finish_key_writes().await;
+    sleep(RESPONSE_TIMEOUT).await;
+    stage.send_replace(Stage::Aborting);
 }
 
 async fn bind(address: Option<SocketAddr>) -> Result<Option<TcpListener>, Error> {

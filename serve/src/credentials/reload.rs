@@ -86,16 +86,16 @@ impl Reloader {
     }
 
     fn poll(mut self) -> Self {
+        let results = [("password", self.reload_password()), ("certificate", self.reload_tls())];
         let mut warnings = Vec::new();
-        for (what, result) in
-            [("password", self.reload_password()), ("certificate", self.reload_tls())]
-        {
+        for (what, result) in results {
             let failed = metrics::gauge!("lamport_seq_server_reload_failed", "credential" => what);
             failed.set(u8::from(result.is_err()));
             if let Err(error) = result {
                 warnings.push(format!("cannot reload the {what}, using the previous one: {error}"));
             }
         }
+
         if let Some(expiry) = self.credentials.tls.load().as_deref().and_then(Tls::expiry) {
             metrics::gauge!("lamport_seq_server_certificate_expiry_timestamp_seconds")
                 .set(Duration::from_secs(expiry.as_secs()));
@@ -103,6 +103,7 @@ impl Reloader {
                 warnings.push("the TLS certificate has expired; replace its file".to_owned());
             }
         }
+
         for warning in warnings.iter().filter(|warning| !self.warnings.contains(warning)) {
             tracing::warn!("{warning}");
         }
@@ -112,7 +113,8 @@ impl Reloader {
 
     fn reload_password(&self) -> Result<(), Error> {
         let Some(file) = &self.password_file else { return Ok(()) };
-        let (current, new) = (&self.credentials.password, password::read_file(file)?);
+        let current = &self.credentials.password;
+        let new = password::read_file(file)?;
         if current.load().as_ref().is_none_or(|old| !old.matches(new.as_bytes())) {
             current.store(Some(Arc::new(Password::new(&new))));
             tracing::info!("reloaded the password");
@@ -122,7 +124,8 @@ impl Reloader {
 
     fn reload_tls(&self) -> Result<(), Error> {
         let Some(files) = &self.tls_files else { return Ok(()) };
-        let (current, new) = (&self.credentials.tls, Tls::read(files)?);
+        let current = &self.credentials.tls;
+        let new = Tls::read(files)?;
         if current.load().as_ref().is_none_or(|old| old.chain != new.chain) {
             current.store(Some(Arc::new(new)));
             tracing::info!("reloaded the certificate");

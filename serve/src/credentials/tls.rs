@@ -48,8 +48,9 @@ impl Tls {
         // rustls exposes this date only in its error for an expired certificate. Verifying at a
         // time in the far future obtains it without a second X.509 parser.
         let leaf = ParsedCertificate::try_from(self.chain.first()?).ok()?;
-        let (roots, time) = (RootCertStore::empty(), UnixTime::since_unix_epoch(Duration::MAX));
-        match verify_server_cert_signed_by_trust_anchor(&leaf, &roots, &[], time, &[]) {
+        let roots = RootCertStore::empty();
+        let far_future = UnixTime::since_unix_epoch(Duration::MAX);
+        match verify_server_cert_signed_by_trust_anchor(&leaf, &roots, &[], far_future, &[]) {
             Err(rustls::Error::InvalidCertificate(CertificateError::ExpiredContext {
                 not_after,
                 ..

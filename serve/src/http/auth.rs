@@ -29,12 +29,14 @@ impl Login {
         headers: &HeaderMap,
         context: &Context,
     ) -> Result<(), HttpError> {
-        let (current, previous) = (server.password.load(), self.0.load());
+        let current = server.password.load();
+        let previous = self.0.load();
         let Some(current) = &*current else { return Ok(()) };
         let Some(header) = headers.get(AUTHORIZATION) else {
             return Err(HttpError::unauthorized("authentication required")
                 .hint("send `Authorization: Bearer PASSWORD`, or use `curl -u :PASSWORD`"));
         };
+
         let candidate = credentials(header.as_bytes()).unwrap_or_default();
         if previous.as_ref().is_some_and(|previous| previous.matches(&candidate)) {
             return Ok(());
@@ -43,6 +45,7 @@ impl Login {
             context.count_auth_failure();
             return Err(HttpError::unauthorized("wrong password"));
         }
+
         self.0.store(Some(Arc::clone(current)));
         context.set_authenticated();
         Ok(())

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::request::{Format, IdRequest};
 use super::response::{HttpError, JSON, Response, TEXT, guarded, json, response};
-use crate::ids::{AllocError, Ids};
+use crate::ids::{AllocError, Ids, Naming};
 use crate::memory::{ALLOWANCE, Budget};
 
 /// The longest ID in a JSON list, including its quotes and comma.
@@ -23,12 +23,15 @@ pub(super) async fn allocate(
     budget: &Budget,
 ) -> Result<Response, HttpError> {
     ids.check(requested.count)?;
+
     // Charge first, so that a request over the budget burns no IDs.
     let listed = if requested.format == Format::Ranges { 0 } else { requested.count };
     let bytes = usize::try_from(listed * BYTES_PER_ID).unwrap_or(usize::MAX);
     let charge = budget.charge(bytes, ALLOWANCE)?;
+
     let sequence = open(ids, name, requested.key.as_deref()).await?;
     let ranges = take(ids, &sequence, requested.count).await?;
+
     let (content_type, body) = match requested.format {
         Format::List => (JSON, as_list(&ranges)),
         Format::Text => (TEXT, as_text(&ranges)),
@@ -44,7 +47,7 @@ async fn open(ids: &Ids, name: &str, key: Option<&str>) -> Result<Sequence, Allo
     };
     match sequence {
         Ok(sequence) => Ok(sequence),
-        Err(error) => Err(ids.explain(error, key.is_some()).await),
+        Err(error) => Err(ids.explain(error, Naming::of(key)).await),
     }
 }
 
@@ -106,7 +109,7 @@ pub(super) async fn lookup(
             }
             Ok(json(&body))
         }
-        Err(error) => Err(ids.explain(error, key.is_some()).await.into()),
+        Err(error) => Err(ids.explain(error, Naming::of(key)).await.into()),
     }
 }
 

@@ -33,6 +33,21 @@ pub(super) struct Listing {
     pub(super) problem: Option<String>,
 }
 
+impl Listing {
+    /// Applies the result of a refresh that ended at `finished`.
+    fn update(&mut self, result: Result<Vec<SequenceInfo>, AllocError>, finished: Instant) {
+        self.tried = Some(finished);
+        match result {
+            Ok(sequences) => {
+                self.read = Some(finished);
+                self.sequences = Arc::new(sequences);
+                self.problem = None;
+            }
+            Err(error) => self.problem = Some(error.to_string()),
+        }
+    }
+}
+
 impl ListingCache {
     /// Creates a cache that reads the store at most once every `ttl`.
     pub(super) fn new(ids: Arc<Ids>, ttl: Duration) -> Self {
@@ -50,17 +65,13 @@ impl ListingCache {
             refresh.spawn(async move { (ids.list(MAX_SEQUENCES).await, Instant::now()) });
             last.tried = Some(Instant::now());
         }
+
         let deadline = last.tried.unwrap_or_else(Instant::now) + READ_TIMEOUT;
         match timeout_at(deadline, refresh.join_next()).await {
+            // No refresh was in progress.
             Ok(None) => {}
-            Ok(Some(Ok((Ok(sequences), read)))) => {
-                let (read, sequences) = (Some(read), Arc::new(sequences));
-                *last = Listing { tried: read, read, sequences, problem: None };
-            }
-            Ok(Some(Ok((Err(error), tried)))) => {
-                (last.tried, last.problem) = (Some(tried), Some(error.to_string()));
-            }
-            Ok(Some(Err(error))) => last.problem = Some(error.to_string()),
+            Ok(Some(Ok((result, finished)))) => last.update(result, finished),
+            Ok(Some(Err(task_error))) => last.problem = Some(task_error.to_string()),
             Err(_) => {
                 last.problem = Some(format!("no response within {} s", READ_TIMEOUT.as_secs()));
             }

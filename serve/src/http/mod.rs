@@ -87,7 +87,8 @@ impl Http {
 
         let stage = session.context.stages.now();
         let id = request::id(request.headers());
-        let (method, uri) = (request.method().clone(), request.uri().clone());
+        let method = request.method().clone();
+        let uri = request.uri().clone();
         let (result, nonce) = match request::nonce(request.headers()) {
             Ok(nonce) => (self.dispatch(request, session, stage).await, nonce),
             Err(error) => (Err(error), None),
@@ -118,19 +119,10 @@ impl Http {
         session: &Session,
         stage: Stage,
     ) -> Result<Response, HttpError> {
-        let (Shared { ids, credentials, config }, context) = (&self.shared, &session.context);
-        let route = Route::parse(request.uri().path());
-        if session.is_overflow && !route.as_ref().is_ok_and(Route::is_monitoring) {
-            context.count_rejection();
-            return Err(HttpError::unavailable("too many connections"));
-        }
-        let route = route?;
-        if !route.is_public(config.public_metrics) {
-            session.login.check(credentials, request.headers(), context)?;
-        }
-        if !route.allows(request.method()) {
-            return Err(route.wrong_method());
-        }
+        let route = self.admit(&request, session)?;
+        let Shared { ids, credentials, .. } = &self.shared;
+        let context = &session.context;
+
         match route {
             Route::Ids(name) => {
                 auth::check_origin(credentials, request.headers())?;
@@ -152,21 +144,47 @@ impl Http {
             }
             Route::Alive => Ok(probes::alive()),
             Route::Ready => probes::ready(ids, stage),
-            Route::Metrics => {
-                let stored = self.listing.get().await.sequences;
-                let permit = self.scrapes.clone().acquire_owned().await;
-                let is_ready = probes::ready(ids, stage).is_ok();
-                let (ids, budget) = (ids.clone(), context.budget.clone());
-                // Rendering thousands of sequences would stall this thread's other clients.
-                let body = spawn_blocking(move || {
-                    guarded(metrics::render(&ids, &stored, &budget, is_ready), permit)
-                });
-                let body = body.await.map_err(|error| HttpError::unavailable(error.to_string()))?;
-                Ok(response(StatusCode::OK, metrics::CONTENT_TYPE, body))
-            }
+            Route::Metrics => self.scrape(context, stage).await,
             Route::OpenApi => Ok(response(StatusCode::OK, JSON, OPEN_API)),
             Route::Page => Ok(page::render()),
         }
+    }
+
+    /// Returns the route of a request, if this connection may use it with the request's method.
+    fn admit(&self, request: &Request<Incoming>, session: &Session) -> Result<Route, HttpError> {
+        let Shared { credentials, config, .. } = &self.shared;
+        let context = &session.context;
+
+        let route = Route::parse(request.uri().path());
+        if session.is_overflow && !route.as_ref().is_ok_and(Route::is_monitoring) {
+            context.count_rejection();
+            return Err(HttpError::unavailable("too many connections"));
+        }
+
+        let route = route?;
+        if !route.is_public(config.public_metrics) {
+            session.login.check(credentials, request.headers(), context)?;
+        }
+        if !route.allows(request.method()) {
+            return Err(route.wrong_method());
+        }
+        Ok(route)
+    }
+
+    /// Responds to a request for `/metrics`.
+    async fn scrape(&self, context: &Context, stage: Stage) -> Result<Response, HttpError> {
+        let stored = self.listing.get().await.sequences;
+        let permit = self.scrapes.clone().acquire_owned().await;
+        let ids = self.shared.ids.clone();
+        let is_ready = probes::ready(&ids, stage).is_ok();
+        let budget = context.budget.clone();
+
+        // Rendering thousands of sequences would stall this thread's other clients.
+        let body = spawn_blocking(move || {
+            guarded(metrics::render(&ids, &stored, &budget, is_ready), permit)
+        });
+        let body = body.await.map_err(|error| HttpError::unavailable(error.to_string()))?;
+        Ok(response(StatusCode::OK, metrics::CONTENT_TYPE, body))
     }
 }
 

@@ -4,7 +4,7 @@ use hyper::StatusCode;
 use lamport_seq::State;
 
 use super::response::{HttpError, Response, TEXT, response};
-use crate::ids::{Ids, is_dropped};
+use crate::ids::{Generator, Ids, is_dropped};
 use crate::net::Stage;
 
 pub(super) fn alive() -> Response {
@@ -25,6 +25,7 @@ pub(super) fn ready(ids: &Ids, stage: Stage) -> Result<Response, HttpError> {
             return Err(HttpError::unavailable("the server is stopping"));
         }
     }
+
     // The path is left out, because this endpoint needs no password.
     if let Some(cause) = ids.volumes.failure() {
         let detail = format!("the server cannot write its watermark directory: {cause}");
@@ -32,13 +33,15 @@ pub(super) fn ready(ids: &Ids, stage: Stage) -> Result<Response, HttpError> {
             HttpError::unavailable(detail).hint("the server's log shows the path and the fix")
         );
     }
+
     let mut opened = ids.opened();
     // A drop reaches all servers at once, and must not take them out of the load balancer.
     opened.retain(|open| !is_dropped(&open.state()));
-    if !opened.is_empty() && opened.iter().all(|open| matches!(open.state(), State::Stopped { .. }))
-    {
+    let has_stopped = |open: &Generator| matches!(open.state(), State::Stopped { .. });
+    if !opened.is_empty() && opened.iter().all(has_stopped) {
         return Err(HttpError::unavailable("all sequences have stopped")
             .hint("see the status page at `/` for the cause and the fix"));
     }
+
     Ok(response(StatusCode::OK, TEXT, "ready\n"))
 }

@@ -76,8 +76,10 @@ impl IdRequest {
         B: Body<Data = Bytes> + Unpin,
     {
         let query = request.uri().query().unwrap_or_default();
-        let (count, key) = (count(query)?, key(query)?);
+        let count = count(query)?;
+        let key = key(query)?;
         let format = format(query, request.headers().get(ACCEPT))?;
+
         let empty = timeout(LOGIN_TIMEOUT, is_empty(request.into_body())).await;
         match empty {
             Ok(true) => Ok(Self { count, key, format }),

@@ -35,6 +35,7 @@ impl Route {
             "/v1/sequences" => return Ok(Self::Sequences),
             _ => {}
         }
+
         let name = path.strip_prefix("/v1/sequences/").filter(|name| !name.is_empty());
         let Some(name) = name else {
             return Err(HttpError::new(StatusCode::NOT_FOUND, "unknown path")

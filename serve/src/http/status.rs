@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 
 use super::diagnostics::Diagnostics;
 use super::ids::describe;
-use super::listing::ListingCache;
+use super::listing::{Listing, ListingCache};
 use super::probes;
 use super::rate::{Rates, SAMPLE_INTERVAL};
 use crate::ids::{AllocError, Generator, Ids};
@@ -26,6 +26,13 @@ pub(super) struct Status {
     diagnostics: Diagnostics,
     rates: Arc<Rates>,
     _sampler: JoinSet<()>,
+}
+
+/// What the store's listing and this server know about one sequence.
+#[derive(Default)]
+struct Known<'a> {
+    stored: Option<&'a SequenceInfo>,
+    open: Option<&'a Generator>,
 }
 
 async fn sample_rates(ids: &Ids, rates: &Rates) {
@@ -54,50 +61,8 @@ impl Status {
     /// Renders the status of all sequences as JSON, sorted by name.
     pub(super) async fn render(&self, ids: &Ids, stage: Stage) -> String {
         let listing = self.listing.get().await;
-        let mut sequences = BTreeMap::<&SequenceName, (Option<_>, Option<_>)>::new();
-        for info in listing.sequences.iter() {
-            sequences.entry(&info.name).or_default().0 = Some(info);
-        }
-        let opened = ids.opened();
-        for sequence in &opened {
-            sequences.entry(sequence.name()).or_default().1 = Some(sequence);
-        }
-        let refused = ids.refused();
-        for name in refused.keys() {
-            sequences.entry(name).or_default();
-        }
-        let (recoveries, now) =
-            (ids.store().auto_recoveries(), UNIX_EPOCH.elapsed().unwrap_or_default());
-        let recoveries: BTreeMap<_, _> = recoveries
-            .iter()
-            .map(|last| (&last.sequence, (last, now.saturating_sub(last.at))))
-            .collect();
-        let listing_age = listing.read.map(|read| read.elapsed());
-        // Serialize one at a time: 10,000 JSON trees would double the server's memory use.
-        let sequences: Vec<_> = sequences
-            .into_iter()
-            .map(|(name, (stored, open))| {
-                let recovery = recoveries.get(name);
-                // The listing may predate the recovery, and still show the rollback.
-                let is_outdated = recovery.is_some_and(|(_, age)| Some(*age) <= listing_age);
-                let stored = stored.filter(|info| info.rollback.is_none() || !is_outdated);
-                let problem = problem(name, stored, open, refused.get(name));
-                // The position in a rolled-back row is behind IDs that were issued.
-                let stored = stored.filter(|info| info.rollback.is_none());
-                let sequence = json!({
-                    "name": name.as_str(),
-                    "store": stored.map(describe),
-                    "server": open.map(|sequence| self.local_statistics(sequence)),
-                    "problem": problem,
-                    "auto_recovered": recovery.map(|(last, age)| json!({
-                        "seconds_ago": age.as_secs(),
-                        "skipped": last.skipped.to_string(),
-                        "count": last.count,
-                    })),
-                });
-                sequence.to_string()
-            })
-            .collect();
+        let sequences = self.render_sequences(ids, &listing).join(",");
+
         let server = json!({
             "stage": stage_name(stage),
             "version": env!("CARGO_PKG_VERSION"),
@@ -106,22 +71,66 @@ impl Status {
         let outage = ids.degradation().map(|error| error.to_string());
         let store = json!({
             "location": ids.store().location(),
-            "read_seconds_ago": listing_age.map(|age| age.as_secs()),
+            "read_seconds_ago": listing.read.map(|read| read.elapsed().as_secs()),
             "problem": listing.problem.as_deref().or(outage.as_deref()),
         });
-        let (doctor, sequences) = (self.diagnostics.render(), sequences.join(","));
+        let doctor = self.diagnostics.render();
+
         let all = format!(
             r#"{{"server":{server},"store":{store},"doctor":{doctor},"sequences":[{sequences}]}}"#
         );
         all + "\n"
     }
 
+    /// Returns a JSON object for each sequence that is listed, open or refused.
+    fn render_sequences(&self, ids: &Ids, listing: &Listing) -> Vec<String> {
+        let opened = ids.opened();
+        let refused = ids.refused();
+        let sequences = by_name(&listing.sequences, &opened, &refused);
+
+        let recoveries = ids.store().auto_recoveries();
+        let now = UNIX_EPOCH.elapsed().unwrap_or_default();
+        let recoveries: BTreeMap<_, _> = recoveries
+            .iter()
+            .map(|last| (&last.sequence, (last, now.saturating_sub(last.at))))
+            .collect();
+        let listing_age = listing.read.map(|read| read.elapsed());
+
+        let mut rendered = Vec::with_capacity(sequences.len());
+        for (name, Known { stored, open }) in sequences {
+            let recovery = recoveries.get(name);
+            // The listing may predate the recovery, and still show the rollback.
+            let is_outdated = recovery.is_some_and(|(_, age)| Some(*age) <= listing_age);
+            let stored = stored.filter(|info| info.rollback.is_none() || !is_outdated);
+            let problem = problem(name, stored, open, refused.get(name));
+
+            // The position in a rolled-back row is behind IDs that were issued.
+            let stored = stored.filter(|info| info.rollback.is_none());
+            let sequence = json!({
+                "name": name.as_str(),
+                "store": stored.map(describe),
+                "server": open.map(|sequence| self.local_statistics(sequence)),
+                "problem": problem,
+                "auto_recovered": recovery.map(|(last, age)| json!({
+                    "seconds_ago": age.as_secs(),
+                    "skipped": last.skipped.to_string(),
+                    "count": last.count,
+                })),
+            });
+            // Serialize one at a time: 10,000 JSON trees would double the server's memory use.
+            rendered.push(sequence.to_string());
+        }
+        rendered
+    }
+
     /// Returns this server's statistics for a sequence.
     fn local_statistics(&self, sequence: &Generator) -> Value {
-        let (statistics, rate) = (sequence.statistics(), self.rates.of(sequence));
+        let statistics = sequence.statistics();
+        let rate = self.rates.of(sequence);
         let left = sequence.remaining();
         #[expect(clippy::cast_precision_loss, reason = "the time is an estimate")]
-        let end = rate.filter(|rate| rate.used > 0.0).map(|rate| left as f64 / rate.used);
+        let seconds_left = rate.filter(|rate| rate.used > 0.0).map(|rate| left as f64 / rate.used);
+
         json!({
             "state": state(&sequence.state()),
             "last_given": sequence.position().to_string(),
@@ -134,10 +143,28 @@ impl Status {
             "burned": statistics.burned.to_string(),
             "given_per_second": rate.map(|rate| rate.issued),
             "used_per_second": rate.map(|rate| rate.used),
-            "exhausted_in_seconds": end.map(f64::round),
+            "exhausted_in_seconds": seconds_left.map(f64::round),
             "cached_keys": sequence.cached_keys(),
         })
     }
+}
+
+fn by_name<'a>(
+    listed: &'a [SequenceInfo],
+    opened: &'a [Generator],
+    refused: &'a BTreeMap<SequenceName, State>,
+) -> BTreeMap<&'a SequenceName, Known<'a>> {
+    let mut sequences = BTreeMap::<_, Known<'_>>::new();
+    for info in listed {
+        sequences.entry(&info.name).or_default().stored = Some(info);
+    }
+    for sequence in opened {
+        sequences.entry(sequence.name()).or_default().open = Some(sequence);
+    }
+    for name in refused.keys() {
+        sequences.entry(name).or_default();
+    }
+    sequences
 }
 
 fn stage_name(stage: Stage) -> &'static str {
@@ -158,6 +185,26 @@ fn state(state: &State) -> &'static str {
     }
 }
 
+/// The `problem` member of a sequence.
+struct Problem {
+    kind: &'static str,
+    detail: String,
+    hint: Option<String>,
+    /// How long the problem has lasted, if that is known.
+    seconds: Option<u64>,
+}
+
+impl Problem {
+    fn new(kind: &'static str, detail: String, hint: Option<String>) -> Self {
+        Self { kind, detail, hint, seconds: None }
+    }
+
+    fn into_json(self) -> Value {
+        let Self { kind, detail, hint, seconds } = self;
+        json!({ "kind": kind, "detail": detail, "hint": hint, "seconds": seconds })
+    }
+}
+
 /// Describes what keeps a sequence from issuing IDs normally, and the suggested fix.
 fn problem(
     name: &SequenceName,
@@ -166,33 +213,36 @@ fn problem(
     refused: Option<&State>,
 ) -> Option<Value> {
     let rollback = stored.and_then(|info| info.rollback.as_ref());
-    let (kind, detail, hint, since) =
-        match (open.map(Generator::state).or(refused.cloned()), rollback) {
-            (Some(State::Recovering), _) => {
-                let error = AllocError::from(Error::Recovering { sequence: name.clone() });
-                ("recovering", error.to_string(), error.hint(), None)
-            }
-            (Some(State::Stopped { cause }), _) => {
-                ("stopped", cause.to_string(), Some(cause.hint()), None)
-            }
-            (_, Some(cause)) => {
-                let detail = format!("sequence `{name}` has lost writes: {cause}");
-                let hint = format!(
-                    "run {} to review the evidence and the fix, and follow docs/guides/recovery.md",
-                    Suggestion::Recover
-                );
-                ("stopped", detail, Some(hint), None)
-            }
-            (Some(State::Degraded { since, cause }), _) => {
-                let hint = cause.hint().map(str::to_owned);
-                ("degraded", cause.to_string(), hint, Some(since.elapsed().as_secs()))
-            }
-            _ => {
-                let error = exhausted(stored, open)?;
-                ("exhausted", error.to_string(), error.hint(), None)
-            }
-        };
-    Some(json!({ "kind": kind, "detail": detail, "hint": hint, "seconds": since }))
+    let state = open.map(Generator::state).or(refused.cloned());
+
+    let problem = match (state, rollback) {
+        (Some(State::Recovering), _) => {
+            let error = AllocError::from(Error::Recovering { sequence: name.clone() });
+            Problem::new("recovering", error.to_string(), error.hint())
+        }
+        (Some(State::Stopped { cause }), _) => {
+            Problem::new("stopped", cause.to_string(), Some(cause.hint()))
+        }
+        (_, Some(cause)) => {
+            let detail = format!("sequence `{name}` has lost writes: {cause}");
+            let hint = format!(
+                "run {} to review the evidence and the fix, and follow docs/guides/recovery.md",
+                Suggestion::Recover
+            );
+            Problem::new("stopped", detail, Some(hint))
+        }
+        (Some(State::Degraded { since, cause }), _) => Problem {
+            kind: "degraded",
+            detail: cause.to_string(),
+            hint: cause.hint().map(str::to_owned),
+            seconds: Some(since.elapsed().as_secs()),
+        },
+        _ => {
+            let error = exhausted(stored, open)?;
+            Problem::new("exhausted", error.to_string(), error.hint())
+        }
+    };
+    Some(problem.into_json())
 }
 
 /// Returns the error that the next request would get if the sequence is exhausted.
@@ -202,6 +252,7 @@ fn exhausted(stored: Option<&SequenceInfo>, open: Option<&Generator>) -> Option<
         Some(open) => (open.name(), open.definition(), open.remaining()),
         None => stored.map(|info| (&info.name, info.definition, info.remaining()))?,
     };
-    let (sequence, end) = (sequence.clone(), definition.end());
+    let sequence = sequence.clone();
+    let end = definition.end();
     (left == 0).then_some(Error::Exhausted { sequence, end, left, wanted: 1 })
 }

@@ -28,6 +28,8 @@ impl Ids {
                 None => self.lookup(name).await,
             }
         });
+
+        // With a state to fall back on, there is no need to wait for the end of an outage.
         let is_known = self.is_known(name);
         let wait = if is_known { Duration::ZERO } else { self.wait };
         match self.store.unless_down(wait, lookup).await {
@@ -41,7 +43,8 @@ impl Ids {
     }
 
     async fn last_known(&self, name: &str, key: Option<&str>) -> Option<SequenceInfo> {
-        let (name, key) = (name.parse().ok()?, key.map(Key::new).transpose().ok()?);
+        let name = name.parse().ok()?;
+        let key = key.map(Key::new).transpose().ok()?;
         admin::last_known(&self.catalog(), &name, key.as_ref()).await
     }
 }

@@ -12,6 +12,14 @@ use super::{AllocError, ErrorKind, Ids};
 /// More than the requests in progress, so that only shutdown exhausts the permits.
 pub(super) const WRITE_PERMITS: u32 = 1 << 20;
 
+/// What a PostgreSQL name such as `tickets:Acme` refers to.
+pub(crate) enum Meaning {
+    /// A key, spelled as the client wrote it.
+    Key,
+    /// An ordinary sequence or a view, named by the rules for identifiers.
+    Ordinary,
+}
+
 impl Ids {
     /// Returns the generator of a key. It cannot be evicted, so hold it only for one request.
     #[boxed]
@@ -46,23 +54,30 @@ impl Ids {
         ordinary: impl Future<Output = Result<T, AllocError>>,
         key: impl Future<Output = Result<T, AllocError>>,
     ) -> Result<T, AllocError> {
-        let (ordinary_error, key_error) = if self.per_key.get(prefix).is_some() {
-            match key.await {
-                Err(key_error) if key_error.may_be_ordinary() => match ordinary.await {
-                    Err(error) if error.may_be_key() => (error, key_error),
-                    result => return result,
-                },
+        let is_probably_key = self.per_key.get(prefix).is_some();
+        let key_error;
+        let ordinary_error;
+        if is_probably_key {
+            key_error = match key.await {
+                Err(error) if error.may_be_ordinary() => error,
                 result => return result,
-            }
+            };
+            ordinary_error = match ordinary.await {
+                Err(error) if error.may_be_key() => error,
+                result => return result,
+            };
         } else {
-            match ordinary.await {
-                Err(error) if error.may_be_key() => match key.await {
-                    Err(key_error) => (error, key_error),
-                    result => return result,
-                },
+            ordinary_error = match ordinary.await {
+                Err(error) if error.may_be_key() => error,
                 result => return result,
-            }
-        };
+            };
+            key_error = match key.await {
+                Err(error) => error,
+                result => return result,
+            };
+        }
+
+        // Both have failed, so report the error for what the client must have meant.
         let is_ordinary =
             key_error.has_no_keys() || matches!(key_error, AllocError::Ids(Error::NotAKey { .. }));
         Err(if is_ordinary { ordinary_error } else { key_error })
@@ -70,32 +85,37 @@ impl Ids {
 
     /// Returns whether a PostgreSQL name means a key of `prefix`, as written, rather than the
     /// ordinary sequence `folded` that identifier rules make of it.
-    pub(crate) async fn means_key(
+    pub(crate) async fn meaning(
         &self,
         prefix: &str,
         key: &str,
         folded: Option<&str>,
-    ) -> Result<bool, AllocError> {
+    ) -> Result<Meaning, AllocError> {
         let is_known =
             |name| self.folded_names.read().unwrap_or_else(PoisonError::into_inner).contains(name);
         if folded.is_some_and(is_known) && self.per_key.get(prefix).is_none() {
-            return Ok(false);
+            return Ok(Meaning::Ordinary);
         }
-        let is_dropped = match self.parent(prefix, key).await {
-            Ok(parent) if super::is_dropped(&parent.state()) => true,
-            Ok(_) => return Ok(true),
-            Err(AllocError::Ids(Error::Stopped(stop))) if stop.cause == StopCause::Retired => true,
-            Err(error) if error.has_no_keys() => false,
+
+        // A dropped per-key sequence yields to an ordinary sequence with the folded name.
+        let fallback = match self.parent(prefix, key).await {
+            Ok(parent) if super::is_dropped(&parent.state()) => Meaning::Key,
+            Ok(_) => return Ok(Meaning::Key),
+            Err(AllocError::Ids(Error::Stopped(stop))) if stop.cause == StopCause::Retired => {
+                Meaning::Key
+            }
+            Err(error) if error.has_no_keys() => Meaning::Ordinary,
             Err(error) => return Err(error),
         };
-        let Some(folded) = folded else { return Ok(is_dropped) };
+
+        let Some(folded) = folded else { return Ok(fallback) };
         match self.ordinary(folded).await {
             Ok(_) | Err(AllocError::View { .. }) => {
                 let mut names = self.folded_names.write().unwrap_or_else(PoisonError::into_inner);
                 names.insert(folded.into());
-                Ok(false)
+                Ok(Meaning::Ordinary)
             }
-            Err(error) if error.may_be_key() => Ok(is_dropped),
+            Err(error) if error.may_be_key() => Ok(fallback),
             Err(error) => Err(error),
         }
     }

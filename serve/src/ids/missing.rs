@@ -15,24 +15,47 @@ const CACHE_TTL: Duration = Duration::from_secs(10);
 /// Kept short, because the client is waiting for its error.
 const READ_TIMEOUT: Duration = Duration::from_secs(1);
 
+#[derive(Default)]
+pub(super) struct NameCache(Mutex<CachedNames>);
+
 /// The names in the store, and when they were last requested.
 #[derive(Default)]
-pub(super) struct NameCache(Mutex<(Option<Instant>, Arc<KnownNames>)>);
+struct CachedNames {
+    requested: Option<Instant>,
+    names: Arc<KnownNames>,
+}
+
+/// How a request names its sequence or key.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Naming {
+    /// With one name, such as `orders` or `tickets:acme`.
+    OneName,
+    /// With the name of a sequence, and a key apart from it.
+    SeparateKey,
+}
+
+impl Naming {
+    pub(crate) fn of(separate_key: Option<&str>) -> Self {
+        if separate_key.is_some() { Self::SeparateKey } else { Self::OneName }
+    }
+}
 
 impl Ids {
     /// Adds a hint to the error for a missing name.
-    /// `has_key` tells whether the request gave a key apart from the name.
-    pub(crate) async fn explain(&self, error: AllocError, has_key: bool) -> AllocError {
+    pub(crate) async fn explain(&self, error: AllocError, naming: Naming) -> AllocError {
         let (AllocError::NotServed(name) | AllocError::Ids(Error::NotFound { sequence: name, .. })) =
             &error
         else {
             return error;
         };
+
         let known = self.known_names(name).await;
         let similar = known.similar(name).cloned();
         if similar.is_none() && matches!(error, AllocError::NotServed(_)) {
             return error;
         }
+
+        let has_key = naming == Naming::SeparateKey;
         AllocError::Missing { hint: known.hint(name, has_key), similar, error: Box::new(error) }
     }
 
@@ -43,16 +66,18 @@ impl Ids {
             // A listed name need not exist, so the key's own sequence is no suggestion.
             let parent = Key::split(missing.as_str()).map(|(parent, _)| parent);
             let names = self.only.iter().filter(|name| Some(name.as_str()) != parent);
-            return Arc::new(KnownNames::new(names.cloned(), true));
+            let is_complete = true;
+            return Arc::new(KnownNames::new(names.cloned(), is_complete));
         }
+
         let mut cache = self.names.0.lock().await;
-        if cache.0.is_none_or(|requested| requested.elapsed() >= CACHE_TTL) {
+        if cache.requested.is_none_or(|requested| requested.elapsed() >= CACHE_TTL) {
             // Set first, so that canceled requests cannot cause more listings.
-            cache.0 = Some(Instant::now());
+            cache.requested = Some(Instant::now());
             let catalog = Catalog::new(&self.store).timeout(READ_TIMEOUT);
-            cache.1 = Arc::new(admin::known_names(&catalog).await);
+            cache.names = Arc::new(admin::known_names(&catalog).await);
         }
-        cache.1.clone()
+        cache.names.clone()
     }
 }
 
@@ -66,7 +91,7 @@ mod tests {
     use crate::options::Options;
 
     async fn hint(ids: &Ids, name: &str) -> Option<String> {
-        ids.explain(ids.sequence(name).await.unwrap_err(), false).await.hint()
+        ids.explain(ids.sequence(name).await.unwrap_err(), Naming::OneName).await.hint()
     }
 
     async fn create(store: &StoreHandle, name: &str) {

@@ -1,13 +1,13 @@
 //! ID allocation. All protocols share one generator per sequence, so a server issues IDs in order.
 
 mod describe;
+mod discovery;
 mod error;
 mod generator;
 mod keys;
 mod missing;
 mod open;
 mod open_map;
-mod reserves;
 mod spellings;
 mod startup;
 mod volumes;
@@ -30,7 +30,9 @@ use tokio::time::timeout;
 
 pub(crate) use self::error::{AllocError, ErrorKind};
 pub(crate) use self::generator::Generator;
+pub(crate) use self::keys::Meaning;
 use self::missing::NameCache;
+pub(crate) use self::missing::Naming;
 use self::open_map::OpenMap;
 use self::spellings::Compared;
 use self::volumes::Volumes;
@@ -66,10 +68,10 @@ pub(crate) struct Ids {
     compared: Compared,
     /// Counts the allocations from keys that are in progress.
     key_writes: Semaphore,
-    /// The open sequences and views for which [`means_key`](Self::means_key) returned `false`.
+    /// The open sequences and views that [`meaning`](Self::meaning) found not to be keys.
     folded_names: RwLock<HashSet<Box<str>>>,
     refused: Mutex<BTreeMap<SequenceName, State>>,
-    /// The sequences that were read for a reserve, but had never issued an ID.
+    /// The sequences that were read in order to fill a buffer, but had never issued an ID.
     unused: Mutex<HashSet<Box<str>>>,
     auto_recover: bool,
     names: NameCache,
@@ -128,8 +130,10 @@ impl Ids {
 
     /// Returns the state of a sequence of either kind if it is open and not being reopened.
     fn state(&self, name: &str) -> Option<State> {
-        let ordinary = self.get_open(name).filter(|it| !it.can_reopen()).map(|it| it.state());
-        ordinary.or_else(|| self.per_key.get(name).map(|open| open.state()))
+        match self.get_open(name) {
+            Some(sequence) if !sequence.can_reopen() => Some(sequence.state()),
+            _ => self.per_key.get(name).map(|sequence| sequence.state()),
+        }
     }
 
     /// Returns the block view with this name, if any.
@@ -159,6 +163,7 @@ impl Ids {
                 _ => {}
             }
         }
+
         match admin::inspect(&self.catalog(), &view.name).await {
             Ok(info) if !info.retired => {
                 Err(AllocError::NameTaken { name: info.name, sequence: view.sequence.clone() })
@@ -294,6 +299,7 @@ impl Ids {
         let mut names: Vec<_> = names.iter().filter(|name| self.is_served(name)).collect();
         names.sort_unstable();
         names.dedup();
+
         let mut found = Vec::new();
         for batch in names.chunks(READ_BATCH) {
             let catalog = self.catalog();
@@ -315,9 +321,11 @@ impl Ids {
         if !self.only.is_empty() {
             return self.list_named(&self.only).await;
         }
+
         let _permit =
             timeout(self.wait, self.scans.acquire()).await.map_err(|_| AllocError::Busy)?;
-        let (catalog, mut served) = (self.catalog(), Vec::new());
+        let catalog = self.catalog();
+        let mut served = Vec::new();
         let mut pages = admin::sequences(&catalog, PAGE_SIZE).until_shorter_than(PAGE_SIZE);
         while served.len() < limit
             && let Some(page) = pages.next().await?

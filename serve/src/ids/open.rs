@@ -32,14 +32,16 @@ impl Ids {
 
     #[boxed]
     async fn open_ordinary(&self, name: &SequenceName) -> Result<Sequence, Error> {
-        // S6: never create a sequence here; an unknown name is an error.
+        // Never create a sequence here: one whose row was lost would reissue its IDs (S6).
         let open = self.client().await?.sequence(name);
         let mut open = open.timeout(self.wait).ahead(self.ahead).label_metrics();
         if let Some(history) = &self.history {
             open = open.record(history);
         }
-        let result = match (self.block_sizes.get(&Some(name.clone())), self.block_sizes.get(&None))
-        {
+
+        let own_sizes = self.block_sizes.get(&Some(name.clone()));
+        let default_sizes = self.block_sizes.get(&None);
+        let result = match (own_sizes, default_sizes) {
             (Some(own), _) => open.block_sizes(own.clone()).await,
             (None, Some(default)) => match open.clone().block_sizes(default.clone()).await {
                 // The default applies only to sequences that have blocks.
@@ -48,6 +50,7 @@ impl Ids {
             },
             (None, None) => open.await,
         };
+
         self.update_refused(name, result.as_ref().err());
         result
     }

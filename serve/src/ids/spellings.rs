@@ -19,20 +19,27 @@ pub(super) struct Compared {
     generations: Mutex<[HashSet<Box<str>>; 2]>,
 }
 
+/// What [`Compared::touch`] does with an entry that it does not know.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum IfUnknown {
+    Add,
+    Ignore,
+}
+
 impl Compared {
     pub(super) fn new(capacity: usize) -> Self {
         Self { capacity: capacity.max(1), generations: Mutex::default() }
     }
 
-    /// Returns whether `entry` is known. It becomes recent if it is known or `is_added` is set.
-    fn touch(&self, entry: &str, is_added: bool) -> bool {
+    /// Returns whether `entry` is known. It becomes recent if it is known or is added.
+    fn touch(&self, entry: &str, if_unknown: IfUnknown) -> bool {
         let mut generations = lock(&self.generations);
         let [recent, older] = &mut *generations;
         if recent.contains(entry) {
             return true;
         }
         let is_known = older.remove(entry);
-        if is_known || is_added {
+        if is_known || if_unknown == IfUnknown::Add {
             if recent.len() >= self.capacity {
                 *older = std::mem::take(recent);
             }
@@ -54,18 +61,21 @@ impl Ids {
         is_unknown: bool,
         common: impl FnOnce() -> Vec<String>,
     ) -> Result<(), AllocError> {
-        let (name, definition) = (key.name().as_str(), key.definition());
+        let name = key.name().as_str();
+        let definition = key.definition();
         let Some((sequence, standard)) = Key::split(name) else { return Ok(()) };
         let needs_common = is_unknown || key.timestamp().value == initial_value(&definition);
         if sent.is_none() && !needs_common {
             return Ok(());
         }
+
         // Neither a name nor a valid key contains a line break.
         let sent = sent.filter(|sent| Key::new(sent).is_ok());
         let entry = format!("{name}\n{}\n{is_unknown}", sent.unwrap_or_default());
-        if self.compared.touch(&entry, false) {
+        if self.compared.touch(&entry, IfUnknown::Ignore) {
             return Ok(());
         }
+
         let mut others = if needs_common { common() } else { Vec::new() };
         others.extend(sent.map(str::to_owned));
         others.retain(|other| other != standard && Key::new(other).is_ok());
@@ -74,19 +84,22 @@ impl Ids {
         if others.is_empty() {
             return Ok(());
         }
+
         self.with_keys(sequence, |keys| advance_past(keys, standard, &others)).await?;
-        self.compared.touch(&entry, true);
+        self.compared.touch(&entry, IfUnknown::Add);
         Ok(())
     }
 }
 
 async fn advance_past(keys: KeyCatalog, key: &str, others: &[String]) -> Result<(), Error> {
     let found = try_join_all(others.iter().map(|other| keys.get(other))).await?;
+
     // One write, so that no client can allocate between two of the other spellings' values.
     let direction = i128::from(keys.definition().increment_by().signum());
     let furthest =
-        found.into_iter().flatten().max_by_key(|it| i128::from(it.timestamp.value) * direction);
+        found.into_iter().flatten().max_by_key(|info| i128::from(info.timestamp.value) * direction);
     let Some(other) = furthest else { return Ok(()) };
+
     // The jump needs no consent, because the other spelling has already made it.
     let advance = Advance::above(other.timestamp.value).max_jump(u64::MAX);
     let advanced = keys.advance(key, advance).await?;
@@ -109,12 +122,12 @@ mod tests {
     #[test]
     fn only_recent_entries_are_kept() {
         let compared = Compared::new(4);
-        compared.touch("busy", true);
+        compared.touch("busy", IfUnknown::Add);
         for number in 0..100 {
-            compared.touch(&number.to_string(), true);
-            assert!(compared.touch("busy", false));
+            compared.touch(&number.to_string(), IfUnknown::Add);
+            assert!(compared.touch("busy", IfUnknown::Ignore));
         }
-        assert!(!compared.touch("0", false));
+        assert!(!compared.touch("0", IfUnknown::Ignore));
         assert!(compared.generations.lock().unwrap().iter().all(|entries| entries.len() <= 4));
     }
 }

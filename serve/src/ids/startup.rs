@@ -3,10 +3,10 @@
 use std::error::Error as _;
 use std::time::Duration;
 
-use lamport_seq::{Client, Error};
+use lamport_seq::{Client, Error, SequenceName};
 use tokio::time::{sleep, timeout};
 
-use super::{AllocError, Ids};
+use super::{AllocError, Ids, Naming};
 
 const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -35,7 +35,8 @@ impl Ids {
     /// Repeats a [check](Self::client) that failed with `error` until it succeeds. Logs the cause
     /// whenever it changes.
     pub(crate) async fn wait_for_store(&self, mut error: Error) {
-        let (location, mut logged) = (self.store.location(), String::new());
+        let location = self.store.location();
+        let mut logged = String::new();
         loop {
             let cause = error.source().map_or("it did not respond".to_owned(), ToString::to_string);
             if cause != logged {
@@ -43,6 +44,7 @@ impl Ids {
                 tracing::warn!(location, error = %cause, hint, "not ready until the store can be used");
                 logged = cause;
             }
+
             sleep(CHECK_INTERVAL).await;
             match self.client().await {
                 Ok(_) => return tracing::info!(location, "the store can now be used"),
@@ -56,18 +58,18 @@ impl Ids {
     /// A sequence that fails to open is retried on first use.
     pub(crate) async fn warm_up(&self) {
         for name in &self.only {
-            let warm = async {
-                let sequence = self.preload(name).await?;
-                let sequence = sequence.filter(|it| it.remaining() >= MIN_REMAINING);
-                let Some(sequence) = sequence.filter(|_| !self.keeps_reserves()) else {
-                    return Ok(());
-                };
-                Ok::<_, AllocError>(sequence.warm_up().await?)
-            };
-            if let Err(error) = warm.await {
-                let error = self.explain(error, false).await;
+            if let Err(error) = self.warm_up_sequence(name).await {
+                let error = self.explain(error, Naming::OneName).await;
                 tracing::warn!(sequence = %name, %error, hint = error.hint(), "not ready yet");
             }
         }
+    }
+
+    async fn warm_up_sequence(&self, name: &SequenceName) -> Result<(), AllocError> {
+        let Some(sequence) = self.preload(name).await? else { return Ok(()) };
+        if sequence.remaining() >= MIN_REMAINING && !self.keeps_outage_buffers() {
+            sequence.warm_up().await?;
+        }
+        Ok(())
     }
 }

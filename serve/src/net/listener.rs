@@ -181,6 +181,7 @@ async fn handle(
         // Responses are already batched, so Nagle's algorithm would only add latency.
         client.set_nodelay(true)?;
         SockRef::from(&client).set_tcp_keepalive(&TcpKeepalive::new().with_time(TCP_KEEPALIVE))?;
+
         let client = Box::new(client);
         match slot {
             Some(slot) => {
@@ -189,6 +190,7 @@ async fn handle(
             None => timeout(LOGIN_TIMEOUT, protocol.serve_overflow(client, context)).await?,
         }
     };
+
     // Log at debug level, because TCP health checks disconnect abruptly all the time.
     if let Err(error) = served.await {
         tracing::debug!(protocol = protocol.name(), %error, "connection closed");

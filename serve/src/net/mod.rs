@@ -16,4 +16,4 @@ pub(crate) use self::limits::{
 pub(crate) use self::listener::{Listener, Protocol, Served};
 pub(crate) use self::stage::{Stage, Stages};
 pub(crate) use self::threads::Threads;
-pub(crate) use self::wire::{Event, Stream, Wire};
+pub(crate) use self::wire::{Event, Reading, Stream, Wire};

@@ -34,6 +34,14 @@ pub(crate) enum Event<T> {
     Closed,
 }
 
+/// Whether a connection has more requests to read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Reading {
+    Open,
+    /// The client has stopped sending, or the server is shutting down.
+    Closed,
+}
+
 /// A stream with its unconsumed input and the output for the next [`flush`](Self::flush).
 pub(crate) struct Wire {
     stream: Stream,
@@ -102,29 +110,20 @@ impl Wire {
         self.before_deferred.iter().map(Vec::len).sum::<usize>() + self.output.len()
     }
 
-    /// Reads more input. Returns `false` if the client disconnected, or if the server is shutting
-    /// down and no request is partly read. Cancel safe.
+    /// Reads more input. A shutdown closes the connection only if no request is partly read. Cancel
+    /// safe.
     ///
     /// # Errors
     ///
     /// Fails on an I/O error, after the idle timeout, or if `limit` bytes are already buffered.
-    pub(crate) async fn read_more(&mut self, limit: usize) -> io::Result<bool> {
+    pub(crate) async fn read_more(&mut self, limit: usize) -> io::Result<Reading> {
         let pending = self.unused.len();
         if pending >= limit {
             return Err(io::Error::new(io::ErrorKind::InvalidData, "request is too long"));
         }
-        self.input.copy_within(self.unused.clone(), 0);
-        self.unused = 0..pending;
-        if pending == 0 {
-            self.input.truncate(CHUNK);
-            self.input.shrink_to(CHUNK);
-            self.output.shrink_to(CHUNK);
-        }
-        if self.input.len() < pending + CHUNK / 2 {
-            self.input.resize((pending + CHUNK).min(limit), 0);
-        }
-        self.output.shrink_to(2 * CHUNK);
-        self.memory.resize(self.capacity()).map_err(io::Error::other)?;
+        self.make_room(limit)?;
+
+        // A client that waits for a response is not idle.
         let idle_timeout = self.context.idle_timeout.filter(|_| self.before_deferred.is_empty());
         let idle = async {
             match idle_timeout {
@@ -138,8 +137,29 @@ impl Wire {
             () = self.closing.reached(), if pending == 0 => 0,
             () = idle => return Err(io::ErrorKind::TimedOut.into()),
         };
+
         self.unused.end += read;
-        Ok(read > 0)
+        Ok(if read > 0 { Reading::Open } else { Reading::Closed })
+    }
+
+    /// Moves the unconsumed input to the front, and resizes the buffers for the next read.
+    #[inline]
+    fn make_room(&mut self, limit: usize) -> io::Result<()> {
+        let pending = self.unused.len();
+        self.input.copy_within(self.unused.clone(), 0);
+        self.unused = 0..pending;
+
+        if pending == 0 {
+            self.input.truncate(CHUNK);
+            self.input.shrink_to(CHUNK);
+            self.output.shrink_to(CHUNK);
+        }
+        if self.input.len() < pending + CHUNK / 2 {
+            self.input.resize((pending + CHUNK).min(limit), 0);
+        }
+        self.output.shrink_to(2 * CHUNK);
+
+        self.memory.resize(self.capacity()).map_err(io::Error::other)
     }
 
     /// Awaits a response. If it is not ready immediately, flushes earlier responses first.
@@ -172,7 +192,10 @@ impl Wire {
         tokio::select! {
             biased;
             response = response => Ok(Event::Response(response)),
-            is_open = self.read_more(limit) => Ok(if is_open? { Event::Input } else { Event::Closed }),
+            reading = self.read_more(limit) => match reading? {
+                Reading::Open => Ok(Event::Input),
+                Reading::Closed => Ok(Event::Closed),
+            },
         }
     }
 
@@ -194,6 +217,7 @@ impl Wire {
             return Ok(());
         }
         self.context.requests.increment(std::mem::take(&mut self.requests));
+
         let stream = &mut self.stream;
         let mut sent = pin!(async {
             stream.write_all(output).await?;

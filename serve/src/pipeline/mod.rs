@@ -66,20 +66,25 @@ impl<T: Send + 'static> Pipeline<T> {
         request: impl FnOnce(Turn) -> F,
     ) -> Option<T> {
         wire.defer();
+
         let previous = self.requests.iter().rfind(|request| *request.name == *name);
         let turn = Turn::after(previous.map(|request| request.progress.clone()));
-        let (progress, response) = (turn.progress(), request(turn.clone()));
+        let progress = turn.progress();
+        let response = request(turn.clone());
         let mut response = Box::pin(async move {
             let response = response.await;
             turn.finish().await;
             response
         });
+
+        // With no earlier request to wait for, a response that is ready at once needs no task.
         if self.is_empty()
             && let Poll::Ready(response) =
                 response.as_mut().poll(&mut Context::from_waker(Waker::noop()))
         {
             return Some(response);
         }
+
         let context = wire.context.clone();
         let task = tokio::spawn(async move { context.timed(response).await });
         let bytes = TASK_BYTES + bytes;

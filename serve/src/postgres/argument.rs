@@ -23,6 +23,13 @@ enum Operand {
     Parameter(usize),
 }
 
+/// What an argument stands for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Role {
+    SequenceName,
+    Value,
+}
+
 impl Argument {
     fn new(operand: Operand) -> Self {
         Self { operand, casts: Vec::new() }
@@ -38,27 +45,31 @@ impl Argument {
         let Ok([argument]) = <[Self; 1]>::try_from(operands(tokens, 0)?) else {
             return Err(unsupported());
         };
-        argument.register(default, false, parameters)?;
+        argument.register(default, Role::Value, parameters)?;
         Ok(argument)
     }
 
     /// Parses `a`, `a || b` or `concat(a, b)`, with any number of operands.
     pub(crate) fn parse_concatenation(
         tokens: &[Token<'_>],
-        is_name: bool,
+        role: Role,
         parameters: &mut Parameters,
     ) -> Result<Vec<Self>, PgError> {
         let mut tokens = tokens;
         // A name is resolved by the rules of `regclass` in any case.
-        while is_name && let Some((inner, Kind::Regclass)) = outer_cast(tokens)? {
+        while role == Role::SequenceName
+            && let Some((inner, Kind::Regclass)) = outer_cast(tokens)?
+        {
             if operands(inner, 0)?.len() == 1 {
                 break;
             }
             tokens = inner;
         }
+
         let operands = operands(tokens, 0)?;
         for (index, operand) in operands.iter().enumerate() {
-            operand.register(Kind::Unknown, is_name && index == 0, parameters)?;
+            let role = if index == 0 { role } else { Role::Value };
+            operand.register(Kind::Unknown, role, parameters)?;
         }
         Ok(operands)
     }
@@ -67,10 +78,10 @@ impl Argument {
     fn register(
         &self,
         default: Kind,
-        is_name: bool,
+        role: Role,
         parameters: &mut Parameters,
     ) -> Result<(), PgError> {
-        if !is_name && self.casts.contains(&Kind::Regclass) {
+        if role != Role::SequenceName && self.casts.contains(&Kind::Regclass) {
             return Err(datum::unsupported("a cast to regclass outside a sequence name"));
         }
         if let Operand::Parameter(index) = self.operand {
@@ -102,19 +113,18 @@ fn operands(tokens: &[Token<'_>], depth: usize) -> Result<Vec<Argument>, PgError
     if depth > MAX_DEPTH {
         return Err(PgError::limit(format!("argument has over {MAX_DEPTH} levels of nesting")));
     }
-    let all = |parts: Vec<&[Token<'_>]>| {
-        let parts = parts.into_iter().map(|part| operands(part, depth + 1));
-        parts.collect::<Result<Vec<_>, _>>().map(|parts| parts.concat())
-    };
+
     let parts = split_concatenation(tokens);
     if parts.len() > 1 {
-        return all(parts);
+        return operands_of_all(&parts, depth + 1);
     }
+
     if let Some((inner, kind)) = outer_cast(tokens)? {
         let mut operands = operands(inner, depth + 1)?;
+        let is_negated = tokens[0] == Symbol('-');
         match &mut operands[..] {
             // A cast binds more tightly than a sign, and text cannot be negated.
-            [_] if tokens[0] == Symbol('-') && !kind.is_integer() => return Err(unsupported()),
+            [_] if is_negated && !kind.is_integer() => return Err(unsupported()),
             [only] => only.casts.push(kind),
             _ if matches!(kind, Kind::Text | Kind::Varchar) => {}
             _ => {
@@ -125,10 +135,12 @@ fn operands(tokens: &[Token<'_>], depth: usize) -> Result<Vec<Argument>, PgError
         }
         return Ok(operands);
     }
+
     let operand = match tokens {
         [Symbol('('), inner @ .., Symbol(')')] => return operands(inner, depth + 1),
         [Word("concat"), Symbol('('), inner @ .., Symbol(')')] => {
-            let mut operands = all(list(inner).collect())?;
+            let parts: Vec<_> = list(inner).collect();
+            let mut operands = operands_of_all(&parts, depth + 1)?;
             if let [only] = &mut operands[..] {
                 only.casts.push(Kind::Text);
             }
@@ -144,6 +156,15 @@ fn operands(tokens: &[Token<'_>], depth: usize) -> Result<Vec<Argument>, PgError
     Ok(vec![Argument::new(operand)])
 }
 
+/// Parses several expressions, and returns all of their operands in order.
+fn operands_of_all(parts: &[&[Token<'_>]], depth: usize) -> Result<Vec<Argument>, PgError> {
+    let mut all = Vec::new();
+    for part in parts {
+        all.extend(operands(part, depth)?);
+    }
+    Ok(all)
+}
+
 fn integer(text: &str) -> Result<Operand, PgError> {
     let number: i64 = text.parse().map_err(|_| {
         PgError::new("22P02", format!("{} is not a 64-bit integer", datum::excerpt(text)))
@@ -154,7 +175,8 @@ fn integer(text: &str) -> Result<Operand, PgError> {
 
 /// Splits at `||` outside parentheses.
 fn split_concatenation<'a, 'b>(tokens: &'a [Token<'b>]) -> Vec<&'a [Token<'b>]> {
-    let (mut parts, mut start) = (Vec::new(), 0);
+    let mut parts = Vec::new();
+    let mut start = 0;
     for at in top_level(tokens) {
         if at >= start && tokens[at..].starts_with(&[Symbol('|'), Symbol('|')]) {
             parts.push(&tokens[start..at]);

@@ -94,6 +94,7 @@ pub(crate) fn query(
         // Hibernate fails to start unless this returns a row.
         return Some(Ok(Query::constant("string_agg", "select")));
     }
+
     let table = match from {
         [Word("information_schema"), Symbol('.'), Word("sequences"), ..] => Table::Sequences,
         [Word("pg_catalog"), Symbol('.'), Word("pg_settings"), ..] => Table::Settings,
@@ -115,6 +116,7 @@ fn table_query(
         Table::Sequences | Table::Settings => strict_conditions(table, from, parameters)?,
         Table::Types | Table::Empty => type_name_filter(from, parameters)?,
     };
+
     let (columns, fields) = if items == [Symbol('*')] {
         let all = table.columns().iter();
         let columns = all.map(|(name, kind)| Column { name: (*name).into(), kind: *kind });
@@ -124,6 +126,7 @@ fn table_query(
             list(items).map(|item| column(table, item)).collect::<Result<_, _>>()?;
         items.into_iter().unzip()
     };
+
     let catalog = CatalogQuery { table, fields, conditions };
     Ok(Query { columns, source: Source::CatalogQuery(catalog) })
 }
@@ -153,7 +156,7 @@ fn strict_conditions(
     from: &[Token<'_>],
     parameters: &mut Parameters,
 ) -> Result<Vec<(usize, Vec<Argument>)>, PgError> {
-    let [_, _, _, rest @ ..] = from else { return Err(unsupported()) };
+    let [_schema, _dot, _table, rest @ ..] = from else { return Err(unsupported()) };
     // Rows are already sorted by name.
     let order = [Word("order"), Word("by"), Word("sequence_name")];
     let rest = rest.strip_suffix(&order).unwrap_or(rest);
@@ -162,6 +165,7 @@ fn strict_conditions(
         [Word("where"), rest @ ..] => Some(rest),
         _ => return Err(unsupported()),
     };
+
     let mut conditions = Vec::new();
     while let Some(tokens) = rest {
         let condition;
@@ -180,6 +184,7 @@ fn type_name_filter(
     parameters: &mut Parameters,
 ) -> Result<Vec<(usize, Vec<Argument>)>, PgError> {
     let Some(condition) = after(from, "where") else { return Ok(Vec::new()) };
+
     let mut names = Vec::new();
     for at in top_level(condition) {
         match &condition[at..] {
@@ -196,8 +201,11 @@ fn type_name_filter(
             _ => {}
         }
     }
-    let name = Table::Types.column("typname");
-    Ok(name.filter(|_| !names.is_empty()).map(|name| (name, names)).into_iter().collect())
+
+    match Table::Types.column("typname") {
+        Some(column) if !names.is_empty() => Ok(vec![(column, names)]),
+        _ => Ok(Vec::new()),
+    }
 }
 
 /// The conditions of a catalog query, with their arguments evaluated.
@@ -263,6 +271,7 @@ pub(crate) fn sequence(database: &str, info: &SequenceInfo, view: Option<&View>)
     let (name, block) = view.map_or((&info.name, 1), |view| (&view.name, view.block));
     let increment = i128::from(definition.increment_by()) * i128::from(block);
     let number = |number: i64| number.to_string().as_str().into();
+
     vec![
         database.into(),
         "public".into(),

@@ -50,6 +50,7 @@ pub(crate) fn parse(tokens: &[Token<'_>]) -> Option<Command> {
         [Word("deallocate"), rest @ ..] => return deallocate(rest),
         _ => return None,
     };
+
     // Parentheses could hide a function call or subquery, which must not be silently ignored.
     (!tokens.contains(&Symbol('('))).then_some(Command { tag, effect })
 }

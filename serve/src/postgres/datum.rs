@@ -195,7 +195,8 @@ impl Kind {
 
     fn invalid(self, text: &str) -> PgError {
         let code = if self.is_date() { "22007" } else { "22P02" };
-        let (name, text) = (self.name(), excerpt(text));
+        let name = self.name();
+        let text = excerpt(text);
         PgError::new(code, format!("invalid or unsupported input for type {name}: \"{text}\""))
             .hint(format!("{}, or cast to text to use the value as written", self.expected()))
     }
@@ -254,6 +255,7 @@ impl Input {
         format: Format,
     ) -> Result<Self, PgError> {
         let Some(bytes) = bytes else { return Ok(Self::literal(kind, None)) };
+
         // String types have the same encoding in both formats.
         let is_string = (kind.is_string() && kind != Kind::Regclass) || kind.oid() == BPCHAR;
         if format == Format::Text || is_string {
@@ -267,6 +269,7 @@ impl Input {
             };
             return Ok(Self::literal(kind, Some(text)));
         }
+
         if let Kind::Other(_) = kind {
             return Err(kind.unsupported());
         }
@@ -325,6 +328,7 @@ impl Datum {
         if from == Kind::Timestamp && to.is_string() {
             return Err(from.unsupported());
         }
+
         let is_allowed = match (from, to) {
             // PostgreSQL takes an integer for the OID of a relation.
             (_, Kind::Regclass) => from.is_string(),
@@ -336,6 +340,7 @@ impl Datum {
             let message = format!("cannot cast type {} to {}", from.name(), to.name());
             return Err(PgError::new("42846", message).hint(to.expected()));
         }
+
         if let Some(standard) = to.input(&self.text)? {
             self.text = standard.into();
         }

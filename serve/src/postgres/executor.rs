@@ -14,7 +14,7 @@ use super::rows::{Cells, Fetch, Rows};
 use super::sequences::SessionSequences;
 use super::statement::{CatalogQuery, Column, Expression, Query, Source, Table};
 use super::value::{Type, Value};
-use crate::memory::Budget;
+use crate::memory::{Budget, Charge};
 use crate::net::Wire;
 use crate::shared::Shared;
 
@@ -29,6 +29,30 @@ pub(crate) struct Executor {
     pub(crate) database: Arc<str>,
     pub(crate) process: u32,
     pub(crate) sequences: SessionSequences,
+}
+
+/// What a result needs, as far as that is known before any ID is allocated.
+#[derive(Default)]
+struct ResultSize {
+    /// The bytes of text in each row.
+    row_bytes: usize,
+    /// The number of values that come from block views, if there are several rows.
+    view_results: u64,
+    /// The number of rows whose IDs are allocated only if the client fetches them.
+    deferred: u64,
+}
+
+impl ResultSize {
+    /// Checks the size of a row, and charges the memory that the result will hold.
+    fn charge(&self, budget: &Budget) -> Result<Option<Charge>, PgError> {
+        if self.row_bytes > MAX_MESSAGE_BYTES {
+            return Err(PgError::limit(format!("result row exceeds {MAX_MESSAGE_BYTES} bytes")));
+        }
+
+        // IDs from a sequence are held as a few ranges, but each result of a view is its own range.
+        let ranges = usize::try_from(self.view_results).unwrap_or(usize::MAX);
+        Ok(budget.charge(ranges.saturating_mul(size_of::<IdRange>()), 0)?)
+    }
 }
 
 impl Executor {
@@ -74,6 +98,7 @@ impl Executor {
         }
     }
 
+    /// Evaluates a select list for `count` rows, of which the client fetches `max_rows` now.
     async fn expressions(
         &mut self,
         columns: &[Column],
@@ -87,46 +112,38 @@ impl Executor {
             let checked = self.shared.ids.check(cells);
             checked.map_err(|error| PgError::limit(error.to_string()))?;
         }
-        let (mut row_bytes, mut view_results, mut deferred) = (0, 0, 0);
+
         // Resolve every name first, so that an unknown one fails before any ID is allocated.
+        let mut size = ResultSize::default();
         for (column, expression) in columns.iter().zip(items) {
-            row_bytes += match expression {
-                Expression::Constant(Value::Text(text)) => text.len(),
-                Expression::Argument(argument) => {
-                    argument.evaluate(parameters)?.map_or(0, |datum| datum.text.len())
-                }
-                _ => 0,
-            };
-            if let Expression::Next(name) = expression {
-                let target = name.resolve(parameters)?;
-                let handle = self.sequences.open(&self.shared.ids, &target).await?;
-                let source = self.sequences.source(&handle);
-                if source.is_key() {
-                    // Rows that the client never fetches would be a gap in the key's numbers.
-                    deferred = count.saturating_sub(max_rows);
-                }
-                if count > 1 && source.is_view() {
-                    view_results += count;
-                }
-                if column.kind == Type::Int4 {
-                    fits(column.kind, source.position())?;
-                }
+            size.row_bytes += text_bytes(expression, parameters)?;
+            let Expression::Next(name) = expression else { continue };
+
+            let target = name.resolve(parameters)?;
+            let handle = self.sequences.open(&self.shared.ids, &target).await?;
+            let source = self.sequences.source(&handle);
+            if source.is_key() {
+                // Rows that the client never fetches would be a gap in the key's numbers.
+                size.deferred = count.saturating_sub(max_rows);
+            }
+            if count > 1 && source.is_view() {
+                size.view_results += count;
+            }
+            if column.kind == Type::Int4 {
+                fits(column.kind, source.position())?;
             }
         }
-        if row_bytes > MAX_MESSAGE_BYTES {
-            return Err(PgError::limit(format!("result row exceeds {MAX_MESSAGE_BYTES} bytes")));
-        }
-        // IDs from a sequence are held as a few ranges, but each result of a view is its own range.
-        let ranges = usize::try_from(view_results).unwrap_or(usize::MAX);
-        let charge = self.budget.charge(ranges.saturating_mul(size_of::<IdRange>()), 0)?;
-        let count = count - deferred;
+        let charge = size.charge(&self.budget)?;
+
+        let count = count - size.deferred;
         let mut cells = Vec::with_capacity(items.len());
         for (column, expression) in columns.iter().zip(items) {
             cells.push(self.cells(column.kind, expression, count, parameters).await?);
         }
-        Ok(Rows { left: count, deferred, cells, _charge: charge })
+        Ok(Rows { left: count, deferred: size.deferred, cells, _charge: charge })
     }
 
+    /// Evaluates one column for `count` rows.
     async fn cells(
         &mut self,
         kind: Type,
@@ -142,8 +159,10 @@ impl Executor {
             }
             Expression::Next(name) => {
                 let ranges = self.sequences.many(ids, &*name.resolve(parameters)?, count).await?;
-                let ends = ranges.iter().flat_map(|range| [range.first(), range.last()]);
-                ends.into_iter().try_for_each(|id| fits(kind, id))?;
+                for range in &ranges {
+                    fits(kind, range.first())?;
+                    fits(kind, range.last())?;
+                }
                 return Ok(Cells::ids(ranges));
             }
             Expression::Current(name) => {
@@ -156,6 +175,7 @@ impl Executor {
             Expression::User => Value::Text(self.user.clone()),
             Expression::Process => Value::Integer(self.process.into()),
         };
+
         if let Value::Integer(id) = value {
             fits(kind, id)?;
         }
@@ -191,6 +211,7 @@ impl Executor {
             }
             Some(_) => Ok(Vec::new()),
         };
+
         let mut rows = Vec::new();
         for info in listed.map_err(|error| PgError::from_allocation("sequences", &error))? {
             for view in views.iter().filter(|view| view.sequence == info.name) {
@@ -203,9 +224,21 @@ impl Executor {
                 rows.push((info.name, row));
             }
         }
+
         rows.sort_by(|(one, _), (other, _)| one.cmp(other));
         Ok(rows.into_iter().map(|(_, row)| row).collect())
     }
+}
+
+/// Returns the length of the text that the client has supplied as the value of a column.
+fn text_bytes(expression: &Expression, parameters: &[Input]) -> Result<usize, PgError> {
+    Ok(match expression {
+        Expression::Constant(Value::Text(text)) => text.len(),
+        Expression::Argument(argument) => {
+            argument.evaluate(parameters)?.map_or(0, |datum| datum.text.len())
+        }
+        _ => 0,
+    })
 }
 
 /// Checks that an ID fits the requested type. Truncating it would produce a duplicate.
@@ -222,6 +255,7 @@ fn series_length(series: &[Argument; 2], parameters: &[Input]) -> Result<u64, Pg
         let bound = argument.value(parameters)?.integer().map(i128::from);
         bound.ok_or_else(|| PgError::new("22P02", "generate_series bound is not an integer"))
     };
-    let (from, to) = (bound(&series[0])?, bound(&series[1])?);
+    let from = bound(&series[0])?;
+    let to = bound(&series[1])?;
     Ok(u64::try_from((to - from + 1).max(0)).unwrap_or(u64::MAX))
 }

@@ -36,23 +36,27 @@ impl Session {
 
     pub(super) fn bind(&mut self, bind: &Bind<'_>) -> Result<(), PgError> {
         let prepared = self.prepared(bind.statement)?.clone();
-        let (given, wanted) = (bind.values.len(), prepared.types.len());
+        let given = bind.values.len();
+        let wanted = prepared.types.len();
         if given != wanted {
             return Err(PgError::protocol(format!(
                 "bind supplies {given} parameters, but the statement requires {wanted}"
             )));
         }
+
         let formats = Formats(bind.formats.clone());
         let mut parameters = Vec::with_capacity(given);
         for (index, (value, kind)) in bind.values.iter().zip(&prepared.types).enumerate() {
             parameters.push(Input::read(*value, *kind, formats.of(index))?);
         }
+
         let bytes: usize = bind.values.iter().flatten().map(|value| value.len()).sum();
         let formats = Formats(bind.results.clone());
         // A portal keeps its statement alive even after the client closes the statement.
         let memory = prepared.memory + bytes + bind.results.len();
         let portal = Portal { prepared, parameters, formats, rows: None };
         self.portals.add(bind.portal, bytes, memory, portal)?;
+
         self.reply().done(Done::Bind);
         Ok(())
     }
@@ -61,7 +65,8 @@ impl Session {
         let (prepared, formats) = match object {
             Object::Statement(name) => {
                 let prepared = self.prepared(name)?.clone();
-                let oids: Vec<_> = prepared.types.iter().map(|it| it.kind.oid()).collect();
+                let oids: Vec<_> =
+                    prepared.types.iter().map(|parameter| parameter.kind.oid()).collect();
                 self.reply().parameters(&oids);
                 (prepared, Formats::default())
             }
@@ -70,6 +75,7 @@ impl Session {
                 (portal.prepared.clone(), portal.formats.clone())
             }
         };
+
         match &prepared.parsed.statement {
             Statement::Query(query) => self.reply().columns(&query.columns, &formats),
             Statement::Empty | Statement::Command(_) => self.reply().done(Done::NoData),
@@ -87,6 +93,7 @@ impl Session {
         {
             return Ok(self.start(next, prepared.memory).await?);
         }
+
         self.drain().await?;
         let statement = &prepared.parsed.statement;
         self.check_transaction(statement)?;
@@ -115,6 +122,7 @@ impl Session {
                 previous.insert(executor.rows(wire, key, query, &portal.parameters, fetch).await?)
             }
         };
+
         let sent = send(wire, &query.columns, &portal.formats, rows, max_rows).await?;
         if rows.left > 0 || rows.deferred > 0 {
             self.reply().done(Done::PortalSuspended);

@@ -6,7 +6,7 @@ use lamport_seq::{IdRange, Sequence};
 use super::error::PgError;
 use super::name::{Target, renamed};
 use super::spellings::Spellings;
-use crate::ids::{AllocError, Ids};
+use crate::ids::{AllocError, Ids, Meaning, Naming};
 use crate::options::{Answers, View};
 
 /// A sequence or key, optionally accessed through a block view.
@@ -19,6 +19,7 @@ pub(crate) struct IdSource {
 impl IdSource {
     #[boxed]
     pub(crate) async fn open(ids: &Ids, target: &Target) -> Result<Self, PgError> {
+        // `name` is the name that an error reports as missing.
         let (name, opened) = match target {
             Target::Typed { target, spellings } => {
                 return Self::open_typed(ids, target, spellings).await;
@@ -29,11 +30,11 @@ impl IdSource {
                 (sequence, ids.key(sequence, key).await.map(Self::direct))
             }
             Target::Ambiguous { prefix, key, folded } => {
-                match ids.means_key(prefix, key, folded.as_deref().ok()).await {
-                    Ok(true) => {
+                match ids.meaning(prefix, key, folded.as_deref().ok()).await {
+                    Ok(Meaning::Key) => {
                         (prefix, ids.sequence(&format!("{prefix}:{key}")).await.map(Self::direct))
                     }
-                    Ok(false) => {
+                    Ok(Meaning::Ordinary) => {
                         let name = folded.as_ref().map_err(|error| PgError::clone(error))?;
                         (name, Self::view_or(ids, name, ids.ordinary(name)).await)
                     }
@@ -41,11 +42,16 @@ impl IdSource {
                 }
             }
         };
-        let error = match opened {
-            Ok(source) => return Ok(source),
-            Err(error) => ids.explain(error, matches!(target, Target::Key { .. })).await,
+
+        let naming = if matches!(target, Target::Key { .. }) {
+            Naming::SeparateKey
+        } else {
+            Naming::OneName
         };
-        Err(PgError::from_allocation(name, &error))
+        match opened {
+            Ok(source) => Ok(source),
+            Err(error) => Err(PgError::from_allocation(name, &ids.explain(error, naming).await)),
+        }
     }
 
     /// Opens a key, and continues it past the counters of its other spellings.
@@ -57,8 +63,13 @@ impl IdSource {
         let source = Self::open(ids, target).await?;
         let sent = spellings.sent();
         if source.is_view() || !source.is_key() {
-            return sent.map_or(Ok(source), |sent| Err(renamed(&sent)));
+            // Only a key can be continued under another spelling.
+            return match sent {
+                Some(sent) => Err(renamed(&sent)),
+                None => Ok(source),
+            };
         }
+
         let sent = sent.and_then(|sent| target.key_in(sent));
         let common = || spellings.common().filter_map(|text| target.key_in(text)).collect();
         ids.continue_past_spellings(

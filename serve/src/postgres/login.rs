@@ -12,7 +12,7 @@ use super::reply::{Reply, Transaction, text};
 use super::setting::REPORTED;
 use crate::credentials::Tls;
 use crate::credentials::scram::{MECHANISM, Verifier};
-use crate::net::{Context, MAX_LOGIN_BYTES, Stream, Wire};
+use crate::net::{Context, MAX_LOGIN_BYTES, Reading, Stream, Wire};
 use crate::random::random;
 use crate::shared::Shared;
 
@@ -23,6 +23,15 @@ const KERBEROS: u32 = 80_877_104;
 const MAJOR: u32 = 3;
 /// User and database names are truncated to this many characters, since results can repeat them.
 const MAX_NAME_CHARS: usize = 255;
+
+/// A step of the authentication exchange, with its code in the protocol.
+#[derive(Clone, Copy)]
+enum Authentication {
+    Ok = 0,
+    Sasl = 10,
+    SaslContinue = 11,
+    SaslFinal = 12,
+}
 
 /// The client's startup parameters. Any user and database name is accepted.
 #[derive(Default)]
@@ -46,23 +55,19 @@ pub(crate) async fn open(
 ) -> Result<Option<(Wire, Startup)>, RequestError> {
     let mut wire = Wire::new(stream, context.clone());
     let mut is_encrypted = false;
+
     loop {
         let Some(packet) = packet(&mut wire).await? else { return Ok(None) };
         let mut fields = Fields(&packet);
         match (u32::from_be_bytes(fields.array()?), &tls) {
             (CANCEL, _) => {
-                let (process, secret) = (fields.array()?, fields.array()?);
+                let process = fields.array()?;
+                let secret = fields.array()?;
                 keys.cancel(u32::from_be_bytes(process), u32::from_be_bytes(secret));
                 return Ok(None);
             }
             (TLS, Some(acceptor)) => {
-                wire.output.push(b'S');
-                wire.flush().await?;
-                // Bytes sent before the handshake are unencrypted and may have been injected.
-                let ahead =
-                    || io::Error::new(io::ErrorKind::InvalidData, "data before TLS handshake");
-                let stream = wire.into_stream().ok_or_else(ahead)?;
-                wire = Wire::new(acceptor.accept(stream).await?, context.clone());
+                wire = start_tls(wire, acceptor, context).await?;
                 // Decline a second TLS request.
                 tls = None;
                 is_encrypted = true;
@@ -76,7 +81,8 @@ pub(crate) async fn open(
                 return Ok(Some((wire, startup)));
             }
             (version, _) => {
-                let (major, minor) = (version >> 16, version & 0xFFFF);
+                let major = version >> 16;
+                let minor = version & 0xFFFF;
                 let message = format!("unsupported protocol {major}.{minor}: server supports 3.0");
                 Reply(&mut wire.output).fatal(&PgError::new("0A000", message));
                 wire.flush().await?;
@@ -84,6 +90,18 @@ pub(crate) async fn open(
             }
         }
     }
+}
+
+/// Accepts a client's request for TLS, and returns the encrypted connection.
+async fn start_tls(mut wire: Wire, tls: &Tls, context: &Arc<Context>) -> io::Result<Wire> {
+    wire.output.push(b'S');
+    wire.flush().await?;
+
+    // Bytes sent before the handshake are unencrypted and may have been injected.
+    let Some(stream) = wire.into_stream() else {
+        return Err(io::Error::new(io::ErrorKind::InvalidData, "data before TLS handshake"));
+    };
+    Ok(Wire::new(tls.accept(stream).await?, context.clone()))
 }
 
 /// Reads the body of a startup packet. Returns `None` if the client disconnected.
@@ -101,7 +119,7 @@ async fn packet(wire: &mut Wire) -> io::Result<Option<Vec<u8>>> {
                 return Ok(Some(packet));
             }
         }
-        if !wire.read_more(MAX_LOGIN_BYTES).await? {
+        if wire.read_more(MAX_LOGIN_BYTES).await? == Reading::Closed {
             return Ok(None);
         }
     }
@@ -122,6 +140,7 @@ fn startup(mut fields: Fields<'_>, minor: u32) -> Result<Startup, PgError> {
             _ => {}
         }
     }
+
     if startup.database.is_empty() {
         startup.database.clone_from(&startup.user);
     }
@@ -139,19 +158,35 @@ pub(crate) async fn log_in(
         let error = PgError::new("28000", "this server requires TLS");
         return Err(error.hint("connect with sslmode=verify-full or sslmode=require").into());
     }
+
     if startup.is_newer || !startup.extensions.is_empty() {
-        Reply(&mut wire.output).message(b'v', |body| {
-            body.extend((MAJOR << 16).to_be_bytes());
-            let count = u32::try_from(startup.extensions.len()).unwrap_or(u32::MAX);
-            body.extend(count.to_be_bytes());
-            startup.extensions.iter().for_each(|name| text(body, name));
-        });
+        negotiate_version(&mut Reply(&mut wire.output), &startup.extensions);
     }
     if let Some(password) = shared.credentials.password.load_full() {
         authenticate(wire, startup, &password.scram).await?;
     }
+
     let mut reply = Reply(&mut wire.output);
-    authentication(&mut reply, 0, "");
+    authentication(&mut reply, Authentication::Ok, "");
+    describe_session(&mut reply, startup, key);
+    reply.ready(Transaction::None);
+    Ok(())
+}
+
+/// Writes `NegotiateProtocolVersion`, which offers version 3.0 and declines all `extensions`.
+fn negotiate_version(reply: &mut Reply<'_>, extensions: &[String]) {
+    reply.message(b'v', |body| {
+        body.extend((MAJOR << 16).to_be_bytes());
+        let count = u32::try_from(extensions.len()).unwrap_or(u32::MAX);
+        body.extend(count.to_be_bytes());
+        for name in extensions {
+            text(body, name);
+        }
+    });
+}
+
+/// Writes a `ParameterStatus` for each reported setting, and then `BackendKeyData`.
+fn describe_session(reply: &mut Reply<'_>, startup: &Startup, key: &Key) {
     for (name, value) in REPORTED.into_iter().chain([("session_authorization", &*startup.user)]) {
         reply.message(b'S', |body| {
             text(body, name);
@@ -162,8 +197,6 @@ pub(crate) async fn log_in(
         body.extend(key.process.to_be_bytes());
         body.extend(key.secret.to_be_bytes());
     });
-    reply.ready(Transaction::None);
-    Ok(())
 }
 
 /// Runs the SCRAM-SHA-256 exchange.
@@ -172,32 +205,35 @@ async fn authenticate(
     startup: &Startup,
     verifier: &Verifier,
 ) -> Result<(), RequestError> {
-    authentication(&mut Reply(&mut wire.output), 10, &format!("{MECHANISM}\0\0"));
+    authentication(&mut Reply(&mut wire.output), Authentication::Sasl, &format!("{MECHANISM}\0\0"));
     let mut message = Vec::new();
     read_password_message(wire, &mut message).await?;
+
     let mut fields = Fields(&message);
     if fields.text()? != MECHANISM {
         return Err(PgError::protocol("only SCRAM-SHA-256 authentication is supported").into());
     }
-    fields.array::<4>()?;
+    let _length = fields.array::<4>()?;
     let exchange = verifier
         .begin(utf8(fields.0)?, &random::<18>())
         .ok_or_else(|| PgError::protocol("malformed SCRAM message"))?;
-    authentication(&mut Reply(&mut wire.output), 11, &exchange.challenge);
+
+    authentication(&mut Reply(&mut wire.output), Authentication::SaslContinue, &exchange.challenge);
     read_password_message(wire, &mut message).await?;
     let Some(proof) = exchange.finish(utf8(&message)?) else {
         wire.context.count_auth_failure();
         let message = format!("password authentication failed for user \"{}\"", startup.user);
         return Err(PgError::new("28P01", message).into());
     };
-    authentication(&mut Reply(&mut wire.output), 12, &proof);
+
+    authentication(&mut Reply(&mut wire.output), Authentication::SaslFinal, &proof);
     Ok(())
 }
 
 /// Writes one step of the authentication exchange.
-fn authentication(reply: &mut Reply<'_>, step: u32, data: &str) {
+fn authentication(reply: &mut Reply<'_>, step: Authentication, data: &str) {
     reply.message(b'R', |body| {
-        body.extend(step.to_be_bytes());
+        body.extend((step as u32).to_be_bytes());
         body.extend_from_slice(data.as_bytes());
     });
 }

@@ -3,7 +3,7 @@
 
 use super::error::{PgError, RequestError};
 use super::value::Format;
-use crate::net::Wire;
+use crate::net::{Reading, Wire};
 
 /// The maximum message size after authentication.
 pub(crate) const MAX_MESSAGE_BYTES: usize = 64 * 1024;
@@ -59,7 +59,7 @@ pub(crate) async fn receive(
             return Ok(Some(kind));
         }
         wire.flush().await?;
-        if !wire.read_more(max_bytes).await? {
+        if wire.read_more(max_bytes).await? == Reading::Closed {
             return Ok(None);
         }
     }
@@ -112,16 +112,7 @@ impl<'a> Message<'a> {
             }),
             b'D' => Self::Describe(fields.object()?),
             b'C' => Self::Close(fields.object()?),
-            b'E' => {
-                let portal = fields.text()?;
-                let max_rows = i32::from_be_bytes(fields.array()?);
-                // Zero or a negative limit means all rows.
-                let max_rows = u64::try_from(max_rows)
-                    .ok()
-                    .filter(|max_rows| *max_rows > 0)
-                    .unwrap_or(u64::MAX);
-                Self::Execute { portal, max_rows }
-            }
+            b'E' => Self::Execute { portal: fields.text()?, max_rows: fields.row_limit()? },
             b'H' => Self::Flush,
             b'S' => Self::Sync,
             b'X' => Self::Terminate,
@@ -130,6 +121,7 @@ impl<'a> Message<'a> {
                 return Err(PgError::protocol(format!("unknown message type '{kind}'")));
             }
         };
+
         if fields.0.is_empty() { Ok(message) } else { Err(malformed()) }
     }
 }
@@ -184,6 +176,12 @@ impl<'a> Fields<'a> {
             -1 => Ok(None),
             length => self.bytes(usize::try_from(length).map_err(|_| malformed())?).map(Some),
         }
+    }
+
+    /// Reads the row limit of Execute. Zero or a negative limit means all rows.
+    fn row_limit(&mut self) -> Result<u64, PgError> {
+        let limit = i32::from_be_bytes(self.array()?);
+        Ok(if limit > 0 { limit.unsigned_abs().into() } else { u64::MAX })
     }
 
     fn object(&mut self) -> Result<Object<'a>, PgError> {

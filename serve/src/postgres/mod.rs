@@ -64,9 +64,10 @@ impl Postgres {
         let opened =
             open(stream, context, self.shared.credentials.tls.load_full(), &self.keys).await?;
         let Some((mut wire, startup)) = opened else { return Ok(None) };
+
         let key = self.keys.add();
-        let logged_in = log_in(&mut wire, &startup, &self.shared, &key).await;
-        if !report_fatal(&mut wire, logged_in).await? {
+        if let Err(error) = log_in(&mut wire, &startup, &self.shared, &key).await {
+            report_fatal(&mut wire, error).await?;
             return Ok(None);
         }
         context.set_authenticated();
@@ -83,16 +84,14 @@ impl Postgres {
     }
 }
 
-/// Sends a failed outcome to the client as a fatal error. Returns whether the outcome was `Ok`.
-async fn report_fatal(wire: &mut Wire, outcome: Result<(), RequestError>) -> io::Result<bool> {
-    match outcome {
-        Ok(()) => Ok(true),
-        Err(RequestError::Connection(error)) => Err(error),
-        Err(RequestError::PgError(error)) => {
+/// Sends a failure to the client as a fatal error, unless the connection itself has failed.
+async fn report_fatal(wire: &mut Wire, failure: RequestError) -> io::Result<()> {
+    match failure {
+        RequestError::Connection(error) => Err(error),
+        RequestError::PgError(error) => {
             wire.context.count_error(error.code);
             Reply(&mut wire.output).fatal(&error);
-            wire.flush().await?;
-            Ok(false)
+            wire.flush().await
         }
     }
 }
@@ -107,17 +106,22 @@ impl Protocol for Postgres {
             let Some(mut session) = self.start_session(stream, &context).await? else {
                 return Ok(());
             };
+
             let mut outcome = session.serve_connection().await;
             if !matches!(outcome, Err(RequestError::Connection(_))) {
                 session.drain().await?;
                 session.wire.flush().await?;
             }
+
             if outcome.is_ok() && context.stages.now() >= Stage::Closing {
                 // Connection pools discard the connection on this code.
                 let message = "terminating connection due to administrator command";
                 outcome = Err(PgError::new("57P01", message).into());
             }
-            report_fatal(&mut session.wire, outcome).await.map(drop)
+            match outcome {
+                Ok(()) => Ok(()),
+                Err(error) => report_fatal(&mut session.wire, error).await,
+            }
         })
     }
 
@@ -128,7 +132,7 @@ impl Protocol for Postgres {
             let Some((mut wire, _)) = opened else { return Ok(()) };
             context.count_rejection();
             let error = PgError::new("53300", "sorry, too many clients already");
-            report_fatal(&mut wire, Err(error.into())).await.map(drop)
+            report_fatal(&mut wire, error.into()).await
         })
     }
 }

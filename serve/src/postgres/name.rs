@@ -60,17 +60,23 @@ impl Name {
             Self::Known(target) => return Ok(Cow::Borrowed(target)),
             Self::Bound { sequence, key } => (sequence, key),
         };
+
         let (text, parts) = concatenate("sequence name", sequence, parameters)?;
         if matches!(&parts[..], [only] if only.kind.is_integer()) {
             return Err(PgError::no_relation(&text));
         }
+
+        // A type may change the spelling of a key, but never the name of a sequence.
         let spellings = Spellings::of(parts);
         if let Some(sent) = spellings.as_ref().and_then(Spellings::sent) {
             let prefix = |name| Key::split(name).map(|(prefix, _)| prefix);
-            if key.is_some() || prefix(&text).is_none() || prefix(&text) != prefix(&sent) {
+            let changes_only_key =
+                key.is_none() && prefix(&text).is_some() && prefix(&text) == prefix(&sent);
+            if !changes_only_key {
                 return Err(renamed(&sent));
             }
         }
+
         let (target, spellings) = match key {
             None => (Target::parse(&text)?, spellings),
             Some(key) => {
@@ -81,6 +87,7 @@ impl Name {
                 (Target::Key { sequence: read(&text)?, key }, Spellings::of(parts))
             }
         };
+
         Ok(Cow::Owned(match spellings {
             Some(spellings) => Target::Typed { target: Box::new(target), spellings },
             None => target,
@@ -94,11 +101,14 @@ fn concatenate(
     operands: &[Argument],
     parameters: &[Input],
 ) -> Result<(String, Vec<Datum>), PgError> {
-    let (mut text, mut parts, mut bytes) = (String::new(), Vec::new(), 0);
+    let mut text = String::new();
+    let mut parts = Vec::new();
+    let mut bytes = 0;
     for operand in operands {
         let part = operand.evaluate(parameters)?;
         let part = part.ok_or_else(|| PgError::new("22004", format!("{what} is null")))?;
         check_untyped(&part)?;
+
         bytes += part.text.len().max(part.sent.len());
         if operands.len() > 1 && bytes > MAX_ARGUMENT_BYTES {
             return Err(PgError::limit(format!("{what} exceeds {MAX_ARGUMENT_BYTES} bytes")));

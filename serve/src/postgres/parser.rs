@@ -33,6 +33,7 @@ fn parse_statement(tokens: &[Token<'_>]) -> Result<Parsed, PgError> {
             parameters.add(*number)?;
         }
     }
+
     let statement = match tokens {
         [Token::Word("select"), rest @ ..] => Statement::Query(query(rest, &mut parameters)?),
         [Token::Word("with"), rest @ ..] => {
@@ -44,6 +45,7 @@ fn parse_statement(tokens: &[Token<'_>]) -> Result<Parsed, PgError> {
         [Token::Word("show"), setting @ ..] => Statement::Query(select::show(setting)?),
         _ => Statement::Command(command::parse(tokens).ok_or_else(unsupported)?),
     };
+
     let memory = (tokens.len() + parameters.count()) * BYTES_PER_ITEM;
     Ok(Parsed { statement, parameters, memory })
 }

@@ -20,7 +20,7 @@ use super::session::Session;
 use super::statement::{Expression, Parsed, Query, Source, Statement};
 use super::value::{Type, Value};
 use crate::ids::Ids;
-use crate::net::Event;
+use crate::net::{Event, Reading};
 use crate::pipeline::Pipeline;
 
 /// The result of a pipelined statement.
@@ -50,6 +50,7 @@ impl Session {
         if column.kind != Type::Int8 || self.transaction != Transaction::None {
             return None;
         }
+
         let ids = &self.executor.shared.ids;
         let target = name.resolve(parameters).ok()?;
         if let Target::Ordinary(name) | Target::Exact(name) = &*target
@@ -59,28 +60,23 @@ impl Session {
         {
             return None;
         }
+
         let (name, target) = counter(ids, target.into_owned())?;
-        let is_view = ids.view_named(&name).is_some();
-        (!is_view).then(|| NextId {
-            parsed: parsed.clone(),
-            formats: formats.cloned(),
-            target,
-            name,
-        })
+        if ids.view_named(&name).is_some() {
+            return None;
+        }
+        Some(NextId { parsed: parsed.clone(), formats: formats.cloned(), target, name })
     }
 
     /// Adds a statement whose parsed form occupies `bytes` to the pipeline.
     pub(super) async fn start(&mut self, next: NextId, bytes: usize) -> io::Result<()> {
-        let formats = next.formats.as_ref().map_or(0, |formats| formats.0.len());
-        let (name, ids) = (next.name.clone(), self.executor.shared.ids.clone());
-        // The name is also in the target and in the pipeline.
-        let mut bytes = bytes + formats + 3 * name.len();
-        if let Target::Typed { spellings, .. } = &next.target {
-            bytes += spellings.memory();
-        }
+        let name = next.name.clone();
+        let ids = self.executor.shared.ids.clone();
+        let bytes = bytes + next.memory();
         if !self.pipeline.reserve(&self.wire, bytes) {
             self.drain().await?;
         }
+
         let response =
             self.pipeline.start(&mut self.wire, name.as_bytes(), bytes, |turn| async move {
                 let source = IdSource::open(&ids, &next.target).await?;
@@ -95,18 +91,18 @@ impl Session {
         Ok(())
     }
 
-    /// Responds to pipelined statements until none is left or a message has arrived. Returns
-    /// `false` on disconnect or shutdown.
-    pub(super) async fn respond_until_message(&mut self) -> io::Result<bool> {
+    /// Responds to pipelined statements until none is left, a message has arrived or the connection
+    /// closes.
+    pub(super) async fn respond_until_message(&mut self) -> io::Result<Reading> {
         while !self.pipeline.is_empty() && is_incomplete(self.wire.input()) {
             let response = oldest(&mut self.pipeline, &self.key);
             match self.wire.wait_or_read(response, MAX_MESSAGE_BYTES).await? {
                 Event::Response(response) => self.respond(response?),
                 Event::Input => {}
-                Event::Closed => return Ok(false),
+                Event::Closed => return Ok(Reading::Closed),
             }
         }
-        Ok(true)
+        Ok(Reading::Open)
     }
 
     /// Waits for all statements in the pipeline.
@@ -151,6 +147,17 @@ fn counter(ids: &Ids, target: Target) -> Option<(String, Target)> {
 }
 
 impl NextId {
+    /// Estimates the bytes that a waiting statement occupies, apart from its parsed form.
+    fn memory(&self) -> usize {
+        let formats = self.formats.as_ref().map_or(0, |formats| formats.0.len());
+        let spellings = match &self.target {
+            Target::Typed { spellings, .. } => spellings.memory(),
+            _ => 0,
+        };
+        // The name is also in the target and in the pipeline.
+        formats + spellings + 3 * self.name.len()
+    }
+
     fn write(self, id: i64, reply: &mut Reply<'_>) {
         let Statement::Query(Query { columns, .. }) = &self.parsed.statement else {
             unreachable!("only queries are pipelined");

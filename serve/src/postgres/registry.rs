@@ -41,6 +41,7 @@ impl<T> Registry<T> {
         } else if self.items.contains_key(name) {
             return Err(PgError::new("42P05", format!("\"{name}\" already exists")));
         }
+
         // There is only one unnamed item, so it is exempt from the size limit.
         let bytes = if name.is_empty() { 0 } else { bytes + name.len() };
         if self.items.len() >= MAX_ITEMS || self.bytes + bytes > MAX_BYTES {
@@ -49,6 +50,7 @@ impl<T> Registry<T> {
             )
             .hint("close some, or reduce the driver's statement cache size"));
         }
+
         let memory = memory + name.len() + size_of::<Item<T>>();
         self.charge.resize(self.memory + memory)?;
         self.memory += memory;

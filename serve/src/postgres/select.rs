@@ -2,7 +2,7 @@
 
 use lamport_seq::__private::Suggestion;
 
-use super::argument::Argument;
+use super::argument::{Argument, Role};
 use super::datum::Kind;
 use super::error::PgError;
 use super::name::Name;
@@ -36,9 +36,12 @@ pub(crate) fn query(tokens: &[Token<'_>], parameters: &mut Parameters) -> Result
         ([Symbol('*')], Some(function)) => (function, None),
         other => other,
     };
+
     // As in PostgreSQL, `FROM` is the first to decide the type of a parameter.
     let series = from.map(|from| series(from, parameters)).transpose();
-    let (mut columns, mut expressions) = (Vec::new(), Vec::new());
+
+    let mut columns = Vec::new();
+    let mut expressions = Vec::new();
     for item in list(items) {
         let (item, alias) = alias(item);
         let (item, wanted) = cast(item)?;
@@ -50,6 +53,7 @@ pub(crate) fn query(tokens: &[Token<'_>], parameters: &mut Parameters) -> Result
         columns.push(Column { name: alias.unwrap_or(name).into(), kind });
         expressions.push(expression);
     }
+
     Ok(Query { columns, source: Source::Expressions { items: expressions, series: series? } })
 }
 
@@ -155,9 +159,10 @@ fn call(
 
 /// Parses a sequence name and an optional key.
 fn sequence(arguments: &[Token<'_>], parameters: &mut Parameters) -> Result<Name, PgError> {
-    let mut arguments = list(arguments)
-        .enumerate()
-        .map(|(index, argument)| Argument::parse_concatenation(argument, index == 0, parameters));
+    let mut arguments = list(arguments).enumerate().map(|(index, argument)| {
+        let role = if index == 0 { Role::SequenceName } else { Role::Value };
+        Argument::parse_concatenation(argument, role, parameters)
+    });
     match (arguments.next(), arguments.next(), arguments.next()) {
         (Some(sequence), key, None) => Name::new(sequence?, key.transpose()?),
         _ => Err(unsupported()),
@@ -175,23 +180,37 @@ pub(crate) fn text(
 /// Parses `generate_series(from, to)` with an optional alias.
 fn series(from: &[Token<'_>], parameters: &mut Parameters) -> Result<[Argument; 2], PgError> {
     let [Word("generate_series"), Symbol('('), rest @ ..] = from else { return Err(unsupported()) };
-    let mut depth = 1_usize;
-    let is_end = |token: &Token<'_>| {
-        depth = depth + usize::from(*token == Symbol('(')) - usize::from(*token == Symbol(')'));
-        depth == 0
-    };
-    let end = rest.iter().position(is_end).ok_or_else(unsupported)?;
-    let called = &rest[end + 1..];
-    let called = called.strip_prefix(&[Word("as")]).unwrap_or(called);
-    let ([]
-    | [Word(_) | Quoted(_)]
-    | [Word(_) | Quoted(_), Symbol('('), Word(_) | Quoted(_), Symbol(')')]) = called
-    else {
+    let end = closing_parenthesis(rest).ok_or_else(unsupported)?;
+    if !is_optional_table_alias(&rest[end + 1..]) {
         return Err(unsupported());
-    };
+    }
+
     let bounds: Vec<_> = list(&rest[..end]).collect();
     let [from, to] = bounds.as_slice() else { return Err(unsupported()) };
     Ok([bound(from, parameters)?, bound(to, parameters)?])
+}
+
+/// Returns the index of the token that closes a parenthesis opened just before `tokens`.
+fn closing_parenthesis(tokens: &[Token<'_>]) -> Option<usize> {
+    let mut depth = 1_usize;
+    tokens.iter().position(|token| {
+        match token {
+            Symbol('(') => depth += 1,
+            Symbol(')') => depth -= 1,
+            _ => {}
+        }
+        depth == 0
+    })
+}
+
+/// Returns whether `tokens` are empty, or are `[AS] name` or `[AS] name(column)`.
+fn is_optional_table_alias(tokens: &[Token<'_>]) -> bool {
+    let alias = tokens.strip_prefix(&[Word("as")]).unwrap_or(tokens);
+    matches!(
+        alias,
+        [] | [Word(_) | Quoted(_)]
+            | [Word(_) | Quoted(_), Symbol('('), Word(_) | Quoted(_), Symbol(')')]
+    )
 }
 
 fn bound(argument: &[Token<'_>], parameters: &mut Parameters) -> Result<Argument, PgError> {

@@ -16,7 +16,7 @@ use super::reply::{Done, Formats, Reply, Transaction};
 use super::rows::{Fetch, Rows};
 use super::statement::{Column, Statement, Statements};
 use crate::memory::ALLOWANCE;
-use crate::net::{FLUSH_THRESHOLD, Wire};
+use crate::net::{FLUSH_THRESHOLD, Reading, Wire};
 use crate::pipeline::Pipeline;
 
 /// The state of an authenticated connection.
@@ -56,15 +56,16 @@ impl Session {
     /// Handles messages until the client disconnects or the server shuts down.
     pub(crate) async fn serve_connection(&mut self) -> Result<(), RequestError> {
         let mut body = Vec::new();
-        while self.respond_until_message().await?
+        while self.respond_until_message().await? == Reading::Open
             && let Some(kind) = receive(&mut self.wire, &mut body, MAX_MESSAGE_BYTES).await?
         {
             let message = Message::read(kind, &body)?;
             if message == Message::Terminate {
                 break;
             }
-            self.wire.requests +=
-                u64::from(matches!(message, Message::Query(_) | Message::Execute { .. }));
+
+            let is_request = matches!(message, Message::Query(_) | Message::Execute { .. });
+            self.wire.requests += u64::from(is_request);
             match self.handle(message).await {
                 Err(RequestError::PgError(error)) => {
                     self.fail(&error);
@@ -72,6 +73,7 @@ impl Session {
                 }
                 other => other?,
             }
+
             if self.wire.output.len() > FLUSH_THRESHOLD {
                 self.drain().await?;
                 self.wire.flush().await?;
@@ -141,11 +143,13 @@ impl Session {
         let statements = self.parse_cached(text)?;
         let bytes = memory(text, &statements);
         let _charge = self.executor.budget.charge(bytes, ALLOWANCE).map_err(PgError::from)?;
+
         if let [only] = &*statements
             && let Some(next) = self.pipelinable(only, &[], None)
         {
             return Ok(self.start(next, bytes).await?);
         }
+
         self.drain().await?;
         for parsed in statements.iter() {
             self.check_transaction(&parsed.statement)?;
@@ -155,6 +159,7 @@ impl Session {
                 Statement::Query(query) => {
                     let Self { executor, wire, key, .. } = self;
                     let mut rows = executor.rows(wire, key, query, &[], Fetch::ALL).await?;
+
                     let formats = Formats::default();
                     self.reply().columns(&query.columns, &formats);
                     let sent =
@@ -212,6 +217,7 @@ impl Session {
                 self.executor.reset_sequences();
             }
         }
+
         self.reply().complete(tag);
     }
 }

@@ -72,6 +72,7 @@ impl<'a> Lexer<'a> {
         self.skip_whitespace()?;
         let rest = self.rest();
         let Some(first) = rest.chars().next() else { return Ok(None) };
+
         let token = match first {
             '\'' => Token::Text(self.quoted('\'')?),
             '"' => Token::Quoted(self.quoted('"')?),
@@ -142,27 +143,21 @@ impl<'a> Lexer<'a> {
 
     /// Reads an `E'...'` string with backslash escapes.
     fn escaped(&mut self) -> Result<String, PgError> {
+        let start = self.at + "E'".len();
+        let mut chars = self.text[start..].char_indices().peekable();
         let mut text = String::new();
-        let mut chars = self.text[self.at + 2..].char_indices().peekable();
-        let start = self.at + 2;
+
         while let Some((at, next)) = chars.next() {
             match next {
+                // A doubled quote stands for one quote, and a single one ends the string.
                 '\'' if chars.next_if(|(_, next)| *next == '\'').is_none() => {
                     self.at = start + at + 1;
                     return Ok(text);
                 }
-                '\\' => text.push(match chars.next() {
-                    Some((_, 'n')) => '\n',
-                    Some((_, 't')) => '\t',
-                    Some((_, 'r')) => '\r',
-                    Some((_, 'b')) => '\u{8}',
-                    Some((_, 'f')) => '\u{c}',
-                    Some((_, 'x' | 'u' | 'U' | '0'..='7')) => {
-                        return Err(PgError::syntax("numeric character escapes are not supported"));
-                    }
-                    Some((_, other)) => other,
-                    None => break,
-                }),
+                '\\' => {
+                    let Some((_, escape)) = chars.next() else { break };
+                    text.push(unescape(escape)?);
+                }
                 other => text.push(other),
             }
         }
@@ -183,15 +178,32 @@ impl<'a> Lexer<'a> {
                 )),
             };
         }
-        let tag = 1 + length_of(&rest[1..], |c| is_in_name(c) && c != '$');
-        if !rest[tag..].starts_with('$') {
+
+        let tag_end = 1 + length_of(&rest[1..], |c| is_in_name(c) && c != '$');
+        if !rest[tag_end..].starts_with('$') {
             self.at += 1;
             return Ok(Token::Symbol('$'));
         }
-        let (tag, text) = rest.split_at(tag + 1);
+
+        let (tag, text) = rest.split_at(tag_end + 1);
         let end = text.find(tag).ok_or_else(|| unterminated("quoted text"))?;
         self.at += end + 2 * tag.len();
         Ok(Token::Text(text[..end].into()))
+    }
+}
+
+/// Returns the character that `escape` stands for after a backslash.
+fn unescape(escape: char) -> Result<char, PgError> {
+    match escape {
+        'n' => Ok('\n'),
+        't' => Ok('\t'),
+        'r' => Ok('\r'),
+        'b' => Ok('\u{8}'),
+        'f' => Ok('\u{c}'),
+        'x' | 'u' | 'U' | '0'..='7' => {
+            Err(PgError::syntax("numeric character escapes are not supported"))
+        }
+        other => Ok(other),
     }
 }
 

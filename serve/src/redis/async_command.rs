@@ -6,8 +6,12 @@ use lamport_seq::Error;
 use super::error::RedisError;
 use super::reply::{self, Version};
 use super::request::Arguments;
-use crate::ids::{AllocError, Ids};
+use crate::ids::{AllocError, Ids, Naming};
 use crate::pipeline::Turn;
+
+/// The replies of Redis to TTL for a key that never expires, and for one that does not exist.
+const TTL_NO_EXPIRY: i32 = -1;
+const TTL_MISSING: i32 = -2;
 
 /// An encoded reply or an error.
 pub(super) type Response = Result<Vec<u8>, RedisError>;
@@ -46,9 +50,11 @@ impl<'a> AsyncCommand<'a> {
 
     /// Executes the command in its turn.
     pub(super) async fn run(self, ids: &Ids, turn: &Turn, version: Version) -> Response {
+        // A request for one ID waits in `Turn::next_id`, where it can share an earlier one's write.
         if !matches!(self, Self::Allocate { count: 1, .. }) {
             turn.wait().await;
         }
+
         let mut output = Vec::new();
         match self {
             Self::Allocate { name, count } => {
@@ -72,7 +78,7 @@ impl<'a> AsyncCommand<'a> {
 async fn allocate(ids: &Ids, turn: &Turn, name: &[u8], count: u64) -> Result<i64, RedisError> {
     let sequence = match ids.sequence(text(name)?).await {
         Ok(sequence) => sequence,
-        Err(error) => return Err(ids.explain(error, false).await.into()),
+        Err(error) => return Err(ids.explain(error, Naming::OneName).await.into()),
     };
     if count == 1 {
         return Ok(turn.next_id(ids, &sequence).await?);
@@ -91,7 +97,7 @@ async fn check_initialized(ids: &Ids, name: &[u8], value: &[u8]) -> Result<(), R
             "cannot set an unused key to any value but {initial}; nothing was changed; hint: use \
              `lseq advance` to skip its first IDs"
         ))),
-        Err(error) => Err(ids.explain(error, false).await.into()),
+        Err(error) => Err(ids.explain(error, Naming::OneName).await.into()),
         Ok(()) => Ok(()),
     }
 }
@@ -110,14 +116,8 @@ impl LookupKind {
                     reply::array(output, names.len());
                 }
                 for name in names {
-                    match found(ids.lookup(text(name)?).await)? {
-                        Some(info) if info.per_key => {
-                            let error = Error::KeyRequired { sequence: info.name };
-                            return Err(AllocError::Ids(error).into());
-                        }
-                        Some(info) => {
-                            reply::bulk(output, info.timestamp.value.to_string().as_bytes());
-                        }
+                    match last_reserved(ids, name).await? {
+                        Some(id) => reply::bulk(output, id.to_string().as_bytes()),
                         None => version.null(output),
                     }
                 }
@@ -129,11 +129,21 @@ impl LookupKind {
             }
             Self::TimeToLive => {
                 let exists = count_existing(ids, names).await? > 0;
-                reply::integer(output, if exists { -1 } else { -2 });
+                reply::integer(output, if exists { TTL_NO_EXPIRY } else { TTL_MISSING });
             }
         }
         Ok(())
     }
+}
+
+/// Returns the last reserved ID, or `None` for a missing sequence or an unused key.
+async fn last_reserved(ids: &Ids, name: &[u8]) -> Result<Option<i64>, RedisError> {
+    let Some(info) = found(ids.lookup(text(name)?).await)? else { return Ok(None) };
+    if info.per_key {
+        let error = Error::KeyRequired { sequence: info.name };
+        return Err(AllocError::Ids(error).into());
+    }
+    Ok(Some(info.timestamp.value))
 }
 
 /// Counts the sequences that exist. Django sends EXISTS before every increment, so this must not

@@ -66,12 +66,14 @@ impl<'a> Command<'a> {
             b"SET" => {
                 Self::Async(set_if_absent(request).ok_or_else(|| RedisError::new(CANNOT_SET))?)
             }
+
             b"GET" if request.clone().eq([b"__Booksleeve_TieBreak"]) => Self::TieBreaker,
             b"GET" => Self::parse_lookup(word, request, LookupKind::Get)?,
             b"MGET" => Self::parse_lookup(word, request, LookupKind::MultiGet)?,
             b"EXISTS" => Self::parse_lookup(word, request, LookupKind::Exists)?,
             b"TYPE" => Self::parse_lookup(word, request, LookupKind::Type)?,
             b"TTL" | b"PTTL" => Self::parse_lookup(word, request, LookupKind::TimeToLive)?,
+
             b"PING" if request.len() == 0 => Self::Ping(None),
             b"PING" => exactly(word, request).map(|[text]| Self::Ping(Some(text)))?,
             b"ECHO" => exactly(word, request).map(|[text]| Self::Echo(text))?,
@@ -83,9 +85,11 @@ impl<'a> Command<'a> {
                 [b"0"] => Self::NoOp,
                 [_] => return Err(RedisError::new(INVALID_DATABASE)),
             },
+
             b"MULTI" => exactly(word, request).map(|[]| Self::Multi)?,
             b"EXEC" => exactly(word, request).map(|[]| Self::Exec)?,
             b"DISCARD" => exactly(word, request).map(|[]| Self::Discard)?,
+
             b"INFO" => Self::Info,
             b"COMMAND" | b"CLIENT" => subcommand(word, request)?,
             b"QUIT" => Self::Quit,
@@ -110,7 +114,9 @@ impl<'a> Command<'a> {
 /// Parses the arguments of `SET name value NX`. An expiry is ignored, as Redis ignores it for an
 /// existing key. Returns `None` for any other form of SET.
 fn set_if_absent(mut request: Arguments<'_>) -> Option<AsyncCommand<'_>> {
-    let (name, value) = (request.next()?, request.next()?);
+    let name = request.next()?;
+    let value = request.next()?;
+
     let mut has_nx = false;
     while let Some(option) = request.next() {
         match uppercase(option, &mut [0; 16]) {
@@ -132,6 +138,7 @@ fn hello(mut request: Arguments<'_>) -> Result<Command<'_>, RedisError> {
         Some(b"3") => Some(Version::Three),
         Some(_) => return Err(RedisError::with_code("NOPROTO", INVALID_VERSION)),
     };
+
     let mut password = None;
     while let Some(option) = request.next() {
         match (uppercase(option, &mut [0; 16]), request.next(), request.len()) {

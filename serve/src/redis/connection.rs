@@ -6,7 +6,7 @@ use super::async_command::{AsyncCommand, Response};
 use super::command::Command;
 use super::request::{Arguments, MAX_BYTES};
 use super::session::{Pause, Session};
-use crate::net::{Event, FLUSH_THRESHOLD, MAX_LOGIN_BYTES, Wire};
+use crate::net::{Event, FLUSH_THRESHOLD, MAX_LOGIN_BYTES, Reading, Wire};
 
 pub(super) struct Connection {
     pub(super) wire: Wire,
@@ -16,13 +16,14 @@ pub(super) struct Connection {
 impl Connection {
     /// Serves until disconnect or shutdown.
     pub(super) async fn serve(mut self) -> io::Result<()> {
-        let mut before_login = MAX_LOGIN_BYTES;
+        let mut login_bytes_left = MAX_LOGIN_BYTES;
         loop {
             let (input, output) = self.wire.parts();
             let (used, pause) = self.session.process(input, output);
             self.wire.consume(used);
             self.wire.requests += std::mem::take(&mut self.session.requests);
-            before_login = before_login.saturating_sub(used);
+            login_bytes_left = login_bytes_left.saturating_sub(used);
+
             match pause {
                 Pause::Output => self.flush_all().await?,
                 Pause::Async(requests) => self.run(&requests).await?,
@@ -31,8 +32,8 @@ impl Connection {
                 Pause::Input if self.session.pipeline.is_empty() => {
                     self.wire.flush().await?;
                     let is_authenticated = self.wire.context.is_authenticated();
-                    let limit = if is_authenticated { MAX_BYTES } else { before_login };
-                    if !self.wire.read_more(limit).await? {
+                    let limit = if is_authenticated { MAX_BYTES } else { login_bytes_left };
+                    if self.wire.read_more(limit).await? == Reading::Closed {
                         return Ok(());
                     }
                 }
@@ -69,14 +70,18 @@ impl Connection {
         if name.is_none() || !self.session.pipeline.reserve(&self.wire, request.len()) {
             self.drain().await?;
         }
+
         let Session { pipeline, shared, version, .. } = &mut self.session;
-        let (ids, version, text) = (shared.ids.clone(), *version, request.to_vec());
+        let ids = shared.ids.clone();
+        let version = *version;
+        let text = request.to_vec();
         let run = move |turn| async move {
             match parse(&text) {
                 Some((Command::Async(command), _)) => command.run(&ids, &turn, version).await,
                 _ => unreachable!("the request has been parsed before"),
             }
         };
+
         match pipeline.start(&mut self.wire, name.unwrap_or_default(), request.len(), run) {
             Some(response) => self.respond(response),
             None if name.is_none() => self.drain().await?,

@@ -75,6 +75,7 @@ impl Session {
                     return (used, Pause::End);
                 }
             };
+
             let request = &input[used..used + length];
             used += length;
             if arguments.len() > 0
@@ -86,6 +87,7 @@ impl Session {
         (used, Pause::Output)
     }
 
+    /// Executes or queues one request. Returns a pause if the I/O loop must take over.
     fn process_one(
         &mut self,
         arguments: Arguments<'_>,
@@ -97,10 +99,13 @@ impl Session {
             Ok(command) => command,
             Err(error) => {
                 self.fail(output, &error);
-                self.transaction.as_mut().map(Transaction::abort);
+                if let Some(transaction) = &mut self.transaction {
+                    transaction.abort();
+                }
                 return None;
             }
         };
+
         match (command, &mut self.transaction) {
             (Command::Quit, _) => {
                 reply::simple(output, "OK");
@@ -109,27 +114,18 @@ impl Session {
             (Command::Multi, Some(_)) => {
                 self.fail(output, &RedisError::new("MULTI calls can not be nested"));
             }
-            (Command::Multi, none) => {
-                *none = Some(Transaction::new(&self.context.budget));
+            (Command::Multi, None) => {
+                self.transaction = Some(Transaction::new(&self.context.budget));
                 reply::simple(output, "OK");
             }
             (Command::Exec | Command::Discard, None) => {
                 self.fail(output, &RedisError::new("no MULTI is in progress"));
             }
-            (Command::Discard, some) => {
-                *some = None;
+            (Command::Discard, Some(_)) => {
+                self.transaction = None;
                 reply::simple(output, "OK");
             }
-            (Command::Exec, some) => match some.take() {
-                Some(transaction) if !transaction.aborted => {
-                    reply::array(output, transaction.count);
-                    return Some(Pause::Exec(transaction));
-                }
-                _ => {
-                    let message = "Transaction discarded because of previous errors.";
-                    self.fail(output, &RedisError::with_code("EXECABORT", message));
-                }
-            },
+            (Command::Exec, Some(_)) => return self.end_transaction(output).map(Pause::Exec),
             (_, Some(transaction)) => match transaction.push(request) {
                 Ok(()) => reply::simple(output, "QUEUED"),
                 Err(error) => {
@@ -138,11 +134,24 @@ impl Session {
                 }
             },
             (command, None) => {
-                let command = self.try_execute(command, output);
-                return command.map(|_| Pause::Async(request.to_vec()));
+                let unfinished = self.try_execute(command, output);
+                return unfinished.map(|_| Pause::Async(request.to_vec()));
             }
         }
         None
+    }
+
+    /// Begins the reply to EXEC, and returns the transaction to run unless it was aborted.
+    fn end_transaction(&mut self, output: &mut Vec<u8>) -> Option<Transaction> {
+        let transaction = self.transaction.take()?;
+        if transaction.aborted {
+            let message = "Transaction discarded because of previous errors.";
+            self.fail(output, &RedisError::with_code("EXECABORT", message));
+            return None;
+        }
+
+        reply::array(output, transaction.count);
+        Some(transaction)
     }
 
     /// Writes an error reply and counts it by its code.
@@ -224,6 +233,7 @@ impl Session {
         if !self.context.is_authenticated() {
             return self.fail(output, &no_login());
         }
+
         self.version = version.unwrap_or(self.version);
         self.version.map(output, 7);
         for (key, value) in

@@ -1,4 +1,4 @@
-//! Opens every sequence ahead of its first request, so that each has a reserve for an outage.
+//! Opens every sequence ahead of its first request, so that each has a buffer for an outage.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -18,14 +18,14 @@ const INTERVAL: Duration = Duration::from_secs(30);
 const CONCURRENCY: usize = 2;
 
 impl Ids {
-    pub(super) fn keeps_reserves(&self) -> bool {
+    pub(super) fn keeps_outage_buffers(&self) -> bool {
         self.ahead > MAX_BLOCK_TIME
     }
 
-    /// Keeps all served sequences open, if `--ahead` asks for reserves. Calls `on_opened` after the
-    /// first pass.
+    /// Keeps all served sequences open, if `--ahead` asks for outage buffers. Calls `on_opened`
+    /// after the first pass.
     pub(crate) async fn keep_open(self: Arc<Self>, on_opened: impl FnOnce()) {
-        if !self.keeps_reserves() {
+        if !self.keeps_outage_buffers() {
             return on_opened();
         }
         self.open_all().await;
@@ -85,9 +85,9 @@ impl Ids {
     }
 }
 
-/// Returns whether a reserve would be the sequence's first reservation. It would hide from the
-/// deployment checks that the sequence starts among existing IDs, and `lseq migrate` could no longer
-/// move its boundary.
+/// Returns whether filling a buffer would be the sequence's first reservation. It would hide from
+/// the deployment checks that the sequence starts among existing IDs, and `lseq migrate` could no
+/// longer move its boundary.
 fn must_stay_unused(row: &Row) -> bool {
     row.timestamp.node.is_nil() && !row.is_per_key() && !row.definition().is_strict()
 }
