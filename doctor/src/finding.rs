@@ -75,8 +75,7 @@ pub(crate) struct Draft {
 
 impl Draft {
     pub(crate) fn new(problem: impl Into<String>, fix: Fix) -> Self {
-        let (nodes, sequences) = (Vec::new(), Vec::new());
-        Self { level: None, nodes, sequences, problem: problem.into(), fix }
+        Self { level: None, nodes: Vec::new(), sequences: Vec::new(), problem: problem.into(), fix }
     }
 
     /// Reports a failed read.
@@ -138,12 +137,15 @@ impl Draft {
         self
     }
 
-    /// Lowers the level to advice if `is_advice` is true.
-    pub(crate) fn advice_if(mut self, is_advice: bool) -> Self {
-        if is_advice {
-            self.level = Some(Level::Advice);
-        }
+    /// Lowers the level to advice.
+    pub(crate) fn advice(mut self) -> Self {
+        self.level = Some(Level::Advice);
         self
+    }
+
+    /// Lowers the level to advice if `is_advice` is true.
+    pub(crate) fn advice_if(self, is_advice: bool) -> Self {
+        if is_advice { self.advice() } else { self }
     }
 
     pub(crate) fn finding(self, id: &'static str, level: Level) -> Finding {
@@ -205,10 +207,13 @@ impl Fix {
         if !remove.is_empty() {
             steps.push(format!("and delete the line {}", quoted(remove).join(" or ")));
         }
+
         let restart = if nodes.len() == 1 { "it" } else { "them one at a time" };
-        let (nodes, steps) = (join_names(nodes), steps.join(", "));
+        let nodes = join_names(nodes);
+        let steps = steps.join(", ");
         let file = product.config_file();
         let how = format!("in {file} of {nodes}: {steps}; then restart {restart}");
+
         let own = |texts: &[&str]| texts.iter().map(|text| (*text).to_owned()).collect();
         Self { how, lines: own(lines), remove: own(remove) }
     }

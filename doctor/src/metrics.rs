@@ -22,14 +22,17 @@ impl Report {
     pub fn metrics(&self, now: SystemTime) -> String {
         let now = now.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs();
         let mut text = NO_ANSWER.replace("doctor_up 0", "doctor_up 1");
+
         let help = "When the store was examined.";
         gauge(&mut text, "lamport_seq_doctor_run_timestamp_seconds", help, [([], now)]);
+
         gauge(
             &mut text,
             "lamport_seq_doctor_findings",
             "Findings of each check; docs/reference/doctor.md explains them.",
             self.samples().into_iter().map(|((id, level), n)| ([("id", id), ("level", level)], n)),
         );
+
         gauge(
             &mut text,
             "lamport_seq_used_ratio",

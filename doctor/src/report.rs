@@ -71,7 +71,8 @@ pub struct Verdict {
 
 impl Report {
     pub(crate) fn of(facts: &Facts) -> Self {
-        let (mut findings, mut checks) = (Vec::new(), Vec::new());
+        let mut findings = Vec::new();
+        let mut checks = Vec::new();
         for check in &CHECKS {
             if let Some(found) = check.run(facts) {
                 checks.push((check.id, check.level));
@@ -80,6 +81,7 @@ impl Report {
         }
         // The stable sort keeps the order of the checks within each level.
         findings.sort_by_key(|finding| finding.level);
+
         let nodes = facts.cluster.iter().flat_map(|cluster| {
             cluster.nodes.iter().map(|node| describe_node(cluster.product, node))
         });
@@ -187,15 +189,17 @@ fn subject(facts: &Facts) -> String {
         let used = rows.iter().filter(|listed| !listed.row.as_ref().is_ok_and(|row| row.retired));
         count(used.count(), "sequence")
     });
+
     let cluster = facts.cluster.as_ref().map(|cluster| {
         let versions = cluster.nodes.iter().filter_map(|node| node.version.as_ref().ok());
         let versions: BTreeSet<_> = versions.map(|version| version.text.as_str()).collect();
         let datacenters: BTreeSet<_> =
             cluster.nodes.iter().map(|node| node.datacenter.as_str()).collect();
-        let (product, nodes) = (cluster.product, count(cluster.nodes.len(), "node"));
-        let product = format!("{product} {}", join_names(&versions));
+        let nodes = count(cluster.nodes.len(), "node");
+        let product = format!("{} {}", cluster.product, join_names(&versions));
         format!("{}, {nodes} in {}", product.trim_end(), join_names(&datacenters))
     });
+
     cluster.into_iter().chain(sequences).collect::<Vec<_>>().join(", ")
 }
 

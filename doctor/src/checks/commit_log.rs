@@ -4,9 +4,10 @@ use lamport_seq::__private::server::settings::{
     COMMIT_LOG, batch_commit_log, duration, has_periodic_commit_log,
 };
 use lamport_seq::__private::{Declaration, Suggestion};
-use lamport_seq::store::{NodeStatus, Row};
+use lamport_seq::store::NodeStatus;
 
 use super::protection::or_independent_store;
+use super::rows::active;
 use super::settings::{assume_default, by_node, read_settings};
 use super::{CheckResult, cluster_if};
 use crate::facts::{Facts, Node};
@@ -20,25 +21,33 @@ pub(super) fn commitlog_periodic(facts: &Facts) -> CheckResult {
     let cluster = cluster_if(facts, |cluster| {
         cluster.product.is_cassandra_based() || cluster.keyspace.has_tablets()
     })?;
+
     let detect = |node: &Node| {
         let (server, settings) = read_settings(cluster, node)?;
-        let period = settings.as_ref().ok().and_then(|all| duration(all, "commitlog_sync_period"));
-        let period =
-            period.filter(|period| !period.is_zero()).unwrap_or(NodeStatus::DEFAULT_SYNC_PERIOD);
-        let is_periodic = settings.clone().map_or(true, has_periodic_commit_log);
+        let configured =
+            settings.as_ref().ok().and_then(|all| duration(all, "commitlog_sync_period"));
+        let period = match configured {
+            Some(period) if !period.is_zero() => period,
+            _ => NodeStatus::DEFAULT_SYNC_PERIOD,
+        };
+        // Unread settings count as the default, which is periodic.
+        let is_periodic = settings.as_ref().ok().copied().is_none_or(has_periodic_commit_log);
         Ok(is_periodic.then(|| (period, batch_commit_log(server), settings.err())))
     };
+
     Ok(by_node(cluster, detect, |(period, edit, unread), nodes| {
         let fix = Fix::settings(cluster.product, nodes, edit.set, edit.remove);
-        let (names, acknowledge) = (join_names(nodes), verb(nodes, "acknowledges", "acknowledge"));
+        let names = join_names(nodes);
+        let acknowledge = verb(nodes, "acknowledges", "acknowledge");
         let period = format_duration(*period);
+
         let found = if cluster.keyspace.has_tablets() {
             let problem = format!(
                 "on tablets, {names} {acknowledge} Paxos promises up to {period} before they are \
                  on disk; every commit is synced, so a crash loses no reservation"
             );
             let fix = fix.after("as a precaution, sync the promises too:");
-            Draft::new(problem, fix).advice_if(true)
+            Draft::new(problem, fix).advice()
         } else {
             let cause =
                 format!("{names} {acknowledge} writes up to {period} before they are on disk");
@@ -63,10 +72,7 @@ fn after_a_crash(facts: &Facts, cause: &str, retune: Fix) -> Draft {
         return Draft::new(format!("{cause}; {DUPLICATES}"), fix);
     }
 
-    let has_keys = |row: &Row| row.is_per_key() && !row.retired;
-    let per_key =
-        facts.rows.iter().flatten().filter(|listed| listed.row.as_ref().is_ok_and(has_keys));
-    let per_key: Vec<_> = per_key.map(|listed| listed.name.as_str()).collect();
+    let per_key = per_key_sequences(facts);
     let has_no_keys = facts.rows.is_ok() && per_key.is_empty();
     // Keys that are refused cannot repeat. `keys-refused` reports them.
     let refuses_keys = facts.declaration == Declaration::Skip { allows_keys: false };
@@ -89,5 +95,12 @@ fn after_a_crash(facts: &Facts, cause: &str, retune: Fix) -> Draft {
         return found.advice_if(facts.declaration == Declaration::Skip { allows_keys: true });
     };
     let fix = retune.after("so that a crash loses nothing:");
-    Draft::new(format!("{cause}; {outcome}"), fix).advice_if(true)
+    Draft::new(format!("{cause}; {outcome}"), fix).advice()
+}
+
+/// Returns the names of the per-key sequences that have not been dropped.
+fn per_key_sequences(facts: &Facts) -> Vec<&str> {
+    let rows = facts.rows.as_deref().unwrap_or_default();
+    let per_key = active(rows).filter(|(_, row)| row.is_per_key());
+    per_key.map(|(listed, _)| listed.name.as_str()).collect()
 }

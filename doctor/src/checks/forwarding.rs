@@ -18,6 +18,7 @@ pub(super) fn read_balancing(facts: &Facts) -> CheckResult {
     let cluster = cluster_if(facts, |cluster| cluster.keyspace.total_replicas() > 1)?;
     let product = cluster.product;
     let setting = applicable(settings::read_balancing(product))?;
+
     let detect = |node: &Node| {
         let settings = node.settings()?;
         let balancing = (!is(settings, setting, "false")).then_some(setting);
@@ -28,6 +29,7 @@ pub(super) fn read_balancing(facts: &Facts) -> CheckResult {
         let may_forward = balancing.is_some() || order != ReplicaOrder::LocalFirst;
         Ok(may_forward.then_some((balancing, order)))
     };
+
     Ok(by_node(cluster, detect, |(balancing, order), nodes| {
         let problem = format!(
             "{} may forward reads to another replica, so the replica comparison can miss a \
@@ -45,6 +47,7 @@ fn fix(product: Product, nodes: &[String], balancing: Option<&str>, order: &Repl
         let lines: Vec<_> = line.into_iter().chain(disable.as_deref()).collect();
         Fix::settings(product, nodes, &lines, &[]).and(&format!("or {ACCEPT}"))
     };
+
     match order {
         ReplicaOrder::LocalFirst => edit(None),
         ReplicaOrder::Ring(PROXIMITY) => edit(Some("node_proximity: NetworkTopologyProximity")),

@@ -148,21 +148,25 @@ pub(super) fn two_replicas(facts: &Facts) -> CheckResult {
 
 pub(super) fn too_few_nodes(facts: &Facts) -> CheckResult {
     let cluster = replicated(facts)?;
-    let lacking = cluster.keyspace.replicas.iter().filter_map(|(name, replicas)| {
-        let (nodes, replicas) = (cluster.nodes_for(name).count(), *replicas as usize);
-        (nodes < replicas).then(|| {
-            let scope = scope(&cluster.keyspace, name);
-            let problem = format!(
-                "{scope} has {} for {}: fault tolerance is reduced, and sequences cannot be \
-                 created",
-                count(nodes, "node"),
-                count(replicas, "replica"),
-            );
-            let missing = count(replicas - nodes, "node");
-            Draft::new(problem, Fix::manual(format!("add {missing} to {scope}")))
-        })
-    });
-    Ok(lacking.collect())
+
+    let mut found = Vec::new();
+    for (name, replicas) in &cluster.keyspace.replicas {
+        let nodes = cluster.nodes_for(name).count();
+        let replicas = *replicas as usize;
+        if nodes >= replicas {
+            continue;
+        }
+
+        let scope = scope(&cluster.keyspace, name);
+        let problem = format!(
+            "{scope} has {} for {}: fault tolerance is reduced, and sequences cannot be created",
+            count(nodes, "node"),
+            count(replicas, "replica"),
+        );
+        let missing = count(replicas - nodes, "node");
+        found.push(Draft::new(problem, Fix::manual(format!("add {missing} to {scope}"))));
+    }
+    Ok(found)
 }
 
 pub(super) fn durable_writes(facts: &Facts) -> CheckResult {

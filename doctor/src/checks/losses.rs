@@ -32,6 +32,7 @@ pub(super) fn rolled_back(name: &SequenceName, cause: &str, losses: &Losses) -> 
 
 pub(super) fn lost_writes(facts: &Facts) -> CheckResult {
     let losses = applicable(facts.losses.as_ref())?.as_ref()?;
+
     // `missing-row` reports these, and their creation records already prevent duplicates.
     let missing = missing_rows(facts).unwrap_or_default();
     let is_unreported = |loss: &&Loss| missing.iter().all(|name| *name != loss.name.as_str());
@@ -39,10 +40,8 @@ pub(super) fn lost_writes(facts: &Facts) -> CheckResult {
         losses.found.iter().filter(is_unreported).map(|loss| describe(loss, losses)).collect();
     found.extend(losses.keys.iter().map(|loss| key_data::lost_writes(loss, losses)));
     found.extend(losses.stopped.iter().map(|stop| describe_stop(stop, losses)));
-    found.extend(losses.moving.iter().map(|name| {
-        let problem = format!("the move of {} is unfinished", visible_name(name.as_str()));
-        Draft::new(problem, Fix::manual("run the same `move` command again")).sequences(&[name])
-    }));
+    found.extend(losses.moving.iter().map(describe_unfinished_move));
+
     for (cause, names) in &losses.unreadable {
         found.push(Draft::unreadable(cause).sequences(names));
     }
@@ -50,6 +49,7 @@ pub(super) fn lost_writes(facts: &Facts) -> CheckResult {
     if let Some(Err(cause)) = &facts.creations {
         found.push(Draft::unreadable(cause));
     }
+
     let skipped = facts.skipped();
     if !skipped.is_empty() {
         let reason = format!(
@@ -88,6 +88,11 @@ fn describe_stop((name, cause): &(SequenceName, StopCause), losses: &Losses) -> 
     draft.sequences(&[name])
 }
 
+fn describe_unfinished_move(name: &SequenceName) -> Draft {
+    let problem = format!("the move of {} is unfinished", visible_name(name.as_str()));
+    Draft::new(problem, Fix::manual("run the same `move` command again")).sequences(&[name])
+}
+
 fn position(value: Option<i64>) -> String {
     value.map_or_else(|| "does not exist".to_owned(), |value| format!("is at {value}"))
 }
@@ -109,7 +114,8 @@ pub(super) fn moved(facts: &Facts) -> CheckResult {
 pub(super) fn watermark_unavailable(facts: &Facts) -> CheckResult {
     let losses = applicable(facts.losses.as_ref())?;
     if let Ok(Some(problem)) = &facts.reservation_failure {
-        let fix = Fix::manual("remove that cause, and do not restart servers that have a reserve");
+        let fix =
+            Fix::manual("remove that cause, and do not restart servers that have buffered IDs");
         let others = losses.iter().flat_map(|losses| &losses.unavailable).map(describe_location);
         return Ok(others.chain([Draft::new(problem.clone(), fix)]).collect());
     }
@@ -153,10 +159,12 @@ fn compare(scan: &ColumnScan) -> Option<Draft> {
         let reason = format!("{column} was not checked: {}", cause.reason);
         Some(Draft::unreadable(&Unreadable { reason, ..cause.clone() }))
     };
+
     let (id, value) = match result {
         Ok((_, Counters::Keys(keys, _))) => return key_data::outdated_keys(scan, keys),
         Ok((summary, Counters::Row(Some(row)))) => {
-            let (value, is_ascending) = (row.timestamp.value, row.definition().increment_by() > 0);
+            let value = row.timestamp.value;
+            let is_ascending = row.definition().increment_by() > 0;
             let is_ahead = |id: &i64| if is_ascending { *id > value } else { *id < value };
             (summary.furthest(is_ascending).filter(is_ahead)?, Some(value))
         }
@@ -166,6 +174,7 @@ fn compare(scan: &ColumnScan) -> Option<Draft> {
         },
         Err(cause) => return incomplete(cause),
     };
+
     let problem = format!(
         "{name} {}, but {column} contains ID {id}; new IDs can overwrite existing rows",
         position(value)

@@ -72,13 +72,15 @@ impl Check {
         if facts.has_claims() && protection::UNNECESSARY.contains(&self.id) {
             return None;
         }
+
         let found = match (self.evaluate)(facts) {
             Ok(found) => found,
             Err(SkipReason::Unreadable(unreadable)) => vec![Draft::unreadable(&unreadable)],
             Err(SkipReason::NotApplicable) => return None,
         };
+
         let mut found: Vec<_> =
-            found.into_iter().map(|it| it.finding(self.id, self.level)).collect();
+            found.into_iter().map(|draft| draft.finding(self.id, self.level)).collect();
         if facts.has_claims() {
             found.iter_mut().for_each(protection::lower_if_covered);
         }

@@ -52,32 +52,35 @@ fn tolerance(cluster: &Cluster) -> String {
 pub(super) fn clocks(facts: &Facts) -> CheckResult {
     let cluster = applicable(facts.cluster.as_ref())?;
     let nodes = &cluster.nodes;
-    let offsets =
-        || nodes.iter().filter_map(|n| Some((n.name.as_str(), *n.clock_offset_us.as_ref().ok()?)));
-    let median = median_offset(&offsets().map(|(_, ahead)| ahead).collect::<Vec<_>>());
+    let offsets: Vec<_> =
+        nodes.iter().filter_map(|node| node.clock_offset_us.as_ref().ok().copied()).collect();
+    let median = median_offset(&offsets);
     let drops_messages =
         nodes.iter().flat_map(|node| &node.server).any(Server::has_cross_node_timeout);
+
     let mut found = Vec::new();
-    for (name, ahead) in offsets() {
+    for Node { name, clock_offset_us, .. } in nodes {
+        let Ok(ahead) = *clock_offset_us else { continue };
         let skew = Duration::from_micros(ahead.abs_diff(median));
         if skew < WARN_SKEW {
             continue;
         }
-        let problem = format!(
-            "the clock of {name} is {:.1} s {} the others: {}",
-            skew.as_secs_f64(),
-            if ahead > median { "ahead of" } else { "behind" },
-            if !drops_messages {
-                "Paxos ballots are timestamps, so transactions can time out"
-            } else if skew < MAX_SKEW {
-                "at 2 s the node becomes unusable"
-            } else {
-                "internode messages appear expired, so the node is unusable"
-            }
-        );
+
+        let direction = if ahead > median { "ahead of" } else { "behind" };
+        let effect = if !drops_messages {
+            "Paxos ballots are timestamps, so transactions can time out"
+        } else if skew < MAX_SKEW {
+            "at 2 s the node becomes unusable"
+        } else {
+            "internode messages appear expired, so the node is unusable"
+        };
+        let seconds = skew.as_secs_f64();
+        let problem =
+            format!("the clock of {name} is {seconds:.1} s {direction} the others: {effect}");
         let clock = Draft::new(problem, Fix::on(name, "chronyc makestep"));
         found.push(clock.nodes(&[name]).advice_if(skew < MAX_SKEW));
     }
+
     found.extend(Draft::unreadable_nodes(cluster.unreadable(|node| &node.clock_offset_us)));
     Ok(found)
 }

@@ -52,6 +52,7 @@ pub(super) fn paxos_state(facts: &Facts) -> CheckResult {
         let reason = format!("{}, {EFFECT}", cause.reason);
         SkipReason::Unreadable(Unreadable { reason, ..cause.clone() })
     })?;
+
     // The Paxos state of an idle row expires, and there is then nothing left to read.
     let grace = cluster.keyspace.paxos_grace.as_ref()?.unwrap_or(DEFAULT_GRACE);
     let expired_us = facts.now_us.saturating_sub(grace.as_micros().try_into().unwrap_or(i64::MAX));
@@ -60,6 +61,7 @@ pub(super) fn paxos_state(facts: &Facts) -> CheckResult {
         matches!(last, LastWrite::Unknown { written_us } if written_us > expired_us)
     });
     let names: Vec<_> = uncompared.map(|(name, _)| name.as_str()).collect();
+
     let problem = format!(
         "no Paxos state was found for the last write of {}, {EFFECT}",
         join_sequences(&names)

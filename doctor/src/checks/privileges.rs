@@ -6,7 +6,7 @@ use lamport_seq::store::cql::CqlStore;
 
 use super::replicas::is_attempt;
 use super::{CheckResult, SkipReason, applicable};
-use crate::facts::{Cluster, Facts, Permission, Role};
+use crate::facts::{Cluster, Facts, Keyspace, Permission, Role};
 use crate::finding::{Draft, Fix};
 use crate::format::{join_names, join_sequences, verb};
 
@@ -66,7 +66,9 @@ pub(super) fn missing_watermark_grants(facts: &Facts) -> Vec<Draft> {
         Ok(own) => own,
         Err(unreadable) => return vec![Draft::unreadable(unreadable)],
     };
-    let (mut found, mut by_role) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
+
+    let mut found = Vec::new();
+    let mut by_role = BTreeMap::<_, Vec<_>>::new();
     match (&role.on_counters, &role.on_watermarks) {
         (Ok(on_counters), Ok(on_watermarks)) => {
             for permission in on_counters.iter().chain(on_watermarks) {
@@ -77,31 +79,41 @@ pub(super) fn missing_watermark_grants(facts: &Facts) -> Vec<Draft> {
     }
     by_role.insert(&role.name, own.iter().collect());
 
-    let (mut roles, mut grants) = (Vec::new(), Vec::new());
+    let mut roles = Vec::new();
+    let mut grants = Vec::new();
     for (role, permissions) in by_role {
-        let has = |privilege: &str, table: &str| {
-            let table = format!("<table {}>", table.replace('"', ""));
-            permissions.iter().any(|Permission { name, resource, .. }| {
-                name == privilege
-                    && (*resource == table || includes_keyspace(resource, &keyspace.name))
-            })
-        };
-        let table = &keyspace.watermarks;
-        for privilege in ["SELECT", "MODIFY"] {
-            if has("MODIFY", &keyspace.counters) && !has(privilege, table) {
-                roles.push(role);
-                grants.push(format!("GRANT {privilege} ON {table} TO {};", CqlStore::quoted(role)));
-            }
+        let missing = watermark_grants(role, &permissions, keyspace);
+        if !missing.is_empty() {
+            roles.push(role);
+            grants.extend(missing);
         }
     }
-    roles.dedup();
+
     let problem = format!(
         "clients may miss lost writes: {} can reserve IDs but cannot use {}",
         join_names(&roles),
         keyspace.watermarks
     );
-    found.extend(Draft::new(problem, Fix::run(grants)).advice_if(true).when(!roles.is_empty()));
+    found.extend(Draft::new(problem, Fix::run(grants)).advice().when(!roles.is_empty()));
     found
+}
+
+/// Returns the grants on `watermarks` that `role` lacks, or none if it cannot reserve IDs.
+fn watermark_grants(role: &str, permissions: &[&Permission], keyspace: &Keyspace) -> Vec<String> {
+    let has = |privilege: &str, table: &str| {
+        let table = format!("<table {}>", table.replace('"', ""));
+        permissions.iter().any(|Permission { name, resource, .. }| {
+            name == privilege && (*resource == table || includes_keyspace(resource, &keyspace.name))
+        })
+    };
+    if !has("MODIFY", &keyspace.counters) {
+        return Vec::new();
+    }
+
+    let table = &keyspace.watermarks;
+    let role = CqlStore::quoted(role);
+    let missing = ["SELECT", "MODIFY"].into_iter().filter(|privilege| !has(privilege, table));
+    missing.map(|privilege| format!("GRANT {privilege} ON {table} TO {role};")).collect()
 }
 
 /// Reports sequences in service whose last writer did not use an attempt UUID.
@@ -129,6 +141,7 @@ pub(super) fn other_writers(facts: &Facts) -> CheckResult {
     let cluster = applicable(facts.cluster.as_ref())?;
     let mut found: Vec<_> = foreign_writers(facts).into_iter().collect();
     let Some(role) = &cluster.role else { return Ok(found) };
+
     let permissions = match &role.on_counters {
         Ok(permissions) => permissions,
         Err(unreadable) => {
@@ -136,6 +149,7 @@ pub(super) fn other_writers(facts: &Facts) -> CheckResult {
             return Ok(found);
         }
     };
+
     let writers = permissions.iter().filter(|permission| permission.name == "MODIFY");
     let writers: BTreeSet<_> = writers.map(|permission| permission.role.as_str()).collect();
     // One writing role is expected: that of the clients.

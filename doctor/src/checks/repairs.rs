@@ -5,7 +5,7 @@ use std::time::Duration;
 use lamport_seq::__private::server::Server;
 
 use super::{CheckResult, SkipReason, applicable};
-use crate::facts::{Facts, Repair, Unreadable};
+use crate::facts::{Cluster, Facts, Repair, Unreadable};
 use crate::finding::{Draft, Fix};
 use crate::format::format_duration;
 
@@ -17,6 +17,7 @@ pub(super) fn repair_old(facts: &Facts) -> CheckResult {
     if cluster.keyspace.total_replicas() < 2 {
         return Err(SkipReason::NotApplicable);
     }
+
     let creations = applicable(facts.creations.as_ref())?.as_ref()?;
     let repairs = cluster.repairs.as_ref()?;
     let Some(created_us) = creations.after.values().map(|record| record.at_us).min() else {
@@ -24,14 +25,23 @@ pub(super) fn repair_old(facts: &Facts) -> CheckResult {
     };
     let unreported = Unreadable::new("the server did not report when the replication last changed");
     let changed_us = cluster.keyspace.changed_us.ok_or(&unreported)?;
+
+    // A repair must be later than both the last change and the start of the interval. Neither
+    // counts if it precedes the oldest sequence.
     let changed = Some(changed_us).filter(|changed| created_us < *changed);
     let due = Some(facts.now_us - REPAIR_INTERVAL_US).filter(|due| created_us < *due);
     let Some(since) = changed.max(due) else { return Ok(Vec::new()) };
+
     let done = repairs.iter().filter(|repair| repair.started_us >= since);
     if covers_ring(done.flat_map(|repair: &Repair| repair.ranges.iter().copied()).collect()) {
         return Ok(Vec::new());
     }
+
     let ago = Duration::from_micros(u64::try_from(facts.now_us - since).unwrap_or(0));
+    if !cluster.keyspace.records_repairs {
+        return Ok(vec![unrecorded_repairs(cluster, ago)]);
+    }
+
     let mut servers = cluster.nodes.iter().flat_map(|node| &node.server);
     let reason = if changed <= due {
         ""
@@ -41,23 +51,28 @@ pub(super) fn repair_old(facts: &Facts) -> CheckResult {
         ", since its replication or tables changed"
     };
     let keyspace = &cluster.keyspace.name;
-    if !cluster.keyspace.records_repairs {
-        let problem = format!(
-            "cannot tell whether keyspace {keyspace} had a full repair in the last {}: ScyllaDB \
-             records vnode repairs only with `tombstone_gc` in `repair` mode",
-            format_duration(ago)
-        );
-        let counters = &cluster.keyspace.counters;
-        let alter = format!("ALTER TABLE {counters} WITH tombstone_gc = {{'mode': 'repair'}};");
-        let fix = Fix::run([alter]).then_repair(keyspace, cluster.keyspace.distribution);
-        return Ok(vec![Draft::new(problem, fix).unseen()]);
-    }
+
     let problem = format!(
         "keyspace {keyspace} had no full repair in the last {}{reason}: replicas may be missing \
          reservations",
         format_duration(ago)
     );
     Ok(vec![Draft::new(problem, Fix::repair(keyspace, cluster.keyspace.distribution))])
+}
+
+/// Reports that the server keeps no history that could show a repair in the last `period`.
+fn unrecorded_repairs(cluster: &Cluster, period: Duration) -> Draft {
+    let keyspace = &cluster.keyspace.name;
+    let problem = format!(
+        "cannot tell whether keyspace {keyspace} had a full repair in the last {}: ScyllaDB \
+         records vnode repairs only with `tombstone_gc` in `repair` mode",
+        format_duration(period)
+    );
+
+    let counters = &cluster.keyspace.counters;
+    let alter = format!("ALTER TABLE {counters} WITH tombstone_gc = {{'mode': 'repair'}};");
+    let fix = Fix::run([alter]).then_repair(keyspace, cluster.keyspace.distribution);
+    Draft::new(problem, fix).unseen()
 }
 
 /// Returns whether the `(start, end]` token ranges cover the whole ring.

@@ -48,12 +48,13 @@ pub(crate) fn lagging_replicas(first: &Snapshot, last: &Snapshot) -> BTreeMap<St
             stored.value.map(|value| if is_descending { !value } else { value })
         };
         let Some(high_water) = stored.iter().map(|stored| position(stored)).max() else { continue };
-        let lacks = |stored: &Option<ReplicaRow>| {
+
+        let is_behind = |stored: &Option<ReplicaRow>| {
             stored.as_ref().is_none_or(|stored| position(stored) < high_water)
         };
         let nodes: Vec<_> = nodes
             .iter()
-            .filter(|(_, stored)| lacks(stored))
+            .filter(|(_, stored)| is_behind(stored))
             .map(|(node, _)| node.clone())
             .collect();
         if !nodes.is_empty() {
@@ -66,16 +67,18 @@ pub(crate) fn lagging_replicas(first: &Snapshot, last: &Snapshot) -> BTreeMap<St
 pub(super) fn replica_behind(facts: &Facts) -> CheckResult {
     let (cluster, replicas, mut found) = replicas(facts)?;
     let lagging_replicas = lagging_replicas(&replicas.first, &replicas.last);
-    let is_majority = |(sequence, nodes): (&String, &Vec<String>)| {
-        nodes.len() * 2 > replicas.last.get(sequence).map_or(0, BTreeMap::len)
-    };
-    let is_majority = lagging_replicas.iter().any(is_majority);
+    let is_majority = lagging_replicas.iter().any(|(sequence, lagging)| {
+        let compared = replicas.last.get(sequence).map_or(0, BTreeMap::len);
+        lagging.len() * 2 > compared
+    });
+
     let mut by_node: BTreeMap<&String, Vec<&str>> = BTreeMap::new();
     for (sequence, nodes) in &lagging_replicas {
         for node in nodes {
             by_node.entry(node).or_default().push(sequence);
         }
     }
+
     for (node, sequences) in by_node {
         let problem = format!(
             "{node} is missing the latest reservations of {}; if another replica loses them too, \
@@ -162,6 +165,7 @@ pub(super) fn is_attempt(node: Uuid) -> bool {
 
 pub(super) fn plain_write(facts: &Facts) -> CheckResult {
     let (_, replicas, mut found) = replicas(facts)?;
+
     // `paxos-state` reports the rows that cannot be compared with their commits.
     let commits = replicas.commits.as_ref().ok();
     let is_plain = |(sequence, nodes): &(&String, &BTreeMap<String, Option<ReplicaRow>>)| {
@@ -171,14 +175,15 @@ pub(super) fn plain_write(facts: &Facts) -> CheckResult {
     };
     let names = replicas.first.iter().filter(is_plain).map(|(name, _)| name.as_str());
     let names: Vec<_> = names.collect();
+
     if !names.is_empty() {
         let problem = format!(
             "a program wrote {} without a condition, which can cause duplicate IDs",
             join_sequences(&names)
         );
-        let fix = Fix::manual("stop that program and all clients");
-        found
-            .push(Draft::new(problem, fix.and(&recover_above(replicas, &names))).sequences(&names));
+        let fix =
+            Fix::manual("stop that program and all clients").and(&recover_above(replicas, &names));
+        found.push(Draft::new(problem, fix).sequences(&names));
     }
     Ok(found)
 }
@@ -215,11 +220,14 @@ pub(super) fn local_serial(facts: &Facts) -> CheckResult {
     Ok(found)
 }
 
-/// Returns the sequences that have a TTL, and the time until the first one expires.
-fn expiring(
-    snapshot: &Snapshot,
-    ttl: impl Fn(&ReplicaRow) -> Option<i32>,
-) -> Option<(Vec<&str>, Duration)> {
+/// The sequences that have a TTL.
+struct Expiring<'a> {
+    names: Vec<&'a str>,
+    /// The time until the first one expires.
+    first: Duration,
+}
+
+fn expiring(snapshot: &Snapshot, ttl: impl Fn(&ReplicaRow) -> Option<i32>) -> Option<Expiring<'_>> {
     let soonest = |nodes: &BTreeMap<String, Option<ReplicaRow>>| {
         nodes.values().flatten().filter_map(&ttl).min()
     };
@@ -228,12 +236,12 @@ fn expiring(
     let expiring: BTreeSet<(i32, &str)> = expiring.collect();
     let (seconds, _) = expiring.first()?;
     let first = Duration::from_secs(u64::try_from(*seconds).unwrap_or(0));
-    Some((expiring.into_iter().map(|(_, name)| name).collect(), first))
+    Some(Expiring { names: expiring.into_iter().map(|(_, name)| name).collect(), first })
 }
 
 pub(super) fn expiring_row(facts: &Facts) -> CheckResult {
     let (cluster, replicas, mut found) = replicas(facts)?;
-    let mut report = |(names, first): (Vec<&str>, Duration), what: &str, fix: Fix| {
+    let mut report = |Expiring { names, first }: Expiring<'_>, what: &str, fix: Fix| {
         let problem = format!(
             "{} will lose {what} in {} and stop: a program wrote the row with a TTL",
             join_sequences(&names),
@@ -241,13 +249,14 @@ pub(super) fn expiring_row(facts: &Facts) -> CheckResult {
         );
         found.push(Draft::new(problem, fix).sequences(&names));
     };
+
     if let Some(expiring) = expiring(&replicas.last, |stored| stored.timestamp_ttl) {
-        let fix = Fix::run(expiring.0.iter().map(|name| Suggestion::Alloc(name).line()));
+        let fix = Fix::run(expiring.names.iter().map(|name| Suggestion::Alloc(name).line()));
         report(expiring, "the value", fix);
     }
     if let Some(expiring) = expiring(&replicas.last, |stored| stored.definition_ttl) {
         let rows = facts.rows.as_deref().unwrap_or_default();
-        let rows = rows.iter().filter(|row| expiring.0.contains(&row.name.as_str()));
+        let rows = rows.iter().filter(|row| expiring.names.contains(&row.name.as_str()));
         let fix = Fix::run(rows.filter_map(|row| rewrite(&cluster.keyspace.counters, row)));
         report(expiring, "part of the definition", fix);
     }
@@ -257,7 +266,8 @@ pub(super) fn expiring_row(facts: &Facts) -> CheckResult {
 /// Returns a statement that rewrites the definition without a TTL.
 fn rewrite(counters: &str, listed: &Listed) -> Option<String> {
     let row = listed.row.as_ref().ok()?;
-    let (created, definition) = (row.created?, row.definition?);
+    let created = row.created?;
+    let definition = row.definition?;
     Some(format!(
         "UPDATE {counters} SET created = {created}, start_value = {}, increment_by = {}, \
          min_value = {}, max_value = {}, strict = {}, retired = {} WHERE name = '{}' IF created = \

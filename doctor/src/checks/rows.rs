@@ -1,6 +1,6 @@
 //! Checks sequence rows against their creation records, their bounds and the clock.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use lamport_seq::__private::Suggestion;
@@ -10,7 +10,7 @@ use lamport_seq::store::{Listed, Row};
 
 use super::nodes::median_offset;
 use super::{CheckResult, SkipReason, applicable};
-use crate::facts::{Creation, Creations, Facts, Unreadable};
+use crate::facts::{Creations, Facts, Unreadable};
 use crate::finding::{Draft, Fix};
 use crate::format::{format_duration, join_sequences, verb};
 
@@ -104,24 +104,26 @@ pub(super) fn corrupt_row(facts: &Facts) -> CheckResult {
 
 pub(super) fn unborn_row(facts: &Facts) -> CheckResult {
     let (rows, creations) = rows_and_records(facts)?;
-    let found = active(rows).filter_map(|(Listed { name, .. }, row)| {
-        let record = |records: &BTreeMap<String, Creation>| {
-            records.get(name.as_str()).map(|creation| creation.created)
-        };
-        let problem = match (record(&creations.before), record(&creations.after), row.created) {
-            (_, None, _) => "has a row but no creation record",
+
+    let mut found = Vec::new();
+    for (Listed { name, .. }, row) in active(rows) {
+        let before = creations.before.get(name.as_str()).map(|record| record.created);
+        let after = creations.after.get(name.as_str()).map(|record| record.created);
+        let problem = match row.created {
+            _ if after.is_none() => "has a row but no creation record",
             // Either read may match, since the sequence may have been recreated between them.
-            (before, after, Some(own)) if before != Some(own) && after != Some(own) => {
+            Some(own) if before != Some(own) && after != Some(own) => {
                 "has a different identity than its creation record"
             }
-            _ => return None,
+            _ => continue,
         };
+
         let problem =
             format!("{} {problem}: clients refuse to open it", visible_name(name.as_str()));
-        let fix = restore_record(facts, name.as_str(), row, record(&creations.after).is_none());
-        Some(Draft::new(problem, fix).sequences(&[name]))
-    });
-    Ok(found.collect())
+        let fix = restore_record(facts, name.as_str(), row, after.is_none());
+        found.push(Draft::new(problem, fix).sequences(&[name]));
+    }
+    Ok(found)
 }
 
 /// Returns the fix for a missing or mismatched creation record.
@@ -145,17 +147,21 @@ fn restore_record(facts: &Facts, name: &str, row: &Row, is_missing: bool) -> Fix
 pub(super) fn future_write(facts: &Facts) -> CheckResult {
     let rows = facts.rows.as_ref()?;
     let nodes = applicable(facts.cluster.as_ref())?.nodes.iter();
-    let ahead: Vec<_> =
+    let offsets: Vec<_> =
         nodes.filter_map(|node| node.clock_offset_us.as_ref().ok().copied()).collect();
-    if ahead.is_empty() {
+    if offsets.is_empty() {
         return Err(SkipReason::Unreadable(Unreadable::new("no node reported its time")));
     }
-    let now_us = facts.now_us + median_offset(&ahead);
+    let now_us = facts.now_us + median_offset(&offsets);
+
     let found = active(rows).filter_map(|(Listed { name, .. }, row)| {
         let written = row.written?;
         let last = written.value_us.max(written.node_us)?;
-        let ahead = u64::try_from(last - now_us).ok().filter(|_| last > now_us + MAX_SKEW_US)?;
-        let ahead = format_duration(Duration::from_micros(ahead));
+        if last <= now_us + MAX_SKEW_US {
+            return None;
+        }
+        let ahead = format_duration(Duration::from_micros(last.abs_diff(now_us)));
+
         let problem = format!(
             "{} has a write timestamp {ahead} in the future: until then, writes have no effect \
              and allocation fails",
@@ -172,6 +178,7 @@ pub(super) fn future_write(facts: &Facts) -> CheckResult {
 }
 
 /// Estimates the days until exhaustion at the average rate since creation.
+#[expect(clippy::cast_precision_loss, reason = "the result is an estimate")]
 fn days_left(row: &Row, age_us: i64) -> Option<f64> {
     let definition = row.definition();
     let left = definition.remaining(row.timestamp.value);
@@ -179,10 +186,11 @@ fn days_left(row: &Row, age_us: i64) -> Option<f64> {
     if left == 0 {
         return Some(0.0);
     }
+
     // Average over at least a day: a new sequence's first blocks say little about its rate.
-    #[expect(clippy::cast_precision_loss, reason = "the result is an estimate")]
-    let (age, used, left) = ((age_us as f64 / 1e6 / DAY).max(1.0), used as f64, left as f64);
-    (used > 0.0).then(|| left / (used / age))
+    let age_days = (age_us as f64 / 1e6 / DAY).max(1.0);
+    let used_per_day = used as f64 / age_days;
+    (used > 0).then(|| left as f64 / used_per_day)
 }
 
 pub(super) fn exhaustion(facts: &Facts) -> CheckResult {
@@ -191,46 +199,59 @@ pub(super) fn exhaustion(facts: &Facts) -> CheckResult {
     let found = counters.filter_map(|(Listed { name, .. }, row)| {
         let created_us =
             creations.after.get(name.as_str()).map_or(facts.now_us, |record| record.at_us);
-        let days = days_left(row, facts.now_us - created_us).unwrap_or(f64::INFINITY);
-        // Without a creation time, the rate could be as high as that of a new sequence.
-        let may_run_out =
-            created_us == 0 && days_left(row, 0).is_some_and(|days| days < ADVICE_DAYS);
-        let definition = row.definition();
-        let (end, is_ascending) = (definition.end(), definition.increment_by() > 0);
-        let shown = visible_name(name.as_str());
-        let remaining = definition.remaining(row.timestamp.value);
-        let full = definition.full_percent(remaining);
-        let problem = if remaining == 0 {
-            format!("{shown} is exhausted: it ends at {end}")
-        } else if days < ADVICE_DAYS {
-            format!("{shown} reaches its limit of {end} in {} at its average rate", in_days(days))
-        } else if full >= ADVICE_FULL_PERCENT {
-            let full = full.floor();
-            format!("the ID range of {shown} is {full}% full, with {remaining} left up to {end}")
-        } else if may_run_out {
-            let reason = format!(
-                "the creation time of {shown} is unknown, so its rate cannot be estimated; \
-                 {remaining} IDs are left"
-            );
-            return Some(Draft::unreadable(&Unreadable::new(reason)).sequences(&[name]));
-        } else {
-            return None;
-        };
-        let how = match end {
-            i64::MAX | i64::MIN => {
-                "the limit is the end of the bigint range: switch to a new sequence whose range \
-                 does not overlap this one"
-                    .to_owned()
-            }
-            _ => format!(
-                "if the ID column can hold a wider range that no other source uses: {}",
-                Suggestion::Widen { name: name.as_str(), is_ascending }
-            ),
-        };
-        let is_far = days >= OUTAGE_DAYS;
-        Some(Draft::new(problem, Fix::manual(how)).sequences(&[name]).advice_if(is_far))
+        nearly_exhausted(name, row, created_us, facts.now_us)
     });
     Ok(found.collect())
+}
+
+/// Reports a sequence that has run out of IDs or soon will. `created_us` is 0 if it is unknown.
+fn nearly_exhausted(name: &SequenceName, row: &Row, created_us: i64, now_us: i64) -> Option<Draft> {
+    let definition = row.definition();
+    let end = definition.end();
+    let remaining = definition.remaining(row.timestamp.value);
+    let full = definition.full_percent(remaining);
+
+    let days = days_left(row, now_us - created_us).unwrap_or(f64::INFINITY);
+    // Without a creation time, the rate could be as high as that of a new sequence.
+    let may_run_out = created_us == 0 && days_left(row, 0).is_some_and(|days| days < ADVICE_DAYS);
+
+    let shown = visible_name(name.as_str());
+    let problem = if remaining == 0 {
+        format!("{shown} is exhausted: it ends at {end}")
+    } else if days < ADVICE_DAYS {
+        format!("{shown} reaches its limit of {end} in {} at its average rate", in_days(days))
+    } else if full >= ADVICE_FULL_PERCENT {
+        let full = full.floor();
+        format!("the ID range of {shown} is {full}% full, with {remaining} left up to {end}")
+    } else if may_run_out {
+        let reason = format!(
+            "the creation time of {shown} is unknown, so its rate cannot be estimated; \
+             {remaining} IDs are left"
+        );
+        return Some(Draft::unreadable(&Unreadable::new(reason)).sequences(&[name]));
+    } else {
+        return None;
+    };
+
+    let is_far = days >= OUTAGE_DAYS;
+    Some(Draft::new(problem, extend_range(name, row)).sequences(&[name]).advice_if(is_far))
+}
+
+/// Returns the fix for a sequence that needs more IDs.
+fn extend_range(name: &SequenceName, row: &Row) -> Fix {
+    let definition = row.definition();
+    if matches!(definition.end(), i64::MAX | i64::MIN) {
+        return Fix::manual(
+            "the limit is the end of the bigint range: switch to a new sequence whose range \
+             does not overlap this one",
+        );
+    }
+
+    let is_ascending = definition.increment_by() > 0;
+    Fix::manual(format!(
+        "if the ID column can hold a wider range that no other source uses: {}",
+        Suggestion::Widen { name: name.as_str(), is_ascending }
+    ))
 }
 
 fn in_days(days: f64) -> String {

@@ -27,19 +27,22 @@ pub(super) fn accord_table(facts: &Facts) -> CheckResult {
     let each: Vec<_> = found.iter().map(|(table, why)| format!("{table} has {why}")).collect();
     let problem =
         format!("{}: Accord is not supported, so clients refuse to start", join_names(&each));
+
     let keyspace = &cluster.keyspace.name;
     let mut fix = Fix::manual("stop all clients until this is done");
     if cluster.keyspace.total_replicas() < 2 {
         fix = fix.and("add replicas, because only a repair can finish the migration");
     }
     for table in found.keys() {
-        let (keyspace, table) = (CqlStore::quoted(keyspace), CqlStore::quoted(table));
+        let keyspace = CqlStore::quoted(keyspace);
+        let table = CqlStore::quoted(table);
         fix = fix.then(format!("ALTER TABLE {keyspace}.{table} WITH {PAXOS_OPTION};"));
     }
     let begin = format!("nodetool consensus_admin begin-migration {keyspace}");
     let fix = fix
         .and(&format!("if `accord.range_migration` is `explicit`, run `{begin}`"))
         .then_repair(keyspace, cluster.keyspace.distribution);
+
     Ok(Draft::new(problem, fix).when(!found.is_empty()))
 }
 

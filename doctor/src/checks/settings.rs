@@ -150,19 +150,27 @@ pub(super) fn disk_errors_ignored(facts: &Facts) -> CheckResult {
     }))
 }
 
+/// Why a node counts as running Paxos v1.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum PaxosV1 {
+    Reported,
+    /// The node's settings could not be read, and v1 is the default.
+    Assumed(Unreadable),
+}
+
 pub(super) fn paxos_v1(facts: &Facts) -> CheckResult {
     let cluster = cassandra_only(facts)?;
-    // The fault is the reason why the variant is unknown, if it is.
-    let is_v1 = |node: &Node| {
+    let detect = |node: &Node| {
         Ok(match read_settings(cluster, node)? {
-            (server, _) if !server.has_paxos_v2() => Some(None),
-            (_, Ok(settings)) => uses_paxos_v1(settings).then_some(None),
-            (_, Err(unread)) => Some(Some(unread)),
+            (server, _) if !server.has_paxos_v2() => Some(PaxosV1::Reported),
+            (_, Ok(settings)) => uses_paxos_v1(settings).then_some(PaxosV1::Reported),
+            (_, Err(unread)) => Some(PaxosV1::Assumed(unread)),
         })
     };
+
     // Paxos v2 must not be enabled until every node supports it.
     let has_v2 = cluster.nodes.iter().flat_map(|node| &node.server).all(Server::has_paxos_v2);
-    Ok(by_node(cluster, is_v1, |unread, nodes| {
+    Ok(by_node(cluster, detect, |fault, nodes| {
         let problem = format!(
             "{} Paxos v1: adding, removing or replacing a node can cause duplicate IDs, and \
              each reservation takes two extra round trips",
@@ -177,12 +185,12 @@ pub(super) fn paxos_v1(facts: &Facts) -> CheckResult {
                  Cassandra 4.1 or later and set `paxos_variant: v2`",
             )
         };
-        assume_default(
-            Draft::new(problem, or_independent_store(fix)),
-            PAXOS_V1,
-            PAXOS,
-            unread.as_ref(),
-        )
+
+        let found = Draft::new(problem, or_independent_store(fix));
+        match fault {
+            PaxosV1::Reported => found,
+            PaxosV1::Assumed(unread) => assume_default(found, PAXOS_V1, PAXOS, Some(unread)),
+        }
     }))
 }
 
@@ -208,31 +216,38 @@ pub(super) fn paxos_lax_reads(facts: &Facts) -> CheckResult {
     }))
 }
 
+/// The changes that a node's configuration file needs.
+#[derive(Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Edits {
+    set: Vec<&'static str>,
+    remove: Vec<&'static str>,
+}
+
 pub(super) fn paxos_repair_off(facts: &Facts) -> CheckResult {
     let cluster = cassandra_only(facts)?;
     let keyspace = &cluster.keyspace.name;
-    let is_off = |settings: &Settings| {
-        let skips = settings.get(SKIP_KEYSPACES).is_some_and(|list| list_contains(list, keyspace));
-        let enabled = required(settings, "paxos_repair_enabled")?;
-        let faults = [
-            (enabled.eq_ignore_ascii_case("false"), "paxos_repair_enabled: true"),
-            (is(settings, SKIP_REPAIR, "true"), "skip_paxos_repair_on_topology_change: false"),
-            (skips, ""),
-        ];
-        let faults = faults.into_iter().filter(|(applies, _)| *applies);
-        let lines: Vec<_> = faults.map(|(_, line)| line).collect();
-        Ok((!lines.is_empty()).then_some(lines))
+
+    let detect = |settings: &Settings| {
+        let mut edits = Edits::default();
+        if required(settings, "paxos_repair_enabled")?.eq_ignore_ascii_case("false") {
+            edits.set.push("paxos_repair_enabled: true");
+        }
+        if is(settings, SKIP_REPAIR, "true") {
+            edits.set.push("skip_paxos_repair_on_topology_change: false");
+        }
+        if settings.get(SKIP_KEYSPACES).is_some_and(|list| list_contains(list, keyspace)) {
+            edits.remove.push(SKIP_KEYSPACES);
+        }
+        Ok((edits != Edits::default()).then_some(edits))
     };
-    Ok(by_settings_if(cluster, Server::has_paxos_v2, is_off, |lines, nodes| {
+
+    Ok(by_settings_if(cluster, Server::has_paxos_v2, detect, |edits, nodes| {
         let problem = format!(
             "{} Paxos repair when nodes are added, removed or replaced, which can cause \
              duplicate IDs",
             with_verb(nodes, "skip"),
         );
-        // The empty entry stands for the keyspace exclusion list, which must be deleted.
-        let remove: &[&str] = if lines.contains(&"") { &[SKIP_KEYSPACES] } else { &[] };
-        let lines: Vec<_> = lines.iter().copied().filter(|line| !line.is_empty()).collect();
-        Draft::new(problem, Fix::settings(Product::Cassandra, nodes, &lines, remove))
+        Draft::new(problem, Fix::settings(Product::Cassandra, nodes, &edits.set, &edits.remove))
     }))
 }
 
@@ -244,6 +259,7 @@ fn list_contains(list: &str, word: &str) -> bool {
 
 pub(super) fn consistency_refused(facts: &Facts) -> CheckResult {
     let cluster = applicable(facts.cluster.as_ref())?;
+
     let refuses = |settings: &Settings| {
         let refused = |name: &str, levels: &[&str]| {
             let list = settings.get(name)?;
@@ -255,6 +271,7 @@ pub(super) fn consistency_refused(facts: &Facts) -> CheckResult {
         let reads = refused("read_consistency_levels_disallowed", &["SERIAL", "QUORUM", "ALL"]);
         Ok(writes.or(reads))
     };
+
     Ok(by_settings_if(cluster, Server::has_guardrails, refuses, |level, nodes| {
         let problem = format!(
             "{} requests that reserve IDs or create sequences: {level}",
@@ -269,11 +286,13 @@ pub(super) fn consistency_refused(facts: &Facts) -> CheckResult {
 pub(super) fn slow_server(facts: &Facts) -> CheckResult {
     let cluster = applicable(facts.cluster.as_ref())?;
     let client_timeout = cluster.request_timeout;
+
     let server_timeout = |settings: &Settings| {
         let name = "write_request_timeout";
         let timeout = duration(settings, name).ok_or_else(|| unreported(name))?;
         Ok((timeout >= client_timeout).then_some(timeout))
     };
+
     Ok(by_settings(cluster, server_timeout, |server_timeout, nodes| {
         let problem = format!(
             "writes on {} time out after {}, but clients wait {}: a slow successful write burns \

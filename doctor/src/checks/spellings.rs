@@ -38,7 +38,8 @@ impl Group {
     /// Adds a key that is not in the standard spelling.
     pub(crate) fn add(&mut self, key: &str, value: i64, is_timestamp: bool) {
         if self.others == 0 || self.is_beyond(value, self.other_value) {
-            (self.other, self.other_value) = (key.to_owned(), value);
+            key.clone_into(&mut self.other);
+            self.other_value = value;
         }
         self.others += 1;
         self.is_timestamp |= is_timestamp;
@@ -101,9 +102,15 @@ pub(super) fn key_spellings(facts: &Facts) -> CheckResult {
     let behind = &applicable(facts.spellings.as_ref())?.as_ref()?.behind;
     let commands = behind.listed.iter().map(|(sequence, standard, group)| {
         let jump = group.other_value.abs_diff(group.standard_value.unwrap_or(0));
-        let (name, above, is_large) = (sequence.as_str(), group.other_value, jump >= SMALL_JUMP);
-        Suggestion::AdvanceKey { name, key: standard, above, is_large }.line()
+        Suggestion::AdvanceKey {
+            name: sequence.as_str(),
+            key: standard,
+            above: group.other_value,
+            is_large: jump >= SMALL_JUMP,
+        }
+        .line()
     });
+
     let mut fix = Fix::run(commands).after(
         "if they mean the same, stop the clients that use the other spellings, repeat this check \
          and run its commands; then make every client send the standard spelling",
@@ -111,6 +118,7 @@ pub(super) fn key_spellings(facts: &Facts) -> CheckResult {
     if behind.count > MAX_LISTED {
         fix = fix.and(&format!("only {MAX_LISTED} keys are listed; repeat the check for the rest"));
     }
+
     let consequence = "if both mean the same, IDs will be issued twice";
     Ok(behind.report("behind what looks like another spelling", consequence, fix))
 }

@@ -13,11 +13,17 @@ const AMPLE_BYTES: u64 = 1024 * MIB;
 /// Uses the thresholds of the alert in `packaging/prometheus/alerts.yml`.
 pub(super) fn watermark_space(facts: &Facts) -> CheckResult {
     applicable(facts.volumes.first())?;
+
     let found = facts.volumes.iter().filter_map(|(origin, space)| {
         let Space { free, total } = match space {
             Ok(space) => *space,
             Err(cause) => return Some(Draft::unreadable(cause)),
         };
+        let is_nearly_full = free < AMPLE_BYTES.min(total / 5);
+        if !is_nearly_full {
+            return None;
+        }
+
         let effect =
             if origin.is_required { "allocation fails" } else { "clients may miss lost writes" };
         let problem = format!(
@@ -28,8 +34,7 @@ pub(super) fn watermark_space(facts: &Facts) -> CheckResult {
         );
         let fix =
             Fix::manual("enlarge the volume, or free space on it without deleting watermarks");
-        let is_nearly_full = free < AMPLE_BYTES.min(total / 5);
-        is_nearly_full.then(|| Draft::new(problem, fix).advice_if(!origin.is_required))
+        Some(Draft::new(problem, fix).advice_if(!origin.is_required))
     });
     Ok(found.collect())
 }

@@ -21,13 +21,16 @@ pub(super) async fn read(
     let store = store
         .downcast::<CqlStore>()
         .ok_or_else(|| Unreadable::new("the store is not a Cassandra or ScyllaDB cluster"))?;
+
     let before = row(store, sequence, options).await?;
     if column.has_keys() || before.is_some_and(|row| row.is_per_key()) {
         return read_keys(store, &catalog, sequence, column, options, on_progress).await;
     }
+
     let scan_options = before.map_or(options.scan, |row| options.scan.definition(row.definition()));
     let summary = scan(store.session(), column, scan_options, on_progress).await;
     let summary = summary.map_err(|error| scan_failed(store, column, &error))?;
+
     // Read the row last, so that it covers the IDs issued during the scan.
     let after = row(store, sequence, options).await?;
     if before.map(|row| row.definition) != after.map(|row| row.definition) {
@@ -50,12 +53,14 @@ async fn read_keys(
     let definition = evidence.definition.filter(|_| evidence.is_per_key);
     let definition = definition
         .ok_or_else(|| Unreadable::new(format!("found no per-key sequence `{sequence}`")))?;
+
     let mut values = KeyValues::new(definition).map_err(failed)?;
     let definition = values.definition();
     let mut add = |key: &_, id| values.add(key, id);
     let summary =
         scan_keys(store.session(), column, options.scan, definition, &mut add, on_progress).await;
     let summary = summary.map_err(|error| scan_failed(store, column, &error))?;
+
     let keys = catalog.keys_unchecked(sequence, definition).await.map_err(failed)?;
     let report = values.check(&keys, KeyAdvance::default().max_jump(u64::MAX), |_, _| ()).await;
     Ok((summary, Counters::Keys(report.map_err(failed)?, definition)))

@@ -33,13 +33,9 @@ pub(super) async fn read(
         && let Err(error) = store.check_independent_store(Instant::now() + options.timeout).await
         && error.kind() == StoreErrorKind::Refused
     {
-        let cause = Unreadable::because("cannot read the watermarks", &error);
-        let unreadable = [(cause.clone(), Vec::new())].into();
-        let advice = error.hint().unwrap_or(USE_REPLACEMENT).to_owned();
-        let unavailable =
-            vec![UnavailableLocation { is_required: true, is_missing: false, advice, cause }];
-        return Ok(Losses { unreadable, unavailable, ..Losses::default() });
+        return Ok(refused_watermark_store(&error));
     }
+
     let (watermarked, failures) =
         listed.map_err(|error| Unreadable::because("cannot list the watermarks", &error))?;
     names.extend(watermarked);
@@ -48,22 +44,67 @@ pub(super) async fn read(
     });
 
     let mut result = Losses::default();
-    for WatermarkFailure { origin, error, .. } in failures {
-        let (is_required, kind) = (origin.is_required, origin.kind);
-        let source = Source::Watermark(origin);
-        let cause = unreadable_source(store, &source, &error);
-        let is_missing = is_missing(&source, &error);
-        let advice = String::from(match kind {
-            _ if is_missing => error.hint().unwrap_or_default(),
-            WatermarkKind::Independent => USE_REPLACEMENT,
-            _ => RESTORE_ACCESS,
-        });
-        result.unreadable.entry(cause.clone()).or_default();
-        result.unavailable.push(UnavailableLocation { is_required, is_missing, advice, cause });
+    for failure in failures {
+        let location = unavailable_location(store, failure);
+        result.unreadable.entry(location.cause.clone()).or_default();
+        result.unavailable.push(location);
     }
 
+    let gathered = gather(store, names, options).await;
+    let mut all = record_failures(store, gathered, &mut result);
+    if let Ok(rows) = &mut facts.rows {
+        add_unlisted(rows, &all);
+        restore_bounds(rows, &all);
+    }
+
+    let instances = all.iter().flat_map(related_instances).collect();
+    for evidence in &mut all {
+        if evidence.is_per_key && evidence.definition.is_some() {
+            compare_keys(store, evidence, &mut result, options).await;
+        }
+        result.found.extend(loss(evidence, &instances));
+        if evidence.is_repairable() {
+            result.repairable.insert(evidence.name.clone());
+        }
+        record_state(evidence, &mut result);
+    }
+    Ok(result)
+}
+
+/// Returns the result for a watermark store that clients refuse, so that nothing can be compared.
+fn refused_watermark_store(error: &StoreError) -> Losses {
+    let cause = Unreadable::because("cannot read the watermarks", error);
+    let unreadable = [(cause.clone(), Vec::new())].into();
+    let advice = error.hint().unwrap_or(USE_REPLACEMENT).to_owned();
+    let unavailable =
+        vec![UnavailableLocation { is_required: true, is_missing: false, advice, cause }];
+    Losses { unreadable, unavailable, ..Losses::default() }
+}
+
+fn unavailable_location(store: &StoreHandle, failure: WatermarkFailure) -> UnavailableLocation {
+    let WatermarkFailure { origin, error, .. } = failure;
+    let is_required = origin.is_required;
+    let kind = origin.kind;
+    let source = Source::Watermark(origin);
+
+    let cause = unreadable_source(store, &source, &error);
+    let is_missing = is_missing(&source, &error);
+    let advice = String::from(match kind {
+        _ if is_missing => error.hint().unwrap_or_default(),
+        WatermarkKind::Independent => USE_REPLACEMENT,
+        _ => RESTORE_ACCESS,
+    });
+    UnavailableLocation { is_required, is_missing, advice, cause }
+}
+
+/// Adds the failed reads to `result`, and returns the evidence that was read at least in part.
+fn record_failures(
+    store: &StoreHandle,
+    gathered: Vec<(SequenceName, ReadResult<Evidence>)>,
+    result: &mut Losses,
+) -> Vec<Evidence> {
     let mut all = Vec::new();
-    for (name, evidence) in gather(store, names, options).await {
+    for (name, evidence) in gathered {
         let mut add_failure =
             |cause| result.unreadable.entry(cause).or_default().push(name.clone());
         match evidence {
@@ -76,32 +117,24 @@ pub(super) async fn read(
             Err(cause) => add_failure(cause),
         }
     }
-    if let Ok(rows) = &mut facts.rows {
-        add_unlisted(rows, &all);
-        restore_bounds(rows, &all);
+    all
+}
+
+/// Adds a sequence to `result` if it is moving, has stopped or has moved.
+fn record_state(evidence: &Evidence, result: &mut Losses) {
+    if evidence.is_awaiting_recovery() {
+        return;
     }
-    let instances = all.iter().flat_map(related_instances).collect();
-    for evidence in &mut all {
-        if evidence.is_per_key && evidence.definition.is_some() {
-            compare_keys(store, evidence, &mut result, options).await;
-        }
-        result.found.extend(loss(evidence, &instances));
-        if evidence.is_repairable() {
-            result.repairable.insert(evidence.name.clone());
-        }
+
+    if evidence.is_moving {
+        result.moving.push(evidence.name.clone());
+    } else if let Some(cause @ (StopCause::Retired | StopCause::AwaitingRecovery)) =
+        evidence.problem()
+    {
+        result.stopped.push((evidence.name.clone(), cause));
+    } else if evidence.was_moved {
+        result.moved.push(evidence.name.clone());
     }
-    for evidence in all.iter().filter(|evidence| !evidence.is_awaiting_recovery()) {
-        if evidence.is_moving {
-            result.moving.push(evidence.name.clone());
-        } else if let Some(cause @ (StopCause::Retired | StopCause::AwaitingRecovery)) =
-            evidence.problem()
-        {
-            result.stopped.push((evidence.name.clone(), cause));
-        } else if evidence.was_moved {
-            result.moved.push(evidence.name.clone());
-        }
-    }
-    Ok(result)
 }
 
 /// Compares the keys of a per-key sequence with their watermarks, and adds the outcome to `result`.
@@ -122,6 +155,7 @@ async fn compare_keys(
     } else {
         admin::compare_keys(&Catalog::new(store).timeout(options.timeout), evidence).await
     };
+
     let context = format!("cannot compare the keys of {name} with their watermarks");
     let failure = match &compared {
         Ok(keys) => keys.errors.first().map(|first| {
@@ -132,7 +166,9 @@ async fn compare_keys(
     if let Some(cause) = failure {
         result.unreadable.entry(cause).or_default().push(name.clone());
     }
-    let (is_stopped, keys) = (evidence.is_awaiting_recovery(), compared.unwrap_or_default());
+
+    let is_stopped = evidence.is_awaiting_recovery();
+    let keys = compared.unwrap_or_default();
     // The finding for a missing parent row covers its keys.
     if is_stopped || (keys.outdated() > 0 && evidence.row.is_some()) {
         result.keys.push(KeyLoss { name: name.clone(), is_stopped, keys });
@@ -151,7 +187,7 @@ fn add_unlisted(rows: &mut Vec<Listed>, all: &[Evidence]) {
 /// Gives each row any lost widening that its next client restores.
 fn restore_bounds(rows: &mut [Listed], all: &[Evidence]) {
     for Listed { name, row } in rows {
-        let evidence = all.binary_search_by(|it| it.name.cmp(name)).map(|index| &all[index]);
+        let evidence = all.binary_search_by(|other| other.name.cmp(name)).map(|index| &all[index]);
         if let (Ok(row), Ok(evidence)) = (row, evidence)
             && evidence.is_repairable()
         {
@@ -179,15 +215,17 @@ async fn gather(
     options: Options,
 ) -> Vec<(SequenceName, ReadResult<Evidence>)> {
     let catalog = Catalog::new(store).timeout(options.timeout);
-    let (names, mut all) = (Vec::from_iter(names), Vec::new());
+    let names = Vec::from_iter(names);
+    let mut all = Vec::new();
     for batch in names.chunks(CONCURRENCY) {
         let results = join_all(batch.iter().map(|name| catalog.evidence(name))).await;
         let is_unavailable = results.iter().all(has_transient_failure);
-        all.extend(results.into_iter().map(|it| it.map_err(|error| unreadable_row(&error))));
+        all.extend(results.into_iter().map(|read| read.map_err(|error| unreadable_row(&error))));
         if is_unavailable {
             break;
         }
     }
+
     all.resize_with(names.len(), || Err(Unreadable::new("skipped after repeated read failures")));
     names.into_iter().zip(all).collect()
 }

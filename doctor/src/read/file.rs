@@ -14,12 +14,12 @@ pub(super) async fn read(file: &SqliteStore, options: Options) -> Facts {
         Err(error) if error.kind() == StoreErrorKind::Corrupt => Ok(vec![error.to_string()]),
         searched => searched.map_err(|error| unreadable(&error)),
     };
+
     let before = creations(file, options).await;
     let rows = sequences::rows(file, options).await;
     let after = creations(file, options).await;
     let creations = before.and_then(|before| Ok(Creations { before, after: after? }));
-    let (creations, damage) = (Some(creations), Some(damage));
-    Facts { creations, damage, ..Facts::new(now_us(), rows) }
+    Facts { creations: Some(creations), damage: Some(damage), ..Facts::new(now_us(), rows) }
 }
 
 async fn creations(file: &SqliteStore, options: Options) -> ReadResult<BTreeMap<String, Creation>> {

@@ -18,25 +18,35 @@ pub(super) async fn read(
     if facts.rows.is_err() || unavailable.any(|location| location.is_required) {
         return Ok(None);
     }
+
     let catalog = &Catalog::new(store).timeout(options.timeout);
-    let describe =
-        |context, error: &Error| Unreadable::because(context, error).hint(error.hint().as_deref());
-    let (error, may_lack_privilege) = match admin::check_admission(catalog).await {
+    if let Err(error) = admin::check_admission(catalog).await {
         // A refusal by the server has a source, unlike the library's verdict on what it has read.
-        Err(error) => {
-            let is_denied =
-                matches!(&error, Error::Refused { source, .. } if source.source().is_some());
-            (error, is_denied)
-        }
-        Ok(()) if store.declaration() != Declaration::Independent => return Ok(None),
-        Ok(()) => {
-            let Err(error) = admin::send_test_heartbeat(catalog).await else { return Ok(None) };
-            let is_denied = !error.is_retryable();
-            (error, is_denied)
-        }
-    };
-    if may_lack_privilege {
-        return Err(describe("cannot test whether clients can reserve", &error));
+        let is_denied =
+            matches!(&error, Error::Refused { source, .. } if source.source().is_some());
+        return if is_denied { Err(untested(&error)) } else { Ok(Some(failure(&error))) };
     }
-    Ok(Some(describe("allocation fails", &error).reason))
+    if store.declaration() != Declaration::Independent {
+        return Ok(None);
+    }
+
+    match admin::send_test_heartbeat(catalog).await {
+        Ok(()) => Ok(None),
+        Err(error) if error.is_retryable() => Ok(Some(failure(&error))),
+        Err(error) => Err(untested(&error)),
+    }
+}
+
+/// Describes an error that may only mean that this role lacks a privilege that clients have.
+fn untested(error: &Error) -> Unreadable {
+    describe("cannot test whether clients can reserve", error)
+}
+
+/// Describes an error that clients would get too.
+fn failure(error: &Error) -> String {
+    describe("allocation fails", error).reason
+}
+
+fn describe(context: &str, error: &Error) -> Unreadable {
+    Unreadable::because(context, error).hint(error.hint().as_deref())
 }

@@ -43,6 +43,7 @@ pub(super) async fn read(
     let Some((replication, durable_writes, changed_us)) = found.into_iter().next() else {
         return Err(missing(store, &format!("keyspace {}", CqlStore::quoted(name))));
     };
+
     let cql =
         "SELECT table_name, id, gc_grace_seconds FROM system_schema.tables WHERE keyspace_name = ?";
     let tables: Vec<(String, Uuid, Option<i32>)> =
@@ -50,6 +51,7 @@ pub(super) async fn read(
     let counters = store.table_name("counters");
     let counters = tables.into_iter().find(|(table, ..)| *table == counters);
     let gc_grace = counters.as_ref().and_then(|(_, _, seconds)| u64::try_from((*seconds)?).ok());
+
     let mut keyspace = Keyspace {
         is_simple: is_simple(&replication),
         replicas: replicas(&replication),
@@ -64,7 +66,7 @@ pub(super) async fn read(
     if server.product == Product::ScyllaDb {
         add_scylladb_options(&mut keyspace, store, server, options).await.map_err(failed)?;
     }
-    Ok((keyspace, counters.map(|(_, counters, _)| counters)))
+    Ok((keyspace, counters.map(|(_, id, _)| id)))
 }
 
 pub(super) fn failed(store: &CqlStore, source: StoreError, options: Options) -> Error {
@@ -156,9 +158,11 @@ async fn add_scylladb_options(
         keyspace.distribution = Distribution::Tablets;
         keyspace.has_rack_lists = has_rack_lists(store, options).await?;
     }
+
     let extensions = extensions(store, options).await?;
     let grace = extensions.get(server.product.paxos_grace_option());
     keyspace.paxos_grace = grace.map(|bytes| seconds(bytes)).transpose();
+
     // The serialized `tombstone_gc` map has a little-endian length before each string.
     let mode = b"mode\x06\0\0\0repair";
     let is_repair_mode = |map: &Vec<u8>| map.windows(mode.len()).any(|entry| entry == mode);

@@ -150,6 +150,7 @@ async fn read_and_check(
         Facts::new(now_us(), rows)
     };
     sequences::ignore_records_of_keys(&**store.store(), &mut facts, options).await;
+
     facts.losses = Some(evidence::read(store, &mut facts, options).await);
     facts.reservation_failure = health::read(store, &facts, options).await;
     // Reading the evidence has also read the declaration.
@@ -157,10 +158,12 @@ async fn read_and_check(
     if facts.has_claims() {
         facts.unrecorded = Some(unrecorded::read(store, &facts, options).await);
     }
+
     facts.volumes = volumes::read(store, options).await;
     facts.auto_recover = options.auto_recover;
     facts.has_independent_store =
         store.watermark_origins().iter().any(|origin| origin.kind == WatermarkKind::Independent);
+
     for (sequence, column) in columns {
         let result = data::read(store, &sequence, &column, options, on_progress).await;
         facts.scans.push(ColumnScan { sequence, column, result });
@@ -191,6 +194,7 @@ pub fn before_use<'a>(
             Some(replication) => keyspace::planned(store, replication, &nodes),
             None => keyspace::read(store, &server, options).await?.0,
         };
+
         let facts = Facts {
             cluster: Some(cluster(store, server.product, nodes, keyspace)),
             ..Facts::new(now_us(), Err(Unreadable::new("no row was read")))
@@ -233,10 +237,12 @@ async fn read_cluster(store: &CqlStore, options: Options) -> Result<Facts, Error
     let (nodes, keyspace) =
         tokio::join!(nodes::read(store, options), keyspace::read(store, &server, options));
     let (keyspace, counters) = keyspace?;
-    let table = format!("table {}", store.table("counters"));
-    let counters = counters.ok_or_else(|| keyspace::missing(store, &table))?;
-    let table =
-        Counters { id: counters, product: server.product, distribution: keyspace.distribution };
+
+    let Some(id) = counters else {
+        return Err(keyspace::missing(store, &format!("table {}", store.table("counters"))));
+    };
+    let table = Counters { id, product: server.product, distribution: keyspace.distribution };
+
     let (replicas, role, login_replicas, repairs, accord_tables) = tokio::join!(
         replicas::read(store, table, options),
         privileges::read(store, options),
@@ -244,8 +250,10 @@ async fn read_cluster(store: &CqlStore, options: Options) -> Result<Facts, Error
         repairs::read(store, table, options),
         keyspace::accord_tables(store, &server, options),
     );
+
     // Quorum reads trigger read repair, so they must follow the replica comparison.
     let (rows, creations) = sequences::read(store, options).await;
+
     let cluster = Cluster {
         login_replicas,
         role,
@@ -254,8 +262,7 @@ async fn read_cluster(store: &CqlStore, options: Options) -> Result<Facts, Error
         accord_tables,
         ..cluster(store, server.product, nodes, keyspace)
     };
-    let (creations, cluster) = (Some(creations), Some(cluster));
-    Ok(Facts { creations, cluster, ..Facts::new(now_us(), rows) })
+    Ok(Facts { creations: Some(creations), cluster: Some(cluster), ..Facts::new(now_us(), rows) })
 }
 
 /// Runs a query on any node, retrying transient errors until the timeout.

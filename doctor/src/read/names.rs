@@ -34,7 +34,9 @@ pub(super) async fn read(store: &CqlStore, options: Options) -> ReadResult<Names
     let sample_start = fastrand::u64(..).to_string();
     let peers: Vec<_> = Peer::connected(store, options).collect();
     let results = join_all(peers.iter().map(|peer| entries_on(peer, &sample_start))).await;
-    let (mut names, mut scans) = (Names::default(), Vec::new());
+
+    let mut names = Names::default();
+    let mut scans = Vec::new();
     for (peer, result) in peers.iter().zip(results) {
         let scan = result.map_err(|error| unreadable_counters(store, error));
         if let Err(error) = &scan {
@@ -42,6 +44,7 @@ pub(super) async fn read(store: &CqlStore, options: Options) -> ReadResult<Names
         }
         scans.push(scan);
     }
+
     for entry in successes(scans)?.into_iter().flatten() {
         let set = if is_key(&entry) { &mut names.keys } else { &mut names.sequences };
         set.insert(entry.0);
@@ -69,7 +72,9 @@ async fn scan_until(
 ) -> Result<Vec<Entry>, StoreError> {
     let read = |after: Option<String>| async move { page(peer, table, after.as_deref()).await };
     let mut pages = Pages::new(read, |(name, _)| name).until_shorter_than(PAGE_SIZE);
-    let (mut entries, mut has_ended) = (Vec::new(), false);
+
+    let mut entries = Vec::new();
+    let mut has_ended = false;
     while !has_ended && let Some(page) = pages.next().await? {
         has_ended = page.iter().any(is_end);
         entries.extend(page);

@@ -82,18 +82,23 @@ impl Peer {
     async fn ahead(&self) -> ReadResult<i64> {
         let mut best: Option<(u128, i64)> = None;
         for _ in 0..CLOCK_READS {
-            let (sent_us, started) = (now_us(), Instant::now());
+            let sent_us = now_us();
+            let started = Instant::now();
             let response = self.ask("SELECT toUnixTimestamp(now()) FROM system.local", ()).await;
             let took = started.elapsed().as_micros();
+
             let response: Vec<(i64,)> =
                 response.map_err(unreadable(&self.store, "the time", "SELECT ON system.local"))?;
             let Some((millis,)) = response.first() else { continue };
+
+            // Assume that the node read its clock halfway through the round trip.
             let half = i64::try_from(took / 2).unwrap_or(i64::MAX);
             let ahead = millis.saturating_mul(1000).saturating_sub(sent_us.saturating_add(half));
             if best.is_none_or(|(quickest, _)| took < quickest) {
                 best = Some((took, ahead));
             }
         }
+
         best.map(|(_, ahead)| ahead)
             .ok_or_else(|| Unreadable::new("the node did not report its time"))
     }
@@ -117,11 +122,13 @@ impl Peer {
             let reason = "this server version does not expose its settings";
             return Err(Unreadable::new(reason));
         };
+
         let names = SETTINGS.map(|name| format!("'{name}'")).join(", ");
         let cql = format!("SELECT name, value FROM {table} WHERE name IN ({names})");
         let privilege = format!("SELECT ON {table}");
         let failed = unreadable(&self.store, "the settings", &privilege);
         let rows: Vec<(String, Option<String>)> = self.ask(&cql, ()).await.map_err(failed)?;
+
         // ScyllaDB reports the values as JSON.
         let unquoted = |value: String| value.trim_matches('"').to_owned();
         let settings: BTreeMap<_, _> =

@@ -18,30 +18,35 @@ pub(super) async fn read(store: &CqlStore, options: Options) -> Option<Role> {
     if roles.as_ref().is_err_and(is_anonymous) {
         return None;
     }
-    let is_superuser = |row: &Row| {
-        row.columns.iter().flatten().find_map(|cell| match cell {
-            CqlValue::Boolean(is_superuser) => Some(*is_superuser),
-            _ => None,
-        })
-    };
+
     let roles = roles.map_err(unreadable(store, "its own roles", DESCRIBE));
     let is_superuser = roles.and_then(|rows| {
-        let any = rows.iter().filter_map(is_superuser).max();
+        let any = rows.iter().filter_map(superuser_flag).max();
         any.ok_or_else(|| Unreadable::new("the server did not report whether this is a superuser"))
     });
+
     let own = permissions(store, &format!("LIST ALL PERMISSIONS OF {role}"), options).await;
-    let counters = store.table("counters");
-    let on = permissions(store, &format!("LIST ALL PERMISSIONS ON {counters}"), options).await;
-    let on_watermarks = format!("LIST ALL PERMISSIONS ON {}", store.table("watermarks"));
-    let on_watermarks = permissions(store, &on_watermarks, options).await;
+    let cql = format!("LIST ALL PERMISSIONS ON {}", store.table("counters"));
+    let on_counters = permissions(store, &cql, options).await;
+    let cql = format!("LIST ALL PERMISSIONS ON {}", store.table("watermarks"));
+    let on_watermarks = permissions(store, &cql, options).await;
+
     let of_others = unreadable(store, "the permissions of other roles", DESCRIBE);
     Some(Role {
         name: login.user.clone(),
         is_encrypted: login.encrypted,
         is_superuser,
         own: own.map_err(unreadable(store, "its own privileges", DESCRIBE)),
-        on_counters: on.map_err(&of_others),
+        on_counters: on_counters.map_err(&of_others),
         on_watermarks: on_watermarks.map_err(&of_others),
+    })
+}
+
+/// Returns whether a row of `LIST ROLES` is a superuser, which is its first boolean column.
+fn superuser_flag(row: &Row) -> Option<bool> {
+    row.columns.iter().flatten().find_map(|cell| match cell {
+        CqlValue::Boolean(is_superuser) => Some(*is_superuser),
+        _ => None,
     })
 }
 
@@ -68,7 +73,8 @@ async fn permissions(
             _ => String::new(),
         });
         let mut texts: Vec<_> = texts.collect();
-        let (name, resource) = (texts.pop()?, texts.pop()?);
+        let name = texts.pop()?;
+        let resource = texts.pop()?;
         Some(Permission { role: texts.into_iter().next()?, resource, name })
     };
     Ok(rows.into_iter().filter_map(permission).collect())

@@ -21,6 +21,7 @@ pub(super) async fn read(
     if counters.distribution == Distribution::Tablets {
         return tablets::repairs(store, counters.id, options).await;
     }
+
     let is_scylladb = counters.product == Product::ScyllaDb;
     let table = if is_scylladb {
         "system.repair_history"
@@ -28,12 +29,14 @@ pub(super) async fn read(
         "system_distributed.parent_repair_history"
     };
     let privilege = format!("SELECT ON {table}");
+
     let mut responses = Vec::new();
     for peer in Peer::connected(store, options) {
         let response =
             if is_scylladb { scylladb(&peer, counters.id).await } else { cassandra(&peer).await };
         responses.push(response.map_err(unreadable(store, "the repair history", &privilege)));
     }
+
     // Ignoring a node can only make a repair appear overdue.
     Ok(successes(responses)?.into_iter().flatten().collect())
 }
@@ -45,17 +48,22 @@ async fn cassandra(peer: &Peer) -> Result<Vec<Repair>, StoreError> {
         Option<BTreeMap<String, String>>,
         Option<BTreeSet<String>>,
     );
+
     let cql = "SELECT started_at, columnfamily_names, options, successful_ranges FROM \
         system_distributed.parent_repair_history WHERE keyspace_name = ? ALLOW FILTERING";
     let rows: Vec<Row> = peer.ask(cql, (peer.store.keyspace(),)).await?;
+
     let counters = peer.store.table_name("counters");
     let repairs = rows.into_iter().filter_map(|(started, tables, options, ranges)| {
         let is_ours = tables.is_some_and(|tables| tables.contains(&counters));
+        if !is_ours || !is_full(&options.unwrap_or_default()) {
+            return None;
+        }
+
         let ranges = ranges.unwrap_or_default();
         let ranges = ranges.iter().filter_map(|range| tokens(range)).collect();
         let CqlTimestamp(millis) = started?;
-        let started_us = millis.saturating_mul(1000);
-        (is_ours && is_full(&options.unwrap_or_default())).then_some(Repair { started_us, ranges })
+        Some(Repair { started_us: millis.saturating_mul(1000), ranges })
     });
     Ok(repairs.collect())
 }

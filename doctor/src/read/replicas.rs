@@ -46,32 +46,45 @@ pub(super) async fn read(
     let total = skipped.len();
     let batch = if options.all { 0..total } else { random_batch(total, &mut Rng::new()) };
     names.extend(skipped.drain(batch));
+
     let tablets = match counters.distribution {
         Distribution::Tablets => Some(TabletReplicas::read(store, counters.id, options).await?),
         Distribution::Vnodes => None,
     };
     let all_replicas = placement(store, tablets.as_ref(), &names, options)?;
-    let mut placement = all_replicas.clone();
+
     let mut unreadable = BTreeMap::new();
-    let first = snapshot(&mut placement, &mut unreadable).await;
-    tokio::time::sleep(REPLICATION_DELAY).await;
-    let mut last = snapshot(&mut placement, &mut unreadable).await;
-    let late = lagging_replicas(&first, &last);
-    if !late.is_empty() {
-        tokio::time::sleep(HINT_DELAY).await;
-        for (_, sequences) in placement.values_mut() {
-            sequences.retain(|sequence| late.contains_key(sequence));
-        }
-        last.extend(snapshot(&mut placement, &mut unreadable).await);
-    }
+    let (first, last) = first_and_last_snapshots(all_replicas.clone(), &mut unreadable).await;
+    unreadable.extend(unscanned);
+
     let commits = if counters.product.is_cassandra_based() {
         commits(counters.id, all_replicas).await
     } else {
         // ScyllaDB's tables are internal, and a read of one has aborted the server.
         Err(Unreadable::new(format!("the Paxos state of {} is not read", counters.product)))
     };
-    unreadable.extend(unscanned);
     Ok(Replicas { first, last, unreadable, skipped, commits })
+}
+
+/// Reads the replicas twice, so that a write in flight is not mistaken for a lost one. A sequence
+/// that then has a lagging replica is read once more, after hinted handoff has had time to run.
+async fn first_and_last_snapshots(
+    mut placement: Placement,
+    unreadable: &mut BTreeMap<String, Unreadable>,
+) -> (Snapshot, Snapshot) {
+    let first = snapshot(&mut placement, unreadable).await;
+    tokio::time::sleep(REPLICATION_DELAY).await;
+    let mut last = snapshot(&mut placement, unreadable).await;
+
+    let late = lagging_replicas(&first, &last);
+    if !late.is_empty() {
+        tokio::time::sleep(HINT_DELAY).await;
+        for (_, sequences) in placement.values_mut() {
+            sequences.retain(|sequence| late.contains_key(sequence));
+        }
+        last.extend(snapshot(&mut placement, unreadable).await);
+    }
+    (first, last)
 }
 
 /// Picks one of the batches that together cover `total` sequences.
@@ -137,6 +150,7 @@ async fn snapshot(
     failed: &mut BTreeMap<String, Unreadable>,
 ) -> Snapshot {
     let results = join_all(placement.values().map(|(peer, names)| stored(peer, names))).await;
+
     let mut snapshot = Snapshot::new();
     for ((node, (peer, sequences)), stored) in placement.iter().zip(results) {
         match stored.map_err(|error| unreadable_counters(&peer.store, error)) {
@@ -149,6 +163,7 @@ async fn snapshot(
             Err(unreadable) => drop(failed.insert(node.clone(), unreadable)),
         }
     }
+
     placement.retain(|node, _| !failed.contains_key(node));
     snapshot
 }
@@ -207,12 +222,13 @@ async fn commits(counters: Uuid, placement: Placement) -> ReadResult<Commits> {
     let cql = "SELECT row_key, cf_id, most_recent_commit_at FROM system.paxos WHERE row_key IN ?";
     let mut commits = Commits::new();
     let placement = placement.into_iter().filter(|(_, (peer, _))| peer.node.is_connected());
-    for (name, (peer, sequences)) in placement {
+    for (node, (peer, sequences)) in placement {
         let unreadable = unreadable(&peer.store, "the Paxos state", "SELECT ON system.paxos");
         for names in sequences.chunks(KEYS_PER_QUERY) {
             for sequence in names {
-                commits.entry(sequence.clone()).or_default().insert(name.clone(), None);
+                commits.entry(sequence.clone()).or_default().insert(node.clone(), None);
             }
+
             let keys: Vec<_> = names.iter().map(|name| name.as_bytes().to_vec()).collect();
             let rows: Vec<Commit> = peer.ask(cql, (keys,)).await.map_err(&unreadable)?;
             let ours = rows.into_iter().filter(|(_, table, _)| *table == counters);
@@ -220,7 +236,7 @@ async fn commits(counters: Uuid, placement: Placement) -> ReadResult<Commits> {
                 let sequence = String::from_utf8_lossy(&key).into_owned();
                 let ticks = at.and_then(|at| Uuid::from(at).get_timestamp());
                 let ticks = ticks.map(|time| time.to_gregorian().0);
-                commits.entry(sequence).or_default().insert(name.clone(), ticks);
+                commits.entry(sequence).or_default().insert(node.clone(), ticks);
             }
         }
     }

@@ -27,8 +27,9 @@ async fn list(store: &dyn Store, options: Options) -> Result<Vec<Listed>, StoreE
     let read = |after: Option<_>| async move {
         any_node(options, |until| store.list_sequences(after.as_ref(), PAGE_SIZE, until)).await
     };
-    let rows = Pages::new(read, |it| &it.name).until_shorter_than(PAGE_SIZE).all().await?;
-    Ok(rows.into_iter().map(|it| Listed { row: it.row.and_then(Row::checked), ..it }).collect())
+    let rows = Pages::new(read, |listed| &listed.name).until_shorter_than(PAGE_SIZE).all().await?;
+    let checked = |listed: Listed| Listed { row: listed.row.and_then(Row::checked), ..listed };
+    Ok(rows.into_iter().map(checked).collect())
 }
 
 /// Reads the rows, and the creation records both before and after them.

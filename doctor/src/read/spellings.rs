@@ -47,7 +47,8 @@ impl<'a> Scan<'a> {
     }
 
     async fn groups(&self, batch_size: usize) -> Result<Spellings, StoreError> {
-        let (mut spellings, mut after) = (Spellings::default(), None);
+        let mut spellings = Spellings::default();
+        let mut after = None;
         loop {
             let mut batch = self.batch(after.as_ref(), batch_size).await?;
             if !batch.is_empty() {
@@ -59,7 +60,9 @@ impl<'a> Scan<'a> {
                 })
                 .await?;
             }
-            after = batch.keys().next_back().filter(|_| batch.len() == batch_size).cloned();
+
+            let is_full = batch.len() == batch_size;
+            after = if is_full { batch.keys().next_back().cloned() } else { None };
             for ((sequence, standard), group) in batch {
                 spellings.add(sequence, standard, group);
             }
@@ -78,10 +81,15 @@ impl<'a> Scan<'a> {
         let mut batch = BTreeMap::<GroupId<'a>, Group>::new();
         self.for_each_key(|sequence, is_ascending, key, value| {
             let Standard { key: standard, is_timestamp } = Standard::of(sequence.as_str(), key);
-            let id = (sequence, standard);
-            if id.1 == key || after.is_some_and(|after| id <= *after) || Key::new(&id.1).is_err() {
+            if standard == key || Key::new(&standard).is_err() {
                 return;
             }
+            let id = (sequence, standard);
+            let is_in_earlier_batch = after.is_some_and(|after| id <= *after);
+            if is_in_earlier_batch {
+                return;
+            }
+
             let group = batch.entry(id).or_insert_with(|| Group::new(is_ascending));
             group.add(key, value, is_timestamp);
             // A group that is removed here stays last, so it never returns with a partial count.
@@ -101,6 +109,7 @@ impl<'a> Scan<'a> {
             any_node(self.options, |until| self.store.list(after.as_ref(), PAGE_SIZE, until)).await
         };
         let mut pages = Pages::new(read, |listed| &listed.name);
+
         while !self.sequences.is_empty()
             && let Some(page) = pages.next().await?
         {

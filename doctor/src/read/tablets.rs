@@ -35,7 +35,8 @@ pub(super) async fn repairs(
     table: Uuid,
     options: Options,
 ) -> ReadResult<Vec<Repair>> {
-    let (mut repairs, mut start) = (Vec::new(), i64::MIN);
+    let mut repairs = Vec::new();
+    let mut start = i64::MIN;
     for (end, time) in column(store, table, "repair_time", options).await? {
         if let Some(CqlTimestamp(millis)) = time {
             let started_us = millis.saturating_mul(1000);

@@ -24,15 +24,20 @@ pub(super) async fn read(
     if matches!(facts.reservation_failure, Ok(Some(_))) {
         return Err(Unreadable::new(format!("{CONTEXT} while reservations fail")));
     }
+
     let rows = facts.rows.as_ref().map_err(Clone::clone)?;
     let has_keys = rows.iter().flat_map(|listed| &listed.row).any(Row::is_per_key);
-    let is_partial = has_keys && !options.all && {
-        let listed = any_node(options, |until| store.store().list(None, MAX_ROWS + 1, until)).await;
-        listed.map_err(|error| Unreadable::because(CONTEXT, &error))?.len() > MAX_ROWS as usize
-    };
+    let is_partial = has_keys && !options.all && exceeds_max_rows(store, options).await?;
     let max_rows = if is_partial { MAX_ROWS.into() } else { u64::MAX };
+
     let found = admin::unrecorded(&Catalog::new(store).timeout(options.timeout), max_rows).await;
     let sequences = found
         .map_err(|error| Unreadable::because(CONTEXT, &error).hint(error.hint().as_deref()))?;
     Ok(Unrecorded { sequences, is_partial })
+}
+
+async fn exceeds_max_rows(store: &StoreHandle, options: Options) -> ReadResult<bool> {
+    let listed = any_node(options, |until| store.store().list(None, MAX_ROWS + 1, until)).await;
+    let listed = listed.map_err(|error| Unreadable::because(CONTEXT, &error))?;
+    Ok(listed.len() > MAX_ROWS as usize)
 }
