@@ -209,7 +209,7 @@ impl Plan {
         let Case { mode, clients, callers } = case;
         let processes = if self.processes { clients } else { 1 };
         let clients = clients / processes;
-        let each = clients * callers;
+        let callers_per_process = clients * callers;
 
         let disk_wait = subjects.disk_wait(mode);
         let rounds = if disk_wait.is_zero() { 1 } else { self.rounds };
@@ -228,8 +228,8 @@ impl Plan {
             duration: self.duration,
             rounds: u32::try_from(rounds).unwrap_or(u32::MAX),
             rate: self.rate,
-            first: number * each,
-            all: processes * each,
+            first: number * callers_per_process,
+            all: processes * callers_per_process,
         };
         (0..processes).map(share).collect()
     }

@@ -83,12 +83,14 @@ impl Subjects {
     ) -> Result<Self, Error> {
         let definition = catalog.get(&name).await?.definition;
         let modes: Vec<_> = modes.iter().copied().filter(|mode| mode.is_shared()).collect();
+
         // Naive mode ignores the increment and bounds, so it is unsafe on an existing sequence.
         let suits =
             |mode: Mode| definition.is_strict() == (mode == Mode::Strict) && mode != Mode::Naive;
         if let Some(mode) = modes.iter().find(|mode| !suits(**mode)) {
             return Err(Error::Unsuited { mode: *mode, sequence: name });
         }
+
         let subject = Subject { name, issued: IssuedIds::new(definition.increment_by()), modes };
         let disk_wait = admin::disk_wait(catalog).await?;
         Ok(Self { is_temporary: false, disk_wait, all: vec![subject] })

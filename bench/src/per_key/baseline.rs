@@ -36,9 +36,11 @@ impl Baseline {
         table: &str,
         timeout: Duration,
     ) -> Result<Self, Error> {
-        let (session, table) = (store.session(), store.table(table));
+        let session = store.session();
+        let table = store.table(table);
         let create = format!("CREATE TABLE {table} (name text PRIMARY KEY, value bigint)");
         session.query_unpaged(create, ()).await.map_err(|error| Error::Baseline(error.into()))?;
+
         let read = format!("SELECT value FROM {table} WHERE name = ?");
         let insert = format!("INSERT INTO {table} (name, value) VALUES (?, 1) IF NOT EXISTS");
         let update = format!("UPDATE {table} SET value = ? WHERE name = ? IF value = ?");
@@ -60,7 +62,8 @@ impl Baseline {
     /// Increments the counter, retrying until the timeout. An unknown outcome leaves a gap.
     #[boxed]
     pub(super) async fn next_id(&self, key: &str) -> Result<i64, Error> {
-        let (deadline, mut backoff) = (Instant::now() + self.timeout, MIN_BACKOFF_MS);
+        let deadline = Instant::now() + self.timeout;
+        let mut backoff = MIN_BACKOFF_MS;
         loop {
             match self.attempt(key).await {
                 Ok(id) => return Ok(id),

@@ -69,7 +69,8 @@ impl Contender {
 
     /// Runs one caller. Returns the IDs received within the window and the calls that timed out.
     async fn run(self: Arc<Self>, caller: u64, window: Window) -> Result<(u64, u64), Error> {
-        let (mut ids, mut failed) = (0, 0);
+        let mut ids = 0;
+        let mut failed = 0;
         for call in (0..u64::MAX).take_while(|_| Instant::now() < window.until) {
             match self.call(caller, call).await {
                 Ok(()) => ids += u64::from((window.from..window.until).contains(&Instant::now())),

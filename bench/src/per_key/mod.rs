@@ -82,6 +82,7 @@ impl KeyPlan {
         catalog
             .create_per_key(name.as_str(), definition.map_err(lamport_seq::Error::from)?)
             .await?;
+
         let measured = async {
             let mut counters = vec![Counter::Library(self.open(store, &name).await?)];
             if let Some(cluster) = cluster {
@@ -91,6 +92,7 @@ impl KeyPlan {
             self.measure(&counters, watch).await
         };
         let measured = measured.await;
+
         let mut warnings = Vec::new();
         if let Err(error) = catalog.drop(name.as_str()).await {
             warnings.push(format!("cannot drop temporary sequence {name}: {error}"));
@@ -117,34 +119,50 @@ impl KeyPlan {
         watch: &mut (dyn FnMut(u64, u64, &str) + Send),
     ) -> Result<KeyOutcome, Error> {
         let cases = self.cases();
-        let (mut done, total) = (0, self.plan.rounds.saturating_mul(cases.len() as u64));
+        let mut done = 0;
+        let total = self.plan.rounds.saturating_mul(cases.len() as u64);
         let mut outcome = KeyOutcome::default();
+
         for case in cases {
             watch(done, total, case.workload.name());
             let mut contenders = Vec::new();
             for counter in counters {
                 contenders.push(Contender::prepare(counter.clone(), case).await?);
             }
+
             let mut row = Comparison { case, library: Vec::new(), baseline: Vec::new() };
             for round in 0..self.plan.rounds {
-                let mut trials: Vec<_> =
-                    contenders.iter().zip([&mut row.library, &mut row.baseline]).collect();
-                // Alternate the order, so that a store that is still warming up favors neither.
-                if round % 2 == 1 {
-                    trials.reverse();
-                }
-                for (contender, results) in trials {
-                    results.push(contender.trial(self.plan.warm_up, self.plan.duration).await?);
-                }
+                self.measure_round(round, &contenders, &mut row).await?;
                 done += 1;
                 watch(done, total, case.workload.name());
             }
+
             for contender in contenders {
                 contender.add_violations(&mut outcome);
             }
             outcome.rows.push(row);
         }
         Ok(outcome)
+    }
+
+    /// Runs one trial of each contender, and adds the results to `row`.
+    async fn measure_round(
+        &self,
+        round: u64,
+        contenders: &[Arc<Contender>],
+        row: &mut Comparison,
+    ) -> Result<(), Error> {
+        let mut trials: Vec<_> =
+            contenders.iter().zip([&mut row.library, &mut row.baseline]).collect();
+        // Alternate the order, so that a store that is still warming up favors neither.
+        if round % 2 == 1 {
+            trials.reverse();
+        }
+
+        for (contender, results) in trials {
+            results.push(contender.trial(self.plan.warm_up, self.plan.duration).await?);
+        }
+        Ok(())
     }
 
     fn cases(&self) -> Vec<Case> {

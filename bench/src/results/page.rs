@@ -30,18 +30,18 @@ pub fn page(rows: &[Row], command: &str, facts: &[Fact]) -> String {
     // Plot latency and block size for the last client count, which is usually the largest.
     let last = rows.last().map(|row| (row.case.clients, row.case.callers)).unwrap_or_default();
     let is_last = |row: &&Row| (row.case.clients, row.case.callers) == last;
-    let of = size_text(last);
+    let size = size_text(last);
     if rows.iter().any(|row| !is_last(&row)) {
         let what = "Total IDs per second, on a logarithmic scale.";
         section(&mut page, throughput_title(rows), what, &throughput(rows).svg());
     }
 
     let rows: Vec<&Row> = rows.iter().filter(is_last).collect();
-    let what = format!("Latency percentiles with {of}.");
+    let what = format!("Latency percentiles with {size}.");
     section(&mut page, "Latency", &what, &latency(&rows).svg());
     let blocks = blocks(&rows);
     if !blocks.lines.is_empty() {
-        let what = format!("The busiest client's block size during its last trial, with {of}.");
+        let what = format!("The busiest client's block size during its last trial, with {size}.");
         section(&mut page, "Block size", &what, &blocks.svg());
     }
 
@@ -136,11 +136,12 @@ fn latency(rows: &[&Row]) -> Plot {
     let steps = || (0..=100).map(|step| count(step) * NINES / 100.0);
     let line = |row: &&Row| {
         // Omit percentiles for which there are too few samples.
-        let known = count(row.latency.calls()).log10();
-        let known = steps().filter(|nines| *nines <= known);
+        let max_nines = count(row.latency.calls()).log10();
+        let known = steps().filter(|nines| *nines <= max_nines);
         let point = |nines| (nines, row.latency.percentile(percent(nines)));
         Line { mode: row.case.mode, points: known.map(point).collect() }
     };
+
     let ticks = [
         (0.301, "50 %"),
         (1.0, "90 %"),

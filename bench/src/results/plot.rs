@@ -21,13 +21,15 @@ pub(crate) struct Plot {
 }
 
 /// The image size, including the margins below.
-const SIZE: (f64, f64) = (720.0, 300.0);
+const WIDTH: f64 = 720.0;
+const HEIGHT: f64 = 300.0;
 const LEFT: f64 = 56.0;
 const RIGHT: f64 = 88.0;
 const TOP: f64 = 14.0;
 const BOTTOM: f64 = 30.0;
 /// The minimum vertical distance between line labels.
 const LABEL_SPACING: f64 = 15.0;
+const MAX_GRID_INTERVALS: f64 = 8.0;
 
 /// The axis ranges. The y range is in powers of ten.
 struct Frame {
@@ -38,8 +40,9 @@ struct Frame {
 impl Plot {
     pub(crate) fn svg(&self) -> String {
         let frame = self.frame();
-        let mut svg = format!("<svg viewBox=\"0 0 {} {}\" role=\"img\">", SIZE.0, SIZE.1);
-        self.axes(&frame, &mut svg);
+        let mut svg = format!("<svg viewBox=\"0 0 {WIDTH} {HEIGHT}\" role=\"img\">");
+        self.y_axis(&frame, &mut svg);
+        self.x_axis(&frame, &mut svg);
         for line in &self.lines {
             self.line(&frame, line, &mut svg);
         }
@@ -60,14 +63,18 @@ impl Plot {
         Frame { x_range, y_range: (y_range.0, y_range.1.max(y_range.0 + 1.0)) }
     }
 
-    fn axes(&self, frame: &Frame, svg: &mut String) {
-        let (right, bottom) = (SIZE.0 - RIGHT, SIZE.1 - BOTTOM);
-        // Writing to a string does not fail.
-        let mut power = frame.y_range.0;
-        while power <= frame.y_range.1 {
+    /// Draws a labeled grid line at each power of ten, or at every few if there are many.
+    fn y_axis(&self, frame: &Frame, svg: &mut String) {
+        let right = WIDTH - RIGHT;
+        let (min_power, max_power) = frame.y_range;
+        let stride = ((max_power - min_power) / MAX_GRID_INTERVALS).ceil();
+
+        let mut power = min_power;
+        while power <= max_power {
             let y = frame.y(10_f64.powf(power));
             // Shorten labels such as 10.0k to 10k.
             let text = (self.show)(10_f64.powf(power)).replace(".00", "").replace(".0", "");
+            // Writing to a string does not fail.
             let _ = write!(
                 svg,
                 "<line class=\"grid\" x1=\"{LEFT}\" x2=\"{right}\" y1=\"{y:.1}\" y2=\"{y:.1}\"/>\
@@ -75,8 +82,12 @@ impl Plot {
                 LEFT - 8.0,
                 y + 4.0
             );
-            power += ((frame.y_range.1 - frame.y_range.0) / 8.0).ceil();
+            power += stride;
         }
+    }
+
+    fn x_axis(&self, frame: &Frame, svg: &mut String) {
+        let bottom = HEIGHT - BOTTOM;
         for (x, text) in &self.ticks {
             let _ = write!(
                 svg,
@@ -130,15 +141,15 @@ impl Plot {
 
 impl Frame {
     fn x(&self, value: f64) -> f64 {
-        let width = SIZE.0 - LEFT - RIGHT;
+        let width = WIDTH - LEFT - RIGHT;
         let span = self.x_range.1 - self.x_range.0;
         let part = if span > 0.0 { (value - self.x_range.0) / span } else { 0.5 };
         LEFT + part * width
     }
 
     fn y(&self, value: f64) -> f64 {
-        let height = SIZE.1 - TOP - BOTTOM;
+        let height = HEIGHT - TOP - BOTTOM;
         let part = (value.log10() - self.y_range.0) / (self.y_range.1 - self.y_range.0);
-        SIZE.1 - BOTTOM - part * height
+        HEIGHT - BOTTOM - part * height
     }
 }

@@ -13,25 +13,29 @@ pub fn table(rows: &[Row]) -> String {
 
 /// Builds the columns, omitting those that carry no information.
 pub(crate) fn columns(rows: &[Row]) -> Vec<Column> {
+    let any_row = |condition: &dyn Fn(&Row) -> bool| rows.iter().any(condition);
+
     let mut columns = vec![column("MODE", rows, |row| row.case.mode.to_string())];
     columns.push(column("CLIENTS", rows, |row| row.case.clients.to_string()));
-    let has = |differs: &dyn Fn(&Row) -> bool| rows.iter().any(differs);
-    if has(&|row| row.case.callers > 1) {
+    if any_row(&|row| row.case.callers > 1) {
         columns.push(column("CALLERS", rows, |row| row.case.callers.to_string()));
     }
+
     let [ids, others @ ..] = &METRICS;
     columns.push(metric(ids, rows));
     if let Some(first) = rows.first().map(|row| row.case) {
         columns.push(column("SPREAD", rows, |row| format!("±{:.0}%", row.spread() * 50.0)));
-        if has(&|row| row.case.mode != first.mode) {
+        if any_row(&|row| row.case.mode != first.mode) {
             let heading = format!("x {}", first.mode).to_uppercase();
             columns.push(column(&heading, rows, |row| relative(row.to_first_mode)));
         }
-        if has(&|row| (row.case.clients, row.case.callers) != (first.clients, first.callers)) {
+        if any_row(&|row| (row.case.clients, row.case.callers) != (first.clients, first.callers)) {
             columns.push(column("X FIRST", rows, |row| relative(row.to_first_size)));
         }
     }
-    let is_shown = |metric: &&Metric| !metric.hide_if_zero || has(&|row| row.median(metric) > 0.0);
+
+    let is_shown =
+        |metric: &&Metric| !metric.hide_if_zero || any_row(&|row| row.median(metric) > 0.0);
     columns.extend(others.iter().filter(is_shown).map(|other| metric(other, rows)));
     columns
 }

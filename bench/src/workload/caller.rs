@@ -113,17 +113,20 @@ impl Caller {
             if began >= self.window.until {
                 return Ok(());
             }
+
             let Some(id) = self.source.try_next() else {
                 self.wait(began).await?;
                 continue;
             };
             let took = began.elapsed();
             self.tracker.add(id);
+
             let ids = 1 + self.take_buffered(BATCH - 1);
             if began >= self.window.from {
                 self.tally.ids += ids;
                 self.tally.latency.add(took, ids);
             }
+
             if ids < BATCH {
                 self.wait(Instant::now()).await?;
             }
@@ -159,6 +162,7 @@ impl Caller {
                 self.add_late(*schedule);
                 return Ok(());
             }
+
             schedule.number += schedule.stride;
             if let Some(id) = self.source.try_next() {
                 self.tracker.add(id);

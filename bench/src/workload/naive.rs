@@ -47,38 +47,22 @@ impl Naive {
     /// Prepares the statements and returns the first client.
     #[boxed]
     pub(crate) async fn open(trial: &Trial, store: &CqlStore) -> Result<Self, Error> {
-        let session = store.session();
-        let location: Arc<str> = store.location().into();
-        let prepare = async |text: &str| {
-            let text = text.replace("{table}", &store.table("counters"));
-            let prepared = session.prepare(text).await;
-            prepared.map_err(|error| Error::Refused {
-                location: location.clone(),
-                source: StoreError::new(
-                    StoreErrorKind::Refused,
-                    "cannot prepare the statements for naive mode",
-                )
-                .with_source(error),
-            })
-        };
-        let mut write = prepare(
-            "UPDATE {table} SET node = ?, value = ? WHERE name = ? IF value = ? AND node = ? AND \
-             created = ?",
-        )
-        .await?;
+        let cql = "UPDATE {table} SET node = ?, value = ? WHERE name = ? IF value = ? AND node = ? \
+                   AND created = ?";
+        let mut write = prepare(store, cql).await?;
         write.set_consistency(Consistency::Quorum);
         write.set_serial_consistency(Some(SerialConsistency::Serial));
         write.set_request_timeout(Some(Duration::from_secs(3)));
+
         // Read the same columns as the library, for a fair comparison.
-        let mut read = prepare(
-            "SELECT node, value, created, start_value, increment_by, min_value, max_value, \
-             strict, retired, WRITETIME(node), WRITETIME(value) FROM {table} WHERE name = ?",
-        )
-        .await?;
+        let cql = "SELECT node, value, created, start_value, increment_by, min_value, max_value, \
+                   strict, retired, WRITETIME(node), WRITETIME(value) FROM {table} WHERE name = ?";
+        let mut read = prepare(store, cql).await?;
         read.set_consistency(Consistency::Serial);
+
         let shared = Shared {
-            session: session.clone(),
-            location: location.clone(),
+            session: store.session().clone(),
+            location: store.location().into(),
             write,
             read,
             name: trial.sequence.clone(),
@@ -108,7 +92,8 @@ impl Naive {
     /// Retries until a reservation succeeds or the timeout expires. Returns its first and last ID.
     #[boxed]
     pub(crate) async fn reserve(&mut self) -> Result<(i64, i64), Error> {
-        let (began, timeout) = (Instant::now(), self.shared.timeout);
+        let began = Instant::now();
+        let timeout = self.shared.timeout;
         let location = self.shared.location.clone();
         tokio::time::timeout(timeout, self.retry_until_owned())
             .await
@@ -120,13 +105,16 @@ impl Naive {
         if self.seen.created.is_nil() {
             self.refresh().await;
         }
+
         loop {
             let LastRow { node, value, created } = self.seen;
-            let (attempt, target) = (Uuid::new_v4(), value + block);
+            let attempt = Uuid::new_v4();
+            let target = value + block;
             let bound = (attempt, target, name, value, node, created);
             let response = session.execute_unpaged(write, bound).await;
             // The library reads the row after each write too.
             self.refresh().await;
+
             let is_owned = if let Ok(response) = response {
                 let applied = row(response).and_then(|row| row.columns[0].as_ref()?.as_boolean());
                 let applied = applied == Some(true);
@@ -155,6 +143,16 @@ impl Naive {
             tokio::task::yield_now().await;
         }
     }
+}
+
+/// Prepares a statement in which `{table}` stands for the store's `counters` table.
+async fn prepare(store: &CqlStore, cql: &str) -> Result<PreparedStatement, Error> {
+    let cql = cql.replace("{table}", &store.table("counters"));
+    store.session().prepare(cql).await.map_err(|error| {
+        let message = "cannot prepare the statements for naive mode";
+        let source = StoreError::new(StoreErrorKind::Refused, message).with_source(error);
+        Error::Refused { location: store.location().into(), source }
+    })
 }
 
 fn row(response: QueryResult) -> Option<Row> {

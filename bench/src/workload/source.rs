@@ -35,17 +35,19 @@ impl Source {
         // Use a separate handle, so that clients share no more state than separate processes do.
         let store = store.fresh();
         let mut builder = Sequence::open(&store, trial.sequence.as_str()).timeout(trial.timeout);
+
         // A strict sequence has no blocks, so these options apply only to the other modes.
         let has_blocks = trial.mode != Mode::Strict;
-        if let Some(block) = trial.block.filter(|_| has_blocks) {
+        if has_blocks && let Some(block) = trial.block {
             builder = builder.block_size(block);
         }
-        if let Some(ceiling) = trial.ceiling.filter(|_| has_blocks) {
+        if has_blocks && let Some(ceiling) = trial.ceiling {
             builder = builder.block_sizes(MIN_BLOCK.min(ceiling)..=ceiling);
         }
         if trial.mode == Mode::Memory {
             builder = builder.create_if_missing(Definition::default());
         }
+
         let sequence = builder.await?;
         Ok(match trial.mode {
             Mode::Local => {
