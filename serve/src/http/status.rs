@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use lamport_seq::__private::Suggestion;
+use lamport_seq::recovery::Declaration;
 use lamport_seq::{Error, SequenceInfo, SequenceName, State};
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
@@ -71,6 +72,7 @@ impl Status {
         let outage = ids.degradation().map(|error| error.to_string());
         let store = json!({
             "location": ids.store().location(),
+            "protection": ids.protection().and_then(protection_name),
             "read_seconds_ago": listing.read.map(|read| read.elapsed().as_secs()),
             "problem": listing.problem.as_deref().or(outage.as_deref()),
         });
@@ -167,6 +169,16 @@ fn by_name<'a>(
     sequences
 }
 
+/// Returns the value of `--protection` that selects `protection`.
+fn protection_name(protection: Declaration) -> Option<&'static str> {
+    match protection {
+        Declaration::None => Some("off"),
+        Declaration::Independent => Some("independent"),
+        Declaration::Skip { .. } => Some("skip-ahead"),
+        _ => None,
+    }
+}
+
 fn stage_name(stage: Stage) -> &'static str {
     match stage {
         Stage::Starting => "starting",
@@ -255,4 +267,45 @@ fn exhausted(stored: Option<&SequenceInfo>, open: Option<&Generator>) -> Option<
     let sequence = sequence.clone();
     let end = definition.end();
     (left == 0).then_some(Error::Exhausted { sequence, end, left, wanted: 1 })
+}
+
+#[cfg(test)]
+mod tests {
+    use lamport_seq::recovery::declare;
+    use lamport_seq::{Catalog, StoreHandle};
+    use test_support::outage::Databases;
+
+    use super::*;
+    use crate::config::Config;
+    use crate::credentials::Reloader;
+    use crate::options::Options;
+
+    fn server(store: StoreHandle) -> Shared {
+        let config = Config::new(Options::default());
+        let credentials = Reloader::load(&config).unwrap().credentials;
+        Shared { ids: Arc::new(Ids::new(store, &config)), credentials, config: Arc::new(config) }
+    }
+
+    async fn reported_protection(server: &Shared) -> Value {
+        let status = Status::new(server).render(&server.ids, Stage::Serving).await;
+        serde_json::from_str::<Value>(&status).unwrap()["store"]["protection"].take()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_protection_is_named_once_the_store_has_been_checked() {
+        let unprotected = Databases::undeclared().handle_without_independent_store();
+        let skipping = Databases::undeclared().handle_without_independent_store();
+        declare(&Catalog::new(&skipping), Declaration::Skip { allows_keys: false }).await.unwrap();
+        let claiming = Databases::start().await.handle();
+
+        for (store, name) in
+            [(unprotected, "off"), (skipping, "skip-ahead"), (claiming, "independent")]
+        {
+            let server = server(store.fresh());
+            assert_eq!(reported_protection(&server).await, Value::Null);
+
+            server.ids.client().await.unwrap();
+            assert_eq!(reported_protection(&server).await, name);
+        }
+    }
 }

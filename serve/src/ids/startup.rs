@@ -3,6 +3,7 @@
 use std::error::Error as _;
 use std::time::Duration;
 
+use lamport_seq::recovery::Declaration;
 use lamport_seq::{Client, Error, SequenceName};
 use tokio::time::{sleep, timeout};
 
@@ -30,6 +31,12 @@ impl Ids {
             let location = self.store.location().into();
             Err(Error::Unavailable { location, waited: self.wait, source: None })
         })
+    }
+
+    /// Returns the store's protection as it was last read, or `None` until the store has passed its
+    /// first [check](Self::client).
+    pub(crate) fn protection(&self) -> Option<Declaration> {
+        self.client.initialized().then(|| self.store.declaration())
     }
 
     /// Repeats a [check](Self::client) that failed with `error` until it succeeds. Logs the cause
