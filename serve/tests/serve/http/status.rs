@@ -118,6 +118,19 @@ async fn status_page_is_self_contained_and_never_inserts_html() {
     running.stop().await;
 }
 
+/// A narrow screen shows the labels of the cells instead of the headings.
+#[tokio::test]
+async fn status_page_labels_and_explains_its_columns() {
+    let running = TestServer::start(Options::default()).await;
+    let page = fetch(running.http, "GET /", "").await.body;
+    for label in ["Full", "Rate", "Buffered", "Exhausted in"] {
+        assert!(page.contains(&format!(">{label}</th>")), "{label} is not a heading");
+        assert!(page.contains(&format!("cell(\"{label}\"")), "{label} labels no cell");
+        assert!(page.contains(&format!("<b>{label}</b>")), "{label} is not explained");
+    }
+    running.stop().await;
+}
+
 #[tokio::test]
 async fn migrated_column_is_reported_as_nearly_full() {
     let running = TestServer::start(Options::default()).await;
