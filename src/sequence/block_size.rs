@@ -56,7 +56,8 @@ impl Default for Adaptive {
 
 /// The maximum ratio between consecutive block sizes.
 const MAX_GROWTH: u64 = 8;
-/// The longest that an [`Adaptive`] block is sized to last. A longer lookahead needs a reserve.
+/// The longest that an [`Adaptive`] block is sized to last. A longer lookahead is covered in the
+/// background.
 pub const MAX_BLOCK_TIME: Duration = Duration::from_secs(60);
 /// A block takes at most the remaining IDs divided by this.
 pub(super) const REMAINING_DIVISOR: u64 = 1024;
@@ -82,16 +83,17 @@ impl BlockPolicy for LookaheadPolicy {
 
 fn adaptive_size(usage: &Usage, sizes: &RangeInclusive<u64>, lasts: Duration) -> u64 {
     let demand = ceil_to_u64(usage.ids_per_second * lasts.as_secs_f64());
+
     // The rate during a burst says little about future demand, so also average it over the burst
     // window. For blocks that last up to a minute, this allows twice the recently issued IDs.
     let sustained_rate = per_second(usage.recently_issued, BURST_WINDOW);
     let burst_limit = ceil_to_u64(sustained_rate * lasts.max(MAX_BLOCK_TIME).as_secs_f64());
-    demand
-        .min(burst_limit)
-        .min(usage.last_block.saturating_mul(MAX_GROWTH))
-        .max(*sizes.start())
-        .min(*sizes.end())
-        .min((usage.left / REMAINING_DIVISOR).max(1))
+    let growth_limit = usage.last_block.saturating_mul(MAX_GROWTH);
+    let wanted = demand.min(burst_limit).min(growth_limit);
+
+    // Near the end of the sequence, leaving IDs to other clients matters more than the minimum.
+    let fair_share = (usage.left / REMAINING_DIVISOR).max(1);
+    wanted.max(*sizes.start()).min(*sizes.end()).min(fair_share)
 }
 
 /// Uses the same size for every block.

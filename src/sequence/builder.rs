@@ -12,7 +12,7 @@ use super::Sequence;
 use super::block_size::{Adaptive, BlockPolicy, Fixed, LookaheadPolicy, MAX_BLOCK_TIME};
 use super::demand::MIN_LOOKAHEAD;
 use super::generator::{Generator, Policy};
-use super::reserve::Reserve;
+use super::outage_buffer::OutageBuffer;
 use super::supervisor::{Successor, Supervisor, prioritize, recovering};
 use crate::catalog::{Catalog, skipping};
 use crate::error::{Error, invalid};
@@ -113,6 +113,7 @@ impl SequenceBuilder {
             return open.await;
         };
         supervisor.check_open(name)?;
+
         let (state, _) = self.store.track(name);
         open.await.map_err(|error| {
             prioritize(&self.store, name, &error);
@@ -135,9 +136,10 @@ impl SequenceBuilder {
     /// Within these limits, [`Adaptive`] sizes each block to last ten seconds. Raise the maximum if
     /// a process issues more than 100,000 IDs per second.
     ///
-    /// In a store that skips ahead after a crash, blocks stay small enough not to delay other clients.
-    /// Above about 50,000 IDs per second, they must wait for the cluster's disks, and are sized to last
-    /// through the next wait. They can then exceed the default maximum, but not one that you set.
+    /// In a store that skips ahead after a crash, blocks stay small enough not to delay other
+    /// clients. Above about 50,000 IDs per second, they must wait for the cluster's disks, and are
+    /// sized to last through the next wait. They can then exceed the default maximum, but not one
+    /// that you set.
     pub fn block_sizes(mut self, ids: RangeInclusive<u64>) -> Self {
         self.blocks = BlockSizing::Between(ids);
         self
@@ -160,17 +162,40 @@ impl SequenceBuilder {
     /// Sets how long buffered IDs should last during a store outage, from 3 seconds (the default)
     /// to 24 hours.
     ///
-    /// Up to a minute, the generator prefetches as it is used. A short burst then leaves at most four
-    /// times its size buffered, plus one minimum block. In a store that skips ahead after a crash, it
-    /// also buffers enough for a wait for the cluster's disks: 25 seconds with default settings.
+    /// Choose the longest outage that the application must survive, including database maintenance.
+    /// An hour suits production. A strict sequence buffers nothing, whatever this setting.
     ///
-    /// Above a minute, it keeps a *reserve* in the background from the moment it is opened: enough
-    /// for `time` at the recent rate, and at least one ID per second. A sequence with few IDs left
-    /// gets less. The reserve never exceeds twice a maximum that you set with
-    /// [`block_sizes`](Self::block_sizes). There is none for a strict sequence, with a fixed or custom
-    /// block size, or without prefetching.
+    /// # Size of the buffer
     ///
-    /// A restart burns the buffered IDs. See `docs/guides/production.md` for the costs and limits.
+    /// Up to a minute, the generator prefetches as it is used. A short burst then leaves at most
+    /// four times its size buffered, plus one minimum block. In a store that skips ahead after a
+    /// crash, it also buffers enough for a wait for the cluster's disks: 25 seconds with default
+    /// settings.
+    ///
+    /// Above a minute, the generator fills its buffer in the background from the moment it is
+    /// opened, unless it has a fixed or custom block size, or does not prefetch.
+    ///
+    /// | Sequence | Its buffer |
+    /// |---|---|
+    /// | In use | Enough for `time` at this generator's rate in the last minute |
+    /// | Slow or unused | At least one ID for each second of `time` |
+    /// | Busy in another process, or before a restart | Enough for that load for about `time / 4` |
+    /// | With [`block_sizes`](Self::block_sizes) | From the minimum to twice the maximum |
+    /// | With few IDs left | At most 1/1024 of the remaining IDs |
+    ///
+    /// So that restarts cannot use a sequence up, the buffer is also limited to 1% of the remaining
+    /// IDs for each day that the generator has been open. For a 32-bit sequence, that limit rises
+    /// by about 15,000 IDs per minute.
+    ///
+    /// [`Statistics::reserve_time`](crate::Statistics::reserve_time) shows how long the buffer
+    /// lasts. If it stays shorter than `time` for ten minutes, the generator logs a warning.
+    ///
+    /// # Costs
+    ///
+    /// The buffer holds ranges, so it needs little memory, but a restart burns its IDs. It is
+    /// filled to one and a half times the size that is needed. With one hour, a restart therefore
+    /// burns up to 540,000 IDs at 100 IDs per second, or 5,400 IDs of an unused sequence. The IDs
+    /// that two processes issue at the same moment can differ by as much.
     pub fn ahead(mut self, time: Duration) -> Self {
         self.ahead = time;
         self
@@ -182,8 +207,10 @@ impl SequenceBuilder {
     /// Once a [`Client`](crate::Client) has found a database down for this long, calls that find no
     /// buffered ID wait only half a second.
     ///
-    /// In a store that skips after a crash, a call gets more time while its sequence waits for the
-    /// cluster's disks: 25 seconds with Cassandra's default settings.
+    /// In a store that skips ahead after a crash, a call gets more time while its sequence waits
+    /// for the cluster's disks: 25 seconds with Cassandra's default settings. A large
+    /// [range](Sequence::reserve) can wait twice, first for earlier reservations to reach the disks
+    /// and then for its own, so it can exceed the timeout by about 50 seconds.
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = timeout;
         self
@@ -273,17 +300,23 @@ impl SequenceBuilder {
     }
 
     async fn open(&self) -> Result<Sequence, Error> {
-        let (location, deadline) = (self.store.location_arc(), deadline(self.timeout)?);
-        // S25: until a skip is done, the row may be behind its watermarks.
+        let deadline = deadline(self.timeout)?;
+
+        // Until a skip is done, the row may be behind its watermarks (S25).
         let catalog = Catalog { entropy: self.entropy.clone(), ..Catalog::new(&self.store) };
         let catalog = catalog.timeout(self.timeout);
-        let entered = skipping::enter_for(&catalog, self.name.as_ref().ok()).await?;
+        let admission = skipping::enter_for(&catalog, self.name.as_ref().ok()).await?;
         self.store.guard().warn_if_unprotected();
-        let deadline = deadline + entered.delay;
+
+        let deadline = deadline + admission.delay;
+        let location = self.store.location_arc();
         let generator = runtime::detached(location, deadline, self.clone().start(deadline)).await?;
-        entered.await_creation(generator.protocol.name(), generator.known_row()).await?;
-        self.supervisor.iter().try_for_each(|supervisor| supervisor.add(&generator))?;
-        generator.keep_reserve();
+        admission.await_creation(generator.protocol.name(), generator.known_row()).await?;
+
+        if let Some(supervisor) = &self.supervisor {
+            supervisor.add(&generator)?;
+        }
+        generator.keep_outage_buffer();
         Ok(Sequence { generator })
     }
 
@@ -292,12 +325,17 @@ impl SequenceBuilder {
         let policy = self.policy()?;
         let mut protocol = self.protocol(deadline).await?;
         protocol.state.check()?;
+
         let row = self.find_or_create(&protocol, deadline).await?;
-        self.accept(protocol.name(), &row)?;
+        self.check_expectations(protocol.name(), &row)?;
         protocol.start_history(&self.recorder, &row, began);
+
         let mut generator = Generator::new(protocol, policy, &row);
-        let sizes = self.reserve_sizes().filter(|_| !generator.is_strict());
-        generator.reserve = sizes.map(|sizes| Box::new(Reserve::new(self.ahead, sizes)));
+        if !generator.is_strict()
+            && let Some(sizes) = self.outage_buffer_sizes()
+        {
+            generator.outage_buffer = Some(Box::new(OutageBuffer::new(self.ahead, sizes)));
+        }
         if self.supervisor.is_some() {
             generator.successor = Some(Box::new(Successor::new(Self { create: false, ..self })));
         }
@@ -306,7 +344,8 @@ impl SequenceBuilder {
 
     /// Validates the name and the store, and returns a protocol for them.
     pub(super) async fn protocol(&self, deadline: Instant) -> Result<Protocol, Error> {
-        let (name, rng) = (self.name.clone()?, self.rng()?);
+        let name = self.name.clone()?;
+        let rng = self.rng()?;
         self.store.check(&rng, deadline).await?;
         Ok(Protocol::new(&self.store, &name, rng, self.verify))
     }
@@ -314,9 +353,12 @@ impl SequenceBuilder {
     pub(super) fn policy(&self) -> Result<Policy, Error> {
         let Self { prefetch, ahead, timeout, max_jump, is_labeled, .. } = *self;
         check_ahead(ahead)?;
-        let ahead = if self.reserve_sizes().is_some() { MAX_BLOCK_TIME } else { ahead };
+
+        // The background task covers the rest of a long lookahead.
+        let ahead = if self.outage_buffer_sizes().is_some() { MAX_BLOCK_TIME } else { ahead };
         let blocks = self.blocks.policy(ahead)?;
         let supervisor = self.supervisor.clone();
+
         Ok(Policy {
             blocks,
             sizes: match self.blocks {
@@ -333,8 +375,8 @@ impl SequenceBuilder {
         })
     }
 
-    /// Returns the block sizes of the reserve, if the options ask for one.
-    fn reserve_sizes(&self) -> Option<RangeInclusive<u64>> {
+    /// Returns the block sizes of the outage buffer, if the options ask for one.
+    fn outage_buffer_sizes(&self) -> Option<RangeInclusive<u64>> {
         self.blocks.limits().filter(|_| self.prefetch && self.ahead > MAX_BLOCK_TIME)
     }
 
@@ -357,18 +399,21 @@ impl SequenceBuilder {
     }
 
     /// Checks the row against the caller's expectations (S5, S10, S15).
-    fn accept(&self, name: &SequenceName, row: &Row) -> Result<(), Error> {
-        let (sequence, found) = (name.clone(), row.definition());
+    fn check_expectations(&self, name: &SequenceName, row: &Row) -> Result<(), Error> {
+        let sequence = name.clone();
+        let found = row.definition();
         if row.is_per_key() {
             return Err(Error::KeyRequired { sequence });
         }
         if let Some(expected) = self.expected.filter(|expected| !row.satisfies(expected)) {
             return Err(Error::DefinitionMismatch { sequence, expected, found });
         }
+
         // S15: a caller that sets a block size expects a buffer, and this sequence has none.
         if found.is_strict() && !matches!(self.blocks, BlockSizing::Default) {
             return Err(Error::Strict { sequence });
         }
+
         let value = row.timestamp.value;
         match self.not_below {
             Some(id) if found.is_beyond(id, value) => {
@@ -386,6 +431,17 @@ pub(crate) fn check_ahead(ahead: Duration) -> Result<(), Error> {
     Err(invalid(format!("lookahead {ahead:?} is not between 3 s and 24 h")))
 }
 
+fn check_block_sizes(sizes: &RangeInclusive<u64>) -> Result<(), Error> {
+    let min = sizes.start();
+    let max = sizes.end();
+    if BLOCK_SIZES.contains(min) && BLOCK_SIZES.contains(max) && min <= max {
+        return Ok(());
+    }
+
+    let sizes = if min == max { min.to_string() } else { format!("{sizes:?}") };
+    Err(invalid(format!("block size {sizes} is not between 1 and {}", BLOCK_SIZES.end())))
+}
+
 /// The default policy, shared to save an allocation per generator.
 static DEFAULT_POLICY: LazyLock<Arc<dyn BlockPolicy>> =
     LazyLock::new(|| Arc::new(Adaptive::default()));
@@ -401,15 +457,6 @@ impl BlockSizing {
     }
 
     fn policy(&self, ahead: Duration) -> Result<Arc<dyn BlockPolicy>, Error> {
-        let check = |sizes: &RangeInclusive<u64>| {
-            let (min, max) = (sizes.start(), sizes.end());
-            if BLOCK_SIZES.contains(min) && BLOCK_SIZES.contains(max) && min <= max {
-                return Ok(());
-            }
-            let sizes = if min == max { min.to_string() } else { format!("{sizes:?}") };
-            let message = format!("block size {sizes} is not between 1 and {}", BLOCK_SIZES.end());
-            Err(invalid(message))
-        };
         let Adaptive { sizes: default_sizes, lasts } = Adaptive::default();
         let adaptive = |sizes| -> Arc<dyn BlockPolicy> {
             let policy = Adaptive { sizes, lasts: lasts.max(ahead) };
@@ -418,8 +465,14 @@ impl BlockSizing {
         match self {
             Self::Default if ahead <= lasts => Ok(DEFAULT_POLICY.clone()),
             Self::Default => Ok(adaptive(default_sizes)),
-            Self::Fixed(ids) => check(&(*ids..=*ids)).map(|()| Arc::new(Fixed(*ids)) as _),
-            Self::Between(sizes) => check(sizes).map(|()| adaptive(sizes.clone())),
+            Self::Fixed(ids) => {
+                check_block_sizes(&(*ids..=*ids))?;
+                Ok(Arc::new(Fixed(*ids)))
+            }
+            Self::Between(sizes) => {
+                check_block_sizes(sizes)?;
+                Ok(adaptive(sizes.clone()))
+            }
             Self::Policy(policy) => Ok(policy.clone()),
         }
     }

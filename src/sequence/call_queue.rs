@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use tokio::time::Instant;
 
 use super::Sequence;
-use super::generator::Generator;
+use super::generator::{Generator, Shortfall};
 use super::in_flight::Joined;
 use super::timeout::Timeout;
 use crate::error::Error;
@@ -15,8 +15,8 @@ use crate::runtime::lock;
 /// Orders concurrent calls for single IDs of one sequence or key.
 ///
 /// Calls of [`Sequence::next_id`] that miss a write join the next one in any order. Here, a call's
-/// place in a reservation is not its own. Places are queued in the order in which they joined, which
-/// is the order of their IDs, and the oldest call takes the oldest place.
+/// place in a reservation is not its own. Places are queued in the order in which they joined,
+/// which is the order of their IDs, and the oldest call takes the oldest place.
 ///
 /// S15: the queue has one place for each waiting call, so the oldest place joined its reservation
 /// after the oldest call started.
@@ -47,10 +47,16 @@ impl CallQueue {
     /// Starts a call and its timeout. On a strict sequence, the next write includes its ID.
     pub fn start<'a>(&'a self, sequence: &'a Sequence) -> Call<'a> {
         let generator = sequence.generator.current();
-        let (called, began) = (Instant::now(), generator.protocol.recording.now());
+        let called = Instant::now();
+        let began = generator.protocol.recording.now();
         let mut call = Call { queue: self, generator, called, began, has_place: false };
+
         let timeout = Timeout::new(&generator.protocol, called, generator.policy.timeout);
-        call.add_place(generator.is_strict(), timeout.deadline);
+        if generator.is_strict() {
+            call.join_reservation(timeout.deadline);
+        } else {
+            call.queue_for_buffer();
+        }
         call
     }
 }
@@ -64,6 +70,7 @@ impl Call<'_> {
     async fn wait(&mut self) -> Result<i64, Error> {
         let generator = self.generator;
         let mut timeout = Timeout::new(&generator.protocol, self.called, generator.policy.timeout);
+
         loop {
             let served = match self.take_place() {
                 Some(place) if generator.is_strict() => {
@@ -71,30 +78,33 @@ impl Call<'_> {
                     place.generator.grant(own, self.began)?
                 }
                 place => {
-                    if let Some(place) = place.filter(|_| generator.peek().len() == 0) {
+                    if let Some(place) = place
+                        && generator.peek().len() == 0
+                    {
                         Generator::wait_for_share(place.joined, 1, &mut timeout).await?;
                     }
-                    generator.try_take(|blocks| blocks.next().ok_or(1), self.began)?
+                    generator.try_take(|blocks| blocks.next().ok_or(Shortfall(1)), self.began)?
                 }
             };
             if let Ok(id) = served {
                 return Ok(id);
             }
+
             timeout.check()?;
-            self.add_place(true, timeout.deadline);
+            self.join_reservation(timeout.deadline);
         }
     }
 
-    fn add_place(&mut self, joins: bool, deadline: Instant) {
-        let generator = self.generator;
+    fn queue_for_buffer(&mut self) {
+        lock(&self.queue.places).push_back(None);
+        self.has_place = true;
+    }
+
+    fn join_reservation(&mut self, deadline: Instant) {
         // Join under the lock, so that the order of the places is the order of their IDs.
         let mut places = lock(&self.queue.places);
-        places.push_back(
-            joins.then(|| Place {
-                generator: generator.clone(),
-                joined: generator.join(1, deadline),
-            }),
-        );
+        let joined = self.generator.join(1, deadline);
+        places.push_back(Some(Place { generator: self.generator.clone(), joined }));
         self.has_place = true;
     }
 

@@ -1,7 +1,9 @@
 //! Measures a generator's demand, and decides from it when to prefetch.
 //!
-//! Where reservations can wait for the cluster's disks (S33), the demand also adjusts the size of a
-//! block. Uniqueness depends on none of this.
+//! In a store that skips ahead after a crash, only a *margin* of IDs may be reserved beyond the
+//! value that is on the cluster's disks (S33). A reservation that exceeds the remaining *room*
+//! waits for the disks, so the demand also adjusts the size of a block. Uniqueness depends on none
+//! of this.
 
 use std::time::Duration;
 
@@ -22,16 +24,23 @@ pub(super) struct Limits {
     pub(super) most: u64,
 }
 
+/// The total number of IDs that a generator had issued at one time.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Sample {
+    pub(super) at: Instant,
+    pub(super) issued: u64,
+}
+
 /// Measures one generator's demand and reservation latency.
 #[derive(Debug)]
 pub(crate) struct DemandTracker {
     /// When the last reservation began.
     began: Instant,
-    /// When the rate was last measured, and the total issued at that time.
-    measured: (Instant, u64),
+    /// When the rate was last measured.
+    measured: Sample,
     ids_per_second: f64,
-    /// The start of the current burst window, and the total issued at that time.
-    window: (Instant, u64),
+    /// The start of the current burst window.
+    window: Sample,
     /// The total issued at the start of the previous burst window.
     previous_window: u64,
     recently_issued: u64,
@@ -43,10 +52,11 @@ pub(crate) struct DemandTracker {
     was_starved: bool,
     /// Whether the latest block was cut to leave room for other clients.
     was_cut: bool,
-    /// If the next reservation begins before this time, callers have spent most of their time waiting
-    /// for a block that was cut. Their rate then shows the supply rather than their demand.
+    /// If the next reservation begins before this time, callers have spent most of their time
+    /// waiting for a block that was cut. Their rate then shows the supply rather than their demand.
     throttled_until: Option<Instant>,
-    /// The IDs to keep buffered for a wait for the disks, which another client can cause at any time.
+    /// The IDs to keep buffered for a wait for the disks, which another client can cause at any
+    /// time.
     lead: u64,
     /// The lead once the current reservation has succeeded.
     next_lead: u64,
@@ -54,10 +64,12 @@ pub(crate) struct DemandTracker {
 
 /// Prefetching starts when the buffer would last this many times the reservation latency.
 const REFILLS_AHEAD: u32 = 4;
+/// The factor by which each reservation reduces the remembered maximum latency.
+const LATENCY_DECAY: f64 = 0.9;
 /// The minimum and default lookahead.
 pub(crate) const MIN_LOOKAHEAD: Duration = Duration::from_secs(3);
-/// The maximum ratio of a block that waits for the disks to the recently issued IDs. Other blocks grow
-/// more slowly, but here each step takes a whole wait.
+/// The maximum ratio of a block that waits for the disks to the recently issued IDs. Other blocks
+/// grow more slowly, but here each step takes a whole wait.
 const MAX_GROWTH_PER_WAIT: u64 = 32;
 /// Callers that take this many IDs from one block have outlasted a wait, so they are no burst.
 const SUSTAINED_IDS: u64 = 10 * MARGIN_IDS;
@@ -67,9 +79,9 @@ impl DemandTracker {
         let now = Instant::now();
         Self {
             began: now,
-            measured: (now, 0),
+            measured: Sample { at: now, issued: 0 },
             ids_per_second: 0.0,
-            window: (now, 0),
+            window: Sample { at: now, issued: 0 },
             previous_window: 0,
             recently_issued: 0,
             last_block: 0,
@@ -88,20 +100,20 @@ impl DemandTracker {
         let now = Instant::now();
         self.began = now;
 
-        let (since, before) = self.measured;
-        let time = now - since;
-        let ids = issued.saturating_sub(before);
+        let time = now - self.measured.at;
+        let ids = issued.saturating_sub(self.measured.issued);
         // A few IDs over a short interval are too small a sample.
         let is_usable = time >= Duration::from_secs(1) || ids > self.last_block / 4;
         if is_usable && !time.is_zero() {
             let rate = per_second(ids, time);
             let is_throttled = self.throttled_until.is_some_and(|until| now < until);
             self.ids_per_second = if is_throttled { rate.max(self.ids_per_second) } else { rate };
-            self.measured = (now, issued);
+            self.measured = Sample { at: now, issued };
         }
 
-        if now - self.window.0 >= BURST_WINDOW {
-            (_, self.previous_window) = std::mem::replace(&mut self.window, (now, issued));
+        if now - self.window.at >= BURST_WINDOW {
+            self.previous_window = self.window.issued;
+            self.window = Sample { at: now, issued };
         }
         self.recently_issued = issued.saturating_sub(self.previous_window);
     }
@@ -111,7 +123,8 @@ impl DemandTracker {
         Usage { last_block, ids_per_second, conflicts, left, recently_issued }
     }
 
-    /// Returns the size of the next block, given the `preferred` one, and plans the lead that follows.
+    /// Returns the size of the next block, given the `preferred` one. Also plans the *lead*: how
+    /// many IDs to keep buffered afterward, in case a later reservation must wait for the disks.
     pub(super) fn fit(&mut self, preferred: u64, ahead: Duration, limits: Option<Limits>) -> u64 {
         self.was_cut = false;
         let Some(Limits { room, wait, least, most }) = limits else {
@@ -123,32 +136,34 @@ impl DemandTracker {
         let lookahead = self.ids_for(ahead).min(preferred);
         let full_lead = (self.waiting_block(wait) / 2).max(lookahead).min(most);
 
+        // Take only a share of the room, so that other clients can reserve without a wait.
         let size = preferred.min(room.share().max(Room::SMALL_REQUEST)).max(least);
-        if !room.holds(size) || self.outruns_disks(wait) {
+        if !room.holds(size) || self.is_far_beyond_margin(wait) {
             // A wait is unavoidable, so this block may as well make the next one unnoticeable.
             self.next_lead = full_lead;
             return size.max(self.waiting_block(wait).min(most));
         }
 
-        // The lead grows no faster than callers take IDs, so that a burst leaves little buffered. It
-        // is at least half a block, because the rate is unknown until the second reservation.
+        // The lead grows no faster than callers take IDs, so that a burst leaves little buffered.
+        // It is at least half a block, because the rate is unknown until the second reservation.
         let growth = if room >= Room::AMPLE { size / 2 } else { 0 };
-        self.next_lead = full_lead.min(self.lead + growth).max(size.min(Room::SMALL_REQUEST) / 2);
+        let least_lead = size.min(Room::SMALL_REQUEST) / 2;
+        self.next_lead = full_lead.min(self.lead + growth).max(least_lead);
         self.was_cut = size < preferred;
         size
     }
 
     /// Returns the size of a block that lasts for two waits for the disks.
     pub(super) fn waiting_block(&self, wait: Duration) -> u64 {
-        if self.outruns_disks(wait) {
+        if self.is_far_beyond_margin(wait) {
             return self.ids_for(2 * wait);
         }
         let burst_limit = self.recently_issued.saturating_mul(MAX_GROWTH_PER_WAIT).max(MARGIN_IDS);
         self.ids_for(2 * wait).min(burst_limit)
     }
 
-    /// Returns whether the callers have lastingly taken far more IDs than the margin holds.
-    fn outruns_disks(&self, wait: Duration) -> bool {
+    /// Returns whether the callers keep taking far more IDs than the margin holds.
+    fn is_far_beyond_margin(&self, wait: Duration) -> bool {
         self.last_block.min(self.recently_issued).min(self.ids_for(wait)) > SUSTAINED_IDS
     }
 
@@ -170,17 +185,20 @@ impl DemandTracker {
     ) {
         self.last_block = size;
         self.conflicts = conflicts;
-        // A buffer that starts below its low-water mark is not checked again until it is half empty.
-        self.lead = self.next_lead.min(buffered.saturating_add(size - size.div_ceil(8)));
+
+        // A buffer that starts below its low-water mark is not checked again until it is half
+        // empty.
+        let most_of_block = size - size.div_ceil(8);
+        self.lead = self.next_lead.min(buffered.saturating_add(most_of_block));
 
         self.was_starved = starved_at.is_some();
         if let Some(issued) = starved_at {
-            self.measured = (Instant::now(), issued);
+            self.measured = Sample { at: Instant::now(), issued };
         }
 
         let took = self.began.elapsed();
         self.throttled_until = (self.was_cut && buffered == 0).then(|| Instant::now() + took);
-        self.slowest = took.max(self.slowest.mul_f64(0.9));
+        self.slowest = took.max(self.slowest.mul_f64(LATENCY_DECAY));
     }
 
     pub(crate) fn last_block(&self) -> u64 {

@@ -13,7 +13,7 @@ use super::buffer::{Blocks, Buffer, BufferGuard};
 use super::demand::DemandTracker;
 use super::in_flight::InFlight;
 use super::metrics::Metrics;
-use super::reserve::Reserve;
+use super::outage_buffer::OutageBuffer;
 use super::state::{Statistics, TryNextError};
 use super::supervisor::{Successor, Supervisor};
 use crate::error::Error;
@@ -34,7 +34,7 @@ pub(crate) struct Policy {
     pub(crate) room_wait: Duration,
     /// Whether to reserve before a caller has to wait.
     pub(crate) prefetch: bool,
-    /// How long prefetched IDs should last, apart from a reserve.
+    /// How long prefetched IDs should last, apart from an outage buffer.
     pub(crate) ahead: Duration,
     pub(crate) timeout: Duration,
     /// The largest jump that the application has confirmed (S12).
@@ -48,12 +48,16 @@ pub(crate) struct Policy {
 impl Policy {
     /// Starts a reservation. That of a client does not depend on the caller's runtime.
     pub(super) fn spawn(&self, task: BoxFuture<'static, ()>) {
-        match self.supervisor.as_ref().and_then(|it| it.runtime.as_ref()) {
+        match self.supervisor.as_ref().and_then(|supervisor| supervisor.runtime.as_ref()) {
             Some(runtime) => drop(runtime.spawn(task)),
             None => runtime::spawn(task),
         }
     }
 }
+
+/// The number of IDs that must be reserved before a caller can be served.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Shortfall(pub(crate) u64);
 
 /// The buffer and protocol state behind an open sequence.
 #[derive(Debug)]
@@ -69,7 +73,8 @@ pub(crate) struct Generator {
     /// The number of local handles created so far.
     locals: AtomicU32,
     pub(crate) metrics: Metrics,
-    pub(super) reserve: Option<Box<Reserve>>,
+    /// Present if a background task keeps the buffer filled for a long outage.
+    pub(super) outage_buffer: Option<Box<OutageBuffer>>,
     /// Present for an ordinary sequence of a client.
     pub(super) successor: Option<Box<Successor>>,
 }
@@ -78,27 +83,28 @@ impl Generator {
     pub(crate) fn new(protocol: Protocol, policy: Policy, opened: &Row) -> Self {
         let definition = opened.definition();
         let buffer = Buffer::new(opened.timestamp, definition, protocol.records.clone());
-        let (in_flight, closed) = (Arc::default(), AtomicBool::new(false));
+
+        // A strict sequence reserves exactly one ID for each caller that is waiting when the write
+        // is sent (S15).
         let is_strict = definition.is_strict();
-        let (tracker, locals) = (Mutex::new(DemandTracker::new()), AtomicU32::new(0));
-        // S15: reserve exactly one ID per caller waiting when the write is sent.
         let policy = if is_strict {
             Policy { blocks: Arc::new(Fixed(1)), sizes: None, ..policy }
         } else {
             policy
         };
+
         let metrics = Metrics::new(&protocol, policy.is_labeled);
         Self {
             protocol,
             policy,
             is_strict,
             buffer,
-            tracker,
-            in_flight,
-            closed,
-            locals,
+            tracker: Mutex::new(DemandTracker::new()),
+            in_flight: Arc::default(),
+            closed: AtomicBool::new(false),
+            locals: AtomicU32::new(0),
             metrics,
-            reserve: None,
+            outage_buffer: None,
             successor: None,
         }
     }
@@ -121,7 +127,7 @@ impl Generator {
         if let Some(id) = self.next_recorded(began) {
             return Ok(id);
         }
-        let taken = self.try_take(|blocks| blocks.next().ok_or(1), began);
+        let taken = self.try_take(|blocks| blocks.next().ok_or(Shortfall(1)), began);
         self.or_refill(taken)
     }
 
@@ -129,26 +135,30 @@ impl Generator {
     /// recording is off.
     pub(super) fn next_recorded(&self, began: u64) -> Option<i64> {
         let recording = &self.protocol.recording;
-        let generation = recording.is_on().then(|| self.protocol.state.generation())?;
+        if !recording.is_on() {
+            return None;
+        }
+
+        let generation = self.protocol.state.generation();
         self.buffer.next_in_order(generation, |id| recording.issued(&id, began))
     }
 
-    /// Applies `take` to the buffer without waiting, and prefetches if it is low. The inner error
-    /// is the number of IDs missing.
+    /// Applies `take` to the buffer without waiting, and prefetches if it is low.
     pub(crate) fn try_take<T: Recorded>(
         self: &Arc<Self>,
-        take: impl Fn(&mut Blocks) -> Result<T, u64>,
+        take: impl Fn(&mut Blocks) -> Result<T, Shortfall>,
         began: u64,
-    ) -> Result<Result<T, u64>, Error> {
+    ) -> Result<Result<T, Shortfall>, Error> {
         let mut buffer = self.lock()?;
         let taken = take(&mut buffer);
         if let Ok(taken) = &taken {
             self.protocol.recording.issued(taken, began);
         }
+
         let is_low = buffer.is_low();
         drop(buffer);
         if is_low {
-            self.refill_ahead();
+            self.prefetch();
         }
         Ok(taken)
     }
@@ -157,18 +167,19 @@ impl Generator {
     /// empty.
     pub(crate) fn or_refill<T>(
         self: &Arc<Self>,
-        taken: Result<Result<T, u64>, Error>,
+        taken: Result<Result<T, Shortfall>, Error>,
     ) -> Result<T, TryNextError> {
         if let Ok(taken) = taken.map_err(|error| TryNextError::of(self.classify(error)))? {
             return Ok(taken);
         }
+
         // The final IDs may still be in flight: a reservation raises the watermark before it fills
         // the buffer, and stays busy until both are done.
         if !self.in_flight.is_busy() && self.remaining() == 0 {
             return Err(TryNextError::Exhausted);
         }
-        if self.reserves_ahead() {
-            self.refill_ahead();
+        if self.prefetches() {
+            self.prefetch();
         }
         Err(TryNextError::Empty)
     }
@@ -181,6 +192,7 @@ impl Generator {
         // Read this before the checks: any later change starts a new generation, which invalidates
         // whatever this guard publishes.
         let generation = state.generation();
+
         if self.is_closed() {
             let sequence = state.sequence.clone();
             return Err(Error::Closed { sequence });
@@ -190,11 +202,13 @@ impl Generator {
             buffer.burn_all(RecordKind::Stopped);
             return Err(stop.into());
         }
+
         if let Some(floor) = state.floor() {
             buffer.observe(LamportTimestamp::new(floor, Uuid::nil()));
         }
+
         let low_water =
-            if self.reserves_ahead() { self.tracker().low_water(self.policy.ahead) } else { 0 };
+            if self.prefetches() { self.tracker().low_water(self.policy.ahead) } else { 0 };
         buffer.allow(generation, low_water);
         Ok(buffer)
     }
@@ -231,7 +245,7 @@ impl Generator {
     }
 
     /// Returns whether to prefetch. S15: strict sequences never do.
-    fn reserves_ahead(&self) -> bool {
+    fn prefetches(&self) -> bool {
         self.policy.prefetch && !self.is_strict
     }
 
@@ -271,7 +285,7 @@ impl Generator {
             conflicts: counts.conflicts.load(Ordering::Relaxed),
             unknown: counts.unknown.load(Ordering::Relaxed),
             block_size,
-            reserve_time: self.reserve.as_ref().map(|reserve| reserve.time_of(buffer.len())),
+            reserve_time: self.outage_buffer.as_ref().map(|outage| outage.time_of(buffer.len())),
         }
     }
 }

@@ -25,8 +25,9 @@ impl Share {
     /// Returns the ID at `index`, or `None` if the caller joined after the write was sent.
     pub(crate) fn at(&self, index: u64) -> Option<Reservation> {
         let ids = self.0?;
-        let from_here = if index == 0 { Some(ids.range) } else { ids.range.split(index).1 };
-        from_here.map(|range| Reservation { range: range.split(1).0, ..ids })
+        let from_index = if index == 0 { ids.range } else { ids.range.split(index).1? };
+        let (range, _) = from_index.split(1);
+        Some(Reservation { range, ..ids })
     }
 }
 
@@ -41,8 +42,21 @@ struct State {
     started: u64,
     /// Boxed to keep idle generators small.
     current: Option<Box<Current>>,
-    /// Callers waiting for a dedicated reservation, with their deadlines.
-    queue: VecDeque<(oneshot::Sender<Permit>, Instant)>,
+    queue: VecDeque<QueuedCaller>,
+}
+
+/// A caller that waits for a reservation of its own.
+#[derive(Debug)]
+struct QueuedCaller {
+    sender: oneshot::Sender<Permit>,
+    deadline: Instant,
+}
+
+impl QueuedCaller {
+    fn is_gone(&self) -> bool {
+        // A caller past its deadline has timed out, or its runtime has stalled.
+        self.sender.is_closed() || self.deadline <= Instant::now()
+    }
 }
 
 #[derive(Debug)]
@@ -104,7 +118,8 @@ impl State {
         self.started += 1;
         let expires = deadline + GRACE;
         let (sender, outcome) = broadcast::channel(1);
-        let (number, demand) = (self.started, Demand::default());
+        let number = self.started;
+        let demand = Demand::default();
         self.current = Some(Box::new(Current { number, expires, outcome, demand }));
         Permit { in_flight: in_flight.clone(), number, outcome: sender }
     }
@@ -113,18 +128,16 @@ impl State {
     /// permit if that caller was just canceled; drop it outside the lock, which its destructor
     /// takes.
     fn start_next(&mut self, in_flight: &Arc<InFlight>) -> Option<Permit> {
-        // A caller past its deadline has timed out, or its runtime has stalled.
-        let is_gone = |(caller, deadline): &(oneshot::Sender<Permit>, Instant)| {
-            caller.is_closed() || *deadline <= Instant::now()
-        };
-        while self.queue.front().is_some_and(is_gone) {
+        while self.queue.front().is_some_and(QueuedCaller::is_gone) {
             self.queue.pop_front();
         }
         if !self.is_free() {
             return None;
         }
-        let (caller, deadline) = self.queue.pop_front()?;
-        caller.send(self.start(in_flight, deadline)).err()
+
+        let caller = self.queue.pop_front()?;
+        let permit = self.start(in_flight, caller.deadline);
+        caller.sender.send(permit).err()
     }
 }
 
@@ -139,12 +152,12 @@ impl InFlight {
         let mut state = lock(&self.state);
         let permit = state.is_free().then(|| state.start(self, deadline));
         let Some(current) = &mut state.current else { unreachable!("a reservation is in flight") };
+
         let index = current.demand.total(u64::MAX);
         if ids > 0 {
             *current.demand.0.entry(ids).or_default() += 1;
         }
-        let (outcome, expires) = (current.outcome.resubscribe(), current.expires);
-        Joined { permit, outcome, expires, index }
+        Joined { permit, outcome: current.outcome.resubscribe(), expires: current.expires, index }
     }
 
     /// Waits in FIFO order for a dedicated permit. Returns `None` at the deadline.
@@ -153,10 +166,14 @@ impl InFlight {
     /// other callers.
     pub(crate) async fn acquire(self: &Arc<Self>, deadline: Instant) -> Option<Permit> {
         let (sender, mut permit) = oneshot::channel();
-        lock(&self.state).queue.push_back((sender, deadline));
+        lock(&self.state).queue.push_back(QueuedCaller { sender, deadline });
+
         while Instant::now() < deadline {
-            let returned = lock(&self.state).start_next(self);
-            drop(returned);
+            // A permit takes the lock when it is dropped, so it must outlive this statement.
+            let undelivered = lock(&self.state).start_next(self);
+            drop(undelivered);
+
+            // A stalled reservation never passes its permit on, so look again when it expires.
             let expires =
                 lock(&self.state).current.as_ref().map_or(deadline, |current| current.expires);
             if let Ok(permit) = timeout_at(expires.min(deadline), &mut permit).await {
@@ -208,6 +225,11 @@ impl Permit {
         let state = lock(&self.in_flight.state);
         let own = state.current.as_ref().filter(|current| current.number == self.number);
         own.map(|current| current.demand.clone()).unwrap_or_default()
+    }
+
+    /// Returns whether any caller has requested IDs from this reservation.
+    pub(crate) fn has_demand(&self) -> bool {
+        self.demand().total(u64::MAX) > 0
     }
 
     /// Ends the reservation and notifies its waiting callers.

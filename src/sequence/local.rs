@@ -3,7 +3,8 @@
 use std::fmt;
 use std::sync::Arc;
 
-use super::generator::Generator;
+use super::buffer::Blocks;
+use super::generator::{Generator, Shortfall};
 use super::state::TryNextError;
 use crate::error::Error;
 use crate::handle::SequenceState;
@@ -44,6 +45,19 @@ pub struct LocalSequence {
     batch_size: u64,
     /// Identifies this handle in a history.
     number: u32,
+}
+
+/// The IDs that a handle asks its generator for.
+struct BatchRequest {
+    size: u64,
+    /// The end of the previous batch. The next must lie beyond it, to keep the IDs in order.
+    after: Option<i64>,
+}
+
+impl BatchRequest {
+    fn take_from(&self, blocks: &mut Blocks) -> Result<Reservation, Shortfall> {
+        blocks.lend(self.size, self.after).ok_or(Shortfall(1))
+    }
 }
 
 /// The size of the first batch. Each later batch doubles.
@@ -133,9 +147,9 @@ impl LocalSequence {
             if let Some(id) = self.next_checked(began)? {
                 return Ok(id);
             }
-            let (batch_size, after) = self.wanted();
-            let lent =
-                self.generator.take(|blocks| blocks.lend(batch_size, after).ok_or(1)).await?;
+
+            let request = self.next_batch();
+            let lent = self.generator.take(|blocks| request.take_from(blocks)).await?;
             self.accept(lent);
         }
     }
@@ -148,9 +162,9 @@ impl LocalSequence {
             if let Some(id) = self.next_checked(began).map_err(TryNextError::of)? {
                 return Ok(id);
             }
-            let (batch_size, after) = self.wanted();
-            let lent =
-                self.generator.try_take(|blocks| blocks.lend(batch_size, after).ok_or(1), began);
+
+            let request = self.next_batch();
+            let lent = self.generator.try_take(|blocks| request.take_from(blocks), began);
             let lent = self.generator.or_refill(lent)?;
             self.accept(lent);
         }
@@ -160,10 +174,13 @@ impl LocalSequence {
     fn next_checked(&mut self, began: u64) -> Result<Option<i64>, Error> {
         let generator = self.generator.clone();
         let mut buffer = generator.lock().map_err(|error| generator.classify(error))?;
+
         let rest = self.rest().and_then(|rest| buffer.keep_lent(rest));
-        (self.next, self.left) = rest.map_or((0, 0), |rest| (rest.range.first(), rest.range.len()));
+        self.next = rest.map_or(0, |rest| rest.range.first());
+        self.left = rest.map_or(0, |rest| rest.range.len());
         let recording = &generator.protocol.recording;
         self.generation = if recording.is_on() { RECORDED } else { buffer.generation() };
+
         let id = self.advance();
         if let Some(id) = id {
             recording.issued_locally(id, self.number, began);
@@ -171,15 +188,16 @@ impl LocalSequence {
         Ok(id)
     }
 
-    fn wanted(&mut self) -> (u64, Option<i64>) {
-        let batch_size = self.batch_size;
-        self.batch_size = (batch_size * 2).min(MAX_BATCH);
-        (batch_size, self.lent.map(|lent| lent.range.last()))
+    fn next_batch(&mut self) -> BatchRequest {
+        let size = self.batch_size;
+        self.batch_size = (size * 2).min(MAX_BATCH);
+        BatchRequest { size, after: self.lent.map(|lent| lent.range.last()) }
     }
 
     fn accept(&mut self, lent: Reservation) {
         self.lent = Some(lent);
-        (self.next, self.left) = (lent.range.first(), lent.range.len());
+        self.next = lent.range.first();
+        self.left = lent.range.len();
     }
 
     /// Returns the unissued part of the batch.

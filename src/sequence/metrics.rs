@@ -40,6 +40,7 @@ impl Metrics {
             // Count the callers that are about to be served, since the key may not be used again.
             now.given = now.reserved.saturating_sub(now.burned);
         }
+
         // Release the lock before calling the application's recorder.
         let previous = lock(&self.previous).replace(Box::new(now));
         let previous = previous.unwrap_or_default();
@@ -51,6 +52,7 @@ impl Metrics {
         count("lamport_seq_reservations_total", now.reservations, previous.reservations);
         count("lamport_seq_conflicts_total", now.conflicts, previous.conflicts);
         count("lamport_seq_unknown_outcomes_total", now.unknown, previous.unknown);
+
         // The keys of a sequence share its labels, so their gauges would overwrite each other.
         if self.is_key {
             return;

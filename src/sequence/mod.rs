@@ -1,7 +1,12 @@
 //! [`Sequence`], the public ID generator.
 //!
-//! When the buffer is empty, a call continues through `refill.rs` and `protocol/mod.rs` to the
-//! store's `swap`.
+//! A call of [`Sequence::next_id`] goes only as far down this list as it must:
+//!
+//! 1. `buffer/dispenser.rs` issues a buffered ID without locking.
+//! 2. `generator.rs` locks the buffer, checks that its IDs are still valid, and takes one.
+//! 3. `refill.rs` waits for a reservation, which concurrent callers share (`in_flight.rs`).
+//! 4. `block_size.rs` and `demand.rs` choose the size of the block.
+//! 5. `protocol/mod.rs` reserves the block with the store's conditional write, `swap`.
 
 mod block_size;
 mod buffer;
@@ -12,10 +17,10 @@ mod generator;
 mod in_flight;
 mod local;
 mod metrics;
+mod outage_buffer;
 mod per_key;
 mod range;
 mod refill;
-mod reserve;
 mod state;
 mod supervisor;
 mod timeout;
@@ -31,7 +36,7 @@ pub(crate) use self::builder::check_ahead;
 pub use self::builder::{SequenceBuilder, wait_for_room};
 pub use self::call_queue::{Call, CallQueue};
 pub(crate) use self::demand::MIN_LOOKAHEAD;
-use self::generator::Generator;
+use self::generator::{Generator, Shortfall};
 pub use self::local::LocalSequence;
 pub use self::per_key::{PerKeySequence, PerKeySequenceBuilder};
 pub use self::state::{State, Statistics, TryNextError};
@@ -151,14 +156,16 @@ impl Sequence {
         if self.current().is_strict() {
             return if count == 0 { Ok(vec![]) } else { Ok(vec![self.reserve(count).await?]) };
         }
+
         let take_or_shortfall = |blocks: &mut Blocks| {
-            blocks.next_many(count).ok_or_else(|| count.saturating_sub(blocks.len()))
+            blocks.next_many(count).ok_or_else(|| Shortfall(count.saturating_sub(blocks.len())))
         };
         let mut taken = self.current().take(take_or_shortfall).await;
         if let Err(Error::Exhausted { left, wanted, .. }) = &mut taken {
             // Report this caller's request and the buffered IDs, not the shared reservation's
             // figures.
-            (*left, *wanted) = (self.remaining(), count);
+            *left = self.remaining();
+            *wanted = count;
         }
         taken
     }
@@ -179,20 +186,15 @@ impl Sequence {
     pub async fn next_range(&self, count: u64) -> Result<IdRange, Error> {
         self.generator.ready().await;
         self.check_jump(count)?;
+
         // A block is only guaranteed to fit a small jump (S12), because other clients may advance
         // the row. Strict sequences have no blocks (S15).
         if count == 0 || count > SMALL_JUMP || self.current().is_strict() {
             return self.reserve(count).await;
         }
+
         let take_or_shortfall = |blocks: &mut Blocks| {
-            blocks.next_range(count).ok_or_else(|| {
-                let known_row = self.current().known_row();
-                let value = known_row.timestamp.value;
-                // Near the end, the range must include the buffered IDs. Elsewhere, request the
-                // full count, because another client may reserve the adjacent IDs.
-                let is_near_the_end = known_row.definition().remaining(value) < count;
-                if is_near_the_end { count - blocks.run_up_to(value) } else { count }
-            })
+            blocks.next_range(count).ok_or_else(|| self.range_shortfall(blocks, count))
         };
         let mut taken = self.current().take(take_or_shortfall).await;
         if let Err(Error::Exhausted { left, wanted, .. }) = &mut taken {
@@ -201,12 +203,20 @@ impl Sequence {
             *left = left.saturating_add(self.current().peek().run_up_to(value));
             *wanted = count;
         }
-        let parts = taken?;
-        let range = parts
-            .first()
-            .zip(parts.last())
-            .and_then(|(first, last)| IdRange::new(first.first(), last.last(), first.increment()));
+
+        let range = span_of(&taken?);
         Ok(range.unwrap_or_else(|| unreachable!("the parts are contiguous")))
+    }
+
+    /// Returns how many IDs to reserve so that `blocks` holds `count` contiguous ones.
+    fn range_shortfall(&self, blocks: &mut Blocks, count: u64) -> Shortfall {
+        let known_row = self.current().known_row();
+        let value = known_row.timestamp.value;
+
+        // Near the end, the range must include the buffered IDs. Elsewhere, request the full
+        // count, because another client may reserve the adjacent IDs.
+        let is_near_the_end = known_row.definition().remaining(value) < count;
+        Shortfall(if is_near_the_end { count - blocks.run_up_to(value) } else { count })
     }
 
     /// Reserves exactly `count` contiguous IDs directly from the store.
@@ -216,8 +226,8 @@ impl Sequence {
     /// whose cost is described under [`next_id`](Self::next_id).
     ///
     /// In a store that skips ahead after a crash, a range of 10,001 to 800,000 IDs first waits for
-    /// earlier reservations to reach the cluster's disks, if it would otherwise delay other clients.
-    /// It reserves regardless after about 25 seconds plus half of the
+    /// earlier reservations to reach the cluster's disks, if it would otherwise delay other
+    /// clients. It reserves regardless after about 25 seconds plus half of the
     /// [timeout](SequenceBuilder::timeout), so give a batch job a timeout of some minutes.
     ///
     /// # Errors
@@ -284,6 +294,7 @@ impl Sequence {
         let value = known_row.timestamp.value;
         let after = definition.furthest(seen.value, value);
         self.check_jump(definition.remaining(value) - definition.remaining(after))?;
+
         let generator = self.current();
         generator.observe(seen, began).map_err(|error| generator.classify(error))
     }
@@ -346,6 +357,7 @@ impl Sequence {
                 _ => State::Stopped { cause },
             };
         }
+
         if generator.is_closed() {
             return State::Closed;
         }
@@ -380,7 +392,7 @@ impl Sequence {
         if generator.is_strict() {
             return generator.lock().map(drop).map_err(|error| generator.classify(error));
         }
-        generator.take(|blocks| if blocks.len() > 0 { Ok(()) } else { Err(1) }).await
+        generator.take(|blocks| if blocks.len() > 0 { Ok(()) } else { Err(Shortfall(1)) }).await
     }
 
     /// Closes this generator and all its clones. Buffered IDs are burned, and further calls fail
@@ -398,7 +410,8 @@ impl Sequence {
     /// [`Error::JumpTooFar`] if `count` exceeds 1,000,000, 1% of the remaining IDs, and any
     /// [`max_jump`](SequenceBuilder::max_jump).
     pub fn check_jump(&self, count: u64) -> Result<(), Error> {
-        let (known_row, max_jump) = (self.current().known_row(), self.current().policy.max_jump);
+        let known_row = self.current().known_row();
+        let max_jump = self.current().policy.max_jump;
         let state = &self.current().protocol.state;
         state.check_jump(&known_row.definition(), known_row.timestamp.value, count, max_jump)
     }
@@ -408,6 +421,13 @@ impl Sequence {
     pub fn consent(&self, count: u64) -> Result<(), Error> {
         self.check_jump(count)
     }
+}
+
+/// Returns the range from the start of the first part to the end of the last.
+fn span_of(parts: &[IdRange]) -> Option<IdRange> {
+    let head = parts.first()?;
+    let tail = parts.last()?;
+    IdRange::new(head.first(), tail.last(), head.increment())
 }
 
 /// The future of [`Sequence::next_id`]. An `async fn` would slow down the buffered case.
@@ -427,6 +447,7 @@ impl Future for NextId<'_> {
         {
             return Poll::Ready(Ok(id));
         }
+
         let generator = self.generator;
         let wait = || Box::pin(async move { generator.ready().await.next_id().await }) as _;
         let waiting = self.waiting.get_or_insert_with(wait);

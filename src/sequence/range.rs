@@ -35,6 +35,9 @@ enum Outcome {
 
 impl Generator {
     /// Reserves exactly `count` IDs for one caller.
+    ///
+    /// Where only so many IDs may be reserved beyond what is on the cluster's disks, a large range
+    /// first waits for enough [`Room`], so that it does not make all other clients wait.
     pub(crate) async fn reserve(self: &Arc<Self>, count: u64) -> Result<IdRange, Error> {
         let began = self.protocol.recording.now();
         let mut request = RangeRequest { count, needed: Room::for_range(count), began };
@@ -48,8 +51,8 @@ impl Generator {
                 Outcome::NoRoom { needed } => needed,
             };
 
-            // The wait gets time of its own, and then up to half of the timeout. It holds no permit,
-            // so this generator's other callers go on reserving.
+            // The wait gets time of its own, and then up to half of the timeout. It holds no
+            // permit, so this generator's other callers go on reserving.
             let extra_time = self.policy.room_wait.max(self.protocol.handle.guard().max_wait());
             let end = called + extra_time + (original_deadline - called) / 2;
             let on_wait = || self.log_wait_for_room();
@@ -73,6 +76,7 @@ impl Generator {
         );
     }
 
+    /// Runs the reservation in a task of its own, and starts another if that task dies.
     async fn try_reserve(
         self: &Arc<Self>,
         request: RangeRequest,
@@ -112,17 +116,19 @@ impl Generator {
             permit.extend(self.protocol.handle.guard().max_wait());
             let outcome = self.reserve_range(request, deadline).await;
             if let Err(Ok(Outcome::Issued(range))) = reply.send(outcome) {
+                // The caller was canceled during the reservation, so the range is burned.
                 self.peek().lose(range.len());
             }
         }
 
-        if Instant::now() < deadline && permit.demand().total(u64::MAX) > 0 {
+        if Instant::now() < deadline && permit.has_demand() {
             self.refill(permit, &*self.policy.blocks, deadline).await;
         } else {
             permit.finish(Ok(Share::default()));
         }
     }
 
+    /// Reserves and issues the range, unless it lacks the room that the request needs.
     async fn reserve_range(
         &self,
         RangeRequest { count, needed, began }: RangeRequest,
@@ -130,17 +136,21 @@ impl Generator {
     ) -> Result<Outcome, Error> {
         let guard = self.protocol.handle.guard();
         let name = self.protocol.name();
-        let shared = self.read_synced_for(count).await;
+        let on_disk = self.read_synced_for(count).await;
+
+        // The room is checked again after each conflict, but one warning is enough.
         let warning = Once::new();
-        let check_room = |row: &Row| match (guard.room(name, row, shared), needed) {
-            (None, _) => Ok(()),
-            (Some(room), Some(needed)) if room < needed => Err(Outcome::NoRoom { needed }),
-            (Some(room), _) => {
-                if room.is_used_up_by(count) {
-                    warning.call_once(|| guard.warn_that_others_wait(name, count));
-                }
-                Ok(())
+        let check_room = |row: &Row| {
+            let Some(room) = guard.room(name, row, on_disk) else { return Ok(()) };
+            if let Some(needed) = needed
+                && room < needed
+            {
+                return Err(Outcome::NoRoom { needed });
             }
+            if room.is_used_up_by(count) {
+                warning.call_once(|| guard.warn_that_others_wait(name, count));
+            }
+            Ok(())
         };
 
         loop {
@@ -155,24 +165,26 @@ impl Generator {
                 Ok(reserved) => reserved,
                 Err(no_room) => return Ok(no_room),
             };
-            if self.hand_over(reserved, began)? {
-                return Ok(Outcome::Issued(reserved.range));
+            if let Some(range) = self.hand_over(reserved, began)? {
+                return Ok(Outcome::Issued(range));
             }
         }
     }
 
-    /// Issues a reserved range. Returns `false` if a floor observed in the meantime invalidates it
-    /// (S14).
-    fn hand_over(&self, reserved: Reservation, began: u64) -> Result<bool, Error> {
+    /// Issues a reserved range. Burns it and returns `None` if the generator has observed an ID in
+    /// or beyond it in the meantime (S14).
+    fn hand_over(&self, reserved: Reservation, began: u64) -> Result<Option<IdRange>, Error> {
         let mut buffer = self.lock()?;
         buffer.count(reserved.range.len());
+
         let is_issued =
             if self.is_strict() { buffer.grant(reserved) } else { buffer.bypass(reserved) };
-        if is_issued {
-            self.protocol.recording.issued(&reserved.range, began);
-        } else {
+        if !is_issued {
             buffer.report_unused(RecordKind::Skipped, reserved);
+            return Ok(None);
         }
-        Ok(is_issued)
+
+        self.protocol.recording.issued(&reserved.range, began);
+        Ok(Some(reserved.range))
     }
 }

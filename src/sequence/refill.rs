@@ -12,7 +12,7 @@ use tracing::Instrument as _;
 use super::block_size::{self, BlockPolicy, REMAINING_DIVISOR};
 use super::buffer::Blocks;
 use super::demand::Limits;
-use super::generator::Generator;
+use super::generator::{Generator, Shortfall};
 use super::in_flight::{Joined, Outcome, Permit, Share};
 use super::timeout::Timeout;
 use crate::error::Error;
@@ -34,7 +34,7 @@ impl Generator {
         if let Some(id) = self.next_recorded(began) {
             return Ok(id);
         }
-        self.take(|blocks| blocks.next().ok_or(1)).await
+        self.take(|blocks| blocks.next().ok_or(Shortfall(1))).await
     }
 
     /// Returns the next ID of a strict sequence. The timeout runs from `called`.
@@ -44,11 +44,9 @@ impl Generator {
     }
 
     /// Applies `take` to the buffer, refilling until it succeeds or the deadline passes.
-    ///
-    /// On failure, `take` returns the number of IDs missing.
     pub(crate) async fn take<T: Recorded>(
         self: &Arc<Self>,
-        take: impl Fn(&mut Blocks) -> Result<T, u64>,
+        take: impl Fn(&mut Blocks) -> Result<T, Shortfall>,
     ) -> Result<T, Error> {
         let began = self.protocol.recording.now();
         self.wait_until_served(Instant::now(), |_| self.try_take(&take, began)).await
@@ -56,20 +54,22 @@ impl Generator {
 
     /// Calls `serve` until it succeeds, waiting for a reservation between calls.
     ///
-    /// `serve` receives the strict ID reserved for this caller, if any. Its inner error is the
-    /// number of IDs missing.
+    /// `serve` receives the strict ID reserved for this caller, if any.
     async fn wait_until_served<T>(
         self: &Arc<Self>,
         called: Instant,
-        serve: impl Fn(Option<Reservation>) -> Result<Result<T, u64>, Error>,
+        serve: impl Fn(Option<Reservation>) -> Result<Result<T, Shortfall>, Error>,
     ) -> Result<T, Error> {
         let mut timeout = Timeout::new(&self.protocol, called, self.policy.timeout);
-        let (mut own, classify) = (None, |error| self.classify(error));
+        let classify = |error| self.classify(error);
+        let mut own = None;
+
         loop {
             let missing = match serve(own.take()).map_err(classify)? {
                 Ok(served) => return Ok(served),
-                Err(missing) => missing,
+                Err(Shortfall(missing)) => missing,
             };
+
             timeout.check()?;
             let joined = self.join(missing, timeout.deadline);
             own = Self::wait_for_share(joined, missing, &mut timeout).await.map_err(classify)?;
@@ -102,15 +102,19 @@ impl Generator {
         Ok(None)
     }
 
-    /// S15: issues the ID reserved for this caller, if any.
+    /// Issues the ID of a strict sequence that was reserved for this caller, if any (S15).
     pub(super) fn grant(
         &self,
         own: Option<Reservation>,
         began: u64,
-    ) -> Result<Result<i64, u64>, Error> {
+    ) -> Result<Result<i64, Shortfall>, Error> {
         let mut buffer = self.lock()?;
-        // S14: a floor observed while the caller waited still applies.
-        let Some(own) = own.filter(|own| buffer.redeem(*own)) else { return Ok(Err(1)) };
+        let Some(own) = own else { return Ok(Err(Shortfall(1))) };
+        if !buffer.redeem(own) {
+            // The generator observed this ID or a later one while the caller waited (S14).
+            return Ok(Err(Shortfall(1)));
+        }
+
         let id = own.range.first();
         self.protocol.recording.issued(&id, began);
         Ok(Ok(id))
@@ -118,7 +122,7 @@ impl Generator {
 
     /// Starts a prefetch, unless a reservation is in flight or the sequence is known to be
     /// exhausted.
-    pub(crate) fn refill_ahead(self: &Arc<Self>) {
+    pub(crate) fn prefetch(self: &Arc<Self>) {
         let known_row = self.known_row();
         if known_row.definition().remaining(known_row.timestamp.value) == 0 {
             return;
@@ -128,8 +132,9 @@ impl Generator {
 
     /// Spawns a refill. S11: canceling a caller must not cancel a conditional write.
     pub(crate) fn spawn_refill(self: &Arc<Self>, permit: Permit, deadline: Instant) {
-        // Its task may have ended with the runtime that opened the sequence.
-        self.keep_reserve();
+        // The background task may have ended with the runtime that opened the sequence.
+        self.keep_outage_buffer();
+
         let generator = self.clone();
         let span = tracing::debug_span!("refill", sequence = %self.protocol.name());
         let refill =
@@ -143,14 +148,18 @@ impl Generator {
         let began = Instant::now();
         permit.extend(self.protocol.handle.guard().max_wait());
         let outcome = self.reserve_block(&permit, blocks, deadline).await;
+
         // Read these before waking the callers: locking the buffer can burn an ID that is being
         // taken concurrently.
-        let (statistics, remaining) = (self.statistics(), self.remaining());
+        let statistics = self.statistics();
+        let remaining = self.remaining();
         permit.finish(outcome);
+
         self.metrics.took(began.elapsed());
         self.metrics.report(statistics, remaining);
     }
 
+    /// Measures the demand, reserves a block for it, and makes its IDs available.
     async fn reserve_block(
         &self,
         permit: &Permit,
@@ -164,13 +173,14 @@ impl Generator {
         let issued = self.lock()?.issued();
         self.tracker().begin(issued);
 
-        // A block that seems to have no room grows with the demand, so fast use must know the room.
+        // A block that seems to need a wait for the disks is enlarged to last through it. Where
+        // that would make it large, first read how much is really on disk.
         let wait = self.protocol.handle.guard().max_wait();
         let largest = self.tracker().waiting_block(wait);
-        let shared = self.read_synced_for(largest).await;
+        let on_disk = self.read_synced_for(largest).await;
 
         let earlier_conflicts = self.protocol.counts.conflicts.load(Ordering::Relaxed);
-        let request = |row: &Row| self.block_request(row, permit, blocks, shared);
+        let request = |row: &Row| self.block_request(row, permit, blocks, on_disk);
         let block = self.protocol.reserve(request, deadline).await?;
         let conflicts = self.protocol.counts.conflicts.load(Ordering::Relaxed) - earlier_conflicts;
         tracing::debug!(range = %block.range, conflicts, "reserved");
@@ -181,7 +191,8 @@ impl Generator {
         Ok(self.put(block, permit))
     }
 
-    /// Reads the value that is on disk, if the room in the margin matters to a reservation of `ids`.
+    /// Reads the value that is on disk, if the room in the margin matters to a reservation of
+    /// `ids`.
     pub(super) async fn read_synced_for(&self, ids: u64) -> Option<i64> {
         if ids <= Room::SMALL_REQUEST {
             return None;
@@ -191,19 +202,23 @@ impl Generator {
 
     /// Returns the total issued, if the IDs have run out in a wait for the disk since `began`.
     fn starved_at(&self, permit: &Permit, began: Instant) -> Option<u64> {
-        self.protocol.handle.guard().last_wait(self.protocol.name()).filter(|at| *at >= began)?;
-        let is_awaited = permit.demand().total(u64::MAX) > 0;
+        let last_wait = self.protocol.handle.guard().last_wait(self.protocol.name())?;
+        if last_wait < began {
+            return None;
+        }
+
+        let is_awaited = permit.has_demand();
         let buffer = self.peek();
         (is_awaited || buffer.len() == 0).then(|| buffer.issued())
     }
 
-    /// Sizes the next block, given the current `row` and the `shared` value that is on disk.
+    /// Sizes the next block, given the current `row` and the value that is `on_disk`.
     fn block_request(
         &self,
         row: &Row,
         permit: &Permit,
         blocks: &dyn BlockPolicy,
-        shared: Option<i64>,
+        on_disk: Option<i64>,
     ) -> Request {
         let definition = row.definition();
         let value = row.timestamp.value;
@@ -216,18 +231,8 @@ impl Generator {
         let limit = definition.max_unconfirmed_jump(value);
         let preferred = block_size::size(blocks, &usage, awaited, limit);
 
-        let guard = self.protocol.handle.guard();
-        let room = guard.room(self.protocol.name(), row, shared);
-        let limits = room.zip(self.policy.sizes.as_ref()).map(|(room, sizes)| {
-            let outruns_disks = self.reserve.as_ref().is_some_and(|it| it.outruns_disks());
-            let least = if outruns_disks { preferred } else { awaited.max(*sizes.start()) };
-            Limits {
-                room,
-                wait: guard.max_wait(),
-                least: least.min(preferred),
-                most: (*sizes.end()).min(left / REMAINING_DIVISOR),
-            }
-        });
+        let room = self.protocol.handle.guard().room(self.protocol.name(), row, on_disk);
+        let limits = room.and_then(|room| self.block_limits(room, preferred, awaited, left));
         let wanted = self.tracker().fit(preferred, self.policy.ahead, limits);
 
         Request {
@@ -241,6 +246,22 @@ impl Generator {
         }
     }
 
+    /// Returns how far a block may differ from its `preferred` size to suit the `room`, or `None`
+    /// if its size is not adjustable. Callers are waiting for `awaited` of the IDs that are `left`.
+    fn block_limits(&self, room: Room, preferred: u64, awaited: u64, left: u64) -> Option<Limits> {
+        let sizes = self.policy.sizes.as_ref()?;
+        let must_not_cut =
+            self.outage_buffer.as_ref().is_some_and(|outage| outage.needs_waiting_blocks());
+        let least = if must_not_cut { preferred } else { awaited.max(*sizes.start()) };
+
+        Some(Limits {
+            room,
+            wait: self.protocol.handle.guard().max_wait(),
+            least: least.min(preferred),
+            most: (*sizes.end()).min(left / REMAINING_DIVISOR),
+        })
+    }
+
     /// Buffers a block or, for a strict sequence, returns it for the waiting callers.
     fn put(&self, block: Reservation, permit: &Permit) -> Share {
         let mut buffer = self.peek();
@@ -250,6 +271,7 @@ impl Generator {
             buffer.report_unused(why, block);
             return Share::default();
         }
+
         if self.is_strict() {
             buffer.promise(block.range.len());
             return Share(Some(block));

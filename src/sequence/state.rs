@@ -27,7 +27,7 @@ pub struct Statistics {
     /// The size of the latest block, or 0 before the first.
     pub block_size: u64,
     /// How long the buffered IDs last at the recent rate, or at one ID per second if that is more.
-    /// `None` unless the generator keeps a [reserve](crate::SequenceBuilder::ahead).
+    /// `None` unless the buffer is [filled in the background](crate::SequenceBuilder::ahead).
     pub reserve_time: Option<Duration>,
 }
 

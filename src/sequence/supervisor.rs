@@ -1,8 +1,9 @@
 //! Keeps the sequences of a [`Client`](crate::Client) working after a recovery.
 //!
 //! A stopped generator never issues another ID (S5). Once the follower has accepted the recovery
-//! (S20), the supervisor opens a new one, and links it to the old one as its *successor*. All clones
-//! of the sequence then find it. A per-key sequence replaces its parent instead, at its next call.
+//! (S20), the supervisor opens a new one, and links it to the old one as its *successor*. All
+//! clones of the sequence then find it. A per-key sequence replaces its parent instead, at its next
+//! call.
 
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::Duration;
@@ -46,14 +47,20 @@ impl Supervisor {
     /// Also returns a receiver that completes at shutdown, or when the supervisor is dropped.
     pub(crate) fn new(runtime: Option<Handle>) -> (Arc<Self>, oneshot::Receiver<()>) {
         let (running, ended) = oneshot::channel();
-        let (generators, running) = (Mutex::new(Some(Vec::new())), Mutex::new(Some(running)));
-        (Arc::new(Self { runtime, generators, running }), ended)
+        let supervisor = Self {
+            runtime,
+            generators: Mutex::new(Some(Vec::new())),
+            running: Mutex::new(Some(running)),
+        };
+        (Arc::new(supervisor), ended)
     }
 
     /// Fails after a shutdown.
     pub(super) fn check_open(&self, name: &SequenceName) -> Result<(), Error> {
-        let is_open = lock(&self.generators).is_some();
-        is_open.then_some(()).ok_or_else(|| Error::Closed { sequence: name.clone() })
+        if lock(&self.generators).is_none() {
+            return Err(Error::Closed { sequence: name.clone() });
+        }
+        Ok(())
     }
 
     /// Looks after `generator` from now on, or fails after a shutdown.
@@ -80,7 +87,8 @@ impl Supervisor {
             generators.retain(|generator| generator.strong_count() > 0);
             recovered.extend(generators.iter().filter_map(Weak::upgrade));
         }
-        recovered.retain(|it| it.protocol.state.is_superseded() && !it.is_closed());
+
+        recovered.retain(|old| old.protocol.state.is_superseded() && !old.is_closed());
         join_all(recovered.iter().map(|generator| generator.open_successor())).await;
     }
 
@@ -88,8 +96,10 @@ impl Supervisor {
     pub(crate) fn shut_down(&self) -> Vec<Sequence> {
         lock(&self.running).take();
         let generators = lock(&self.generators).take().unwrap_or_default();
-        let current =
-            generators.iter().filter_map(Weak::upgrade).filter(|it| it.replaced().is_none());
+        let current = generators
+            .iter()
+            .filter_map(Weak::upgrade)
+            .filter(|generator| generator.replaced().is_none());
         current.map(|generator| Sequence { generator }).collect()
     }
 }
@@ -123,10 +133,12 @@ impl Generator {
     /// Like [`current`](Self::current), but waits for a successor that is being opened.
     pub(super) async fn ready(self: &Arc<Self>) -> &Arc<Self> {
         let mut deadline = None;
-        while self.current().awaits_successor()
-            && Instant::now()
-                < *deadline.get_or_insert_with(|| Instant::now() + self.policy.timeout)
-        {
+        while self.current().awaits_successor() {
+            // Most calls never get here, and need not read the clock.
+            let deadline = *deadline.get_or_insert_with(|| Instant::now() + self.policy.timeout);
+            if Instant::now() >= deadline {
+                break;
+            }
             sleep(PAUSE).await;
         }
         self.current()
@@ -135,7 +147,7 @@ impl Generator {
     fn awaits_successor(&self) -> bool {
         self.protocol.state.is_superseded()
             && !self.is_closed()
-            && self.successor.as_ref().is_some_and(|it| lock(&it.refusal).is_none())
+            && self.successor.as_ref().is_some_and(|successor| lock(&successor.refusal).is_none())
     }
 
     /// Like [`next`](Self::next), for a generator that may have been replaced. The successor is
@@ -150,10 +162,14 @@ impl Generator {
         self.replaced()?.current().next()
     }
 
+    /// Returns the successor if it has yet to be opened.
+    fn unopened_successor(&self) -> Option<&Successor> {
+        self.successor.as_deref().filter(|successor| successor.next.get().is_none())
+    }
+
+    /// Opens the generator that replaces this one. After a failure, the supervisor tries again.
     async fn open_successor(&self) {
-        let Some(successor) = self.successor.as_ref().filter(|it| it.next.get().is_none()) else {
-            return;
-        };
+        let Some(successor) = self.unopened_successor() else { return };
         let next = match successor.builder.clone().await {
             Ok(sequence) => sequence.generator,
             Err(error) => {
@@ -162,15 +178,20 @@ impl Generator {
                 return;
             }
         };
-        // S14: the floor outlives the recovery.
-        let (last, row) = (self.peek().last(), next.known_row());
+
+        // IDs must stay beyond all that this generator has issued or observed, even if the
+        // recovered row is behind them (S14).
+        let last = self.peek().last();
+        let row = next.known_row();
         if row.definition().is_beyond(last.value, row.timestamp.value)
             && next.observe(last, next.protocol.recording.now()).is_err()
         {
             return;
         }
+
         self.metrics.report(self.statistics(), next.remaining());
         let next = successor.next.get_or_init(|| next);
+
         // `close` takes this lock too, so either it finds the successor or this finds it closed.
         drop(self.peek());
         if self.is_closed() {
@@ -183,7 +204,7 @@ impl Generator {
         let mut next = Some(self);
         while let Some(generator) = next {
             generator.close();
-            next = generator.replaced().map(|it| &**it);
+            next = generator.replaced().map(Arc::as_ref);
         }
     }
 
@@ -198,8 +219,10 @@ impl Generator {
         let Some(stop) = error.stop().filter(|_| self.policy.supervisor.is_some()) else {
             return error;
         };
-        let refusal = self.successor.as_ref().filter(|it| it.next.get().is_none());
-        if let Some(refusal) = refusal.and_then(|it| lock(&it.refusal).clone()) {
+
+        if let Some(successor) = self.unopened_successor()
+            && let Some(refusal) = lock(&successor.refusal).clone()
+        {
             return refusal;
         }
         recovering(&self.protocol.handle, &self.protocol.root().state, stop).unwrap_or(error)
@@ -208,7 +231,11 @@ impl Generator {
 
 /// Returns the replacement for a parent whose sequence has been recovered. Sends no request.
 pub(super) fn reopen_parent(store: &StoreHandle, parent: &Parent) -> Option<Arc<Parent>> {
-    let old = Some(&parent.protocol).filter(|it| it.state.is_superseded())?;
+    let old = &parent.protocol;
+    if !old.state.is_superseded() {
+        return None;
+    }
+
     let protocol = Protocol::new(store, old.name(), old.rng.clone(), Verify::Always);
     // If the name now belongs to an ordinary sequence, this one stays stopped.
     Parent::from_state(protocol).ok().map(Arc::new)

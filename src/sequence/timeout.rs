@@ -74,7 +74,8 @@ impl<'a> Timeout<'a> {
         let was_delayed =
             guard.last_wait(self.protocol.name()).is_some_and(|at| at + wait > self.began);
         if was_delayed && !self.is_extended && self.protocol.current_outage().is_none() {
-            (self.deadline, self.is_extended) = (self.deadline + wait, true);
+            self.deadline += wait;
+            self.is_extended = true;
         }
     }
 
@@ -86,11 +87,13 @@ impl<'a> Timeout<'a> {
         if Instant::now() < self.deadline {
             return Ok(());
         }
+
         // The cause is the last failure or an ongoing outage.
         let state = &self.protocol.state;
         let outage = || Some(self.protocol.handle.unavailable(self.protocol.current_outage()?));
         let cause = self.last.take().or_else(outage);
-        let (sequence, waited) = (state.sequence.clone(), self.began.elapsed());
+        let sequence = state.sequence.clone();
+        let waited = self.began.elapsed();
         Err(Error::TimedOut { sequence, waited, source: cause.map(Arc::new) })
     }
 }

@@ -202,7 +202,7 @@ async fn the_reserve_is_filled_after_a_panic() {
     let site = Site::unprotected().await;
     site.store.panic_in(Call::Swap);
     let idle = site.client.sequence("orders").ahead(3600 * SECOND).await.unwrap();
-    site.outlast_panics_of("reserve").await;
+    site.outlast_panics_of("outage buffer").await;
     assert!(idle.buffered() >= 3600);
 }
 

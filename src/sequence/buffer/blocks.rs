@@ -87,12 +87,12 @@ impl Blocks {
 
     fn append(&mut self, block: Reservation) {
         let behind = self.queue.back().map_or(self.last.value, |block| block.range.last());
-        let kept = self.beyond(block, behind);
+        let kept = self.keep_beyond(block, behind);
         self.queue.extend(kept);
     }
 
     /// Returns the part of `ids` beyond `floor`, and burns the rest.
-    fn beyond(&mut self, ids: Reservation, floor: i64) -> Option<Reservation> {
+    fn keep_beyond(&mut self, ids: Reservation, floor: i64) -> Option<Reservation> {
         let kept = ids.range.beyond(floor);
         let lost = ids.range.len() - kept.map_or(0, |kept| kept.len());
         if lost > 0 {
@@ -141,7 +141,11 @@ impl Blocks {
 
     /// Takes exactly `count` IDs as ranges, or nothing if too few are buffered.
     pub(crate) fn next_many(&mut self, count: u64) -> Option<Vec<IdRange>> {
-        let mut left = (self.len() >= count).then_some(count)?;
+        if self.len() < count {
+            return None;
+        }
+
+        let mut left = count;
         let mut ranges = Vec::new();
         while left > 0 {
             let range = self.take_up_to(left)?.range;
@@ -159,8 +163,9 @@ impl Blocks {
         if too_short == self.queue.len() {
             return None;
         }
-        let too_short = self.queue.drain(..too_short);
-        self.unused.extend(too_short.map(|block| (RecordKind::Skipped, block)));
+
+        let burned = self.queue.drain(..too_short);
+        self.unused.extend(burned.map(|block| (RecordKind::Skipped, block)));
         self.next_many(count)
     }
 
@@ -182,7 +187,7 @@ impl Blocks {
     /// Takes up to `count` IDs from the first block.
     fn take_up_to(&mut self, count: u64) -> Option<Reservation> {
         let taken = self.split_front(count)?;
-        self.took(taken);
+        self.mark_issued(taken);
         Some(taken)
     }
 
@@ -195,7 +200,7 @@ impl Blocks {
         Some(Reservation { range: taken, ..block })
     }
 
-    fn took(&mut self, taken: Reservation) {
+    fn mark_issued(&mut self, taken: Reservation) {
         // `append` guarantees that IDs leave the queue in order.
         debug_assert!(self.definition.is_beyond(taken.range.first(), self.last.value));
         self.last = taken.end();
@@ -211,20 +216,20 @@ impl Blocks {
     /// Accounts for the IDs that the dispenser issued, and requeues the rest.
     pub(crate) fn retract(&mut self, Retracted { left, lost }: Retracted) {
         if let Some(Reservation { range, node }) = self.published.take() {
-            let (taken, rest) = match range.len().saturating_sub(left) {
-                0 => (None, Some(range)),
-                taken => {
-                    let (taken, rest) = range.split(taken);
-                    (Some(taken), rest)
-                }
+            let taken_count = range.len().saturating_sub(left);
+            let untaken = if taken_count == 0 {
+                Some(range)
+            } else {
+                let (taken, rest) = range.split(taken_count);
+                self.mark_issued(Reservation { range: taken, node });
+                rest
             };
-            if let Some(range) = taken {
-                self.took(Reservation { range, node });
-            }
-            if let Some(range) = rest {
+
+            if let Some(range) = untaken {
                 self.queue.push_front(Reservation { range, node });
             }
         }
+
         self.lose(lost);
     }
 
@@ -238,6 +243,7 @@ impl Blocks {
     pub(crate) fn lend(&mut self, count: u64, after: Option<i64>) -> Option<Reservation> {
         let is_beyond = |id| after.is_none_or(|after| self.definition.is_beyond(id, after));
         let fits = |rest: &Reservation| is_beyond(rest.range.first());
+
         match self.leftovers.iter().position(fits) {
             Some(index) => {
                 let rest = self.leftovers.swap_remove(index);
@@ -252,7 +258,7 @@ impl Blocks {
     pub(crate) fn give_back(&mut self, rest: Reservation) {
         self.lose(rest.range.len());
         if self.leftovers.len() < MAX_LEFTOVERS {
-            let kept = self.beyond(rest, self.floor);
+            let kept = self.keep_beyond(rest, self.floor);
             self.leftovers.extend(kept);
         } else {
             self.report_unused(RecordKind::Skipped, rest);
@@ -261,7 +267,7 @@ impl Blocks {
 
     /// S14: returns the part of a local handle's range that may still be issued.
     pub(crate) fn keep_lent(&mut self, rest: Reservation) -> Option<Reservation> {
-        let kept = self.beyond(rest, self.floor);
+        let kept = self.keep_beyond(rest, self.floor);
         self.lose(rest.range.len() - kept.map_or(0, |kept| kept.range.len()));
         kept
     }
@@ -270,7 +276,7 @@ impl Blocks {
     pub(crate) fn observe(&mut self, floor: LamportTimestamp) {
         self.floor = self.definition.furthest(self.floor, floor.value);
         for rest in std::mem::take(&mut self.leftovers) {
-            let kept = self.beyond(rest, self.floor);
+            let kept = self.keep_beyond(rest, self.floor);
             self.leftovers.extend(kept);
         }
         self.skip_to(floor);
@@ -320,6 +326,7 @@ impl Blocks {
         for ids in std::mem::take(&mut self.leftovers) {
             self.report_unused(why, ids);
         }
+
         // A fully issued last block leaves nothing to burn, so record its completion explicitly.
         if let Some(newest) = self.newest.take() {
             self.unused.push((RecordKind::Done, newest));

@@ -75,7 +75,8 @@ impl Dispenser {
         let base = self.base.load(Ordering::Acquire);
         // Loads cannot move up past the `fetch_add`, and work that waits for it delays the next
         // call, giving another core time to take the cache line. So prepare everything here.
-        let (first_ticket, increment) = (ticket(number, 0), self.increment.get());
+        let first_ticket = ticket(number, 0);
+        let increment = self.increment.get();
         let taken = self.ticket.0.fetch_add(1, Ordering::AcqRel);
         // One comparison checks both fields: a different range number leaves high bits set.
         let count = taken.wrapping_sub(first_ticket);

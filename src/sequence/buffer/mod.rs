@@ -91,6 +91,7 @@ impl Drop for BufferGuard<'_> {
         for (kind, ids) in self.blocks.take_unused() {
             self.records.write_unused(kind, ids, issued);
         }
+
         let Some(Allowed { generation, low_water }) = self.allowed else { return };
         let len = self.blocks.len();
         // Below the low-water mark, a reservation is in flight or has failed. Publish half of the

@@ -83,25 +83,28 @@ impl PerKeySequenceBuilder {
     }
 
     async fn open(&self) -> Result<PerKeySequence, Error> {
-        let (options, cache_size) = (&self.options, self.cache_size);
+        let options = &self.options;
+        let cache_size = self.cache_size;
         if cache_size == 0 {
             return Err(invalid("the key cache must hold at least 1 key"));
         }
+
         let policy = options.policy()?;
         let deadline = deadline(policy.timeout)?;
         let protocol = options.protocol(deadline).await?;
+
         if options.create {
-            match Catalog::new(&options.store)
-                .create_per_key(protocol.name(), Definition::default())
-                .await
-            {
+            let catalog = Catalog::new(&options.store);
+            match catalog.create_per_key(protocol.name(), Definition::default()).await {
                 Ok(_) | Err(Error::AlreadyExists { .. }) => {}
                 Err(error) => return Err(error),
             }
         }
+
         let opening = Parent::open(protocol, deadline);
         let parent = runtime::detached(options.store.location_arc(), deadline, opening).await?;
         options.store.guard().warn_if_unprotected();
+
         Ok(PerKeySequence(Arc::new(Inner {
             store: options.store.clone(),
             name: parent.protocol.name().clone(),

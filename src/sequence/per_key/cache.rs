@@ -36,8 +36,12 @@ pub(super) struct Slot {
 
 impl Cache {
     pub(super) fn new(capacity: usize) -> Self {
-        let (entries, queue, removed) = Default::default();
-        Self { capacity, entries, queue, removed }
+        Self {
+            capacity,
+            entries: HashMap::new(),
+            queue: VecDeque::new(),
+            removed: Statistics::default(),
+        }
     }
 
     pub(super) fn len(&self) -> usize {
@@ -51,6 +55,7 @@ impl Cache {
             self.queue.push_back(key.clone());
             return self.entries.entry(key.clone()).or_default().slot.clone();
         };
+
         entry.is_recent = true;
         if let Some(old) = entry.slot.generator.get().filter(|generator| !is_current(generator)) {
             let row = old.known_row();
@@ -75,7 +80,9 @@ impl Cache {
             }
             let Some(key) = self.queue.pop_front() else { return };
             let Some(entry) = self.entries.get_mut(&key) else { continue };
-            if std::mem::take(&mut entry.is_recent) || entry.is_in_use() {
+
+            let has_second_chance = std::mem::take(&mut entry.is_recent);
+            if has_second_chance || entry.is_in_use() {
                 self.queue.push_back(key);
             } else {
                 entry.add_to(&mut self.removed);

@@ -29,7 +29,7 @@ use crate::values::{Definition, Key, SequenceName};
 ///
 /// Clones are cheap and share one cache, which bounds memory however many keys exist.
 ///
-/// Keys have durable watermarks, like ordinary sequences. A rollback of one key stops the whole
+/// Keys have durable watermarks, like ordinary sequences. A lost write of one key stops the whole
 /// sequence for all clients until it is recovered; see `docs/guides/recovery.md`.
 ///
 /// # Examples
@@ -82,24 +82,31 @@ impl PerKeySequence {
 
     /// Like [`next_id`](Self::next_id), but blocks as [`Sequence::blocking_next_id`] does.
     pub fn blocking_next_id(&self, key: &str) -> Result<i64, Error> {
-        let (sequence, key) = (self.clone(), key.to_owned());
+        let sequence = self.clone();
+        let key = key.to_owned();
         runtime::block_on(async move { sequence.next_id(&key).await })
     }
 
-    /// Returns the strict generator of one key, for example to [reserve](Sequence::reserve) a range.
+    /// Returns the strict generator of one key, for example to [reserve](Sequence::reserve) a
+    /// range.
     ///
-    /// This writes nothing, and reads the key's watermarks and row unless it is cached. The key stays in
-    /// memory until the generator is dropped. A recovery ends that generator, so do not keep it.
+    /// This writes nothing, and reads the key's watermarks and row unless it is cached. The key
+    /// stays in memory until the generator is dropped. A recovery ends that generator, so do not
+    /// keep it.
     ///
     /// # Errors
     ///
     /// - [`Error::InvalidKey`], or [`Error::NotAKey`] if an ordinary sequence is named `NAME:KEY`.
-    /// - [`Error::Stopped`] after a drop or a detected rollback. With a
+    /// - [`Error::Stopped`] after a drop or lost writes. With a
     ///   [`Follower`](crate::Follower), calls succeed again once the sequence is recovered.
     /// - [`Error::Unavailable`] or [`Error::Refused`] if the store fails.
     pub async fn key(&self, key: &str) -> Result<Sequence, Error> {
-        let (key, parent) = (Key::new(key)?, self.parent());
-        self.0.policy.supervisor.iter().try_for_each(|it| it.check_open(self.name()))?;
+        let key = Key::new(key)?;
+        let parent = self.parent();
+        if let Some(supervisor) = &self.0.policy.supervisor {
+            supervisor.check_open(self.name())?;
+        }
+
         self.cached_key(&parent, &key).await.map_err(|error| {
             prioritize(&self.0.store, self.name(), &error);
             self.classify(&parent, error)
@@ -108,16 +115,23 @@ impl PerKeySequence {
 
     /// For a client, replaces a stop that is being recovered with a retryable error.
     fn classify(&self, parent: &Arc<Parent>, error: Error) -> Error {
-        let state = &parent.protocol.state;
+        let Some(stop) = error.stop() else { return error };
+        if self.0.policy.supervisor.is_none() {
+            return error;
+        }
+
         // A parent that cannot be replaced stays stopped.
-        let is_final = || state.is_superseded() && Arc::ptr_eq(parent, &self.parent());
-        let stop = error.stop().filter(|_| self.0.policy.supervisor.is_some() && !is_final());
-        stop.and_then(|stop| recovering(&self.0.store, state, stop)).unwrap_or(error)
+        let state = &parent.protocol.state;
+        if state.is_superseded() && Arc::ptr_eq(parent, &self.parent()) {
+            return error;
+        }
+        recovering(&self.0.store, state, stop).unwrap_or(error)
     }
 
     async fn cached_key(&self, parent: &Arc<Parent>, key: &Key) -> Result<Sequence, Error> {
         parent.protocol.state.check()?;
         let slot = lock(&self.0.cache).get(key, |generator| is_current(generator, parent));
+
         let waited = self.0.store.limit_timeout(self.0.policy.timeout);
         let deadline = Instant::now() + waited;
         let opening =
@@ -183,6 +197,7 @@ impl PerKeySequence {
         let mut protocol = Protocol::for_key(parent, key)?;
         let (row, _) = protocol.read_key(deadline).await?;
         protocol.start_history(&self.0.recorder, &row, began);
+
         let generator = Generator::new(protocol, self.0.policy.clone(), &row);
         // S23: a recovery may have missed numbers that this client remembers.
         if let Some(floor) = floor {

@@ -1,7 +1,7 @@
 //! Keeps enough IDs buffered for a long outage, whether or not anybody calls the generator.
 //!
-//! The reserve consists of ordinary blocks, so every safety rule applies to it. This file only
-//! decides when to reserve them, and how large they are.
+//! This *outage buffer* consists of ordinary blocks, so every safety rule applies to it. This file
+//! only decides when to reserve them, and how large they are.
 
 use std::ops::RangeInclusive;
 use std::sync::atomic::Ordering;
@@ -11,6 +11,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::block_size::{BURST_WINDOW, Fixed, REMAINING_DIVISOR, ceil_to_u64, per_second};
+use super::demand::Sample;
 use super::generator::Generator;
 use crate::evidence::{MARGIN_IDS, Room};
 use crate::runtime::{Tag, boxed, lock};
@@ -21,50 +22,54 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// The rate in IDs per second that a slower or unused sequence is prepared for.
 const MIN_RATE: f64 = 1.0;
 /// A generator may burn 1% of the remaining IDs for each day that it has been open. However often
-/// its process restarts, reserves then cost no more than that.
+/// its process restarts, buffers then cost no more than that.
 const BURN_PERIOD: Duration = Duration::from_secs(100 * 24 * 3600);
 /// Twice the time for which a default Cassandra node can lose an acknowledged write.
 const LOSS_WINDOW: Duration = Duration::from_secs(30);
 /// The highest rate in IDs per second that a default Cassandra cluster sustains within the margin.
 const MAX_RATE_WITHIN_MARGIN: f64 = 50_000.0;
-/// How long a reserve may stay too short before each warning.
+/// How long a buffer may stay too short before each warning.
 const WARNING_INTERVAL: Duration = Duration::from_secs(600);
 /// How many reservation records show the load on other servers.
 const RECENT_RECORDS: u32 = 50;
 
-/// The reserve of one generator.
+/// Decides how many IDs one generator keeps buffered for an outage.
 #[derive(Debug)]
-pub(crate) struct Reserve {
+pub(crate) struct OutageBuffer {
     lasts: Duration,
-    /// The smallest reserve, and the largest block. The reserve holds at most two of those.
+    /// The smallest buffer, and the largest block. The buffer holds at most two of those.
     sizes: RangeInclusive<u64>,
     opened: Instant,
     state: Mutex<State>,
-    /// Held by the task that keeps the reserve.
+    /// Held by the task that keeps the buffer filled.
     task: Arc<tokio::sync::Mutex<()>>,
 }
 
 #[derive(Debug)]
 struct State {
-    /// The start of the previous and the current window, and the total issued at those times.
-    windows: [(Instant, u64); 2],
+    /// The start of the previous burst window, from which the rate is measured.
+    previous_window: Sample,
+    /// The start of the current burst window.
+    window: Sample,
     ids_per_second: f64,
-    /// The largest block that any client has buffered recently, and the row's value at that search.
+    /// The largest block that any client has buffered recently.
     largest_block: u64,
+    /// The row's value at the last search for that block.
     searched: Option<i64>,
     /// When the last block was added.
     added: Option<Instant>,
     /// The IDs that writes with an unknown outcome may have burned.
     in_doubt: u64,
-    /// When the reserve last covered its time, or was last reported for not doing so.
+    /// When the buffer last covered its time, or was last reported for not doing so.
     reviewed: Instant,
 }
 
-impl Reserve {
+impl OutageBuffer {
     pub(super) fn new(lasts: Duration, sizes: RangeInclusive<u64>) -> Self {
         let opened = Instant::now();
         let state = State {
-            windows: [(opened, 0); 2],
+            previous_window: Sample { at: opened, issued: 0 },
+            window: Sample { at: opened, issued: 0 },
             ids_per_second: 0.0,
             largest_block: 0,
             searched: None,
@@ -75,15 +80,15 @@ impl Reserve {
         Self { lasts, sizes, opened, state: Mutex::new(state), task: Arc::default() }
     }
 
-    /// Returns how long `ids` IDs last at the rate that the reserve is prepared for.
+    /// Returns how long `ids` IDs last at the rate that the buffer is prepared for.
     #[expect(clippy::cast_precision_loss, reason = "the time is an estimate")]
     pub(super) fn time_of(&self, ids: u64) -> Duration {
         Duration::from_secs(ceil_to_u64(ids as f64 / self.rate()))
     }
 
-    /// Returns whether the callers leave no room in the margin, so that only blocks that wait for the
-    /// disks can fill the reserve (S33).
-    pub(super) fn outruns_disks(&self) -> bool {
+    /// Returns whether the callers leave no room in the margin, so that only blocks that wait for
+    /// the disks can fill the buffer (S33).
+    pub(super) fn needs_waiting_blocks(&self) -> bool {
         self.rate() > MAX_RATE_WITHIN_MARGIN
     }
 
@@ -94,19 +99,22 @@ impl Reserve {
     /// Updates the rate. It is averaged over at least one window, so a short burst counts for less.
     fn measure(&self, issued: u64) {
         let state = &mut *lock(&self.state);
-        if state.windows[1].0.elapsed() >= BURST_WINDOW {
-            state.windows = [state.windows[1], (Instant::now(), issued)];
+        if state.window.at.elapsed() >= BURST_WINDOW {
+            state.previous_window = state.window;
+            state.window = Sample { at: Instant::now(), issued };
         }
-        let (since, before) = state.windows[0];
-        state.ids_per_second =
-            per_second(issued.saturating_sub(before), since.elapsed().max(BURST_WINDOW));
+
+        let ids = issued.saturating_sub(state.previous_window.issued);
+        let time = state.previous_window.at.elapsed().max(BURST_WINDOW);
+        state.ids_per_second = per_second(ids, time);
     }
 
-    /// Warns if the reserve has been too short for a while.
-    fn review(&self, generator: &Generator) {
-        let (time, sequence) =
-            (self.time_of(generator.statistics().buffered), generator.protocol.name());
+    /// Warns if the buffer has been too short for a while.
+    fn warn_if_short(&self, generator: &Generator) {
+        let time = self.time_of(generator.statistics().buffered);
+        let sequence = generator.protocol.name();
         let reviewed = lock(&self.state).reviewed;
+
         if time < self.lasts {
             if reviewed.elapsed() < WARNING_INTERVAL {
                 return;
@@ -114,7 +122,7 @@ impl Reserve {
             tracing::warn!(
                 %sequence,
                 hint = "see the limits under \"Outages\" in docs/guides/production.md",
-                "the reserve covers an outage of only {} s instead of {} s",
+                "the buffer covers an outage of only {} s instead of {} s",
                 time.as_secs(),
                 self.lasts.as_secs()
             );
@@ -122,7 +130,7 @@ impl Reserve {
         lock(&self.state).reviewed = Instant::now();
     }
 
-    /// Returns the largest reserve that a sequence with `left` IDs can afford.
+    /// Returns the largest buffer that a sequence with `left` IDs can afford.
     fn limit(&self, left: u64, burned: u64) -> u64 {
         let age = self.opened.elapsed().max(INTERVAL).as_secs();
         let earned = u128::from(left) * u128::from(age) / u128::from(BURN_PERIOD.as_secs());
@@ -135,101 +143,133 @@ impl Reserve {
     fn next_block(&self, generator: &Generator) -> u64 {
         let statistics = generator.statistics();
         self.measure(statistics.given);
+
         let needed = ceil_to_u64(self.rate() * self.lasts.as_secs_f64());
         // Another server's load may move here at any time. Half of its block lasts for a quarter of
-        // the time, and is too little for two idle servers to make each other's reserves grow.
+        // the time, and is too little for two idle servers to make each other's buffers grow.
         let needed = needed.max(lock(&self.state).largest_block / 2).max(*self.sizes.start());
+
         let limit = self.limit(generator.remaining(), statistics.burned);
         if statistics.buffered >= needed.min(limit / 2) {
             return 0;
         }
+
         // Add half as much again, so that reservations are rare.
         let missing = needed.saturating_add(needed / 2).min(limit) - statistics.buffered;
-        let largest = if generator.protocol.handle.guard().skips_without_waiting() {
-            // S25: what all servers reserve just before a crash must stay within the margin.
-            let is_due = lock(&self.state).added.is_none_or(|at| at.elapsed() >= LOSS_WINDOW);
-            if is_due { MARGIN_IDS / 10 } else { 0 }
-        } else {
-            u64::MAX
-        };
-        missing.min(largest).min(*self.sizes.end())
+        missing.min(self.crash_limit(generator)).min(*self.sizes.end())
+    }
+
+    /// Returns the largest block that may be added now, given that a crash could lose it.
+    fn crash_limit(&self, generator: &Generator) -> u64 {
+        if !generator.protocol.handle.guard().skips_without_waiting() {
+            return u64::MAX;
+        }
+
+        // What all servers reserve just before a crash must stay within the margin that the
+        // sequence then skips (S25).
+        let is_due = lock(&self.state).added.is_none_or(|at| at.elapsed() >= LOSS_WINDOW);
+        if is_due { MARGIN_IDS / 10 } else { 0 }
     }
 }
 
 impl Generator {
-    /// Starts the task that keeps the reserve, unless there is no reserve or the task is running.
-    pub(super) fn keep_reserve(self: &Arc<Self>) {
-        let Some(reserve) = &self.reserve else { return };
-        let Ok(running) = reserve.task.clone().try_lock_owned() else { return };
+    /// Starts the task that fills the outage buffer, unless there is none or the task is running.
+    pub(super) fn keep_outage_buffer(self: &Arc<Self>) {
+        let Some(buffer) = &self.outage_buffer else { return };
+        let Ok(running) = buffer.task.clone().try_lock_owned() else { return };
         let generator = Arc::downgrade(self);
         let tasks = self.protocol.handle.tasks().clone();
 
         self.policy.spawn(Box::pin(async move {
-            tasks.supervise("reserve", |_| keep(generator.clone())).await;
+            tasks.supervise("outage buffer", |_| keep(generator.clone())).await;
             drop(running);
         }));
     }
 
-    /// Adds a block if the reserve is low, unless other reserves keep the store busy until `end`.
+    /// Adds a block if the buffer is low, unless other buffers keep the store busy until `end`.
     #[boxed]
-    async fn fill_reserve(&self, end: Instant) -> Option<()> {
-        let reserve = self.reserve.as_ref()?;
-        reserve.review(self);
+    async fn fill_outage_buffer(&self, end: Instant) {
+        let Some(buffer) = &self.outage_buffer else { return };
+        buffer.warn_if_short(self);
+
+        // A row that has moved may show a new load on another server.
         let value = self.protocol.state.furthest_row().map(|row| row.timestamp.value);
-        let has_moved = lock(&reserve.state).searched != value;
-        if reserve.next_block(self) == 0 && !has_moved {
-            return None;
+        let has_moved = lock(&buffer.state).searched != value;
+        if buffer.next_block(self) == 0 && !has_moved {
+            return;
         }
 
         // Nobody waits for this block, so it takes only the room that other clients can spare.
         let may_wait = !self.protocol.handle.guard().max_wait().is_zero();
-        if may_wait && reserve.next_block(self) > Room::SMALL_REQUEST && !reserve.outruns_disks() {
-            self.protocol
-                .await_room(Room::AMPLE, Instant::now() + self.policy.timeout, &|| ())
-                .await;
+        if may_wait
+            && buffer.next_block(self) > Room::SMALL_REQUEST
+            && !buffer.needs_waiting_blocks()
+        {
+            let deadline = Instant::now() + self.policy.timeout;
+            self.protocol.await_room(Room::AMPLE, deadline, &|| ()).await;
         }
 
-        let is_in_use = lock(&reserve.state).ids_per_second > 0.0;
+        // The slots limit how many buffers are filled at once.
+        let is_in_use = lock(&buffer.state).ids_per_second > 0.0;
         let slot = self.protocol.handle.background_slots(is_in_use).acquire();
-        let _slot = timeout_at(end, slot).await.ok()?;
+        let Ok(_slot) = timeout_at(end, slot).await else { return };
+
         if has_moved {
-            let largest = self.largest_recent_block(reserve.lasts).await;
-            let state = &mut *lock(&reserve.state);
-            (state.largest_block, state.searched) = (largest.unwrap_or(0), value);
+            let largest = self.largest_recent_block(buffer.lasts).await;
+            let state = &mut *lock(&buffer.state);
+            state.largest_block = largest.unwrap_or(0);
+            state.searched = value;
         }
-        if reserve.next_block(self) == 0 {
-            return None;
+        if buffer.next_block(self) > 0 {
+            self.add_outage_block(buffer).await;
         }
+    }
+
+    /// Reserves the missing IDs, and counts those that unknown outcomes may have burned.
+    async fn add_outage_block(&self, buffer: &OutageBuffer) {
         let deadline = Instant::now() + self.policy.timeout;
-        let permit = self.in_flight.acquire(deadline).await?;
+        let Some(permit) = self.in_flight.acquire(deadline).await else { return };
+
         // The reservation that held the permit may have added enough.
-        let ids = Some(reserve.next_block(self)).filter(|ids| *ids > 0)?;
-        let unknown = || self.protocol.counts.unknown.load(Ordering::Relaxed);
-        let before = unknown();
+        let ids = buffer.next_block(self);
+        if ids == 0 {
+            return;
+        }
+
+        let unknown_outcomes = || self.protocol.counts.unknown.load(Ordering::Relaxed);
+        let unknown_before = unknown_outcomes();
 
         // If the refill panics, its block may be lost too, and each restart would lose another.
-        let in_doubt = lock(&reserve.state).in_doubt;
-        lock(&reserve.state).in_doubt = in_doubt.saturating_add(ids);
+        let in_doubt = lock(&buffer.state).in_doubt;
+        lock(&buffer.state).in_doubt = in_doubt.saturating_add(ids);
         self.refill(permit, &Fixed(ids), deadline).await;
 
-        let state = &mut *lock(&reserve.state);
+        let state = &mut *lock(&buffer.state);
         state.added = Some(Instant::now());
-        state.in_doubt = in_doubt.saturating_add(ids.saturating_mul(unknown() - before));
-        Some(())
+        let possibly_burned = ids.saturating_mul(unknown_outcomes() - unknown_before);
+        state.in_doubt = in_doubt.saturating_add(possibly_burned);
     }
 
     /// Searches the latest reservation records within `period` for the largest buffered block.
     async fn largest_recent_block(&self, period: Duration) -> Option<u64> {
-        let (records, definition) = (self.protocol.store.records()?, self.known_row().definition());
+        let records = self.protocol.store.records()?;
+        let definition = self.known_row().definition();
         let now = self.protocol.handle.clock().time_of_day();
-        let (since, mut found) = (now.saturating_sub(period), Vec::new());
+        let since = now.saturating_sub(period);
+
+        let mut found = Vec::new();
         for day in day(since)..=day(now) {
             let page = RecordPage::furthest(day, definition, RECENT_RECORDS);
             let deadline = Instant::now() + self.policy.timeout;
             found.extend(records.read_records(self.protocol.name(), page, deadline).await.ok()?);
         }
+
         // A range that went to one caller says nothing about the load.
-        found.retain(|it| it.kind == RecordKind::Reserved && it.given != it.last && it.at >= since);
+        found.retain(|record| {
+            let was_buffered = record.kind == RecordKind::Reserved && record.given != record.last;
+            was_buffered && record.at >= since
+        });
+
         let step = definition.increment_by().unsigned_abs();
         let size = |record: &Record| record.last.abs_diff(record.first) / step;
         let largest = found.iter().map(size).max()?;
@@ -237,8 +277,8 @@ impl Generator {
             return Some(largest);
         }
 
-        // Here, a reserve is filled in many small blocks (S33). Elsewhere, the same client would have
-        // reserved their total in two.
+        // Where reservations can wait for the disks, a buffer is filled in many small blocks (S33).
+        // Elsewhere, the same client would have reserved their total in two.
         let total_of = |client: &Record| {
             let own =
                 found.iter().filter(|record| Tag::of(record.attempt) == Tag::of(client.attempt));
@@ -250,9 +290,9 @@ impl Generator {
 
 /// Runs until the generator is dropped, closed or stopped.
 async fn keep(weak: Weak<Generator>) {
-    while let Some(generator) = weak.upgrade().filter(|it| it.lock().is_ok()) {
+    while let Some(generator) = weak.upgrade().filter(|generator| generator.lock().is_ok()) {
         let end = Instant::now() + INTERVAL;
-        generator.fill_reserve(end).await;
+        generator.fill_outage_buffer(end).await;
         drop(generator);
         sleep_until(end).await;
     }
