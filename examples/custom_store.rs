@@ -119,6 +119,7 @@ async fn main() -> Result<(), lamport_seq::Error> {
         .prefetch(false)
         .create_if_missing(Definition::default())
         .await?;
+
     for _ in 0..1000 {
         orders.next_id().await?;
     }

@@ -56,12 +56,14 @@ async fn main() -> Result<(), BoxError> {
         leave(&session, event, "b", b),
         leave(&session, event, "c", c),
     )?;
+
     let mut outcomes = [&first, &second, &third];
     outcomes.sort();
     println!(
         "one partition: 4 on duty, 3 want to leave: {outcomes:?}, {} left",
         roster(&session, event).await?.1.len()
     );
+
     // Repeat a request, as a client would after a lost response.
     let again = leave(&session, event, "a", a).await?;
     println!("retry: {} outcome", if again == first { "same" } else { "DIFFERENT" });
@@ -87,6 +89,7 @@ async fn one_write_per_row(session: &Session, event: i32) -> Result<usize, BoxEr
         let insert = "INSERT INTO duties (event, person, on_duty) VALUES (?, ?, true)";
         session.query_unpaged(insert, (event, person)).await?;
     }
+
     let counted = [count(session, event).await?, count(session, event).await?];
     for (person, counted) in ["a", "b"].into_iter().zip(counted) {
         if counted > MIN_ON_DUTY {
@@ -148,10 +151,12 @@ async fn decide(
     if let Some(outcome) = decided(session, event, request).await? {
         return Ok(Some(outcome));
     }
+
     let outcome = if people.len() > MIN_ON_DUTY { "left" } else { "stays" };
     if outcome == "left" {
         people.remove(person);
     }
+
     // The outcome and the roster share a partition, so one conditional batch writes both.
     let mut batch = Batch::new(BatchType::Logged);
     batch.set_serial_consistency(Some(SerialConsistency::Serial));

@@ -54,14 +54,19 @@ fn version(value: i64, writer: u128) -> LamportTimestamp {
     LamportTimestamp::new(value, Uuid::from_u128(writer))
 }
 
+/// Returns every pair of quorums that two consecutive reads can use.
+fn quorum_pairs() -> impl Iterator<Item = ([usize; 2], [usize; 2])> {
+    QUORUMS.into_iter().flat_map(|one| QUORUMS.map(|other| (one, other)))
+}
+
 fn main() {
     let register = Register::with_partial_write();
-    let (first, second) = (register.read([0, 1]), register.read([1, 2]));
+    let first = register.read([0, 1]);
+    let second = register.read([1, 2]);
     println!("read twice: {}, then {}", first.0.value, second.0.value);
     assert!(second < first, "the second read should be stale");
 
-    // Try every pair of quorums.
-    for (one, other) in QUORUMS.into_iter().flat_map(|one| QUORUMS.map(|other| (one, other))) {
+    for (one, other) in quorum_pairs() {
         let mut register = Register::with_partial_write();
         let first = register.read_and_write_back(one);
         assert!(register.read_and_write_back(other) >= first, "{one:?} {other:?}");
@@ -70,12 +75,12 @@ fn main() {
 
     // A reader crashes after writing back to one store. It returned nothing, so the next read may
     // return either value.
-    for half in [0, 1] {
-        for (one, other) in QUORUMS.into_iter().flat_map(|one| QUORUMS.map(|other| (one, other))) {
+    for store in [0, 1] {
+        for (one, other) in quorum_pairs() {
             let mut register = Register::with_partial_write();
-            register.write(register.read([0, 1]), &[half]);
+            register.write(register.read([0, 1]), &[store]);
             let first = register.read_and_write_back(one);
-            assert!(register.read_and_write_back(other) >= first, "{half} {one:?} {other:?}");
+            assert!(register.read_and_write_back(other) >= first, "{store} {one:?} {other:?}");
         }
     }
     println!("with an interrupted write-back: monotonic");

@@ -128,7 +128,8 @@ impl Operation {
                     self.back_off(&mut retry).await?;
                     continue;
                 }
-                // A client that may not write the row must not stop the sequence through the journal.
+                // A client that may not write the row must not stop the sequence through the
+                // journal.
                 Err(error @ Error::Refused { .. }) if recorded.is_none() && target.is_nil() => {
                     let undo = protocol.close_entry(Kind::Drop, target, deadline);
                     return Err(undo.await.map_or_else(Error::after_change, |()| error));
@@ -157,8 +158,8 @@ impl Operation {
         }
     }
 
-    /// Flags a row as dropped, however far it has moved, and returns its final state. Returns `None`
-    /// if the sequence has been recreated or lost.
+    /// Flags a row as dropped, however far it has moved, and returns its final state. Returns
+    /// `None` if the sequence has been recreated or lost.
     async fn flag(&self, mut row: Row) -> Result<Option<Row>, Error> {
         let mut retry = Retry::until(self.deadline);
         while !row.retired && !self.try_change(&row, Change::Retire).await? {
@@ -171,8 +172,8 @@ impl Operation {
         Ok(Some(row.changed(Change::Retire)))
     }
 
-    /// Ends the sequence's drop in the journal. S27: this precedes the write of the `new` row, which
-    /// would otherwise count as a lost drop.
+    /// Ends the sequence's drop in the journal. S27: this precedes the write of the `new` row,
+    /// which would otherwise count as a lost drop.
     pub(super) async fn end_drop(&self, new: &Row) -> Result<(), Error> {
         let Position { evidence, .. } = self.protocol.position(self.deadline).await?;
         // A run that was killed may have closed an entry only on this host.
@@ -188,8 +189,8 @@ impl Operation {
     }
 
     /// Makes the end of the drop name the row that is now in service, which a repair looks for
-    /// (S30), even if claims begin later. Concurrent revivals each end the drop, but only one writes
-    /// the row.
+    /// (S30), even if claims begin later. Concurrent revivals each end the drop, but only one
+    /// writes the row.
     pub(super) async fn confirm_revival(&self) -> Result<(), Error> {
         if let Some(entry) = self.protocol.read_decisions(self.deadline).await?.revival()
             && let Some(Row { created: Some(created), retired: false, .. }) =

@@ -235,8 +235,8 @@ impl Operation {
         Ok(self.replace(row, creation, new).await?.then_some(advanced))
     }
 
-    /// Gives the sequence the timestamp and identity of `new` if `row` and `creation` are unchanged.
-    /// Returns `false` on a conflict.
+    /// Gives the sequence the timestamp and identity of `new` if `row` and `creation` are
+    /// unchanged. Returns `false` on a conflict.
     #[boxed]
     pub(crate) async fn replace(
         &self,

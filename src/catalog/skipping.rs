@@ -131,8 +131,8 @@ impl Admission {
         if guard.is_outdated(era) { Err(not_on_disk(catalog)) } else { Ok(()) }
     }
 
-    /// S33: waits until the creation or revival of `row` is on disk. The wait has a task of its own,
-    /// so that callers with a shorter timeout do not start it over forever.
+    /// S33: waits until the creation or revival of `row` is on disk. The wait has a task of its
+    /// own, so that callers with a shorter timeout do not start it over forever.
     pub(crate) async fn await_creation(&self, name: &SequenceName, row: Row) -> Result<(), Error> {
         let (catalog, Some(era)) = (&self.catalog, self.era) else { return Ok(()) };
         let (owned, name) = (catalog.clone(), name.clone());

@@ -19,8 +19,8 @@ use crate::settings::{Config, Settings, URL_HINT, Watermarks};
 
 /// A builder that connects a [`Client`] when awaited.
 ///
-/// A setting comes from the first of these that has it: a method of the builder, the environment, and
-/// the file that `LSEQ_CONFIG` names. The variables and keys are those of the `lseq` command:
+/// A setting comes from the first of these that has it: a method of the builder, the environment,
+/// and the file that `LSEQ_CONFIG` names. The variables and keys are those of the `lseq` command:
 ///
 /// | Variable | Method | Default |
 /// |---|---|---|
@@ -53,10 +53,11 @@ enum Origin {
 }
 
 impl Client {
-    /// Returns a builder that connects to the store that `LSEQ_STORE` or the configuration file names.
+    /// Returns a builder that connects to the store that `LSEQ_STORE` or the configuration file
+    /// names.
     ///
-    /// Unlike the command, a client has no default store, because a local file would give every host
-    /// the same IDs.
+    /// Unlike the command, a client has no default store, because a local file would give every
+    /// host the same IDs.
     pub fn from_env() -> ClientBuilder {
         ClientBuilder::new(Ok(Origin::Settings))
     }
@@ -67,11 +68,12 @@ impl Client {
         Self::from_env().set("store", url.into())
     }
 
-    /// Like [`from_env`](Self::from_env), but uses the application's session of the `scylla` driver,
-    /// and the store in `keyspace` instead of `LSEQ_STORE`. The session is not reconfigured.
+    /// Like [`from_env`](Self::from_env), but uses the application's session of the `scylla`
+    /// driver, and the store in `keyspace` instead of `LSEQ_STORE`. The session is not
+    /// reconfigured.
     ///
-    /// Call this on the runtime that created the session. IDs can be reserved only while that runtime
-    /// is running and not blocked.
+    /// Call this on the runtime that created the session. IDs can be reserved only while that
+    /// runtime is running and not blocked.
     ///
     /// ```no_run
     /// use std::sync::Arc;
@@ -96,9 +98,9 @@ impl Client {
     /// store.
     ///
     /// The client reads no variables, and only [`timeout`](ClientBuilder::timeout),
-    /// [`ahead`](ClientBuilder::ahead) and [`auto_recover`](ClientBuilder::auto_recover) can be set.
-    /// Its background work runs on the runtime that awaits the builder. If that runtime ends, the
-    /// client's sequences are [degraded](crate::State::Degraded).
+    /// [`ahead`](ClientBuilder::ahead) and [`auto_recover`](ClientBuilder::auto_recover) can be
+    /// set. Its background work runs on the runtime that awaits the builder. If that runtime ends,
+    /// the client's sequences are [degraded](crate::State::Degraded).
     pub fn from_handle(store: StoreHandle) -> ClientBuilder {
         ClientBuilder::new(Ok(Origin::Handle(store)))
     }
@@ -133,7 +135,8 @@ impl ClientBuilder {
 
     /// Sets how long each open sequence keeps issuing IDs while a database is down, as
     /// `lseq serve --ahead` does. An hour suits production. This is the default for
-    /// [`SequenceBuilder::ahead`](crate::SequenceBuilder::ahead), which describes the costs.
+    /// [`SequenceBuilder::ahead`](crate::SequenceBuilder::ahead), which describes the size of the
+    /// buffer and its costs.
     pub fn ahead(self, time: Duration) -> Self {
         Self { ahead: time, ..self }
     }
@@ -185,24 +188,28 @@ impl ClientBuilder {
     async fn connect(self) -> Result<Client, Error> {
         let Self { origin, mut config, creates, auto_recover, ahead } = self;
         check_ahead(ahead)?;
-        let (origin, entropy) = (origin?, Arc::new(OsEntropy));
+        let origin = origin?;
+        let entropy = Arc::new(OsEntropy);
+
         if let Origin::Handle(store) = origin {
             if let Some(key) = config.given.keys().next() {
                 let message = format!("`{key}` cannot be set for an existing store handle");
                 return Err(invalid_setting(message, Some("configure the handle instead")));
             }
+
             let timeout = config.given_timeout.unwrap_or(TIMEOUT);
-            return Ok(Client {
-                ahead,
-                ..Client::start(store, timeout, auto_recover, None, entropy).await?
-            });
+            let client = Client::start(store, timeout, auto_recover, None, entropy).await?;
+            return Ok(Client { ahead, ..client });
         }
+
         let connect = async move {
             // Files may be slow pipes, and must not hold up the connections of other clients.
             let read =
                 spawn_blocking(move || config.load(None).and_then(|()| origin.read(&config)));
-            let read = read.await.unwrap_or_else(|it| std::panic::resume_unwind(it.into_panic()));
+            let read =
+                read.await.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()));
             let (session, settings) = read?;
+
             let timeout = settings.timeout();
             let store = match session {
                 Some(store) => settings.watermarks.add_to(&store, timeout).await?,
@@ -210,7 +217,10 @@ impl ClientBuilder {
             };
             Client::start(store, timeout, auto_recover, Some(Handle::current()), entropy).await
         };
-        Ok(Client { ahead, ..runtime::in_background(Box::pin(connect)).await? })
+
+        // On the library's thread, the connections outlive the caller's runtime.
+        let client = runtime::in_background(Box::pin(connect)).await?;
+        Ok(Client { ahead, ..client })
     }
 }
 
@@ -230,6 +240,7 @@ impl Origin {
                 (None, Settings::of_store(config)?.ok_or_else(missing)?)
             }
         };
+
         let watermarks = Watermarks::new(config, settings.file().is_some())?;
         Ok((store, Settings { watermarks, timeout: config.timeout()?, ..settings }))
     }
@@ -257,8 +268,9 @@ impl IntoFuture for ClientBuilder {
     type Output = Result<Client, Error>;
     type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send>>;
 
-    /// Connects, and checks the store's tables and its protection. The connections and the background
-    /// work run on a thread of the library, so they do not depend on the caller's runtime.
+    /// Connects, and checks the store's tables and its protection. The connections and the
+    /// background work run on a thread of the library, so they do not depend on the caller's
+    /// runtime.
     ///
     /// # Errors
     ///

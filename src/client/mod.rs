@@ -31,10 +31,10 @@ const CLOSE_BATCH: usize = 100;
 /// A connection to a store, from which an application opens its sequences. Cheap to clone.
 ///
 /// A client has the settings and the defaults of the `lseq` command, and takes part in the
-/// protection that `lseq init` has chosen for the store. In the background, it applies an operator's
-/// changes and recovers from lost writes, as `lseq serve` does. That work ends at
-/// [`shutdown`](Self::shutdown), or when the client and all of its sequences have been dropped.
-/// If it panics, it is restarted, and the sequences are [degraded](crate::State::Degraded) for a
+/// protection that `lseq init` has chosen for the store. In the background, it applies an
+/// operator's changes and recovers from lost writes, as `lseq serve` does. That work ends at
+/// [`shutdown`](Self::shutdown), or when the client and all of its sequences have been dropped. If
+/// it panics, it is restarted, and the sequences are [degraded](crate::State::Degraded) for a
 /// minute.
 ///
 /// Create one client for each process, after any fork.
@@ -93,9 +93,9 @@ impl Client {
 
     /// Returns a builder that opens the sequence `name` when awaited.
     ///
-    /// Open each sequence once and clone it, because every call returns a generator with a buffer of
-    /// its own. The sequence and its clones continue after a recovery. While an automatic one is in
-    /// progress, calls fail with [`Error::Recovering`], which is retryable.
+    /// Open each sequence once and clone it, because every call returns a generator with a buffer
+    /// of its own. The sequence and its clones continue after a recovery. While an automatic one is
+    /// in progress, calls fail with [`Error::Recovering`], which is retryable.
     pub fn sequence<N>(&self, name: N) -> SequenceBuilder
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
@@ -124,14 +124,15 @@ impl Client {
         &self.store
     }
 
-    /// Closes all sequences of this client and its clones, ends the background work, and waits up to
-    /// 2 seconds for the last records and watermarks to be written.
+    /// Closes all sequences of this client and its clones, ends the background work, and waits up
+    /// to 2 seconds for the last records and watermarks to be written.
     ///
-    /// Call this after the last request. Without it, IDs are still unique, but `lseq explain` cannot
-    /// account for those that were buffered.
+    /// Call this after the last request. Without it, IDs are still unique, but `lseq explain`
+    /// cannot account for those that were buffered.
     pub async fn shutdown(&self) {
         let end = Instant::now() + FLUSH_TIMEOUT;
         let flush = || self.store.flush_records(end.saturating_duration_since(Instant::now()));
+
         let sequences = self.supervisor.as_deref().map(Supervisor::shut_down).unwrap_or_default();
         for batch in sequences.chunks(CLOSE_BATCH) {
             flush().await;

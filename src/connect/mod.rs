@@ -141,6 +141,7 @@ impl Connect {
         // Validates the timeout.
         deadline(self.timeout)?;
         self.url = self.address().await?;
+
         match self.url.split_once(':') {
             Some(("sqlite", _)) => self.sqlite().await,
             Some(("cassandra" | "scylla", _)) => self.cassandra().await,
@@ -237,6 +238,7 @@ fn supported_schemes() -> String {
     if cfg!(feature = "cassandra") {
         forms.extend(["cassandra://HOST/KEYSPACE", "scylla://HOST/KEYSPACE"]);
     }
+
     match forms.split_last() {
         None => "this build supports no store".to_owned(),
         Some((last, [])) => format!("this build supports {last}"),

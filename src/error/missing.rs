@@ -13,19 +13,36 @@ const MAX_EDITS: usize = 2;
 /// The names that a missing name is compared with.
 #[derive(Clone, Debug, Default)]
 pub struct KnownNames {
-    /// Each name, and its lowercase form as characters and as text.
-    names: Vec<(SequenceName, Vec<char>, String)>,
+    names: Vec<KnownName>,
     is_complete: bool,
+}
+
+#[derive(Clone, Debug)]
+struct KnownName {
+    name: SequenceName,
+    lowercase: String,
+    /// The characters of `lowercase`.
+    chars: Vec<char>,
+}
+
+impl KnownName {
+    fn new(name: SequenceName) -> Self {
+        let lowercase = name.as_str().to_lowercase();
+        Self { name, chars: lowercase.chars().collect(), lowercase }
+    }
+
+    /// Returns the number of typing errors in `typed`, if it is plausibly this name.
+    fn typing_errors(&self, typed: &[char]) -> Option<usize> {
+        // Without a limit of one error in three characters, all short names would be similar.
+        let allowed = MAX_EDITS.min(typed.len().max(self.chars.len()) / 3);
+        (0..=allowed).find(|&edits| is_within(typed, &self.chars, edits))
+    }
 }
 
 impl KnownNames {
     /// Creates a set of names. Unless it is complete, hints never suggest creating a sequence.
     pub fn new(names: impl IntoIterator<Item = SequenceName>, is_complete: bool) -> Self {
-        let entry = |name: SequenceName| {
-            let lowercase = name.as_str().to_lowercase();
-            (name, lowercase.chars().collect(), lowercase)
-        };
-        Self { names: names.into_iter().map(entry).collect(), is_complete }
+        Self { names: names.into_iter().map(KnownName::new).collect(), is_complete }
     }
 
     /// Returns the name that was most likely meant instead of `missing`.
@@ -33,17 +50,18 @@ impl KnownNames {
         let whole = missing.as_str().to_lowercase();
         let parent = Key::split(&whole).map_or(whole.as_str(), |(parent, _)| parent);
         let spellings = [&whole, parent].map(|text| text.chars().collect::<Vec<_>>());
-        let others = self.names.iter().filter(|(name, ..)| name != missing);
-        let ranked = others.filter_map(|(name, chars, text)| {
-            let is_within = |edits| {
-                spellings.iter().any(|typed| {
-                    edits * 3 <= typed.len().max(chars.len()) && is_within(typed, chars, edits)
-                })
+
+        // Prefer the fewest typing errors, then a shared word, and among equals the closest length.
+        let others = self.names.iter().filter(|known| known.name != *missing);
+        let ranked = others.filter_map(|known| {
+            let text = &known.lowercase;
+            let errors = spellings.iter().filter_map(|typed| known.typing_errors(typed)).min();
+            let rank = match errors {
+                Some(errors) => errors,
+                None if contains_word(&whole, text) || contains_word(text, parent) => MAX_EDITS + 1,
+                None => return None,
             };
-            let is_part = || contains_word(&whole, text) || contains_word(text, parent);
-            let rank = (0..=MAX_EDITS).find(|&edits| is_within(edits));
-            let rank = rank.or_else(|| is_part().then_some(MAX_EDITS + 1))?;
-            Some((rank, whole.len().abs_diff(text.len()), name))
+            Some((rank, whole.len().abs_diff(text.len()), &known.name))
         });
         ranked.min().map(|(.., name)| name)
     }
@@ -82,6 +100,7 @@ pub(super) fn hint(missing: &SequenceName, has_key: bool) -> String {
              compare the name with {List}"
         );
     }
+
     let parent = super::parent_of(missing);
     let check = check();
     let is_combined = parent != *missing;
@@ -92,12 +111,15 @@ pub(super) fn hint(missing: &SequenceName, has_key: bool) -> String {
             Create(parent.as_str())
         );
     }
-    if has_key && is_combined || parent.as_str().len() > Key::MAX_PARENT_BYTES {
+
+    let has_colon_in_name = has_key && is_combined;
+    if has_colon_in_name || parent.as_str().len() > Key::MAX_PARENT_BYTES {
         let limit = Key::MAX_PARENT_BYTES;
         return format!(
             "{check}; a per-key sequence's name has no colon and at most {limit} bytes"
         );
     }
+
     let condition = if is_combined { " and the text after the colon is a key" } else { "" };
     format!(
         "{check}. If the sequence is new{condition}, {} creates it; import any existing counters \
@@ -112,11 +134,14 @@ fn is_within(a: &[char], b: &[char], edits: usize) -> bool {
     if a.len().abs_diff(b.len()) > edits {
         return false;
     }
+
     let common = a.iter().zip(b).take_while(|(a, b)| a == b).count();
-    let (a, b) = (&a[common..], &b[common..]);
+    let a = &a[common..];
+    let b = &b[common..];
     if a.is_empty() || b.is_empty() {
         return true;
     }
+
     let is_swapped = a.get(1) == b.first() && a.first() == b.get(1);
     let rest_is_within = |i: usize, j: usize| is_within(&a[i..], &b[j..], edits - 1);
     edits > 0

@@ -310,6 +310,18 @@ pub(crate) fn rounded(time: Duration) -> Duration {
     Duration::from_millis(millis.max(1))
 }
 
+/// Returns the hint for a row without a creation record.
+fn adoption_hint(location: &str) -> String {
+    let adopt = format!(
+        "run {} to write the missing creation records; add --dry-run to review the change first",
+        Suggestion::Adopt
+    );
+    match full_repair_hint(location) {
+        Some(repair) => format!("if replicas were added, run {repair}. Otherwise {adopt}"),
+        None => adopt,
+    }
+}
+
 impl Error {
     /// Replaces an error that promises that nothing was changed, for a call that has made a change.
     pub(crate) fn after_change(self) -> Self {
@@ -383,23 +395,14 @@ impl Error {
     /// Advice for operators quotes `lseq` commands. The wording may change between releases.
     pub fn hint(&self) -> Option<String> {
         let hint = match self {
-            Self::NotFound { sequence, .. } => missing::hint(sequence, false),
+            Self::NotFound { sequence, .. } => {
+                let has_key = false;
+                missing::hint(sequence, has_key)
+            }
             Self::InvalidName(InvalidName::Deceptive(_)) => {
                 "remove the character, and check where the name came from".to_owned()
             }
-            Self::NotAdopted { location, .. } => {
-                let adopt = format!(
-                    "run {} to write the missing creation records; add --dry-run to review the \
-                     change first",
-                    Suggestion::Adopt
-                );
-                match full_repair_hint(location) {
-                    Some(repair) => {
-                        format!("if replicas were added, run {repair}. Otherwise {adopt}")
-                    }
-                    None => adopt,
-                }
-            }
+            Self::NotAdopted { location, .. } => adoption_hint(location),
             Self::AlreadyExists { sequence, .. } => format!(
                 "{} shows its definition; use `create_if_missing` to accept an identical sequence",
                 Suggestion::Status(sequence.as_str())
@@ -412,6 +415,7 @@ impl Error {
                     is_ascending: found.increment_by() > 0
                 }
             ),
+
             Self::Behind { sequence, not_below, .. } => format!(
                 "if the store has lost writes, run {} to review the evidence and the fix, and \
                  follow docs/guides/recovery.md",
@@ -424,6 +428,7 @@ impl Error {
             Self::Strict { .. } => {
                 "open it without a block size; concurrent callers share one reservation".to_owned()
             }
+
             Self::InvalidKey(_) => "fix the key; hash or encode arbitrary text first".to_owned(),
             Self::KeyRequired { sequence } => {
                 format!("name a key, as in `{sequence}:KEY` or with `--key KEY`")
@@ -441,6 +446,7 @@ impl Error {
                  sequence does not free its name"
                     .to_owned()
             }
+
             Self::InvalidSetting { hint, .. } => hint.clone()?,
             Self::Stopped(stop) => stop.hint(),
             Self::Recovering { .. } => "try again; if this lasts, read the log".to_owned(),

@@ -109,7 +109,7 @@ pub enum StopCause {
         evidence: String,
     },
     /// A key's row is missing or contradicts a watermark. The whole per-key sequence stops for all
-    /// clients, because its other keys may have been rolled back too.
+    /// clients, because its other keys may have lost writes too.
     #[error(
         "the row of `{name}` {}, but it had reached {seen} (was it deleted, did the \
          database crash, or was a backup restored?)",
@@ -155,8 +155,11 @@ fn recreated(seen: Option<Uuid>, found: Option<Uuid>) -> String {
 /// Returns the instruction to repair all replicas, if `location` is a cluster.
 pub(crate) fn full_repair_hint(location: &str) -> Option<String> {
     let (scheme, rest) = location.split_once("://")?;
-    let (_, keyspace) =
-        rest.split_once('/').filter(|_| matches!(scheme, "cassandra" | "scylla"))?;
+    if !matches!(scheme, "cassandra" | "scylla") {
+        return None;
+    }
+
+    let (_, keyspace) = rest.split_once('/')?;
     let keyspace = keyspace.split('?').next()?;
     // Either scheme connects to either server, so the location does not rule out tablets.
     Some(repair_instruction(keyspace, None))
@@ -189,24 +192,24 @@ impl Stop {
             }
             (Some(advice), _) => format!("{advice}. Then restart the clients"),
         };
+
         // Data missing from a replica looks like deleted data, but a repair restores it.
         let may_be_unrepaired = !matches!(
             self.cause,
             StopCause::Retired | StopCause::PlainWrite(_) | StopCause::Gone(_)
         );
-        match full_repair_hint(&self.location).filter(|_| may_be_unrepaired) {
-            Some(repair) => {
-                format!(
-                    "if replicas were added, replaced or restored, first run {repair}. Then {remedy}"
-                )
-            }
-            None => remedy,
+        match full_repair_hint(&self.location) {
+            Some(repair) if may_be_unrepaired => format!(
+                "if replicas were added, replaced or restored, first run {repair}. Then {remedy}"
+            ),
+            _ => remedy,
         }
     }
 
     fn remedy(&self) -> String {
         let sequence = if self.is_per_key { &parent_of(&self.sequence) } else { &self.sequence };
         let recover = Suggestion::Recover;
+
         match &self.cause {
             StopCause::Retired if self.is_drop_lost => {
                 format!("its row does not show the drop, so run {recover} to review the repair")

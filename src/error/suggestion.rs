@@ -72,6 +72,7 @@ impl Suggestion<'_> {
         let step =
             |step, plan: &Path| on(&format!("migrate {step} --execute"), &plan.to_string_lossy());
         let number = |id: Option<i64>| id.map_or_else(|| "N".to_owned(), |id| id.to_string());
+
         let arguments = match *self {
             Self::Init => "init".to_owned(),
             Self::CreateKeyspace(nodes) => format!("init {}", replication(nodes)),
@@ -156,21 +157,25 @@ fn replication(nodes: &BTreeMap<String, u32>) -> String {
     if replicas.clone().all(|count| count == most) {
         return format!("--rf {most}");
     }
+
     let each: Vec<_> = nodes.keys().zip(replicas).map(|(name, n)| format!("{name}={n}")).collect();
     format!("--replication {}", shell_word(&each.join(",")))
 }
 
 /// Returns the `lseq create` flags that reproduce `definition`, each after a space.
 fn flags(definition: &Definition) -> String {
-    let (min, max) = (definition.min_value(), definition.max_value());
-    let defaults =
-        if definition.increment_by() > 0 { (1, i64::MAX, min) } else { (i64::MIN, -1, max) };
+    let min = definition.min_value();
+    let max = definition.max_value();
+    let is_ascending = definition.increment_by() > 0;
+
+    // Each flag, with its value and its default.
     let numbers = [
         ("increment", definition.increment_by(), 1),
-        ("min", min, defaults.0),
-        ("max", max, defaults.1),
-        ("start", definition.start_value(), defaults.2),
+        ("min", min, if is_ascending { 1 } else { i64::MIN }),
+        ("max", max, if is_ascending { i64::MAX } else { -1 }),
+        ("start", definition.start_value(), if is_ascending { min } else { max }),
     ];
+
     let non_default = numbers.into_iter().filter(|(_, number, default)| number != default);
     let mut flags: Vec<_> =
         non_default.map(|(flag, number, _)| format!(" --{flag} {number}")).collect();

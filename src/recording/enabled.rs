@@ -54,6 +54,7 @@ impl SharedRecording {
     ) -> Recording {
         let MaybeRecorder(Some(recorder)) = recorder else { return Recording::default() };
         let open = |handle| recorder.open(handle, sequence.as_str(), definition, value, began);
+
         let mut own = None;
         let first = self.0.get_or_init(|| {
             let handle = recorder.handle();
@@ -61,10 +62,15 @@ impl SharedRecording {
             own = Some(incarnation.clone());
             First { recorder: recorder.clone(), handle, incarnation }
         });
-        let shared = first.recorder.is(recorder);
-        let another = || open(if shared { first.handle } else { recorder.handle() });
+
+        // Later incarnations share the first one's handle number, if they share its recorder.
+        let incarnation = match own {
+            Some(incarnation) => incarnation,
+            None if first.recorder.is(recorder) => open(first.handle),
+            None => open(recorder.handle()),
+        };
         Recording(Some(Active {
-            incarnation: own.unwrap_or_else(another),
+            incarnation,
             recorder: recorder.clone(),
             sequence: sequence.clone(),
             definition: Mutex::new(*definition),

@@ -143,6 +143,7 @@ fn background() -> &'static Handle {
                 Err(error) => drop(sender.send(Err(error))),
             }
         };
+
         let thread = thread::Builder::new().name("lamport-seq".to_owned()).spawn(run);
         match thread.map(|_| receiver.recv()) {
             Ok(Ok(Ok(handle))) => handle,

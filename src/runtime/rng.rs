@@ -74,7 +74,10 @@ impl ClientRng {
     pub(crate) fn draw(entropy: Arc<dyn Entropy>) -> Result<Self, Error> {
         let mut tag = [0; 6];
         fill(&*entropy, &mut tag)?;
-        tag[0] ^= u8::from(tag.starts_with(&RECOVERY_PREFIX));
+        if tag.starts_with(&RECOVERY_PREFIX) {
+            // Otherwise, this client's writes would pass for those of a recovery.
+            tag[0] ^= 1;
+        }
         Ok(Self::with_tag(tag, entropy))
     }
 

@@ -30,6 +30,7 @@ impl Server {
     pub fn identify(local: &BTreeMap<String, String>) -> Self {
         let column = |name: &str| local.get(name).map_or("", String::as_str);
         let release = column("release_version");
+
         let product = match Product::from_cluster_name(column("cluster_name")) {
             // Unlike the sharding extension of the protocol, this column cannot be disabled.
             _ if local.contains_key("supported_features") => Product::ScyllaDb,
@@ -39,6 +40,7 @@ impl Server {
             _ if release == "3.9-SNAPSHOT" => Product::YugabyteDb,
             _ => Product::Cassandra,
         };
+
         let features = column("supported_features").to_owned();
         Self { product, release: Version::parse(release), features }
     }

@@ -69,6 +69,7 @@ impl Product {
         let untested = |why| {
             Support::Untested(format!("{self} is untested and may issue duplicate IDs: {why}"))
         };
+
         match self {
             Self::Cassandra | Self::ScyllaDb => Support::Supported,
             Self::Dse => untested("its commit log and Paxos settings cannot be checked"),

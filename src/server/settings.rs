@@ -61,6 +61,7 @@ pub fn replica_order(settings: &Settings) -> ReplicaOrder {
     let Some((setting, class)) = configured(SNITCH).or_else(|| configured(PROXIMITY)) else {
         return ReplicaOrder::Unknown(None);
     };
+
     match class.strip_prefix("org.apache.cassandra.locator.").unwrap_or(class) {
         "SimpleSnitch" | "NoOpProximity" => ReplicaOrder::Ring(setting),
         "GossipingPropertyFileSnitch"

@@ -66,9 +66,11 @@ impl Config {
                 None => return Ok(()),
             },
         };
+
         let message = format!("cannot read the configuration file {}", path.display());
         let hint = "set --config or LSEQ_CONFIG to a TOML file, or omit both";
         let text = read_file(&path, self.given_timeout.unwrap_or(TIMEOUT), message, hint)?;
+
         let parsed = parse(&text);
         self.file = Some((path, text));
         self.in_file = parsed.map_err(|(at, problem)| self.problem_at(at, &problem))?;
@@ -108,26 +110,33 @@ impl Config {
         if let Some(text) = self.given.get(key) {
             return Ok(Password { text: Some(text.clone()), file: None });
         }
-        let (name, file_key) = (variable_of(key), format!("{key}_file"));
-        let (text, file) =
-            match (password_variable(&name)?, path_variable(&variable_of(&file_key))?) {
-                (Some(_), Some(_)) => {
-                    let message = format!("both {name} and {name}_FILE are set");
-                    return Err(invalid_setting(message, Some("unset one of them")));
-                }
-                (None, None) => {
-                    let file =
-                        self.in_file.get(&*file_key).map(|file| text::path(file)).transpose();
-                    let invalid = |why| invalid_setting(format!("`{file_key}` {why}"), None);
-                    (self.in_file.get(key).cloned(), file.map_err(invalid)?)
-                }
-                in_environment => in_environment,
-            };
-        let text = match &file {
-            Some(file) => Some(read_password(file, self.timeout()?.unwrap_or(TIMEOUT))?),
-            None => text,
-        };
-        Ok(Password { text, file })
+
+        let mut password = self.find_password(key)?;
+        if let Some(file) = &password.file {
+            password.text = Some(read_password(file, self.timeout()?.unwrap_or(TIMEOUT))?);
+        }
+        Ok(password)
+    }
+
+    /// Looks for a password or the path of its file in the environment, and then in the
+    /// configuration file.
+    fn find_password(&self, key: &str) -> Result<Password, Error> {
+        let name = variable_of(key);
+        let file_key = format!("{key}_file");
+
+        let text = password_variable(&name)?;
+        let file = path_variable(&variable_of(&file_key))?;
+        if text.is_some() && file.is_some() {
+            let message = format!("both {name} and {name}_FILE are set");
+            return Err(invalid_setting(message, Some("unset one of them")));
+        }
+        if text.is_some() || file.is_some() {
+            return Ok(Password { text, file });
+        }
+
+        let file = self.in_file.get(&*file_key).map(|file| text::path(file)).transpose();
+        let file = file.map_err(|why| invalid_setting(format!("`{file_key}` {why}"), None))?;
+        Ok(Password { text: self.in_file.get(key).cloned(), file })
     }
 }
 
@@ -151,16 +160,20 @@ pub fn parse(text: &str) -> Result<BTreeMap<&'static str, String>, (usize, Strin
         let at = error.span().map_or(0, |span| span.start);
         (at, format!("invalid TOML: {}", error.message()))
     })?;
+
     let mut values = BTreeMap::new();
     for (key, value) in table.get_ref() {
-        let (at, given) = (key.span().start, key.get_ref().as_ref());
+        let at = key.span().start;
+        let given = key.get_ref().as_ref();
         let is_given = |name: &&str| name.eq_ignore_ascii_case(given);
+
         if let Some(name) = TABLES.into_iter().find(is_given) {
             if matches!(value.get_ref(), DeValue::Table(_)) {
                 continue;
             }
             return Err((at, format!("`{name}` must be a table: [{name}]")));
         }
+
         let Some(name) = KEYS.into_iter().find(is_given) else {
             return Err((at, format!("unknown key `{given}`")));
         };
@@ -173,16 +186,16 @@ pub fn parse(text: &str) -> Result<BTreeMap<&'static str, String>, (usize, Strin
         if name == "timeout" {
             parse_timeout(value).map_err(|why| (at, format!("`{name}`: {why}")))?;
         }
+
         if values.insert(name, value.to_string()).is_some() {
             return Err((at, format!("`{name}` is set twice")));
         }
     }
-    match values
-        .keys()
-        .filter_map(|key| key.strip_suffix("_file"))
-        .find(|it| values.contains_key(it))
-    {
-        Some(key) => Err((0, format!("both `{key}` and `{key}_file` are set"))),
-        None => Ok(values),
+
+    for key in values.keys().filter_map(|key| key.strip_suffix("_file")) {
+        if values.contains_key(key) {
+            return Err((0, format!("both `{key}` and `{key}_file` are set")));
+        }
     }
+    Ok(values)
 }

@@ -42,8 +42,8 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// Returns the settings of the configured store without its watermark locations, or `None` if no
-    /// store is configured.
+    /// Returns the settings of the configured store without its watermark locations, or `None` if
+    /// no store is configured.
     pub fn of_store(config: &Config) -> Result<Option<Self>, Error> {
         let Some(url) = config.get("store")? else { return Ok(None) };
         if credentials(&url).is_some() {

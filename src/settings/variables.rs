@@ -36,8 +36,8 @@ pub fn password_variable(name: &str) -> Result<Option<String>, Error> {
     password.map(Some).map_err(|why| invalid_setting(format!("{name} {why}"), None))
 }
 
-/// Returns the directory that the variable `name` gives, or else `default` in the user's home. Ignores
-/// relative paths, as the XDG Base Directory Specification requires.
+/// Returns the directory that the variable `name` gives, or else `default` in the user's home.
+/// Ignores relative paths, as the XDG Base Directory Specification requires.
 pub fn user_directory(name: &str, default: &str) -> Result<Option<PathBuf>, Error> {
     let directory = |name| {
         let path = match env::var_os(name) {

@@ -43,26 +43,29 @@ pub enum Independent {
 impl Watermarks {
     /// Returns the configured locations, for a store that is a SQLite file or not.
     pub fn new(config: &Config, is_file: bool) -> Result<Self, Error> {
-        let mut this = Self::scope_only(config)?;
+        let mut locations = Self::scope_only(config)?;
+
         let directory = |path| Arc::new(WatermarkDirectory::new(path));
         match value(config, "watermark_dir")? {
             Some(off) if off.eq_ignore_ascii_case("off") => {}
             Some(path) => {
                 let invalid = |why| invalid_setting(format!("the watermark directory {why}"), None);
-                this.options = this.options.host(directory(text::path(&path).map_err(invalid)?));
+                locations.options =
+                    locations.options.host(directory(text::path(&path).map_err(invalid)?));
             }
             // A SQLite store already syncs every reservation to this host's disk.
             None if is_file => {}
             None => match user_directory("XDG_STATE_HOME", ".local/state")? {
                 Some(state) => {
-                    this.options =
-                        this.options.optional_host(directory(state.join("lseq/watermarks")));
+                    locations.options =
+                        locations.options.optional_host(directory(state.join("lseq/watermarks")));
                 }
-                None => this.lacks_state_dir = true,
+                None => locations.lacks_state_dir = true,
             },
         }
-        this.independent = Independent::new(config)?;
-        Ok(this)
+
+        locations.independent = Independent::new(config)?;
+        Ok(locations)
     }
 
     /// Returns the configured scope without any location.
@@ -86,11 +89,12 @@ impl Watermarks {
                  watermarks and lost writes may go undetected"
             );
         }
-        let options = self.options.clone();
-        Ok(store.with_watermarks(match &self.independent {
-            None => options,
-            Some(other) => options.independent(other.connect(store, timeout).await?),
-        }))
+
+        let mut options = self.options.clone();
+        if let Some(watermark_store) = &self.independent {
+            options = options.independent(watermark_store.connect(store, timeout).await?);
+        }
+        Ok(store.with_watermarks(options))
     }
 }
 
@@ -136,12 +140,18 @@ impl Independent {
         if let (None, Some(name)) = (&password.text, fallback) {
             password.text = super::password_variable(name)?;
         }
+
         let hint = "use postgres://USER@HOST/DATABASE or mysql://USER@HOST/DATABASE, with the \
                     parameters in docs/reference/configuration.md";
-        let database = SqlWatermarks::new(url)
+        let mut database = SqlWatermarks::new(url)
             .map_err(|why| invalid_setting(why.to_string(), why.hint().or(Some(hint))))?;
-        let database = password.text.into_iter().fold(database, SqlWatermarks::password);
-        Ok(Self::Sql(password.file.into_iter().fold(database, SqlWatermarks::password_file).into()))
+        if let Some(text) = password.text {
+            database = database.password(text);
+        }
+        if let Some(file) = password.file {
+            database = database.password_file(file);
+        }
+        Ok(Self::Sql(database.into()))
     }
 
     #[cfg(not(any(feature = "mysql", feature = "postgres")))]
@@ -165,6 +175,7 @@ async fn connect_beside(
             source: source.in_independent_store(),
         }
     };
+
     let independent = other.connect_alone(timeout).await.map_err(|error| match error {
         Error::InvalidOption(why) => {
             invalid_setting(format!("invalid watermark store: {why}"), None)
@@ -182,6 +193,7 @@ async fn connect_beside(
         }
         error => error,
     })?;
+
     if independent.location() == store.location() {
         let hint = "choose a store that is not restored together with the sequences";
         return Err(invalid_setting("the watermark store is the store itself", Some(hint)));
@@ -192,11 +204,9 @@ async fn connect_beside(
 
 /// Returns a setting without the quotes and whitespace that environment files leave around it.
 fn value(config: &Config, key: &str) -> Result<Option<String>, Error> {
-    let invalid = |why| {
+    let Some(given) = config.get(key)? else { return Ok(None) };
+    let value = text::value(&given).map_err(|why| {
         invalid_setting(format!("--{} or {} {why}", key.replace('_', "-"), variable_of(key)), None)
-    };
-    config
-        .get(key)?
-        .map(|value| text::value(&value).map(str::to_owned).map_err(invalid))
-        .transpose()
+    })?;
+    Ok(Some(value.to_owned()))
 }

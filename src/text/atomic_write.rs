@@ -33,6 +33,7 @@ pub fn replace(path: &Path, contents: &str) -> io::Result<()> {
         Err(error) if error.kind() == ErrorKind::NotFound => (path.to_owned(), None),
         Err(error) => return Err(error),
     };
+
     let (file, ()) = stage(&path, permissions, |file| file.write_all(contents.as_bytes()))?;
     file.persist(&path)?;
     sync_directory(&path)
@@ -56,6 +57,7 @@ fn stage<T, E: From<io::Error>>(
         // Restore any bits that the umask cleared.
         file.as_file().set_permissions(permissions)?;
     }
+
     let output = write(file.as_file_mut())?;
     file.as_file().sync_all()?;
     Ok((file, output))
@@ -63,14 +65,12 @@ fn stage<T, E: From<io::Error>>(
 
 /// Makes the rename durable, unless the directory is write-only or its file system cannot sync it.
 fn sync_directory(path: &Path) -> io::Result<()> {
-    File::open(directory(path)).and_then(|directory| directory.sync_all()).or_else(|error| {
-        match error.kind() {
-            ErrorKind::PermissionDenied | ErrorKind::InvalidInput | ErrorKind::Unsupported => {
-                Ok(())
-            }
-            _ => Err(error),
-        }
-    })
+    let synced = File::open(directory(path)).and_then(|directory| directory.sync_all());
+    let Err(error) = synced else { return Ok(()) };
+    match error.kind() {
+        ErrorKind::PermissionDenied | ErrorKind::InvalidInput | ErrorKind::Unsupported => Ok(()),
+        _ => Err(error),
+    }
 }
 
 fn directory(path: &Path) -> &Path {

@@ -37,13 +37,9 @@ pub fn saved(bytes: &[u8]) -> Result<String, NotText> {
         }
         [0xff, 0xfe, units @ ..] => utf16(units, u16::from_le_bytes)?,
         [0xfe, 0xff, units @ ..] => utf16(units, u16::from_be_bytes)?,
-        _ => std::str::from_utf8(bytes)
-            .map_err(|error| {
-                let before = String::from_utf8_lossy(&bytes[..error.valid_up_to()]);
-                NotText::after(&before, Problem::NotUtf8)
-            })?
-            .to_owned(),
+        _ => utf8(bytes)?.to_owned(),
     };
+
     // Some programs add another byte-order mark on every save.
     let text = text.trim_start_matches('\u{feff}');
     if let Some(zero) = text.find('\0') {
@@ -58,6 +54,13 @@ pub fn saved_like(before: &[u8], text: &str) -> String {
     let bom = if boms.iter().any(|bom| before.starts_with(bom)) { "\u{feff}" } else { "" };
     let is_windows = before.windows(2).any(|pair| pair == b"\r\n");
     format!("{bom}{}", if is_windows { text.replace('\n', "\r\n") } else { text.to_owned() })
+}
+
+fn utf8(bytes: &[u8]) -> Result<&str, NotText> {
+    std::str::from_utf8(bytes).map_err(|error| {
+        let before = String::from_utf8_lossy(&bytes[..error.valid_up_to()]);
+        NotText::after(&before, Problem::NotUtf8)
+    })
 }
 
 fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, NotText> {

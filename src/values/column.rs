@@ -59,8 +59,8 @@ impl ColumnType {
         after_next.saturating_add(1).min(definition.remaining(value))
     }
 
-    /// Compares a `column` of this type with a sequence at `value`. Returns `None` if it can hold all
-    /// the remaining IDs.
+    /// Compares a `column` of this type with a sequence at `value`. Returns `None` if it can hold
+    /// all the remaining IDs.
     pub fn compare(self, column: &str, definition: Definition, value: i64) -> Option<NarrowColumn> {
         let next_id = definition.ids_after(value, 1)?.first();
         let room = self.room(definition, value);

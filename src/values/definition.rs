@@ -7,9 +7,9 @@ use super::range::{self, IdRange};
 
 /// The start, increment and bounds of a sequence.
 ///
-/// A definition is stored with its sequence and is immutable, except that its bounds can be widened.
-/// Terms and defaults follow PostgreSQL's `CREATE SEQUENCE`: an ascending sequence runs from
-/// 1 to `i64::MAX`, and a descending one from -1 to `i64::MIN`. There is no `CYCLE`.
+/// A definition is stored with its sequence and is immutable, except that its bounds can be
+/// widened. Terms and defaults follow PostgreSQL's `CREATE SEQUENCE`: an ascending sequence runs
+/// from 1 to `i64::MAX`, and a descending one from -1 to `i64::MIN`. There is no `CYCLE`.
 ///
 /// # Examples
 ///
@@ -328,11 +328,13 @@ impl DefinitionBuilder {
     pub fn build(self) -> Result<Definition, InvalidDefinition> {
         let increment_by = NonZeroI64::new(self.increment_by.unwrap_or(1))
             .ok_or(InvalidDefinition::ZeroIncrement)?;
+
         let ascending = increment_by.get() > 0;
         let (type_min, type_max) = self.bounds_of_type.unwrap_or((i64::MIN, i64::MAX));
         let min_value = self.min_value.unwrap_or(if ascending { 1 } else { type_min });
         let max_value = self.max_value.unwrap_or(if ascending { type_max } else { -1 });
         let start_value = self.start_value.unwrap_or(if ascending { min_value } else { max_value });
+
         Definition { start_value, increment_by, min_value, max_value, strict: self.strict }.check()
     }
 }

@@ -38,10 +38,14 @@ impl<'a> Timestamp<'a> {
         let (month, rest) = number(rest, "-", 2, 12)?;
         let (day, rest) = number(rest, "-", 2, 31)?;
         let date = NaiveDate::from_ymd_opt(year.cast_signed(), month, day)?;
+
         let (time, rest) = consumed(rest, skip_time(rest));
         // Without a time or a space, a minus sign would continue the date.
-        let spaced = rest.strip_prefix(' ').or(Some(rest).filter(|_| !time.is_empty()));
-        let (zone, rest) = consumed(rest, spaced.and_then(skip_zone));
+        let zone_start = match rest.strip_prefix(' ') {
+            None if !time.is_empty() => Some(rest),
+            after_space => after_space,
+        };
+        let (zone, rest) = consumed(rest, zone_start.and_then(skip_zone));
         Some((Self { date, time, zone: zone.trim_ascii_start() }, rest))
     }
 
@@ -129,16 +133,17 @@ pub fn parts(key: &str) -> impl Iterator<Item = Part<'_>> {
 
 /// Returns the value of the first part of `text` if it has one, and the rest from its colon on.
 fn first_part<'a>(text: &'a str) -> (Option<(Kind, String)>, &'a str) {
-    let first = |text: &'a str| text.split_at(text.find(':').unwrap_or(text.len()));
+    let split_at_colon = |text: &'a str| text.split_at(text.find(':').unwrap_or(text.len()));
     if let Some((timestamp, rest)) = Timestamp::parse(text) {
-        let (suffix, rest) = first(rest);
+        let (suffix, rest) = split_at_colon(rest);
         // Go appends the name of the time zone. A time without seconds is probably a period.
         let is_complete = suffix.is_empty() || suffix.starts_with(' ');
         let has_seconds = suffix.is_empty() && timestamp.time.matches(':').count() == 2;
         let is_timestamp = has_seconds || (is_complete && !timestamp.zone.is_empty());
         return (is_timestamp.then(|| (Kind::Timestamp, timestamp.date.to_string())), rest);
     }
-    let (part, rest) = first(text);
+
+    let (part, rest) = split_at_colon(text);
     let integer = part.strip_suffix(".0").unwrap_or(part).parse::<i64>();
     let object_id = part.strip_prefix("ObjectId(").and_then(|part| part.strip_suffix(')'));
     let value = match (uuid(part), integer) {
@@ -164,7 +169,8 @@ impl Standard {
         // An export from Redis repeats the sequence's name.
         let unprefixed = key.strip_prefix(sequence).and_then(|key| key.strip_prefix(':'));
         let key = unprefixed.filter(|key| !key.is_empty()).unwrap_or(key);
-        let is_timestamp = parts(key).any(|it| matches!(it.standard, Some((Kind::Timestamp, _))));
+        let is_timestamp =
+            parts(key).any(|part| matches!(part.standard, Some((Kind::Timestamp, _))));
         Self { key: respell(key, |_| true), is_timestamp }
     }
 }

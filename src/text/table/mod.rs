@@ -100,8 +100,9 @@ impl Reader {
         while !rest.is_empty() {
             let line = self.lines_read + 1;
             let first = rest.split('\n').next().unwrap_or_default();
-            let is_skipped = line == 1 && declared_separator(first).is_some()
-                || self.decorations.matches(first, self.separator);
+            let is_declaration = line == 1 && declared_separator(first).is_some();
+            let is_skipped = is_declaration || self.decorations.matches(first, self.separator);
+
             let (cells, length) = if is_skipped {
                 (Vec::new(), first.len())
             } else if let Some(row) = split::row(rest, self.separator) {
@@ -110,9 +111,12 @@ impl Reader {
                 *rest = "";
                 return Some(Err(TableError::Line(line, "a quotation mark is not closed".into())));
             };
+
+            // A row spans several lines if a quoted cell contains line breaks.
             let text = &rest[..length];
             *rest = rest.get(length + 1..).unwrap_or_default();
             self.lines_read = line + text.matches('\n').count();
+
             if cells.iter().any(|cell| !cell.is_empty()) {
                 let follows_empty_row = std::mem::take(&mut self.follows_empty_row);
                 return Some(Ok(Row { line, text, cells, follows_empty_row }));
@@ -136,6 +140,7 @@ pub fn separators(text: &str) -> Result<Vec<char>, TableError> {
         let line = text.lines().take_while(|line| line.trim().is_empty()).count() + 1;
         return Err(TableError::Line(line, "JSON is not supported: export the data as CSV".into()));
     }
+
     let declared = text.lines().next().and_then(declared_separator);
     Ok(declared.map_or(SEPARATORS.to_vec(), |separator| vec![separator]))
 }
@@ -175,6 +180,7 @@ pub fn number(cell: &str) -> Result<Option<i64>, NotANumber> {
     if cell.is_empty() || cell == r"\N" || cell.eq_ignore_ascii_case("null") {
         return Ok(None);
     }
+
     // Tools such as pandas write nullable integer columns as floats.
     let integer = cell.strip_suffix(".0").and_then(|integer| integer.parse::<i64>().ok());
     let number =

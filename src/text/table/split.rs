@@ -15,35 +15,45 @@ enum Escape {
 /// Returns the cells of the row at the start of `text` and its length in bytes, or `None` if a
 /// quotation mark is not closed.
 pub(super) fn row(text: &str, separator: char) -> Option<(Vec<String>, usize)> {
-    let (mut cells, mut rest) = (Vec::new(), text);
-    // The length of the text that follows the current line.
-    let mut beyond_line = text.len() - line_length(text);
+    let mut cells = Vec::new();
+    let mut start = 0;
+    let mut line_end = line_length(text);
+
     loop {
-        let line = &rest[..rest.len() - beyond_line];
-        let unquoted = || {
-            let end = line.find(separator).unwrap_or(line.len());
-            (line[..end].to_owned(), end)
-        };
-        let in_line = |escape| quoted(line, separator, escape);
-        let (cell, length) = if !line.starts_with('"') {
-            unquoted()
-        } else if let Some(cell) = in_line(Escape::Doubled).or_else(|| in_line(Escape::Backslash)) {
-            cell
-        } else if line[1..].replace("\"\"", "").contains('"') {
-            // Text follows the closing quotation mark, so this exporter does not quote cells.
-            unquoted()
-        } else {
-            let (cell, length) = quoted(rest, separator, Escape::Doubled)?;
-            beyond_line = rest.len() - length - line_length(&rest[length..]);
-            (cell, length)
-        };
+        let (cell, length) = first_cell(&text[start..], &text[start..line_end], separator)?;
         cells.push(if cell.trim().len() == cell.len() { cell } else { cell.trim().to_owned() });
-        rest = &rest[length..];
-        if rest.len() == beyond_line {
-            return Some((cells, text.len() - rest.len()));
+
+        let end = start + length;
+        if end > line_end {
+            // The cell contains a line break, so the row continues on a later line.
+            line_end = end + line_length(&text[end..]);
         }
-        rest = &rest[separator.len_utf8()..];
+        if end == line_end {
+            return Some((cells, end));
+        }
+        start = end + separator.len_utf8();
     }
+}
+
+/// Returns the cell at the start of `text` and its length in bytes, or `None` if a quotation mark
+/// is not closed. `line` is the first line of `text`.
+fn first_cell(text: &str, line: &str, separator: char) -> Option<(String, usize)> {
+    if let Some(after_quote) = line.strip_prefix('"') {
+        for escape in [Escape::Doubled, Escape::Backslash] {
+            if let Some(cell) = quoted(line, separator, escape) {
+                return Some(cell);
+            }
+        }
+
+        let is_closed_in_line = after_quote.replace("\"\"", "").contains('"');
+        if !is_closed_in_line {
+            return quoted(text, separator, Escape::Doubled);
+        }
+        // Text follows the closing quotation mark, so this exporter does not quote cells.
+    }
+
+    let end = line.find(separator).unwrap_or(line.len());
+    Some((line[..end].to_owned(), end))
 }
 
 fn line_length(text: &str) -> usize {
@@ -53,7 +63,8 @@ fn line_length(text: &str) -> usize {
 /// Returns the quoted cell at the start of `text` and its length in bytes, provided that a
 /// separator or the end of a line follows it.
 fn quoted(text: &str, separator: char, escape: Escape) -> Option<(String, usize)> {
-    let (mut cell, mut chars) = (String::new(), text[1..].chars());
+    let mut cell = String::new();
+    let mut chars = text[1..].chars();
     loop {
         match chars.next()? {
             '\\' if escape == Escape::Backslash => cell.extend(['\\', chars.next()?]),
@@ -64,7 +75,8 @@ fn quoted(text: &str, separator: char, escape: Escape) -> Option<(String, usize)
             other => cell.push(other),
         }
     }
+
     let rest = chars.as_str().trim_start_matches(|c| c != separator && matches!(c, ' ' | '\t'));
-    (rest.is_empty() || rest.starts_with([separator, '\n']))
-        .then(|| (cell, text.len() - rest.len()))
+    let is_whole_cell = rest.is_empty() || rest.starts_with([separator, '\n']);
+    is_whole_cell.then(|| (cell, text.len() - rest.len()))
 }
