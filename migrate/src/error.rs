@@ -103,8 +103,8 @@ impl Error {
     }
 }
 
-/// Why a step cannot plan or process one entry, and what to do about it. The step reports it, usually
-/// as a [`Problem`], and continues with the other entries.
+/// Why a step cannot plan or process one entry, and what to do about it. The step reports it,
+/// usually as a [`Problem`], and continues with the other entries.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{0}")]
 pub(crate) struct EntryError(pub(crate) String);

@@ -18,8 +18,8 @@
 //! | [`cutover()`]: stops the source from issuing IDs | writes | reads |
 //! | [`rollback()`]: resumes the source beyond every reserved ID | writes | writes |
 //!
-//! [`discover_with()`] takes the [`Decisions`] that the command has as `--rows`, `--counter` and similar
-//! options, and [`connect_shards()`] connects to several sources.
+//! [`discover_with()`] takes the [`Decisions`] that the command has as `--rows`, `--counter` and
+//! similar options, and [`connect_shards()`] connects to several sources.
 //!
 //! A step that fails for only some sequences returns a [`Report`], so call [`Report::into_result`].
 //! Every step is idempotent, so a deployment program can run it repeatedly:

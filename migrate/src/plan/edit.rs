@@ -27,22 +27,24 @@ impl Plan {
         review: &Review,
         timeout: Duration,
     ) -> Result<(), Error> {
-        let new = |all: &[String], known: &[String]| -> Vec<String> {
+        let new_names = |all: &[String], known: &[String]| -> Vec<String> {
             all.iter().filter(|name| !known.contains(name)).cloned().collect()
         };
         let lists = [
-            ("ignored", new(&added.scope.ignored, &self.scope.ignored)),
-            ("independent", new(&added.independent, &self.independent)),
+            ("ignored", new_names(&added.scope.ignored, &self.scope.ignored)),
+            ("independent", new_names(&added.independent, &self.independent)),
         ];
         let has_names = lists.iter().any(|(_, names)| !names.is_empty());
         if added.sequences.is_empty() && columns.is_empty() && !has_names {
             return Ok(());
         }
+
         let mut sequences = [&self.sequences[..], &added.sequences].concat();
         for planned in &mut sequences {
-            let own = columns.iter().filter(|(name, _)| *name == planned.name);
-            planned.supply.columns.extend(own.map(|(_, column)| column.clone()));
+            let new_columns = columns.iter().filter(|(name, _)| *name == planned.name);
+            planned.supply.columns.extend(new_columns.map(|(_, column)| column.clone()));
         }
+
         let entries = format!("\n{}", file::sequences(added, &review.remarks));
         let edit = |document: &mut DocumentMut| {
             for (key, names) in lists.iter().filter(|(_, names)| !names.is_empty()) {
@@ -50,19 +52,23 @@ impl Plan {
                 let list = list.or_insert_with(|| toml_edit::value(Array::new()));
                 list.as_array_mut().ok_or("not an array")?.extend(names);
             }
+
             for (name, column) in columns {
                 let entry = table(document, "sequences")?.get_mut(name.as_str());
                 let list = entry.and_then(|entry| entry.get_mut("columns")?.as_array_mut());
                 list.ok_or("add the new columns by hand")?.push(Array::from_iter(column));
             }
+
             append(table(document, "sequences")?, &entries)?;
             *document = review.without_answered(&document.to_string()).parse()?;
             Ok(())
         };
+
         self.rewrite(edit, &sequences, self.seeded.as_ref(), timeout).map_err(|problem| {
             Error::refused(format!("cannot add to {}: {problem}", self.file.display()))
                 .with_hint("check that the plan is a writable file, then retry")
         })?;
+
         self.sequences = sequences;
         self.details.extend(added.details.clone());
         self.scope.ignored.clone_from(&added.scope.ignored);
@@ -131,9 +137,11 @@ impl Plan {
         if !self.file.is_file() {
             return Err("not a regular file".into());
         }
+
         let mut document: DocumentMut = text::read(&self.file, MAX_PLAN_BYTES, timeout)?.parse()?;
         replace_value(document.get_mut("version"), i64::from(file::VERSION));
         edit(&mut document)?;
+
         let edited = document.to_string();
         let plan = Self::parse(&edited)?;
         let is_expected = plan.source == self.source
@@ -143,6 +151,7 @@ impl Plan {
         if !is_expected {
             return Err("the file was modified concurrently".into());
         }
+
         let original = std::fs::read(&self.file)?;
         Ok(atomic_write::replace(&self.file, &text::saved_like(&original, &edited))?)
     }
@@ -165,24 +174,35 @@ fn set_seeded(document: &mut DocumentMut, seeded: &Seeded) -> EditResult {
         document.set_trailing("");
         table(document, "seeded")?.decor_mut().set_prefix(prefix);
     }
+
     let section = table(document, "seeded")?;
     section["store"] = toml_edit::value(&seeded.store);
+
     let records = table(section, "sequences")?;
     records.clear();
     for (name, record) in &seeded.sequences {
-        let SeedRecord { identity, last_of_source, start_value, supply, ranges } = record;
-        let (name, identity, supply) =
-            (file::value(name), file::value(identity), file::value(supply));
-        let last = last_of_source.map(|last| format!(", last_of_source = {last}"));
-        let start = start_value.map(|start| format!(", start_value = {start}"));
-        let mut boundary = last.or(start).unwrap_or_default();
-        if !ranges.is_empty() {
-            boundary = format!("{boundary}, ranges = {ranges:?}");
-        }
-        let record = format!("{name} = {{ identity = {identity}, supply = {supply}{boundary} }}");
-        append(records, &record)?;
+        append(records, &record_line(name, record))?;
     }
     Ok(())
+}
+
+/// Renders one entry of `[seeded.sequences]`.
+fn record_line(name: &str, record: &SeedRecord) -> String {
+    let SeedRecord { identity, last_of_source, start_value, supply, ranges } = record;
+    let name = file::value(name);
+    let identity = file::value(identity);
+    let supply = file::value(supply);
+
+    let mut boundary = match (last_of_source, start_value) {
+        (Some(last), _) => format!(", last_of_source = {last}"),
+        (None, Some(start)) => format!(", start_value = {start}"),
+        (None, None) => String::new(),
+    };
+    if !ranges.is_empty() {
+        boundary = format!("{boundary}, ranges = {ranges:?}");
+    }
+
+    format!("{name} = {{ identity = {identity}, supply = {supply}{boundary} }}")
 }
 
 /// Returns the table `key`, creating it or converting an inline table if necessary.

@@ -85,33 +85,42 @@ pub(super) fn parse(text: &str) -> Result<Plan, ParseError> {
             "unsupported plan version {version}; expected 1 to {VERSION}"
         )));
     }
-    let listed = file.sequence.into_iter().map(|mut entry| match entry.name.take() {
-        Some(name) => planned(name, entry),
-        None => Err("a [[sequence]] has no `name`".into()),
-    });
-    let named = file.sequences.into_iter().map(|(name, entry)| match &entry.name {
-        Some(other) => Err(ParseError(format!(
-            "sequence `{name}` has a second name, `{other}`: remove `name`"
-        ))),
-        None => planned(name, entry),
-    });
-    let entries: Vec<(Planned, Details)> = listed.chain(named).collect::<Result<_, _>>()?;
-    let details =
-        entries.iter().map(|(own, details)| (own.name.clone(), details.clone())).collect();
-    let sequences = entries.into_iter().map(|(planned, _)| planned).collect();
+
+    let mut entries = Vec::new();
+    for mut entry in file.sequence {
+        let name = entry.name.take().ok_or("a [[sequence]] has no `name`")?;
+        entries.push(parse_entry(name, entry)?);
+    }
+    for (name, entry) in file.sequences {
+        if let Some(other) = &entry.name {
+            return Err(ParseError(format!(
+                "sequence `{name}` has a second name, `{other}`: remove `name`"
+            )));
+        }
+        entries.push(parse_entry(name, entry)?);
+    }
+
     if let Some((label, _)) = accepted.iter().find(|(_, entry)| entry.reason.trim().is_empty()) {
         return Err(ParseError(format!(
             "[accepted]: the `reason` for {label} is empty: state why it is safe"
         )));
     }
+
+    let mut plan = Plan { shards, sharding, rows, seeded, accepted, ..Plan::new(source) };
     let ScopeTable { schemas, tables, ignored, independent } = file.scope;
-    let scope = Scope { schemas, tables, ignored };
-    let plan = Plan { scope, sequences, shards, sharding, rows, details, ..Plan::new(source) };
-    Ok(Plan { seeded, independent, accepted, ..plan })
+    plan.scope = Scope { schemas, tables, ignored };
+    plan.independent = independent;
+
+    for (planned, details) in entries {
+        plan.details.insert(planned.name.clone(), details);
+        plan.sequences.push(planned);
+    }
+    Ok(plan)
 }
 
-fn planned(name: String, entry: Entry) -> Result<(Planned, Details), ParseError> {
+fn parse_entry(name: String, entry: Entry) -> Result<(Planned, Details), ParseError> {
     let name = SequenceName::new(name).map_err(|error| error.to_string())?;
+
     let increment_by = entry.increment_by.unwrap_or(1);
     let mut definition = Definition::builder()
         .start_value(entry.start_value)
@@ -124,6 +133,7 @@ fn planned(name: String, entry: Entry) -> Result<(Planned, Details), ParseError>
         definition = definition.max_value(id);
     }
     let definition = definition.build().map_err(|error| format!("sequence `{name}`: {error}"))?;
+
     let supply = Supply { counter: entry.counter, columns: entry.columns };
     let Entry { furthest, fence, accepted, counter_table, clock, shards, .. } = entry;
     if accepted.as_ref().is_some_and(|text| text.trim().is_empty()) {
@@ -131,6 +141,7 @@ fn planned(name: String, entry: Entry) -> Result<(Planned, Details), ParseError>
             "sequence `{name}`: `accepted` is empty: state a reason or remove the key"
         )));
     }
+
     let details =
         Details { shards, counter_table, is_clock: clock, last_seed_row: entry.last_seed_row };
     Ok((Planned { name, definition, furthest, supply, fence, accepted }, details))
@@ -142,32 +153,10 @@ pub(crate) fn render(plan: &Plan, review: &Review) -> String {
     for line in review.summary(plan) {
         comment(&mut text, &line);
     }
-    let identity = |Identity { kind, identity }: &Identity| {
-        format!("{{ kind = {}, identity = {} }}", value(kind), value(identity))
-    };
-    // Writing to a string does not fail.
-    let _ = writeln!(text, "\nversion = {VERSION}\nsource = {}", identity(&plan.source));
-    if !plan.shards.is_empty() {
-        let shards: Vec<_> = plan.shards.iter().map(identity).collect();
-        let _ = writeln!(text, "shards = [\n    {},\n]", shards.join(",\n    "));
-    }
-    text += match plan.sharding {
-        Some(Sharding::Interleaved) => "sharding = \"interleaved\"\n",
-        Some(Sharding::Ranges) => "sharding = \"ranges\"\n",
-        None => "",
-    };
-    text += match plan.rows {
-        Some(Rows::Stay) => "rows = \"stay\"\n",
-        Some(Rows::Move) => "rows = \"move\"\n",
-        None => "",
-    };
-    let Scope { schemas, tables, ignored } = &plan.scope;
-    let [schemas, tables, ignored] = [schemas, tables, ignored].map(value);
-    let _ =
-        writeln!(text, "\n[scope]\nschemas = {schemas}\ntables = {tables}\nignored = {ignored}");
-    if !plan.independent.is_empty() {
-        let _ = writeln!(text, "independent = {}", value(&plan.independent));
-    }
+
+    text += &source_keys(plan);
+    text += &scope_table(plan);
+
     let left_out = review.left_out();
     if !left_out.is_empty() {
         text.push('\n');
@@ -175,8 +164,10 @@ pub(crate) fn render(plan: &Plan, review: &Review) -> String {
     for line in &left_out {
         comment(&mut text, line);
     }
+
     text.push_str("\n[sequences]\n");
     text += &sequences(plan, &review.remarks);
+
     if !review.routines.is_empty() {
         text.push('\n');
         comment(&mut text, "Review each routine below, then put its line under [accepted].");
@@ -187,9 +178,50 @@ pub(crate) fn render(plan: &Plan, review: &Review) -> String {
     text
 }
 
+/// Renders the top-level keys: the format version, the databases and what happens to their rows.
+fn source_keys(plan: &Plan) -> String {
+    let identity = |Identity { kind, identity }: &Identity| {
+        format!("{{ kind = {}, identity = {} }}", value(kind), value(identity))
+    };
+
+    let mut text = String::new();
+    // Writing to a string does not fail.
+    let _ = writeln!(text, "\nversion = {VERSION}\nsource = {}", identity(&plan.source));
+    if !plan.shards.is_empty() {
+        let shards: Vec<_> = plan.shards.iter().map(identity).collect();
+        let _ = writeln!(text, "shards = [\n    {},\n]", shards.join(",\n    "));
+    }
+
+    text += match plan.sharding {
+        Some(Sharding::Interleaved) => "sharding = \"interleaved\"\n",
+        Some(Sharding::Ranges) => "sharding = \"ranges\"\n",
+        None => "",
+    };
+    text += match plan.rows {
+        Some(Rows::Stay) => "rows = \"stay\"\n",
+        Some(Rows::Move) => "rows = \"move\"\n",
+        None => "",
+    };
+    text
+}
+
+fn scope_table(plan: &Plan) -> String {
+    let Scope { schemas, tables, ignored } = &plan.scope;
+    let [schemas, tables, ignored] = [schemas, tables, ignored].map(value);
+
+    let mut text = String::new();
+    let _ =
+        writeln!(text, "\n[scope]\nschemas = {schemas}\ntables = {tables}\nignored = {ignored}");
+    if !plan.independent.is_empty() {
+        let _ = writeln!(text, "independent = {}", value(&plan.independent));
+    }
+    text
+}
+
 /// Renders the entries that have review notes, each below its notes, followed by the rest.
 pub(super) fn sequences(plan: &Plan, remarks: &[Vec<String>]) -> String {
-    let (mut text, mut rest) = (String::new(), String::new());
+    let mut text = String::new();
+    let mut rest = String::new();
     for (planned, remarks) in plan.sequences.iter().zip(remarks) {
         if remarks.is_empty() {
             rest += &line(planned, plan.details(planned));
@@ -200,6 +232,7 @@ pub(super) fn sequences(plan: &Plan, remarks: &[Vec<String>]) -> String {
         }
         text += &line(planned, plan.details(planned));
     }
+
     if !text.is_empty() && !rest.is_empty() {
         text.push('\n');
     }
@@ -218,11 +251,14 @@ fn comment(text: &mut String, line: &str) {
 /// Renders an entry on one line, omitting default values.
 fn line(planned: &Planned, details: &Details) -> String {
     let Planned { name, definition, furthest, supply, fence, accepted } = planned;
-    let (start, increment) = (definition.start_value(), definition.increment_by());
+    let start = definition.start_value();
+    let increment = definition.increment_by();
+
     let mut members = vec![format!("start_value = {start}"), format!("furthest = {furthest}")];
     if increment != 1 {
         members.push(format!("increment_by = {increment}"));
     }
+
     let default = Definition::builder().start_value(start).increment_by(increment).build().ok();
     if default.map(|default| default.min_value()) != Some(definition.min_value()) {
         members.push(format!("min_value = {}", definition.min_value()));
@@ -230,30 +266,32 @@ fn line(planned: &Planned, details: &Details) -> String {
     if default.map(|default| default.max_value()) != Some(definition.max_value()) {
         members.push(format!("max_value = {}", definition.max_value()));
     }
+
     if let Some(counter) = &supply.counter {
         members.push(format!("counter = {}", value(counter)));
     }
     if let Some(table) = &details.counter_table {
-        let (column, pool, rows) = (value(&table.column), table.pool(), table.rows);
+        let column = value(&table.column);
+        let pool = table.pool();
+        let rows = table.rows;
         members.push(format!(
             "counter_table = {{ column = {column}, pool_size = {pool}, rows = {rows} }}"
         ));
     }
     members.extend(details.last_seed_row.map(|id| format!("last_seed_row = {id}")));
+
     if definition.is_strict() {
         members.push("strict = true".to_owned());
     }
     if details.is_clock {
         members.push("clock = true".to_owned());
     }
+
     if !details.shards.is_empty() {
-        let item = |ShardPosition { furthest, keeps_range }: &ShardPosition| {
-            let keeps_range = if *keeps_range { ", keeps_range = true" } else { "" };
-            format!("{{ furthest = {furthest}{keeps_range} }}")
-        };
-        let items: Vec<_> = details.shards.iter().map(item).collect();
+        let items: Vec<_> = details.shards.iter().map(shard_item).collect();
         members.push(format!("shards = [{}]", items.join(", ")));
     }
+
     members.push(format!("columns = {}", value(&supply.columns)));
     if *fence == Fence::Table {
         members.push("fence = \"table\"".to_owned());
@@ -261,7 +299,13 @@ fn line(planned: &Planned, details: &Details) -> String {
     if let Some(accepted) = accepted {
         members.push(format!("accepted = {}", value(accepted)));
     }
+
     format!("{} = {{ {} }}\n", key(name.as_str()), members.join(", "))
+}
+
+fn shard_item(ShardPosition { furthest, keeps_range }: &ShardPosition) -> String {
+    let keeps_range = if *keeps_range { ", keeps_range = true" } else { "" };
+    format!("{{ furthest = {furthest}{keeps_range} }}")
 }
 
 /// Formats a TOML key, quoting it if necessary.

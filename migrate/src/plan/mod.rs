@@ -99,8 +99,11 @@ impl Planned {
 
     /// Fails if the source's high-water mark is beyond the boundary.
     pub(crate) fn check_boundary(&self, furthest: i64) -> Result<(), EntryError> {
-        let (start, last) = (self.definition.start_value(), self.last_of_source());
-        let (direction, supply) = (self.direction(), &self.supply);
+        let start = self.definition.start_value();
+        let last = self.last_of_source();
+        let direction = self.direction();
+        let supply = &self.supply;
+
         if !direction.is_beyond(start, furthest) {
             return Err(EntryError(format!(
                 "the source has reached {furthest} in {supply}, but the target starts at {start}, \
@@ -147,6 +150,7 @@ impl Scope {
             let path = dotted(&[schema.clone(), table.clone()]);
             self.tables.iter().any(|name| name == table || *name == path)
         });
+
         (self.schemas.is_empty() || in_schema)
             && (self.tables.is_empty() || in_table)
             && !self.ignores(supply)
@@ -213,9 +217,11 @@ impl Plan {
 
     pub(crate) fn parse(text: &str) -> Result<Self, ParseError> {
         let plan = file::parse(text)?;
-        let (mut names, mut supplied) = (BTreeSet::new(), BTreeSet::new());
+
+        let mut names = BTreeSet::new();
+        let mut supplied = BTreeSet::new();
         for planned in &plan.sequences {
-            let Planned { name, definition, furthest, supply, .. } = planned;
+            let Planned { name, supply, .. } = planned;
             if !names.insert(name) {
                 return Err(ParseError(format!("sequence `{name}` appears twice")));
             }
@@ -224,31 +230,41 @@ impl Plan {
                     return Err(ParseError(format!("{} appears twice", dotted(path))));
                 }
             }
-            if supply.counter.is_none() && supply.columns.is_empty() {
-                return Err(ParseError(format!(
-                    "sequence `{name}` has neither a counter nor columns"
-                )));
-            }
-            let start = definition.start_value();
-            if !planned.direction().is_beyond(start, *furthest) {
-                return Err(ParseError(format!(
-                    "sequence `{name}` would start at {start}, but the source had already reached \
-                     {furthest}"
-                )));
-            }
-            let positions = &plan.details(planned).shards;
-            if !positions.is_empty() && positions.iter().all(|own| own.keeps_range) {
-                return Err(ParseError(format!(
-                    "the furthest shard of `{name}` must not have `keeps_range`"
-                )));
-            }
-            if positions.len() != plan.shards.len() + usize::from(!plan.shards.is_empty()) {
-                return Err(ParseError(format!(
-                    "`shards` of sequence `{name}` needs one item for each shard"
-                )));
-            }
+            plan.check_entry(planned)?;
         }
         Ok(plan)
+    }
+
+    /// Rejects an entry that is incomplete, or that contradicts itself or the plan's shards.
+    fn check_entry(&self, planned: &Planned) -> Result<(), ParseError> {
+        let Planned { name, definition, furthest, supply, .. } = planned;
+        if supply.counter.is_none() && supply.columns.is_empty() {
+            return Err(ParseError(format!("sequence `{name}` has neither a counter nor columns")));
+        }
+
+        let start = definition.start_value();
+        if !planned.direction().is_beyond(start, *furthest) {
+            return Err(ParseError(format!(
+                "sequence `{name}` would start at {start}, but the source had already reached \
+                 {furthest}"
+            )));
+        }
+
+        let positions = &self.details(planned).shards;
+        if !positions.is_empty() && positions.iter().all(|position| position.keeps_range) {
+            return Err(ParseError(format!(
+                "the furthest shard of `{name}` must not have `keeps_range`"
+            )));
+        }
+
+        // `self.shards` omits the first shard, which is `self.source`.
+        let shard_count = if self.shards.is_empty() { 0 } else { self.shards.len() + 1 };
+        if positions.len() != shard_count {
+            return Err(ParseError(format!(
+                "`shards` of sequence `{name}` needs one item for each shard"
+            )));
+        }
+        Ok(())
     }
 
     /// Suggests a name prefixed with the database, for a sequence whose name is already in use.
@@ -266,13 +282,15 @@ impl Plan {
     /// Rejects a sequence that runs opposite to its counter, whose fence would never be reached.
     pub(crate) fn check_directions(&self, survey: &Survey) -> Result<(), Error> {
         for planned in &self.sequences {
-            let mut own = survey.found.iter().filter(|found| planned.supply.covers(&found.supply));
+            let mut covered =
+                survey.found.iter().filter(|found| planned.supply.covers(&found.supply));
             // A key that the operator has given a counter runs in the direction of that counter.
             let is_opposite = |found: &&Found| {
                 found.direction() != planned.direction()
                     && !(found.lacks_counter() && planned.supply.counter.is_some())
             };
-            if let Some(found) = own.find(is_opposite) {
+
+            if let Some(found) = covered.find(is_opposite) {
                 let message = format!(
                     "sequence `{}` runs in the opposite direction to {}",
                     planned.name, found.supply

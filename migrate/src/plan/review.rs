@@ -23,7 +23,8 @@ impl Review {
     /// Returns the plan's header: a count of open items and brief instructions.
     pub(super) fn summary(&self, plan: &Plan) -> Vec<String> {
         let to_review = self.remarks.iter().filter(|remarks| !remarks.is_empty()).count();
-        let (sequences, missing) = (plan.sequences.len(), self.missing.len());
+        let sequences = plan.sequences.len();
+        let missing = self.missing.len();
         vec![
             format!(
                 "Sequences: {sequences}. To review (listed first): {to_review}. Unresolved: \

@@ -72,8 +72,8 @@ impl SeedRecord {
     }
 }
 
-/// Returns the last ID that `seed` or `extend` has given the source, for each seeded sequence. Those
-/// jumps can use up a recovery's margin, so the margin has to start after them.
+/// Returns the last ID that `seed` or `extend` has given the source, for each seeded sequence.
+/// Those jumps can use up a recovery's margin, so the margin has to start after them.
 ///
 /// # Errors
 ///
@@ -108,11 +108,16 @@ impl Plan {
 
     /// Returns the target's IDs between those ranges, and before a `new` one.
     pub(crate) fn gaps(&self, planned: &Planned, new: Option<[i64; 2]>) -> Vec<Gap> {
-        let (direction, mut boundary) = (planned.direction(), planned.last_of_source());
+        let direction = planned.direction();
+        let mut boundary = planned.last_of_source();
         let mut gaps = Vec::new();
+
         for &[first, last] in self.ranges(planned).iter().chain(&new) {
-            let (from, to) = (direction.after(boundary, 1), first.saturating_sub(direction.unit()));
-            gaps.extend(direction.is_beyond(first, from).then(|| [from.min(to), from.max(to)]));
+            let from = direction.after(boundary, 1);
+            let to = first.saturating_sub(direction.unit());
+            if direction.is_beyond(first, from) {
+                gaps.push([from.min(to), from.max(to)]);
+            }
             boundary = last;
         }
         gaps
@@ -126,16 +131,16 @@ impl Plan {
         timeout: Duration,
     ) -> Result<(), Error> {
         self.refresh(timeout);
-        let lost = || Error::refused("the plan was modified concurrently");
-        let mut seeded = self.seeded.clone().ok_or_else(lost)?;
-        let record = seeded.sequences.get_mut(planned.name.as_str()).ok_or_else(lost)?;
-        if record
-            .ranges
-            .last()
-            .is_some_and(|[_, last]| planned.direction().is_beyond(*last, range[0]))
+        let modified = || Error::refused("the plan was modified concurrently");
+        let mut seeded = self.seeded.clone().ok_or_else(modified)?;
+        let record = seeded.sequences.get_mut(planned.name.as_str()).ok_or_else(modified)?;
+
+        if let Some(&[_, last]) = record.ranges.last()
+            && planned.direction().is_beyond(last, range[0])
         {
-            return Err(lost());
+            return Err(modified());
         }
+
         record.ranges.push(range);
         self.save_seeded(seeded, timeout)
     }
@@ -184,19 +189,23 @@ impl Plan {
     pub(crate) fn check_name(&self, planned: &Planned) -> Result<(), EntryError> {
         let Some(Seeded { sequences: seeded, .. }) = &self.seeded else { return Ok(()) };
         let name = planned.name.as_str();
-        let mut others = seeded.iter().filter(|(other, _)| *other != name);
-        if let Some((other, shared_path)) =
-            others.find_map(|(other, record)| Some((other, record.shared_path(planned)?)))
-        {
-            return Err(EntryError(format!(
-                "`{other}` was seeded for {shared_path}, and the plan was edited since: revert \
-                 the edit. To use a different sequence, run {} and discover again",
-                Suggestion::RollBack(&self.file)
-            )));
+
+        for (other, record) in seeded {
+            if other != name
+                && let Some(shared_path) = record.shared_path(planned)
+            {
+                return Err(EntryError(format!(
+                    "`{other}` was seeded for {shared_path}, and the plan was edited since: revert \
+                     the edit. To use a different sequence, run {} and discover again",
+                    Suggestion::RollBack(&self.file)
+                )));
+            }
         }
         if seeded.contains_key(name) {
             return Ok(());
         }
+
+        // A record of a version 1 plan lists no columns, so only its start reveals a rename.
         let start = planned.definition.start_value();
         match self.orphaned_records().find(|(_, record)| record.start(planned) == Some(start)) {
             Some((former, _)) => Err(EntryError(format!(
@@ -226,19 +235,22 @@ impl Plan {
         identity: &str,
         location: &str,
     ) -> Result<(), EntryError> {
-        let Some(seeded) = self.seeded.as_ref().filter(|_| self.is_replaced(planned, identity))
-        else {
+        let Some(seeded) = &self.seeded else { return Ok(()) };
+        if !self.is_replaced(planned, identity) {
             return Ok(());
-        };
+        }
+
         Err(EntryError(if seeded.store == location {
             format!("{OTHER_SEQUENCE}: {}", self.replaced_hint())
         } else {
-            let (store, hint) = (&seeded.store, self.other_store_hint(location));
+            let store = &seeded.store;
+            let hint = self.other_store_hint(location);
             format!("{OTHER_SEQUENCE}, and the plan was seeded into {store}: {hint}")
         }))
     }
 
-    /// Returns advice for a sequence whose identity has changed in the store that it was seeded into.
+    /// Returns advice for a sequence whose identity has changed in the store that it was seeded
+    /// into.
     pub(crate) fn replaced_hint(&self) -> String {
         format!(
             "if a recovery restored it, run {}; if another plan recreated it, continue with that \
@@ -273,31 +285,38 @@ impl Plan {
         let Some(seeded) = &self.seeded else {
             return Err(EntryError(format!("the plan was not seeded: run {seed}")));
         };
-        let store = &seeded.store;
-        let record =
-            self.seed_record(planned).and_then(|record| Some((record, record.start(planned)?)));
-        match (record, found) {
-            (None, _) => Err(EntryError(format!("seeding did not complete: run {seed} again"))),
-            (Some(_), None) => Err(EntryError(format!(
+
+        let incomplete = || EntryError(format!("seeding did not complete: run {seed} again"));
+        let record = self.seed_record(planned).ok_or_else(incomplete)?;
+        let start = record.start(planned).ok_or_else(incomplete)?;
+
+        let Some(found) = found else {
+            let store = &seeded.store;
+            return Err(EntryError(format!(
                 "the sequence does not exist in this store: the plan was seeded into {store}. If \
                  that store was restored, follow docs/guides/recovery.md"
-            ))),
-            (Some((record, _)), Some(found)) if record.identity != found => {
-                Err(OTHER_SEQUENCE.into())
-            }
-            (Some((_, start)), _) if start != planned.definition.start_value() => {
-                Err(EntryError(format!(
-                    "the sequence was seeded to start at {start}, and the plan was edited since: \
-                 revert the edit, or run {seed} again"
-                )))
-            }
-            _ => self.check_name(planned),
+            )));
+        };
+        if record.identity != found {
+            return Err(OTHER_SEQUENCE.into());
         }
+
+        if start != planned.definition.start_value() {
+            return Err(EntryError(format!(
+                "the sequence was seeded to start at {start}, and the plan was edited since: \
+                 revert the edit, or run {seed} again"
+            )));
+        }
+        self.check_name(planned)
     }
 
     /// Returns the plan in the file, if a concurrent run has added a range to it.
     pub(crate) fn with_new_ranges(&self, timeout: Duration) -> Option<Self> {
-        let latest = self.file.is_file().then(|| Self::read(&self.file, timeout).ok())??;
+        if !self.file.is_file() {
+            return None;
+        }
+
+        let latest = Self::read(&self.file, timeout).ok()?;
         let is_extended = |planned| latest.ranges(planned).len() > self.ranges(planned).len();
         (latest.sequences == self.sequences && self.sequences.iter().any(is_extended))
             .then_some(latest)

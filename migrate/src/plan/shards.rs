@@ -16,6 +16,7 @@ impl Plan {
         for database in &mut source.databases {
             found.push(database.identity().await?);
         }
+
         let mut identities = Vec::new();
         for (identity, database) in found.iter().zip(&source.databases) {
             let is_cloned = found.iter().filter(|other| *other == identity).count() > 1;
@@ -26,6 +27,7 @@ impl Plan {
             }
             identities.push(identity);
         }
+
         let first = Self::new(identities.remove(0));
         Ok(Self { shards: identities, ..first })
     }
@@ -34,14 +36,17 @@ impl Plan {
     pub async fn check_source(&self, source: &mut Source) -> Result<(), Error> {
         let mut order = Vec::new();
         for database in &mut source.databases {
-            let (found, address) = (database.identity().await?, &database.address);
-            let is_found = |own: &Identity| *own == found || *own == found.at(address);
+            let found = database.identity().await?;
+            let address = &database.address;
+            let is_found =
+                |expected: &Identity| *expected == found || *expected == found.at(address);
             match self.identities().position(is_found) {
                 Some(index) if order.contains(&index) => return Err(named_twice(address)),
                 Some(index) => order.push(index),
                 None => return Err(self.other_source(&found)),
             }
         }
+
         let missing = self.identities().enumerate().filter(|(index, _)| !order.contains(index));
         let missing: Vec<_> = missing.map(|(_, identity)| identity.to_string()).collect();
         if !missing.is_empty() {
@@ -49,6 +54,7 @@ impl Plan {
             return Err(Error::refused(message)
                 .with_hint("nothing was changed: pass --source once for each shard"));
         }
+
         // Later steps rely on the plan's order.
         let mut databases: Vec<_> = order.into_iter().zip(source.databases.drain(..)).collect();
         databases.sort_by_key(|(index, _)| *index);
@@ -61,8 +67,9 @@ impl Plan {
     }
 
     fn other_source(&self, found: &Identity) -> Error {
-        let own: Vec<_> = self.identities().map(ToString::to_string).collect();
-        let message = format!("the plan is for {}, but this source is {found}", own.join(", "));
+        let expected: Vec<_> = self.identities().map(ToString::to_string).collect();
+        let message =
+            format!("the plan is for {}, but this source is {found}", expected.join(", "));
         let key = if self.shards.is_empty() { "`source.identity`" } else { "its `identity`" };
         Error::refused(message).with_hint(format!(
             "nothing was changed; if the database has moved, update {key} in the plan. To add a \
@@ -80,10 +87,13 @@ impl Plan {
                 ..planned.clone()
             }
         };
+
         let names = |names: &[String]| names.iter().map(|name| self.name_in(index, name)).collect();
         let mut scope = self.scope.clone();
-        (scope.schemas, scope.tables) = (names(&scope.schemas), names(&scope.tables));
+        scope.schemas = names(&scope.schemas);
+        scope.tables = names(&scope.tables);
         scope.ignored = names(&scope.ignored);
+
         Self {
             source: self.identities().nth(index).unwrap_or(&self.source).clone(),
             shards: Vec::new(),
@@ -109,7 +119,8 @@ impl Plan {
         supply
     }
 
-    /// Replaces the first shard's MySQL database at the start of a dotted name with that of another.
+    /// Replaces the first shard's MySQL database at the start of a dotted name with that of
+    /// another.
     fn name_in(&self, index: usize, name: &str) -> String {
         let renamed = || {
             let rest = name.strip_prefix(self.source.schema()?)?;
