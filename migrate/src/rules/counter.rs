@@ -13,6 +13,9 @@ use crate::supply::{Fence, dotted};
 /// manual inserts.
 const SYSTEMATIC_ROWS: i64 = 10;
 
+/// This many rows ahead of a counter show that it is behind. One is taken for a manual insert.
+const FIXED_KEY_ROWS: i64 = 2;
+
 /// The counter of one plan entry in one database.
 pub(crate) struct Counter {
     pub(crate) reading: Reading,
@@ -53,9 +56,11 @@ impl Counter {
         } else {
             manual_generator(planned, survey, reading)
         };
+
         let Some(position) = reading.counter.filter(|_| source.has_counters()) else {
             return Ok(Self { reading, state: State::Normal, manual });
         };
+
         let comparison = Comparison { source, plan, planned, survey, reading, position };
         let (state, evidence) = comparison.state().await?;
         Ok(Self { reading, state, manual: manual.or(evidence) })
@@ -90,30 +95,20 @@ impl Comparison<'_> {
         if self.is_before_range().await {
             return Ok((State::BeforeRange, None));
         }
+
         // The catalog shows that the IDs are the counter's values.
         let is_proven = bypass(planned, survey).is_none()
             && survey.of(planned).all(|found| found.feed == Feed::Counter);
-        let has_counter_fence = planned.fence == Fence::Counter;
         if let Some(evidence) = self.ids_ahead().await? {
-            // Behind a table fence, a low row of a counter table may be that of a hi/lo generator.
-            let may_be_reset =
-                is_proven || (has_counter_fence && !reading.is_ahead(planned.direction()));
-            return Ok(if has_counter_fence && !self.is_closed().await {
-                (State::Bypassed { evidence: evidence.clone(), may_be_reset }, Some(evidence))
-            } else if has_counter_fence && planned.accepted.is_none() {
-                // `cutover` closes no bypassed counter, so these rows came after the old release.
-                (State::Behind, None)
-            } else {
-                (if may_be_reset { State::Behind } else { State::Normal }, Some(evidence))
-            });
+            return Ok(self.state_with_ids_ahead(evidence, is_proven).await);
         }
+
         let furthest = reading.furthest(planned.direction());
         let state = if self.explained() != position {
             State::Behind
         } else if is_proven && self.repeats_ids().await? {
             State::Repeating
-        } else if is_proven && self.has_rows_after(position, furthest, 2).await? {
-            // A single row is taken for a manual insert.
+        } else if is_proven && self.has_rows_after(position, furthest, FIXED_KEY_ROWS).await? {
             State::Behind
         } else {
             State::Normal
@@ -121,15 +116,42 @@ impl Comparison<'_> {
         Ok((state, None))
     }
 
+    /// Like [`state`](Self::state), once `evidence` has shown IDs that are ahead of the counter.
+    async fn state_with_ids_ahead(
+        &mut self,
+        evidence: String,
+        is_proven: bool,
+    ) -> (State, Option<String>) {
+        let Self { planned, reading, .. } = *self;
+        let has_counter_fence = planned.fence == Fence::Counter;
+        // Behind a table fence, a low row of a counter table may be that of a hi/lo generator.
+        let may_be_reset =
+            is_proven || (has_counter_fence && !reading.is_ahead(planned.direction()));
+
+        if has_counter_fence && !self.is_closed().await {
+            (State::Bypassed { evidence: evidence.clone(), may_be_reset }, Some(evidence))
+        } else if has_counter_fence && planned.accepted.is_none() {
+            // `cutover` closes no bypassed counter, so these rows came after the old release.
+            (State::Behind, None)
+        } else if may_be_reset {
+            (State::Behind, Some(evidence))
+        } else {
+            (State::Normal, Some(evidence))
+        }
+    }
+
     /// Returns whether the counter, or any row of a counter table, is before its range.
     async fn is_before_range(&mut self) -> bool {
         let Self { plan, planned, reading, position, .. } = *self;
-        let (direction, mut ranges) = (planned.direction(), plan.ranges(planned).iter());
+        let direction = planned.direction();
+        let range = plan.ranges(planned).iter().find(|[_, last]| *last == planned.last_of_source());
+        let Some(&[first, _]) = range else { return false };
+
         let next = direction.after(reading.nearest_counter().unwrap_or(position), 1);
-        let range = ranges.find(|[_, last]| *last == planned.last_of_source());
-        let Some(&[first, _]) = range.filter(|[first, _]| direction.is_beyond(*first, next)) else {
+        if !direction.is_beyond(first, next) {
             return false;
-        };
+        }
+
         // `extend` leaves a counter behind its old fence if the IDs are computed from it.
         let counter = planned.supply.without_columns();
         let is_left_behind = reading.is_ahead(direction)
@@ -146,28 +168,17 @@ impl Comparison<'_> {
 
     /// Describes the evidence that the IDs are not the values of the counter, if there is any.
     async fn ids_ahead(&mut self) -> Result<Option<String>, Error> {
-        let Self { plan, planned, survey, reading, position, .. } = *self;
+        let Self { planned, survey, position, .. } = *self;
         let Some(counter) = planned.supply.counter.as_ref().map(|path| dotted(path)) else {
             return Ok(None);
         };
-        let (direction, boundary) = (planned.direction(), planned.last_of_source());
+
         let explained = self.explained();
-        let stored = reading.stored.filter(|id| !direction.is_beyond(*id, boundary));
-        let mut ids: Vec<_> = stored.into_iter().collect();
-        // Target IDs must not hide that the supposed seed rows keep growing.
-        for column in planned.supply.columns.iter().filter(|_| explained != position) {
-            ids.extend(self.source.largest_ids(column, [explained, boundary], 1).await?);
+        let furthest = self.furthest_source_id().await?;
+        if !planned.direction().is_beyond(furthest, explained) {
+            return self.row_behind_its_table(&counter).await;
         }
-        let furthest = ids.into_iter().fold(planned.furthest, |a, b| direction.furthest(a, b));
-        if !direction.is_beyond(furthest, explained) {
-            let rows = rows_behind(self.source, &planned.supply, survey, boundary).await?;
-            let last_seed_row = plan.details(planned).last_seed_row;
-            let row = rows.into_iter().find(|row| Some(row.id) > last_seed_row);
-            return Ok(row.map(|row| {
-                let (id, table, value) = (row.id, dotted(&row.key[..2]), row.value);
-                format!("its IDs have reached {id} in {table}, whose row in {counter} is only at {value}")
-            }));
-        }
+
         // In the other databases, an explicit ID advances an auto-increment counter.
         let is_ahead = survey.of(planned).any(|found| found.feed != Feed::Counter)
             || (self.source.is_postgres()
@@ -177,6 +188,44 @@ impl Comparison<'_> {
         }))
     }
 
+    /// Returns the furthest ID known to be the source's, from discovery or from its rows.
+    async fn furthest_source_id(&mut self) -> Result<i64, Error> {
+        let Self { planned, reading, position, .. } = *self;
+        let direction = planned.direction();
+        let boundary = planned.last_of_source();
+        let stored = reading.stored.filter(|id| !direction.is_beyond(*id, boundary));
+        let mut ids: Vec<_> = stored.into_iter().collect();
+
+        // Target IDs must not hide that the supposed seed rows keep growing.
+        let explained = self.explained();
+        if explained != position {
+            for column in &planned.supply.columns {
+                ids.extend(self.source.largest_ids(column, [explained, boundary], 1).await?);
+            }
+        }
+
+        Ok(ids.into_iter().fold(planned.furthest, |a, b| direction.furthest(a, b)))
+    }
+
+    /// Describes a row of the counter table `counter` that is behind the IDs of its own table.
+    async fn row_behind_its_table(&mut self, counter: &str) -> Result<Option<String>, Error> {
+        let Self { plan, planned, survey, .. } = *self;
+        let boundary = planned.last_of_source();
+        let rows = rows_behind(self.source, &planned.supply, survey, boundary).await?;
+        let last_seed_row = plan.details(planned).last_seed_row;
+        let Some(row) = rows.into_iter().find(|row| Some(row.id) > last_seed_row) else {
+            return Ok(None);
+        };
+
+        let id = row.id;
+        let table = dotted(&row.key[..2]);
+        let value = row.value;
+        Ok(Some(format!(
+            "its IDs have reached {id} in {table}, whose row in {counter} is only at {value}"
+        )))
+    }
+
+    /// Returns whether the counter's next ID is already stored, or the counter has been set back.
     async fn repeats_ids(&mut self) -> Result<bool, Error> {
         let Self { planned, position, .. } = *self;
         let direction = planned.direction();
@@ -185,11 +234,13 @@ impl Comparison<'_> {
             // The counter may have issued that ID since the reading.
             return Ok(self.source.read(&planned.supply).await?.counter == Some(position));
         }
+
         let mut was_further = direction.is_beyond(planned.furthest, position);
         // InnoDB takes back the values that it has skipped whenever it reopens a table.
         if self.source.is_mysql() && planned.supply.counter.is_none() {
             was_further &= position < planned.furthest / 2;
         }
+
         // A row with that ID may have been inserted by hand. Without one, the counter was there.
         Ok(was_further && !self.has_rows([planned.furthest; 2], 1).await?)
     }

@@ -39,8 +39,8 @@ pub(crate) fn likely(survey: &Survey) -> impl Iterator<Item = ColumnPath> {
     })
 }
 
-/// Returns the value column and the other columns of a counter table that may have a row for each of
-/// an entry's tables.
+/// Returns the value column and the other columns of a counter table that may have a row for each
+/// of an entry's tables.
 fn layout(
     source: &Database,
     supply: &Supply,
@@ -77,11 +77,14 @@ pub(super) async fn rows_behind<'s>(
 ) -> Result<Vec<RowBehind<'s>>, Error> {
     let mut rows = Vec::new();
     let Some((column, labels)) = layout(source, supply, survey) else { return Ok(rows) };
+
     for key in &supply.columns {
         let largest = source.largest_ids(key, [1, boundary], 1).await?;
         let row = source.named_values(&column, &labels, &[&key[1]]).await?;
-        if let (&[id], &[value]) = (&largest[..], &row[..]) {
-            rows.extend((id > value).then_some(RowBehind { key, id, value }));
+        if let (&[id], &[value]) = (&largest[..], &row[..])
+            && id > value
+        {
+            rows.push(RowBehind { key, id, value });
         }
     }
     Ok(rows)
@@ -90,7 +93,8 @@ pub(super) async fn rows_behind<'s>(
 /// Describes a counter table that has fewer rows than at discovery.
 pub(super) fn deleted_rows(plan: &Plan, planned: &Planned, reading: Reading) -> Option<String> {
     let before = plan.details(planned).counter_table.as_ref()?.rows;
-    let (table, now) = (planned.supply.without_columns(), reading.counter_rows());
+    let table = planned.supply.without_columns();
+    let now = reading.counter_rows();
     (now < before).then(|| format!("{table} has only {now} of the {before} rows that it had"))
 }
 
@@ -104,13 +108,17 @@ pub(crate) async fn missing_row(
     let Some((value, labels)) = layout(source, &planned.supply, survey) else { return Ok(None) };
     let has_enough_rows = source.counter_rows(&value).await?.len() >= planned.supply.columns.len()
         || !source.named_values(&value, &labels, &SHARED_ROWS).await?.is_empty();
+
     let mut missing = Vec::new();
     for key in &planned.supply.columns {
         // A table that has taken IDs has a row, whatever its name.
         let has_row = !source.named_values(&value, &labels, &[&key[1]]).await?.is_empty()
             || (has_enough_rows && source.has_rows(key, [1, planned.last_of_source()], 1).await?);
-        missing.extend((!has_row).then(|| dotted(&key[..2])));
+        if !has_row {
+            missing.push(dotted(&key[..2]));
+        }
     }
+
     Ok((!missing.is_empty()).then(|| {
         format!(
             "{} may have no row for {} (insert each missing row with the value 0 and retry, which \

@@ -56,6 +56,20 @@ enum Answer<'a> {
     Ignored,
 }
 
+/// Whether an answer could be applied to a key.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Outcome {
+    Applied,
+    NoSuchCounter,
+}
+
+/// Where a key lies relative to the plan's scope.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Side {
+    Inside,
+    Outside,
+}
+
 /// Returns whether neither the catalog nor the plan says where the IDs of `found` come from.
 pub(crate) fn is_undecided(plan: &Plan, found: &Found) -> bool {
     found.lacks_counter()
@@ -64,7 +78,8 @@ pub(crate) fn is_undecided(plan: &Plan, found: &Found) -> bool {
 }
 
 /// Returns the undecided keys inside the plan's scope, or those outside it.
-fn undecided<'s>(plan: &Plan, survey: &'s Survey, inside: bool) -> Vec<&'s Found> {
+fn undecided<'s>(plan: &Plan, survey: &'s Survey, side: Side) -> Vec<&'s Found> {
+    let inside = side == Side::Inside;
     let found = survey.found.iter().zip(survey.selected(plan));
     let keys = found.filter(|(found, selected)| *selected == inside && is_undecided(plan, found));
     keys.map(|(found, _)| found).collect()
@@ -78,19 +93,14 @@ pub(super) fn question(plan: &Plan, survey: &Survey) -> Option<Problem> {
         1 => "this key has".to_owned(),
         count => format!("these {count} keys have"),
     };
-    let columns = keys.iter().flat_map(|key| &key.supply.columns);
-    let mut counters: BTreeSet<_> = columns.flat_map(|key| survey.possible_counters(key)).collect();
-    counters.extend(&survey.standalone);
-    let tables = counter_tables::likely(survey).map(|column| dotted(&column[..2]));
-    let candidates = match some_of(counters.into_iter().map(|own| dotted(own)).chain(tables)) {
-        none if none.is_empty() => none,
-        counters => format!(" (candidates: {counters})"),
-    };
+
+    let candidates = candidates_note(&keys, survey);
     let tenant = if keys.iter().any(|key| tenants::shared_entry(plan, &key.supply).is_some()) {
         format!(". For a new tenant, follow {}", tenants::SECTION)
     } else {
         String::new()
     };
+
     let problem = format!(
         "{subject} no known counter and no plan entry. Tell `discover` where the IDs \
          come from: `--counter KEYS=COUNTER` if from a sequence or counter table{candidates}, \
@@ -102,6 +112,17 @@ pub(super) fn question(plan: &Plan, survey: &Survey) -> Option<Problem> {
     Some(Problem::new(&some_of(keys.iter().map(|key| &key.supply)), problem))
 }
 
+/// Names the counters that may feed `keys`, in parentheses. Empty if there are none.
+fn candidates_note(keys: &[&Found], survey: &Survey) -> String {
+    let columns = keys.iter().flat_map(|key| &key.supply.columns);
+    let mut counters: BTreeSet<_> = columns.flat_map(|key| survey.possible_counters(key)).collect();
+    counters.extend(&survey.standalone);
+    let tables = counter_tables::likely(survey).map(|column| dotted(&column[..2]));
+
+    let counters = some_of(counters.into_iter().map(|counter| dotted(counter)).chain(tables));
+    if counters.is_empty() { String::new() } else { format!(" (candidates: {counters})") }
+}
+
 impl Decisions {
     /// Merges keys into the counters named for them, and records the other answers in `plan`.
     pub(crate) fn apply(&self, plan: &mut Plan, survey: &mut Survey) -> Result<(), Error> {
@@ -111,37 +132,41 @@ impl Decisions {
         let clocks = self.clocks.iter().map(|(key, last)| (key, Answer::Clock(*last)));
         let answers = ignored.chain(counters).chain(clocks).chain(independent);
         let (mut general, named): (Vec<_>, Vec<_>) = answers.partition(|(key, _)| *key == ALL);
-        let has = |answer| general.iter().any(|(_, given)| *given == answer);
-        let has_clock = general.iter().any(|(_, answer)| matches!(answer, Answer::Clock(_)));
-        let given = [has_clock, has(Answer::Independent), has(Answer::Ignored)];
-        if given.into_iter().filter(|is_given| *is_given).count() > 1 {
-            let message = "only one of --clock, --independent and --ignore can apply to '*'";
-            return Err(invalid(message.to_owned()));
-        }
+        check_general_answers(&general)?;
+
         for (key, answer) in named {
-            let is_tenant = |found: &Found| {
-                selects(key, &found.supply)
-                    && !(found.lacks_counter() && self.counters.is_empty())
-                    && tenants::shared_entry(plan, &found.supply).is_some()
-            };
-            let is_counter = standalone::undecided(plan, survey)
-                .iter()
-                .any(|counter| selects(key, counter) && !plan.scope.ignores(counter));
             // A tenant's table or a counter only gets an entry, so there is nothing to record.
-            if answer != Answer::Independent || !(is_counter || survey.found.iter().any(is_tenant))
-            {
+            let only_gets_entry =
+                answer == Answer::Independent && self.names_tenant_or_counter(key, plan, survey);
+            if !only_gets_entry {
                 apply_to_named(key, answer, plan, survey)?;
             }
         }
         history::ignore(plan, survey);
+
         // A key keeps the first answer that applies to it, so the counters go first.
         general.sort_by_key(|(_, answer)| !matches!(answer, Answer::Counter(_)));
         let settles_rest = general.iter().any(|(_, answer)| !matches!(answer, Answer::Counter(_)));
         for (_, answer) in general {
             apply_to_rest(answer, plan, survey)?;
         }
+
         self.ignore_counters(plan, survey);
         if settles_rest { Ok(()) } else { self.check_other_tables(plan, survey) }
+    }
+
+    /// Returns whether `key` names a new tenant's table, or an undecided counter without a column.
+    fn names_tenant_or_counter(&self, key: &str, plan: &Plan, survey: &Survey) -> bool {
+        let is_tenant = |found: &Found| {
+            selects(key, &found.supply)
+                && !(found.lacks_counter() && self.counters.is_empty())
+                && tenants::shared_entry(plan, &found.supply).is_some()
+        };
+        let is_counter = standalone::undecided(plan, survey)
+            .iter()
+            .any(|counter| selects(key, counter) && !plan.scope.ignores(counter));
+
+        is_counter || survey.found.iter().any(is_tenant)
     }
 
     /// Ignores the counters that belong to ignored keys, or with `*`, all that are undecided.
@@ -149,6 +174,7 @@ impl Decisions {
         let keys = survey.found.iter().filter(|key| plan.scope.ignores(&key.supply));
         let keys: Vec<_> = keys.flat_map(|key| &key.supply.columns).collect();
         let ignores_rest = self.ignored.iter().any(|key| key == ALL);
+
         for supply in standalone::undecided(plan, survey) {
             let Some(counter) = &supply.counter else { continue };
             let is_kept =
@@ -188,11 +214,12 @@ impl Decisions {
     /// Fails if a named counter may also feed keys that the scope excludes, because its fence would
     /// stop their tables without notice.
     fn check_other_tables(&self, plan: &Plan, survey: &Survey) -> Result<(), Error> {
-        let excluded = undecided(plan, survey, false).into_iter();
+        let excluded = undecided(plan, survey, Side::Outside).into_iter();
         let excluded = excluded.filter(|found| !plan.scope.ignores(&found.supply));
         let keys = some_of(excluded.map(|found| &found.supply));
         let shared = self.counters.iter().find(|(_, counter)| !counter.contains("{table}"));
         let Some((_, counter)) = shared.filter(|_| !keys.is_empty()) else { return Ok(()) };
+
         let message = format!("{counter} may also feed these keys outside the scope: {keys}");
         Err(Error::refused(message).with_hint(
             "nothing was written: name those that use it in --counter, and add --ignore '*' for \
@@ -201,36 +228,30 @@ impl Decisions {
     }
 }
 
+/// Fails if the answers for `*` contradict each other.
+fn check_general_answers(general: &[(&String, Answer<'_>)]) -> Result<(), Error> {
+    let has = |answer| general.iter().any(|(_, given)| *given == answer);
+    let has_clock = general.iter().any(|(_, answer)| matches!(answer, Answer::Clock(_)));
+    let given = [has_clock, has(Answer::Independent), has(Answer::Ignored)];
+
+    if given.into_iter().filter(|is_given| *is_given).count() > 1 {
+        let message = "only one of --clock, --independent and --ignore can apply to '*'";
+        return Err(invalid(message.to_owned()));
+    }
+    Ok(())
+}
+
+/// Applies an answer to the keys and counters that `key` names. Fails if it names none.
 fn apply_to_named(
     key: &str,
     answer: Answer<'_>,
     plan: &mut Plan,
     survey: &mut Survey,
 ) -> Result<(), Error> {
-    let is_open = |found: &Found| match answer {
-        Answer::Ignored => plan.entry_of(&found.supply).is_none(),
-        // A default may combine a clock with a sequence.
-        Answer::Clock(_) => found.fence == Fence::Table && plan.entry_of(&found.supply).is_none(),
-        _ => is_undecided(plan, found) && !plan.scope.ignores(&found.supply),
-    };
-    let open = survey.found.iter().filter(|found| is_open(found)).map(|found| &found.supply);
-    let unresolved = survey.unresolved.iter().map(|(supply, _)| supply);
-    let open: Vec<_> = open.chain(unresolved.filter(|_| answer == Answer::Ignored)).collect();
-    let columns = open.iter().flat_map(|supply| &supply.columns);
-    let columns = columns.filter(|column| is_named(key, *column) || is_named(key, &column[..2]));
-    let columns: Vec<_> = columns.cloned().collect();
-    let standalone = open.iter().filter(|supply| supply.columns.is_empty());
-    let counters = standalone.filter_map(|supply| supply.counter.as_ref());
-    let mut counters: Vec<_> =
-        counters.filter(|own| is_named(key, *own)).map(|own| dotted(own)).collect();
-    let tables = counter_tables::likely(survey).filter(|_| answer == Answer::Ignored);
-    let tables = tables.filter(|own| is_named(key, &own[..2]) && !columns.contains(own));
-    counters.extend(tables.map(|own| dotted(&own)));
-    let is_repeated = answer == Answer::Ignored
-        && survey
-            .found
-            .iter()
-            .any(|own| plan.scope.ignores(&own.supply) && selects(key, &own.supply));
+    let Named { columns, counters } = find_named(key, answer, plan, survey);
+    let is_ignored =
+        |found: &Found| plan.scope.ignores(&found.supply) && selects(key, &found.supply);
+    let is_repeated = answer == Answer::Ignored && survey.found.iter().any(is_ignored);
     if columns.is_empty() && counters.is_empty() && !is_repeated {
         return Err(invalid(format!(
             "`{key}` matches no key that needs this decision: it is misspelled or already decided. \
@@ -238,65 +259,122 @@ fn apply_to_named(
              the application bypasses its default, drop the default"
         )));
     }
+
     plan.scope.ignored.extend(counters);
     for column in &columns {
-        if !decide(column, answer, plan, survey)? {
+        if decide(column, answer, plan, survey)? == Outcome::NoSuchCounter {
             return Err(no_such_counter(answer, column));
         }
     }
     Ok(())
 }
 
+/// What a name in an answer refers to.
+struct Named {
+    columns: Vec<ColumnPath>,
+    /// The dotted names of counters that feed no known column.
+    counters: Vec<String>,
+}
+
+/// Finds the keys and counters that `key` names, among those that can still take `answer`.
+fn find_named(key: &str, answer: Answer<'_>, plan: &Plan, survey: &Survey) -> Named {
+    let is_open = |found: &Found| match answer {
+        Answer::Ignored => plan.entry_of(&found.supply).is_none(),
+        // A default may combine a clock with a sequence.
+        Answer::Clock(_) => found.fence == Fence::Table && plan.entry_of(&found.supply).is_none(),
+        _ => is_undecided(plan, found) && !plan.scope.ignores(&found.supply),
+    };
+    let open = survey.found.iter().filter(|found| is_open(found)).map(|found| &found.supply);
+    let mut open: Vec<_> = open.collect();
+    if answer == Answer::Ignored {
+        open.extend(survey.unresolved.iter().map(|(supply, _)| supply));
+    }
+
+    let columns = open.iter().flat_map(|supply| &supply.columns);
+    let columns = columns.filter(|column| is_named(key, *column) || is_named(key, &column[..2]));
+    let columns: Vec<_> = columns.cloned().collect();
+
+    let standalone = open.iter().filter(|supply| supply.columns.is_empty());
+    let counters = standalone.filter_map(|supply| supply.counter.as_ref());
+    let mut counters: Vec<_> =
+        counters.filter(|path| is_named(key, *path)).map(|path| dotted(path)).collect();
+    if answer == Answer::Ignored {
+        let tables = counter_tables::likely(survey);
+        let tables = tables.filter(|path| is_named(key, &path[..2]) && !columns.contains(path));
+        counters.extend(tables.map(|path| dotted(&path)));
+    }
+
+    Named { columns, counters }
+}
+
 /// Applies an answer for `*`. A key is left to later answers if its counter does not exist.
 fn apply_to_rest(answer: Answer<'_>, plan: &mut Plan, survey: &mut Survey) -> Result<(), Error> {
-    // A key outside the scope is selected only because code links it to a counter. The operator must
-    // name it to deny that.
+    // A key outside the scope is selected only because code links it to a counter. The operator
+    // must name it to deny that.
     let applies =
         |key: &&Found| matches!(answer, Answer::Counter(_)) || plan.scope.covers(&key.supply);
-    let rest = undecided(plan, survey, true).into_iter().filter(applies);
+    let rest = undecided(plan, survey, Side::Inside).into_iter().filter(applies);
     let rest: Vec<_> = rest.flat_map(|found| found.supply.columns.clone()).collect();
+
     let mut is_used = false;
     for column in &rest {
         // An earlier key may have shown that this one is a counter.
         if !plan.scope.ignored.contains(&dotted(column)) {
-            is_used |= decide(column, answer, plan, survey)?;
+            is_used |= decide(column, answer, plan, survey)? == Outcome::Applied;
         }
     }
-    rest.first().filter(|_| !is_used).map_or(Ok(()), |column| Err(no_such_counter(answer, column)))
+
+    match rest.first() {
+        Some(column) if !is_used => Err(no_such_counter(answer, column)),
+        _ => Ok(()),
+    }
 }
 
-/// Applies one answer to one column. Returns `false` if it names a counter that does not exist.
+/// Applies one answer to one column.
 fn decide(
     column: &ColumnPath,
     answer: Answer<'_>,
     plan: &mut Plan,
     survey: &mut Survey,
-) -> Result<bool, Error> {
+) -> Result<Outcome, Error> {
     match answer {
-        Answer::Counter(pattern) => {
-            let counter = counter_name(pattern, column);
-            // Schemas for tenants repeat every name, so the key's own schema comes first.
-            for counter in [dotted(&[column[0].clone(), counter.clone()]), counter] {
-                if join(column, &counter, survey)?
-                    || (add_counter_table(column, &counter, plan, survey)?
-                        && join(column, &counter, survey)?)
-                {
-                    return Ok(true);
-                }
-            }
-            return Ok(false);
-        }
+        Answer::Counter(pattern) => return assign_counter(column, pattern, plan, survey),
         Answer::Clock(last) => {
             let has_key = |found: &&mut Found| found.supply.columns.contains(column);
             for found in survey.found.iter_mut().filter(has_key) {
                 found.clock = Some(last);
-                plan.independent.extend(found.lacks_counter().then(|| dotted(column)));
+                if found.lacks_counter() {
+                    plan.independent.push(dotted(column));
+                }
             }
         }
         Answer::Independent => plan.independent.push(dotted(column)),
         Answer::Ignored => plan.scope.ignored.push(dotted(column)),
     }
-    Ok(true)
+    Ok(Outcome::Applied)
+}
+
+/// Gives a key the counter that `pattern` names, which may be a table that has no supply yet.
+fn assign_counter(
+    column: &ColumnPath,
+    pattern: &str,
+    plan: &mut Plan,
+    survey: &mut Survey,
+) -> Result<Outcome, Error> {
+    let counter = counter_name(pattern, column);
+
+    // Schemas for tenants repeat every name, so the key's own schema comes first.
+    for counter in [dotted(&[column[0].clone(), counter.clone()]), counter] {
+        if join(column, &counter, survey)? == Outcome::Applied {
+            return Ok(Outcome::Applied);
+        }
+        if add_counter_table(column, &counter, plan, survey)? == Outcome::Applied
+            && join(column, &counter, survey)? == Outcome::Applied
+        {
+            return Ok(Outcome::Applied);
+        }
+    }
+    Ok(Outcome::NoSuchCounter)
 }
 
 /// Adds a supply for the table that `counter` names, with or without its column, if there is one.
@@ -305,36 +383,40 @@ fn add_counter_table(
     counter: &str,
     plan: &mut Plan,
     survey: &mut Survey,
-) -> Result<bool, Error> {
+) -> Result<Outcome, Error> {
     let mut named = Vec::new();
     for (table @ [schema, name], columns) in &survey.analysis.tables {
         let path = |column: &String| [schema, name, column].map(String::clone);
         if !is_named_in_any_case(counter, table) {
-            named.extend(columns.iter().map(path).filter(|own| is_named_in_any_case(counter, own)));
+            let paths = columns.iter().map(path);
+            named.extend(paths.filter(|path| is_named_in_any_case(counter, path)));
         } else if let Some(column) = counter_tables::value_column(columns) {
             named.push(path(column));
         } else {
             return Err(invalid(format!("name the column of `{counter}` that holds the next ID")));
         }
     }
+
     let column = match &named[..] {
         [column] if column != key => column.clone(),
-        [] | [_] => return Ok(false),
+        [] | [_] => return Ok(Outcome::NoSuchCounter),
         _ => return Err(several_counters(counter)),
     };
+
     // The column may be its table's key, which then needs no decision of its own.
     if survey.found.iter().any(|found| found.supply.columns.contains(&column)) {
         plan.scope.ignored.push(dotted(&column));
     }
+
     let [schema, table, name] = column;
     let supply = Supply { counter: Some([schema, table]), columns: Vec::new() };
     let table = Found::counted(supply, (i64::MIN, i64::MAX));
     survey.found.push(Found { counter_column: Some(name), ..table });
-    Ok(true)
+    Ok(Outcome::Applied)
 }
 
 /// Moves a key into the supply of a counter or auto-increment column, if `counter` names one.
-fn join(column: &ColumnPath, counter: &str, survey: &mut Survey) -> Result<bool, Error> {
+fn join(column: &ColumnPath, counter: &str, survey: &mut Survey) -> Result<Outcome, Error> {
     let is_named = |path: &[String]| is_named_in_any_case(counter, path);
     let is_counter = |found: &Found| match (&found.supply.counter, found.supply.columns.first()) {
         (Some(path), _) => {
@@ -344,28 +426,37 @@ fn join(column: &ColumnPath, counter: &str, survey: &mut Survey) -> Result<bool,
         (None, Some(path)) => found.is_auto_increment() && (is_named(path) || is_named(&path[..2])),
         (None, None) => false,
     };
+
     match survey.found.iter().filter(|found| is_counter(found)).count() {
-        0 => return Ok(false),
+        0 => return Ok(Outcome::NoSuchCounter),
         1 => {}
         _ => return Err(several_counters(counter)),
     }
+
     let is_key = |found: &mut Found| found.supply.columns.first() == Some(column);
     let key = survey.found.extract_if(.., is_key).next();
-    if let (Some(key), Some(found)) = (key, survey.found.iter_mut().find(|own| is_counter(own))) {
-        let remark = format!(
-            "you named {counter} as the counter of these keys. Its fence also stops any other table \
-             that uses it, so add those to `columns`. If their IDs are computed from it, as with \
-             hi/lo, they need a table fence, and `start_value` must be beyond any deleted rows"
-        );
-        let remarks = match key.feed {
-            Feed::Expression => key.remarks,
-            _ if found.remarks.contains(&remark) => Vec::new(),
-            _ => vec![remark],
-        };
-        // The key is decided now, even if its counter is an auto-increment column.
-        found.merge(Found { feed: Feed::Counter, fence: Fence::Table, remarks, ..key });
+    let owner = survey.found.iter_mut().find(|found| is_counter(found));
+    if let (Some(key), Some(owner)) = (key, owner) {
+        merge_key(owner, key, counter);
     }
-    Ok(true)
+    Ok(Outcome::Applied)
+}
+
+/// Adds a key to `found`, the supply of `counter`, with a note for the operator to review.
+fn merge_key(found: &mut Found, key: Found, counter: &str) {
+    let remark = format!(
+        "you named {counter} as the counter of these keys. Its fence also stops any other table \
+         that uses it, so add those to `columns`. If their IDs are computed from it, as with \
+         hi/lo, they need a table fence, and `start_value` must be beyond any deleted rows"
+    );
+    let remarks = match key.feed {
+        Feed::Expression => key.remarks,
+        _ if found.remarks.contains(&remark) => Vec::new(),
+        _ => vec![remark],
+    };
+
+    // The key is decided now, even if its counter is an auto-increment column.
+    found.merge(Found { feed: Feed::Counter, fence: Fence::Table, remarks, ..key });
 }
 
 fn counter_name(pattern: &str, [_, table, column]: &ColumnPath) -> String {

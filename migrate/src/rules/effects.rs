@@ -17,7 +17,8 @@ pub fn tables(planned: &Planned) -> Vec<String> {
 
 /// Returns a trigger that would fail if the entry were closed.
 pub(crate) fn filling_trigger<'s>(planned: &Planned, survey: &'s Survey) -> Option<&'s str> {
-    let (analysis, supply) = (&survey.analysis, &planned.supply);
+    let analysis = &survey.analysis;
+    let supply = &planned.supply;
     // A closed counter fence still accepts explicit IDs.
     let explicit_ids_fail = planned.fence == Fence::Table;
     let mut columns = supply.columns.iter();
@@ -50,10 +51,12 @@ pub(super) fn manual_generator(
     survey: &Survey,
     reading: Reading,
 ) -> Option<String> {
-    let own = planned.supply.counter.as_ref();
+    let planned_counter = planned.supply.counter.as_ref();
     for column in &planned.supply.columns {
         let mut defaults = survey.defaults.get(column).into_iter().flatten();
-        if let Some(other @ [schema, name]) = defaults.find(|counter| Some(*counter) != own) {
+        if let Some(other @ [schema, name]) =
+            defaults.find(|counter| Some(*counter) != planned_counter)
+        {
             return Some(format!(
                 "{} now takes its IDs from {} (if that is its only counter, set `counter = \
                  [\"{schema}\", \"{name}\"]` in its plan entry and retry)",
@@ -62,19 +65,21 @@ pub(super) fn manual_generator(
             ));
         }
     }
+
     if survey.of(planned).any(|found| found.feed == Feed::Expression) {
         return Some("an expression computes its IDs".to_owned());
     }
-    let is_counted = match survey.of(planned).next() {
-        None => reading.counter.is_some(),
+
+    let is_counted = if survey.of(planned).next().is_none() {
+        reading.counter.is_some()
+    } else {
         // Without AUTOINCREMENT, SQLite continues after the largest row. Only a counter fence lets
         // the target's rows be copied back first.
-        Some(_) => {
-            survey.of(planned).any(Found::is_auto_increment)
-                && (reading.counter.is_some() || planned.fence == Fence::Counter)
-        }
+        survey.of(planned).any(Found::is_auto_increment)
+            && (reading.counter.is_some() || planned.fence == Fence::Counter)
     };
-    (own.is_none() && !is_counted).then(|| "its IDs do not come from a counter".to_owned())
+    (planned_counter.is_none() && !is_counted)
+        .then(|| "its IDs do not come from a counter".to_owned())
 }
 
 /// Warns about stored code that may write a plan's IDs. A rollback cannot advance such code.

@@ -9,7 +9,7 @@ use super::{some_of, standalone, tenants};
 use crate::error::Problem;
 use crate::plan::{Plan, Planned, Rows, Sharding, acceptance};
 use crate::source::{Found, Opaque, Survey};
-use crate::supply::{ColumnPath, CounterPath, Fence, dotted};
+use crate::supply::{ColumnPath, CounterPath, Fence, Supply, dotted};
 
 /// Up to this many opaque routines are reported one by one. More are grouped by reason.
 const UNGROUPED_ROUTINES: usize = 3;
@@ -19,6 +19,7 @@ pub(crate) fn findings(plan: &Plan, survey: &Survey) -> Vec<Problem> {
     // A counter without columns may turn out to belong to the keys in question.
     let question = question(plan, survey).or_else(|| standalone::question(plan, survey));
     let mut problems: Vec<_> = question.into_iter().collect();
+
     let found = survey.found.iter().filter(|found| !is_undecided(plan, found));
     problems.extend(found.filter_map(|found| supply_problem(plan, found, survey)));
     for (supply, problem) in &survey.unresolved {
@@ -26,10 +27,12 @@ pub(crate) fn findings(plan: &Plan, survey: &Survey) -> Vec<Problem> {
             problems.push(Problem::new(supply, problem));
         }
     }
+
     for planned in &plan.sequences {
         problems.extend(second_sequence(planned, plan, survey));
         problems.extend(unbounded_counter(planned, plan, survey));
     }
+
     problems.extend(bypasses(plan, survey));
     problems.extend(opaque_routines(&open_routines(plan, survey), plan));
     problems
@@ -37,15 +40,47 @@ pub(crate) fn findings(plan: &Plan, survey: &Survey) -> Vec<Problem> {
 
 /// Lists what the safety of a plan owes to the operator's word alone.
 pub fn assumptions(plan: &Plan) -> Vec<String> {
-    let entries = plan.sequences.iter().filter_map(|planned| {
-        Some(format!("`{}` is accepted: {}", planned.name, planned.accepted.as_ref()?))
-    });
+    let mut assumptions = Vec::new();
+    for planned in &plan.sequences {
+        if let Some(reason) = &planned.accepted {
+            assumptions.push(format!("`{}` is accepted: {}", planned.name, reason));
+        }
+    }
+
+    assumptions.extend(assumptions_about_lists(plan));
+
+    for (name, details) in &plan.details {
+        if let Some(table) = &details.counter_table {
+            let pool = table.pool();
+            assumptions.push(format!("`{name}` has no pool of more than {pool} IDs"));
+        }
+    }
+
+    if plan.sequences.iter().any(is_exposed) {
+        let claim =
+            "clients insert only generated IDs and target IDs into tables with a counter fence";
+        assumptions.push(claim.to_owned());
+    }
+    if plan.rows == Some(Rows::Stay) {
+        let claim = "keys with a counter fence store their counter's values unchanged";
+        assumptions.push(claim.to_owned());
+    }
+    assumptions.extend(plan.sharding.map(|sharding| match sharding {
+        Sharding::Interleaved => "each shard has its own offset".to_owned(),
+        Sharding::Ranges => "each shard has its own range of IDs".to_owned(),
+    }));
+    assumptions
+}
+
+/// Returns the assumptions that each apply to a list of entries, routines or keys.
+fn assumptions_about_lists(plan: &Plan) -> Vec<String> {
     let names = |applies: &dyn Fn(&&Planned) -> bool| {
         plan.sequences.iter().filter(applies).map(|planned| planned.name.to_string()).collect()
     };
     let seeded = names(&|planned| plan.details(planned).last_seed_row.is_some());
     let rejecting =
         names(&|planned| plan.rows == Some(Rows::Stay) && planned.fence == Fence::Table);
+
     let lists = [
         ("no generator made the seed rows of these entries", seeded),
         ("the tables of these entries get no target IDs, which their fences reject", rejecting),
@@ -54,22 +89,7 @@ pub fn assumptions(plan: &Plan) -> Vec<String> {
         ("these keys and counters need no sequence", plan.scope.ignored.clone()),
     ];
     let lists = lists.into_iter().filter(|(_, names)| !names.is_empty());
-    let lists = lists.map(|(claim, names)| format!("{claim}: {}", names.join(", ")));
-    let explicit = plan.sequences.iter().any(is_exposed).then(|| {
-        "clients insert only generated IDs and target IDs into tables with a counter fence"
-            .to_owned()
-    });
-    let stay = (plan.rows == Some(Rows::Stay))
-        .then(|| "keys with a counter fence store their counter's values unchanged".to_owned());
-    let sharding = plan.sharding.map(|sharding| match sharding {
-        Sharding::Interleaved => "each shard has its own offset".to_owned(),
-        Sharding::Ranges => "each shard has its own range of IDs".to_owned(),
-    });
-    let pools = plan.details.iter().filter_map(|(name, details)| {
-        let pool = details.counter_table.as_ref()?.pool();
-        Some(format!("`{name}` has no pool of more than {pool} IDs"))
-    });
-    entries.chain(lists).chain(pools).chain(explicit).chain(stay).chain(sharding).collect()
+    lists.map(|(claim, names)| format!("{claim}: {}", names.join(", "))).collect()
 }
 
 /// Returns whether stored code could write target IDs to an entry without the operator knowing.
@@ -92,6 +112,7 @@ fn supply_problem(plan: &Plan, found: &Found, survey: &Survey) -> Option<Problem
     let Some(planned) = plan.entry_of(&found.supply) else {
         return (!found.supply.columns.is_empty()).then(|| unplanned(plan, found));
     };
+
     // A bypass is reported separately, with the name of the routine.
     if needs_table_fence(plan, found) && needs_review(planned) && bypass(planned, survey).is_none()
     {
@@ -102,37 +123,27 @@ fn supply_problem(plan: &Plan, found: &Found, survey: &Survey) -> Option<Problem
         );
         return Some(Problem::new(&found.supply, problem));
     }
+
     // Once the sequence exists, `verify` compares its own range with the column.
-    let problem = range_problem(planned, found).filter(|_| plan.seed_record(planned).is_none())?;
+    if plan.seed_record(planned).is_some() {
+        return None;
+    }
+    let problem = range_problem(planned, found)?;
     Some(Problem::new(&planned.name, problem))
 }
 
 /// Describes a supply that no single plan entry covers, and how to add it.
 pub(crate) fn unplanned(plan: &Plan, Found { supply, fence, .. }: &Found) -> Problem {
-    let entries: Vec<_> = plan.sequences.iter().filter(|own| own.supply.overlaps(supply)).collect();
+    let entries: Vec<_> =
+        plan.sequences.iter().filter(|planned| planned.supply.overlaps(supply)).collect();
     let fence = if *fence == Fence::Table {
         ", with `fence = \"table\"`, which rejects target IDs"
     } else {
         ""
     };
+
     match (&entries[..], &supply.counter) {
-        ([], _) if tenants::shared_entry(plan, supply).is_some() => {
-            let problem = format!(
-                "uses IDs but is not in the plan: if it was moved to this schema, update its plan \
-                 entry; if it is new, see {}, or list it in `ignored`",
-                tenants::SECTION
-            );
-            Problem::new(supply, problem)
-        }
-        ([], _) => {
-            let problem = format!(
-                "uses IDs but is not in the plan: if it was renamed, update its plan entry; if it \
-                 is new, run {}, add it to the `columns` of the sequence that issues its \
-                 IDs{fence}, or list it in `ignored`",
-                plan.add_columns()
-            );
-            Problem::new(supply, problem)
-        }
+        ([], _) => Problem::new(supply, missing_entry_advice(plan, supply, fence)),
         ([planned], Some(counter @ [schema, name])) if planned.supply.counter != supply.counter => {
             let problem = format!(
                 "{supply} now takes its IDs from {}: set `counter = [\"{schema}\", \"{name}\"]` \
@@ -149,7 +160,9 @@ pub(crate) fn unplanned(plan: &Plan, Found { supply, fence, .. }: &Found) -> Pro
             } else {
                 String::new()
             };
-            let new = supply.columns.iter().filter(|own| !planned.supply.columns.contains(own));
+
+            let new =
+                supply.columns.iter().filter(|column| !planned.supply.columns.contains(column));
             let problem = format!(
                 "uses IDs but is not in the plan: add it to the `columns` of `{}`{fence}{or_run}",
                 planned.name
@@ -168,6 +181,24 @@ pub(crate) fn unplanned(plan: &Plan, Found { supply, fence, .. }: &Found) -> Pro
     }
 }
 
+/// Says how to plan a supply that no entry mentions. `fence` is a clause about the fence it needs.
+fn missing_entry_advice(plan: &Plan, supply: &Supply, fence: &str) -> String {
+    if tenants::shared_entry(plan, supply).is_some() {
+        return format!(
+            "uses IDs but is not in the plan: if it was moved to this schema, update its plan \
+             entry; if it is new, see {}, or list it in `ignored`",
+            tenants::SECTION
+        );
+    }
+
+    format!(
+        "uses IDs but is not in the plan: if it was renamed, update its plan entry; if it \
+         is new, run {}, add it to the `columns` of the sequence that issues its \
+         IDs{fence}, or list it in `ignored`",
+        plan.add_columns()
+    )
+}
+
 /// Reports a column that accepts target IDs, but whose type is too narrow for their range.
 pub(crate) fn range_problem(planned: &Planned, found: &Found) -> Option<String> {
     let (min, max) = found.bounds;
@@ -175,6 +206,7 @@ pub(crate) fn range_problem(planned: &Planned, found: &Found) -> Option<String> 
         1 => ("max_value", max, planned.definition.max_value()),
         _ => ("min_value", min, planned.definition.min_value()),
     };
+
     let problem = format!(
         "the column's range ends at {end} but the sequence's at {last}: set `{name} = {end}` in \
          the plan entry, or widen the column"
@@ -185,13 +217,15 @@ pub(crate) fn range_problem(planned: &Planned, found: &Found) -> Option<String> 
 /// Reports an entry without columns whose counter may feed a column of another entry. That column
 /// could then receive IDs from two target sequences.
 fn second_sequence(planned: &Planned, plan: &Plan, survey: &Survey) -> Option<Problem> {
-    let counter = planned.supply.counter.as_ref().filter(|counter| {
-        planned.supply.columns.is_empty()
-            && planned.accepted.is_none()
-            && survey.standalone.contains(*counter)
-    })?;
+    let counter = planned.supply.counter.as_ref()?;
+    let is_standalone = planned.supply.columns.is_empty() && survey.standalone.contains(counter);
+    if !is_standalone || planned.accepted.is_some() {
+        return None;
+    }
+
     let mut columns = plan.sequences.iter().flat_map(|other| &other.supply.columns);
     let column = columns.find(|column| survey.possible_counters(column).contains(counter))?;
+
     let problem = format!(
         "{} may feed {} through a trigger or function, but they are in separate plan entries: \
          merge them into one entry that starts beyond both, or remove this entry and list the \
@@ -202,32 +236,45 @@ fn second_sequence(planned: &Planned, plan: &Plan, survey: &Survey) -> Option<Pr
     Some(Problem::new(&planned.name, problem))
 }
 
+/// A counter that may feed a column of an entry to which it does not belong.
+struct ForeignCounter<'a> {
+    counter: &'a CounterPath,
+    column: &'a ColumnPath,
+    /// Whether the catalog proves that it feeds the column.
+    is_proven: bool,
+}
+
 /// Returns the counters of other entries, or of none, that may feed a column of an accepted entry.
-/// Each comes with the column, and whether the catalog proves the link.
 fn foreign_counters<'a>(
     planned: &'a Planned,
     plan: &Plan,
     survey: &'a Survey,
-) -> Vec<(&'a CounterPath, &'a ColumnPath, bool)> {
+) -> Vec<ForeignCounter<'a>> {
     let mut counters = Vec::new();
     if planned.fence == Fence::Table || planned.accepted.is_none() {
         return counters;
     }
+
     let has_counter =
         planned.supply.counter.is_some() || survey.of(planned).any(Found::is_auto_increment);
     for column in &planned.supply.columns {
-        counters.extend(survey.proven_counters(column).into_iter().map(|own| (own, column, true)));
+        for counter in survey.proven_counters(column) {
+            counters.push(ForeignCounter { counter, column, is_proven: true });
+        }
+
         let is_unexplained = !has_counter
             && !plan.independent.contains(&dotted(column))
             && survey
                 .of(planned)
                 .any(|key| key.lacks_counter() && key.supply.columns[0] == *column);
         if is_unexplained {
-            let candidates = survey.possible_counters(column).into_iter().chain(&survey.standalone);
-            counters.extend(candidates.map(|own| (own, column, false)));
+            for counter in survey.possible_counters(column).into_iter().chain(&survey.standalone) {
+                counters.push(ForeignCounter { counter, column, is_proven: false });
+            }
         }
     }
-    counters.retain(|(counter, ..)| planned.supply.counter.as_ref() != Some(counter));
+
+    counters.retain(|foreign| planned.supply.counter.as_ref() != Some(foreign.counter));
     counters
 }
 
@@ -237,20 +284,21 @@ pub(crate) fn dependents<'p>(
     plan: &'p Plan,
     survey: &Survey,
 ) -> Vec<&'p Planned> {
-    let Some(counter) =
-        planned.supply.counter.as_ref().filter(|_| planned.supply.columns.is_empty())
-    else {
+    let Some(counter) = &planned.supply.counter else { return Vec::new() };
+    if !planned.supply.columns.is_empty() {
         return Vec::new();
-    };
+    }
+
     let depends = |other: &&Planned| {
-        foreign_counters(other, plan, survey).iter().any(|(foreign, ..)| *foreign == counter)
+        foreign_counters(other, plan, survey).iter().any(|foreign| foreign.counter == counter)
     };
     plan.sequences.iter().filter(depends).collect()
 }
 
 /// Reports a counter that can carry a column of an accepted entry past its boundary.
 fn unbounded_counter(planned: &Planned, plan: &Plan, survey: &Survey) -> Option<Problem> {
-    let (direction, boundary) = (planned.direction(), planned.last_of_source());
+    let direction = planned.direction();
+    let boundary = planned.last_of_source();
     let is_bounded = |counter: &CounterPath| {
         plan.sequences.iter().any(|owner| {
             owner.supply.counter.as_ref() == Some(counter)
@@ -258,9 +306,13 @@ fn unbounded_counter(planned: &Planned, plan: &Plan, survey: &Survey) -> Option<
                 && !direction.is_beyond(owner.last_of_source(), boundary)
         })
     };
+
     let mut counters = foreign_counters(planned, plan, survey).into_iter();
-    let (counter, column, is_proven) = counters.find(|(counter, ..)| !is_bounded(counter))?;
-    let (counter, key) = (dotted(counter), dotted(column));
+    let ForeignCounter { counter, column, is_proven } =
+        counters.find(|foreign| !is_bounded(foreign.counter))?;
+
+    let counter = dotted(counter);
+    let key = dotted(column);
     let problem = if is_proven {
         format!(
             "{counter} feeds {key} and can pass the boundary, {boundary}, which `accepted` does \
@@ -320,26 +372,14 @@ pub(crate) fn open_routines<'s>(plan: &Plan, survey: &'s Survey) -> Vec<&'s Opaq
 
 fn opaque_routines(open: &[&Opaque], plan: &Plan) -> Vec<Problem> {
     if open.len() <= UNGROUPED_ROUTINES {
-        let problem = |opaque: &&Opaque| {
-            let changed = match plan.accepted.get(&opaque.label) {
-                Some(_) => "; it or related code has changed since it was accepted",
-                None => "",
-            };
-            let problem = format!(
-                "{}, so it may write IDs to any table{changed}. Set `fence = \"table\"` for each \
-                 table whose IDs it writes, and put this under [accepted] in the plan, with a \
-                 reason: {}",
-                description(opaque),
-                acceptance(opaque)
-            );
-            Problem::new(&opaque.label, problem)
-        };
-        return open.iter().map(problem).collect();
+        return open.iter().map(|opaque| opaque_routine(opaque, plan)).collect();
     }
+
     let mut groups: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for opaque in open {
         groups.entry(&opaque.reason).or_default().push(&opaque.label);
     }
+
     let problems = groups.into_iter().map(|(reason, labels)| {
         let each = if labels.len() == 1 { "" } else { "each " };
         Problem::new(&some_of(labels), format!("{each}{reason}"))
@@ -353,6 +393,22 @@ fn opaque_routines(open: &[&Opaque], plan: &Plan) -> Vec<Problem> {
             Suggestion::Discover
         ),
     )
+}
+
+/// Asks the operator to review one routine.
+fn opaque_routine(opaque: &Opaque, plan: &Plan) -> Problem {
+    let changed = match plan.accepted.get(&opaque.label) {
+        Some(_) => "; it or related code has changed since it was accepted",
+        None => "",
+    };
+    let problem = format!(
+        "{}, so it may write IDs to any table{changed}. Set `fence = \"table\"` for each \
+         table whose IDs it writes, and put this under [accepted] in the plan, with a \
+         reason: {}",
+        description(opaque),
+        acceptance(opaque)
+    );
+    Problem::new(&opaque.label, problem)
 }
 
 /// Says why a routine is opaque.

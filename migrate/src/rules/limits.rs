@@ -18,6 +18,7 @@ pub(crate) async fn pending_statements(
         Limit::Reopen { .. } => source.statements(supply, *fence, limit).await?,
         _ => fence_statements(source, planned, limit).await?,
     };
+
     // Tables open before their counter advances, or they would reject its new values. That is safe
     // while the counter's fence bounds their IDs, which it does not if they are ahead of it.
     if matches!(limit, Limit::Reopen { .. } | Limit::Extend { .. })
@@ -40,12 +41,14 @@ async fn fence_statements(
             "a table fence needs a column: add `columns` to the plan entry",
         ));
     }
+
     if accepted.is_none() {
         check_enforceable(source, planned).await?;
     } else if !source.has_counters() {
         // The operator fences a CSV source manually.
         return Ok(Vec::new());
     }
+
     if *fence == Fence::Table || source.is_postgres() || source.generates_ids(supply) {
         return source.statements(supply, *fence, limit).await;
     }
@@ -118,11 +121,13 @@ pub(crate) async fn is_closed(source: &mut Database, planned: &Planned) -> bool 
     if has_nothing_to_close {
         return false;
     }
+
     let boundary = planned.last_of_source();
     let pending = pending_statements(source, planned, Limit::Close(boundary)).await;
     if pending.is_ok_and(|left| left.is_empty()) {
         return true;
     }
+
     // After a reset or a deletion there is something to close again, but the seal still holds.
     let seal = source.seal(&planned.supply, planned.fence, boundary).await;
     matches!(seal, Ok(Some(left)) if left.is_empty())

@@ -14,9 +14,25 @@ impl Survey {
                 self.defaults.entry(column.clone()).or_default().extend(supply.counter.clone());
             }
         }
+
+        let mut found = self.take_merged_supplies();
+        for supply in &mut found {
+            self.require_table_fence_if_computed(supply);
+        }
+
+        let standalone = found.iter().filter(|found| found.supply.columns.is_empty());
+        self.standalone = standalone.filter_map(|found| found.supply.counter.clone()).collect();
+        self.found = found;
+        self
+    }
+
+    /// Takes all supplies out, and merges each key that code fills from one sequence into that
+    /// sequence's supply.
+    fn take_merged_supplies(&mut self) -> Vec<Found> {
         let all = std::mem::take(&mut self.found);
         let (fed, mut found): (Vec<_>, Vec<_>) =
             all.into_iter().partition(|key| self.only_counter(key).is_some());
+
         for key in fed {
             let counter = self.only_counter(&key);
             match found.iter_mut().find(|other| other.supply.counter.as_ref() == counter) {
@@ -26,24 +42,26 @@ impl Survey {
                 None => found.push(key),
             }
         }
-        for Found { supply, fence, is_computed, remarks, .. } in &mut found {
-            for column in &supply.columns {
-                let writer = self.analysis.bypass(column, supply);
-                if let Some(writer) = writer.filter(|writer| writer.generates_ids()) {
-                    (*fence, *is_computed) = (Fence::Table, true);
-                    remarks.push(format!(
-                        "{}: {} may set its IDs, so it needs a table fence, which also rejects \
-                         explicit target IDs",
-                        dotted(column),
-                        writer.label
-                    ));
-                }
+        found
+    }
+
+    /// Gives a supply a table fence if stored code generates IDs that its counter does not limit.
+    fn require_table_fence_if_computed(&self, found: &mut Found) {
+        let Found { supply, fence, is_computed, remarks, .. } = found;
+        for column in &supply.columns {
+            if let Some(writer) = self.analysis.bypass(column, supply)
+                && writer.generates_ids()
+            {
+                *fence = Fence::Table;
+                *is_computed = true;
+                remarks.push(format!(
+                    "{}: {} may set its IDs, so it needs a table fence, which also rejects \
+                     explicit target IDs",
+                    dotted(column),
+                    writer.label
+                ));
             }
         }
-        let standalone = found.iter().filter(|found| found.supply.columns.is_empty());
-        self.standalone = standalone.filter_map(|found| found.supply.counter.clone()).collect();
-        self.found = found;
-        self
     }
 
     /// Returns the counter of a key that has no default, if code generates its IDs in no other way.
@@ -71,6 +89,7 @@ impl Survey {
     pub(super) fn selected(&self, plan: &Plan) -> Vec<bool> {
         let scope = &plan.scope;
         let is_covered = |supply: &Supply| scope.covers(supply) || plan.entry_of(supply).is_some();
+
         let supplies = self.found.iter().map(|found| &found.supply);
         let supplies = supplies.chain(self.unresolved.iter().map(|(supply, _)| supply));
         let mut feeding = BTreeSet::new();
@@ -78,6 +97,7 @@ impl Survey {
             feeding.extend(counter);
             feeding.extend(columns.iter().flat_map(|column| self.proven_counters(column)));
         }
+
         let is_linked = |found: &Found| match (&found.supply.counter, found.supply.columns.first())
         {
             (Some(counter), _) => feeding.contains(counter),
@@ -86,6 +106,7 @@ impl Survey {
             }
             (None, _) => false,
         };
+
         let is_selected = |found: &Found| {
             is_covered(&found.supply) || (is_linked(found) && !scope.ignores(&found.supply))
         };
@@ -99,6 +120,7 @@ impl Survey {
         self.found.retain(|_| selected.next() == Some(true));
         self.unresolved.retain(|(supply, _)| scope.covers(supply));
         self.derived.retain(|supply| scope.covers(supply));
+
         // Hidden tables do not matter to a plan that names its own, but hidden code still does.
         if !scope.tables.is_empty() && !self.hidden.is_empty() {
             let hidden = std::mem::take(&mut self.hidden);

@@ -1,7 +1,7 @@
 //! Recognizes rows that were loaded with fixed keys, such as those of a lookup table.
 //!
-//! A counter that was never called cannot have produced any ID, not even with hi/lo. Later, it would
-//! look like one that was reset, so `discover` records the result in the plan.
+//! A counter that was never called cannot have produced any ID, not even with hi/lo. Later, it
+//! would look like one that was reset, so `discover` records the result in the plan.
 
 use super::counter_tables::{initial_value, rows_behind};
 use crate::error::Error;
@@ -25,8 +25,10 @@ pub(crate) async fn last_seed_row(
     {
         candidates.extend(supply.columns.iter().map(|key| (key, id)));
     }
+
     let rows = rows_behind(source, supply, survey, i64::MAX).await?;
     candidates.extend(rows.iter().filter(|row| row.value == 0).map(|row| (row.key, row.id)));
+
     for &(key, id) in &candidates {
         if source.has_rows(key, [1, id], GENERATED_ROWS).await? {
             return Ok(None);

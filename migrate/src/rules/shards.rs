@@ -1,8 +1,8 @@
 //! Checks what the operator says about how shards divide an ID space.
 //!
-//! To pass the target's IDs, interleaved shards all advance, each keeping its offset. Of shards with
-//! separate ranges only the furthest does: the others would land on its IDs, and they cannot reach
-//! the target's without crossing its range first. Treating either kind as the other causes
+//! To pass the target's IDs, interleaved shards all advance, each keeping its offset. Of shards
+//! with separate ranges only the furthest does: the others would land on its IDs, and they cannot
+//! reach the target's without crossing its range first. Treating either kind as the other causes
 //! duplicates. The catalog and the rows can contradict an answer, but cannot prove it.
 
 use std::collections::BTreeSet;
@@ -37,7 +37,8 @@ pub(crate) async fn positions(
     // Only the operator moves a generator that has no counter.
     let counters: Option<Vec<i64>> = parts.iter().map(|part| part.reading.counter).collect();
     let counters = counters.filter(|_| parts[0].source.has_counters());
-    let mut last = None;
+
+    let mut furthest_counter = None;
     match (sharding, &counters) {
         (_, None) => {}
         (Sharding::Interleaved, Some(_)) if first.supply.counter.is_none() => {
@@ -49,12 +50,13 @@ pub(crate) async fn positions(
         (Sharding::Interleaved, Some(counters)) => check_offsets(parts, first, counters)?,
         (Sharding::Ranges, Some(counters)) => {
             check_ranges(parts, first, counters).await?;
-            last = counters.iter().copied().reduce(|a, b| direction.furthest(a, b));
+            furthest_counter = counters.iter().copied().reduce(|a, b| direction.furthest(a, b));
         }
     }
+
     let position = |Part { reading, .. }: &Part<'_>| ShardPosition {
         furthest: reading.furthest(direction),
-        keeps_range: last.is_some() && reading.counter != last,
+        keeps_range: furthest_counter.is_some() && reading.counter != furthest_counter,
     };
     Ok(parts.iter().map(position).collect())
 }
@@ -68,29 +70,49 @@ pub(crate) async fn against_interleaving(
     if !tables[0].0.is_mysql() {
         return Ok(Some("cannot interleave, because SQLite always counts by 1".to_owned()));
     }
-    let mut newest = Vec::new();
-    for index in 0..tables.len() {
-        let (source, supply) = &mut tables[index];
-        let mut own = Vec::new();
-        for id in source.largest_ids(&supply.columns[0], range, NEWEST_ROWS).await? {
-            // A row that several shards have is from before they were split.
-            let mut copies = 0;
-            for (source, supply) in &mut tables {
-                copies += usize::from(source.has_rows(&supply.columns[0], [id, id], 1).await?);
-            }
-            own.extend((copies == 1).then_some(id));
-        }
-        newest.push(own);
-    }
+
+    let newest = newest_ids(&mut tables, range).await?;
+
     // The increment divides every distance within a shard, and none between two shards.
     let distances = newest.iter().flat_map(|ids| ids.windows(2)).map(|ids| ids[0].abs_diff(ids[1]));
     let step = distances.fold(0, common_divisor);
+    if step == 0 {
+        return Ok(None);
+    }
+
     let mut offsets = BTreeSet::new();
     let mut last_ids = newest.iter().filter_map(|ids| ids.first());
-    let is_possible = step == 0
-        || (step >= newest.len() as u64
-            && last_ids.all(|id| offsets.insert(id.unsigned_abs() % step)));
-    Ok((!is_possible).then(|| format!("do not interleave: the newest IDs are {newest:?}")))
+    let has_distinct_offsets = last_ids.all(|id| offsets.insert(id.unsigned_abs() % step));
+    if step >= newest.len() as u64 && has_distinct_offsets {
+        return Ok(None);
+    }
+    Ok(Some(format!("do not interleave: the newest IDs are {newest:?}")))
+}
+
+/// Returns the largest IDs of each shard within `range`, except those that another also has.
+async fn newest_ids(
+    tables: &mut [(&mut Database, &Supply)],
+    range: [i64; 2],
+) -> Result<Vec<Vec<i64>>, EntryError> {
+    let mut newest = Vec::new();
+    for index in 0..tables.len() {
+        let (source, supply) = &mut tables[index];
+        let largest = source.largest_ids(&supply.columns[0], range, NEWEST_ROWS).await?;
+
+        let mut unique = Vec::new();
+        for id in largest {
+            // A row that several shards have is from before they were split.
+            let mut copies = 0;
+            for (source, supply) in tables.iter_mut() {
+                copies += usize::from(source.has_rows(&supply.columns[0], [id, id], 1).await?);
+            }
+            if copies == 1 {
+                unique.push(id);
+            }
+        }
+        newest.push(unique);
+    }
+    Ok(newest)
 }
 
 fn common_divisor(a: u64, b: u64) -> u64 {
@@ -111,19 +133,21 @@ fn check_offsets(parts: &[Part<'_>], first: &Found, counters: &[i64]) -> Result<
     Ok(())
 }
 
+/// Fails if the counter of one shard is close to the counter or the rows of another.
 async fn check_ranges(
     parts: &mut [Part<'_>],
     first: &Found,
     counters: &[i64],
 ) -> Result<(), EntryError> {
     let direction = first.direction();
-    for (own, &counter) in counters.iter().enumerate() {
+    for (index, &counter) in counters.iter().enumerate() {
         let [near, far] = [1, NEARBY].map(|ids| direction.after(counter, ids));
-        for (other, part) in parts.iter_mut().enumerate().filter(|(other, _)| *other != own) {
+        for (other, part) in parts.iter_mut().enumerate().filter(|(other, _)| *other != index) {
             let mut overlaps = counters[other].abs_diff(counter) <= NEARBY;
             for column in &part.supply.columns {
                 overlaps |= part.source.has_rows(column, [near.min(far), near.max(far)], 1).await?;
             }
+
             if overlaps {
                 let shard = &part.source.address;
                 return Err(mismatch(&format!(

@@ -49,8 +49,8 @@ fn unplanned<'s>(plan: &Plan, planned: &Planned, survey: &'s Survey) -> Vec<&'s 
     survey.found.iter().filter(is_tenant).collect()
 }
 
-/// Fails if a tenant outside the plan has IDs from `first` on, which is the target's first ID, and a
-/// counter that a rollback would not advance.
+/// Fails if a tenant outside the plan has IDs from `first` on, which is the target's first ID, and
+/// a counter that a rollback would not advance.
 pub(crate) async fn check_rollback(
     source: &mut Database,
     plan: &Plan,
@@ -60,8 +60,12 @@ pub(crate) async fn check_rollback(
 ) -> Result<(), EntryError> {
     for key in unplanned(plan, planned, survey) {
         let is_target_id = |id: i64| !planned.direction().is_beyond(first, id);
-        if !key.lacks_counter() && source.read(&key.supply).await?.stored.is_some_and(is_target_id)
-        {
+        if key.lacks_counter() {
+            continue;
+        }
+
+        let reading = source.read(&key.supply).await?;
+        if reading.stored.is_some_and(is_target_id) {
             return Err(EntryError(format!(
                 "{} has IDs in the range of this sequence, and a counter that a rollback would not \
                  advance. Let it share the entry's counter (see {SECTION}), or list it in `ignored` \
