@@ -1,8 +1,8 @@
 //! Runs the statements of a step without holding up or aborting the application's transactions.
 //!
 //! Applications lock a table and its counter in either order, so a step that held one lock while it
-//! waited for the other could deadlock with them. Each batch therefore locks a single object. Queries
-//! queue behind a waiting lock request, so an attempt waits only briefly, and is repeated.
+//! waited for the other could deadlock with them. Each batch therefore locks a single object.
+//! Queries queue behind a waiting lock request, so an attempt waits only briefly, and is repeated.
 
 use std::time::Duration;
 
@@ -18,6 +18,13 @@ use crate::supply::dotted;
 const FIRST_WAIT: Duration = Duration::from_millis(50);
 /// The longest wait of one attempt, unless a hundredth of the lock timeout is longer.
 const LONGEST_WAIT: Duration = Duration::from_millis(500);
+
+/// Whether batches change the source, or only show that they could.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RunMode {
+    Apply,
+    Rehearse,
+}
 
 /// Statements that run under the lock of one table or sequence.
 #[derive(Clone, Debug)]
@@ -47,15 +54,16 @@ impl Database {
         &mut self,
         batches: &[Batch],
         timeout: Duration,
-        is_rehearsal: bool,
+        mode: RunMode,
     ) -> Result<(), Error> {
         for (done, batch) in batches.iter().enumerate() {
-            let Err(error) = self.retry(batch, bounded(timeout), is_rehearsal).await else {
+            let Err(error) = self.retry(batch, bounded(timeout), mode).await else {
                 continue;
             };
-            if done == 0 || is_rehearsal {
+            if done == 0 || mode == RunMode::Rehearse {
                 return Err(error);
             }
+
             let total = batches.len();
             return Err(error.after(&format!("{done} of {total} tables and counters were changed")));
         }
@@ -66,21 +74,25 @@ impl Database {
         &mut self,
         batch: &Batch,
         timeout: Duration,
-        is_rehearsal: bool,
+        mode: RunMode,
     ) -> Result<(), Error> {
         // Nothing queues behind a SQLite connection that waits for a lock.
         let is_server = matches!(self.driver, Driver::Postgres(_) | Driver::MySql(_));
         let first = if is_server { FIRST_WAIT } else { timeout };
-        let (mut wait, since) = (first.min(timeout), Instant::now());
+        let mut wait = first.min(timeout);
+        let since = Instant::now();
+
         loop {
-            let result = if is_rehearsal {
-                dispatch!(self, database => database.rehearse(batch, wait).await)
-            } else {
-                dispatch!(self, database => database.run(batch, wait).await)
+            let result = match mode {
+                RunMode::Apply => dispatch!(self, database => database.run(batch, wait).await),
+                RunMode::Rehearse => {
+                    dispatch!(self, database => database.rehearse(batch, wait).await)
+                }
             };
             if !result.as_ref().is_err_and(Error::is_busy) {
                 return result;
             }
+
             let Some(remaining) = timeout.checked_sub(since.elapsed()) else {
                 return Err(Error::refused(format!(
                     "timed out after {timeout:?} waiting for a lock on {}: end the transactions \

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use lamport_seq::__private::sql;
+use sqlx::error::DatabaseError;
 use sqlx::mysql::MySqlDatabaseError;
 use sqlx::{
     AssertSqlSafe, ColumnIndex, ConnectOptions, Database, Decode, Executor, Row, Type, raw_sql,
@@ -104,33 +105,14 @@ pub(super) fn failure(error: sqlx::Error) -> Error {
     if let Some(why) = sql::unsupported(&error) {
         return Error::refused("cannot connect to the source").with_hint(why);
     }
+
     match error {
         sqlx::Error::Database(error) if sql::is_wrong_password(&*error) => {
             Error::refused(WRONG_PASSWORD)
                 .with_source(error.message().to_owned())
                 .with_hint("whitespace and quotation marks around a password count as part of it")
         }
-        sqlx::Error::Database(error) => {
-            let number =
-                error.try_downcast_ref::<MySqlDatabaseError>().map(MySqlDatabaseError::number);
-            // A timeout or a deadlock, in the codes of PostgreSQL and in those of MySQL.
-            if matches!(error.code().as_deref(), Some("57014" | "55P03" | "40P01"))
-                || matches!(number, Some(1205 | 1213))
-            {
-                return Error::busy().with_source(error.message().to_owned());
-            }
-            let message = match number {
-                Some(1419) => SUPER_REQUIRED,
-                Some(1045) => WRONG_PASSWORD,
-                Some(1054) => UNKNOWN_COLUMN,
-                Some(1044 | 1142 | 1227) => {
-                    "the source user lacks a required privilege (see \
-                     docs/reference/migration-reference.md)"
-                }
-                _ => "the source rejected the statement",
-            };
-            Error::refused(message).with_source(error.message().to_owned())
-        }
+        sqlx::Error::Database(error) => rejection(&*error),
         sqlx::Error::Configuration(error) => {
             Error::invalid("invalid source URL").with_source(error)
         }
@@ -139,6 +121,29 @@ pub(super) fn failure(error: sqlx::Error) -> Error {
         }
         error => Error::refused("unexpected response from the source").with_source(error),
     }
+}
+
+/// Converts an error with which the server has answered a statement.
+fn rejection(error: &(dyn DatabaseError + 'static)) -> Error {
+    let number = error.try_downcast_ref::<MySqlDatabaseError>().map(MySqlDatabaseError::number);
+    // A timeout or a deadlock, in the codes of PostgreSQL and in those of MySQL.
+    if matches!(error.code().as_deref(), Some("57014" | "55P03" | "40P01"))
+        || matches!(number, Some(1205 | 1213))
+    {
+        return Error::busy().with_source(error.message().to_owned());
+    }
+
+    let message = match number {
+        Some(1419) => SUPER_REQUIRED,
+        Some(1045) => WRONG_PASSWORD,
+        Some(1054) => UNKNOWN_COLUMN,
+        Some(1044 | 1142 | 1227) => {
+            "the source user lacks a required privilege (see \
+             docs/reference/migration-reference.md)"
+        }
+        _ => "the source rejected the statement",
+    };
+    Error::refused(message).with_source(error.message().to_owned())
 }
 
 fn unavailable(message: impl Into<String>) -> Error {

@@ -26,8 +26,8 @@ pub(crate) struct CounterTable {
 }
 
 impl CounterTable {
-    /// Returns how far beyond the target's IDs the counter must resume, because a pooling ORM issues
-    /// the IDs before the value that it reads.
+    /// Returns how far beyond the target's IDs the counter must resume, because a pooling ORM
+    /// issues the IDs before the value that it reads.
     pub(crate) fn pool(&self) -> u32 {
         self.pool_size.map_or(self.block.max(UNSTATED_POOL), u32::from)
     }
@@ -54,7 +54,8 @@ impl Database {
     }
 
     pub(crate) async fn counter_rows(&mut self, column: &ColumnPath) -> Result<Vec<i64>, Error> {
-        let (table, value) = (self.name(&column[..2]), self.name(column));
+        let table = self.name(&column[..2]);
+        let value = self.name(column);
         self.select(&value, &format!("{table} WHERE {value} IS NOT NULL")).await
     }
 
@@ -63,24 +64,30 @@ impl Database {
         column: &ColumnPath,
         keys: &[ColumnPath],
     ) -> Result<Reading, Error> {
-        let (mut reading, mut stored) = (Reading::default(), 0);
+        let mut reading = Reading::default();
+        let mut stored = 0;
         for key in keys {
             let key = Supply::of(key.clone());
-            let own = dispatch!(self, database => database.read(&key).await)?;
-            stored += i128::from(own.stored.unwrap_or(0));
-            reading = reading.max(own);
+            let of_key = dispatch!(self, database => database.read(&key).await)?;
+            stored += i128::from(of_key.stored.unwrap_or(0));
+            reading = reading.max(of_key);
         }
-        let values = self.counter_rows(column).await?.into_iter();
-        let counted = values.clone().map(i128::from).sum();
-        let rows = values.clone().min().map(|lowest| CounterRows {
+
+        let values = self.counter_rows(column).await?;
+        let counted = values.iter().copied().map(i128::from).sum();
+        let rows = values.iter().min().map(|&lowest| CounterRows {
             count: values.len(),
             lowest,
             counted,
             stored,
         });
-        Ok(Reading { rows, ..reading.max(Reading::new(Some(values.max().unwrap_or(0)), None)) })
+
+        let highest = values.iter().copied().max().unwrap_or(0);
+        Ok(Reading { rows, ..reading.max(Reading::new(Some(highest), None)) })
     }
 
+    /// Returns the statements that enforce `limit` on a counter table. If the source resumes, they
+    /// also move every row at least one pool past the target's IDs.
     pub(super) async fn limit_counter_table(
         &mut self,
         column: ColumnPath,
@@ -88,6 +95,7 @@ impl Database {
         limit: Limit,
     ) -> Result<Vec<Batch>, Error> {
         let values = self.counter_rows(&column).await?;
+
         // The pool before a value must not reach into a gap either. Rows that an earlier extension
         // left closer to one must be able to go on.
         let widen = |&[low, high]: &Gap| {
@@ -96,20 +104,24 @@ impl Database {
             [low, values.fold(high.saturating_add(pool.into()), i64::min) - 1]
         };
         let gaps: Vec<_> = self.gaps.get(&column).into_iter().flatten().map(widen).collect();
+
         let table = Supply::of(column.clone());
         let mut batches = dispatch!(self, database => database.statements(&table, Fence::Table, limit, &gaps).await)?;
         let (Limit::Reopen { last, boundary } | Limit::Extend { last, boundary }) = limit else {
             return Ok(batches);
         };
+
         let resume = last.saturating_add(pool.into());
         if let Some(Batch { statements, .. }) = batches.first_mut()
             && values.iter().any(|value| *value < resume)
         {
-            let (table, value) = (self.name(&column[..2]), self.name(&column[2..]));
+            let table = self.name(&column[..2]);
+            let value = self.name(&column[2..]);
             // The old fence would reject the update, which must still run under the table's lock.
             let unlock = statements.pop_if(|last| last == "UNLOCK TABLES");
             statements
                 .push(format!("UPDATE {table} SET {value} = {resume} WHERE {value} < {resume}"));
+
             if let (Driver::MySql(mysql), Limit::Reopen { .. }) = (&mut self.driver, limit)
                 && unlock.is_some()
             {

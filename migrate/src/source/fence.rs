@@ -132,8 +132,8 @@ impl FenceTriggers {
     /// Returns the boundary if the table is closed. Every ID beyond it was inserted explicitly,
     /// because none existed at cutover.
     pub(super) fn closed_boundary(&self) -> Option<i64> {
-        let open = self.main.iter().filter(|trigger| trigger.rejects == Rejects::MissingId);
-        open.map(|trigger| trigger.last).min()
+        let closing = self.main.iter().filter(|trigger| trigger.rejects == Rejects::MissingId);
+        closing.map(|trigger| trigger.last).min()
     }
 }
 
@@ -214,7 +214,7 @@ impl Table {
                 (Rejects::BeyondBoundary, last.min(self.largest.unwrap_or(0)))
             }
         };
-        let drop = |trigger: &FenceTrigger| dialect.drop(&trigger.name);
+
         let is_closing_at_boundary = fence == Fence::Table && limit == Limit::Close(last);
         let marker = if is_closing_at_boundary { CLOSED_MARKER } else { "" };
         let holds = |trigger: &FenceTrigger| {
@@ -224,21 +224,38 @@ impl Table {
                 && dialect.is_intact(trigger, &self.triggers)
         };
         if !matches!(limit, Limit::Extend { .. }) && self.triggers.main.iter().any(holds) {
-            // An interrupted step may have left triggers that reject rows this one allows.
-            let others = self.triggers.main.iter().filter(|other| other.rejects != rejects);
-            let early = self.triggers.helpers.iter().map(|(name, _)| name);
-            let early = early
-                .filter(|name| rejects == Rejects::MissingId && name.starts_with(INSERT_GUARD));
-            let leftovers: Vec<String> =
-                others.map(drop).chain(early.map(|name| dialect.drop(name))).collect();
-            return if leftovers.is_empty() { leftovers } else { dialect.exclusively(leftovers) };
+            return self.drop_leftovers(rejects, dialect);
         }
+
         let new = FenceTrigger::new(&format!("{marker}{table}"), rejects, last);
-        let boundary =
-            self.triggers.closed_boundary().filter(|_| rejects != Rejects::BeyondBoundary);
+        self.install(&new, limit, dialect)
+    }
+
+    /// Returns the statements that drop the triggers left by an interrupted step. Those reject rows
+    /// that the current fence allows.
+    fn drop_leftovers(&self, rejects: Rejects, dialect: &dyn Dialect) -> Vec<String> {
+        let others = self.triggers.main.iter().filter(|other| other.rejects != rejects);
+        let mut leftovers: Vec<_> = others.map(|trigger| dialect.drop(&trigger.name)).collect();
+        if rejects == Rejects::MissingId {
+            let guards =
+                self.triggers.helpers.iter().filter(|(name, _)| name.starts_with(INSERT_GUARD));
+            leftovers.extend(guards.map(|(name, _)| dialect.drop(name)));
+        }
+
+        if leftovers.is_empty() { leftovers } else { dialect.exclusively(leftovers) }
+    }
+
+    /// Returns the statements that check the table against `limit` under its lock, and then replace
+    /// its fence with `new`.
+    fn install(&self, new: &FenceTrigger, limit: Limit, dialect: &dyn Dialect) -> Vec<String> {
+        let closed_boundary = match new.rejects {
+            Rejects::BeyondBoundary => None,
+            Rejects::MissingId => self.triggers.closed_boundary(),
+        };
         // A table that is closed while in use may have gained rows since its largest ID was read.
-        let allowed = if let Limit::Close(boundary) = limit { boundary } else { last };
-        let mut statements = dialect.check(allowed, boundary);
+        let allowed = if let Limit::Close(boundary) = limit { boundary } else { new.last };
+        let mut statements = dialect.check(allowed, closed_boundary);
+
         // Rows may have been inserted and deleted since the last read. Skip the check on a fenced
         // table, where rejected rows also advance the counter.
         if let Limit::Fence(boundary) | Limit::Close(boundary) = limit
@@ -247,9 +264,12 @@ impl Table {
         {
             statements.push(dialect.check_counter(boundary));
         }
+
         let helpers = self.triggers.helpers.iter().map(|(name, _)| dialect.drop(name));
-        let old = helpers.chain(dialect.drop_strays()).chain(self.triggers.main.iter().map(drop));
-        statements.extend(dialect.replace(dialect.create(&new), old.collect()));
+        let main = self.triggers.main.iter().map(|trigger| dialect.drop(&trigger.name));
+        let old = helpers.chain(dialect.drop_strays()).chain(main);
+        statements.extend(dialect.replace(dialect.create(new), old.collect()));
+
         // The counter moves last, because the new fence accepts both ranges. Rejected rows may have
         // taken it beyond the new one, so it is set either way.
         if let (Limit::Extend { last, .. }, Some(counter)) = (limit, self.counter)
@@ -275,12 +295,14 @@ impl Table {
             Some(counter) if counter < last => dialect.advance(last),
             _ => Vec::new(),
         };
+
         let main = self.triggers.main.iter().map(|trigger| (&trigger.name, trigger.last));
         let helpers = self.triggers.helpers.iter().map(|(name, last)| (name, *last));
         let is_owned = |at: i64| at <= boundary.max(last) || at == NO_BOUNDARY;
         let owned = main.chain(helpers).filter(|(_, at)| is_owned(*at));
         statements.extend(owned.map(|(name, _)| dialect.drop(name)));
         statements.extend(dialect.drop_strays());
+
         if statements.is_empty() { statements } else { dialect.exclusively(statements) }
     }
 }

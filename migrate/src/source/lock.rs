@@ -15,13 +15,22 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Keeps other steps from changing a database until it is dropped.
 pub(crate) struct Lock(Database);
 
+/// The outcome of one attempt to take the lock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum LockState {
+    /// This connection has the lock.
+    Held,
+    /// Another connection has it.
+    Busy,
+}
+
 impl Database {
     /// Takes the lock, waiting up to `timeout` for another step to finish.
     #[boxed]
     pub(crate) async fn lock(&mut self, timeout: Duration) -> Result<Lock, Error> {
         let mut lock = Lock(Self::open(&self.url, self.options.clone()).await?);
         let since = Instant::now();
-        while !lock.hold().await? {
+        while lock.hold().await? == LockState::Busy {
             if since.elapsed() >= timeout {
                 return Err(Error::refused("another step is changing the source").with_hint(
                     "nothing was changed: run this step again when the other has finished, or \
@@ -36,14 +45,14 @@ impl Database {
 
 impl Lock {
     #[boxed]
-    async fn hold(&mut self) -> Result<bool, Error> {
+    async fn hold(&mut self) -> Result<LockState, Error> {
         dispatch!(self.0, database => database.try_lock().await)
     }
 
     /// Fails if the server has closed the lock's connection.
     pub(crate) async fn check(&mut self) -> Result<(), Error> {
         match self.hold().await {
-            Ok(true) => Ok(()),
+            Ok(LockState::Held) => Ok(()),
             _ => Err(Error::unavailable("this step lost its lock on the source: run it again")),
         }
     }

@@ -28,13 +28,14 @@ use lamport_seq::__private::boxed;
 pub(crate) use self::analysis::Opaque;
 #[cfg(fuzzing)]
 pub(crate) use self::analysis::count_findings;
-pub(crate) use self::batch::{Batch, flatten};
+pub(crate) use self::batch::{Batch, RunMode, flatten};
 pub(crate) use self::counter_table::CounterTable;
 use self::csv::Csv;
 #[cfg(fuzzing)]
 pub(crate) use self::csv::problem_of_list;
 pub(crate) use self::fence::NO_BOUNDARY;
 pub(crate) use self::lock::Lock;
+use self::lock::LockState;
 use self::mysql::MySql;
 pub use self::options::{Progress, SourceOptions};
 use self::postgres::Postgres;
@@ -142,8 +143,8 @@ trait Catalog {
     }
 
     /// Takes the [`Lock`] for as long as this connection lasts, unless another connection has it.
-    async fn try_lock(&mut self) -> Result<bool, Error> {
-        Ok(true)
+    async fn try_lock(&mut self) -> Result<LockState, Error> {
+        Ok(LockState::Held)
     }
 
     /// Checks privileges without changing anything. Databases with transactional DDL run the
@@ -222,6 +223,7 @@ impl Database {
     ) -> Result<Vec<Batch>, Error> {
         let gaps = supply.columns.first().and_then(|column| self.gaps.get(column));
         let gaps = gaps.cloned().unwrap_or_default();
+
         let (mut batches, rest) = match self.counter_table(supply) {
             Some((column, pool)) => {
                 (self.limit_counter_table(column, pool, limit).await?, supply.without_counter())
@@ -231,6 +233,7 @@ impl Database {
         batches.extend(
             dispatch!(self, database => database.statements(&rest, fence, limit, &gaps).await)?,
         );
+
         batches.retain(|batch| !batch.statements.is_empty());
         Ok(batches)
     }

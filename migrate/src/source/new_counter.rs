@@ -23,7 +23,9 @@ impl Database {
                 _ => advance,
             }));
         }
-        let (table, column) = (self.name(&path[..2]), self.name(&path[2..]));
+
+        let table = self.name(&path[..2]);
+        let column = self.name(&path[2..]);
         let next = last.saturating_add(1);
         Ok(match &mut self.driver {
             Driver::Postgres(_) => Some(vec![format!(

@@ -47,8 +47,10 @@ impl Database {
         count: i64,
     ) -> BoxFuture<'a, Result<bool, Error>> {
         Box::pin(async move {
-            let (table, id) = (self.name(&column[..2]), self.id(column).await?);
-            let (low, high) = (first.min(last), first.max(last));
+            let table = self.name(&column[..2]);
+            let id = self.id(column).await?;
+            let low = first.min(last);
+            let high = first.max(last);
             let rows =
                 format!("SELECT 1 FROM {table} WHERE {id} BETWEEN {low} AND {high} LIMIT {count}");
             Ok(self.select("COUNT(*)", &format!("({rows}) AS found")).await? == [count])
@@ -62,14 +64,15 @@ impl Database {
         [low, high]: [i64; 2],
         count: usize,
     ) -> Result<Vec<i64>, Error> {
-        let (table, id) = (self.name(&column[..2]), self.id(column).await?);
+        let table = self.name(&column[..2]);
+        let id = self.id(column).await?;
         let from =
             format!("{table} WHERE {id} BETWEEN {low} AND {high} ORDER BY {id} DESC LIMIT {count}");
         self.select(&id, &from).await
     }
 
-    /// Returns the values of a column in the rows that have one of `names`, in any case, in one of the
-    /// columns `labels`.
+    /// Returns the values of a column in the rows that have one of `names`, in any case, in one of
+    /// the columns `labels`.
     pub(crate) async fn named_values(
         &mut self,
         column: &ColumnPath,
@@ -81,12 +84,15 @@ impl Database {
             Driver::MySql(_) => (mysql::literal, "CHAR"),
             _ => (literal, "text"),
         };
+
         let names: Vec<_> = names.iter().map(|name| literal(&name.to_lowercase())).collect();
         let is_named = |column| {
             format!("LOWER(CAST({} AS {text})) IN ({})", self.name(column), names.join(", "))
         };
         let any = labels.chunks(1).map(is_named).collect::<Vec<_>>().join(" OR ");
-        let (table, value) = (self.name(&column[..2]), self.name(column));
+
+        let table = self.name(&column[..2]);
+        let value = self.name(column);
         self.select(&value, &format!("{table} WHERE {value} IS NOT NULL AND ({any})")).await
     }
 
@@ -100,10 +106,12 @@ impl Database {
         let table = dotted(&column[..2]);
         let row =
             format!("(SELECT {id} AS {}) AS {}", self.name(&column[2..]), self.name(&column[1..2]));
+
         for [limit, sql] in dispatch!(self, database => database.conditions(column).await)? {
             if !may_mention(&sql, &column[2]) {
                 continue;
             }
+
             let problem = match self.select("1", &format!("{row} WHERE NOT ({sql})")).await {
                 Ok(rejected) if rejected.is_empty() => continue,
                 Ok(_) => format!("{table} would reject ID {id} because of {limit}"),

@@ -50,7 +50,9 @@ impl Database {
         fence: Fence,
         boundary: i64,
     ) -> Result<Option<Vec<Batch>>, Error> {
-        let (mut batches, mut seals) = (Vec::new(), Vec::new());
+        let mut batches = Vec::new();
+        let mut seals = Vec::new();
+
         if let Some((column, _)) = self.counter_table(supply) {
             seals.push((column, Seal::Updates));
         } else if let Some(counter) = &supply.counter {
@@ -61,15 +63,18 @@ impl Database {
             };
             batches.push(Batch::new(counter, statements));
             // A closed table fence rejects these IDs already.
-            let columns = supply.columns.iter().filter(|_| fence == Fence::Counter);
-            seals.extend(columns.map(|column| (column.clone(), Seal::Ids(ids))));
+            if fence == Fence::Counter {
+                seals.extend(supply.columns.iter().map(|column| (column.clone(), Seal::Ids(ids))));
+            }
         }
+
         // A closed counter fence rejects rows without an ID already.
         for column in supply.columns.iter().filter(|_| fence == Fence::Table) {
             if self.has_counters() && self.generates_ids(&Supply::of(column.clone())) {
                 seals.push((column.clone(), Seal::MissingId));
             }
         }
+
         for (column, seal) in seals {
             let mut statements =
                 dispatch!(self, database => database.seal(&column, seal, boundary).await)?;
@@ -83,6 +88,7 @@ impl Database {
             }
             batches.push(Batch::new(&column, statements));
         }
+
         let is_needed = !batches.is_empty();
         batches.retain(|batch| !batch.statements.is_empty());
         Ok(is_needed.then_some(batches))

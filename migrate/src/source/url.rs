@@ -55,6 +55,7 @@ pub async fn connect_shards(urls: &[String], options: SourceOptions) -> Result<S
             error.about(not_read).with_hint(hint)
         })?);
     }
+
     let kind = databases.first().map(|first| discriminant(&first.driver));
     if kind.is_none() || databases.iter().any(|own| Some(discriminant(&own.driver)) != kind) {
         return Err(invalid("all shards must be the same kind of database"));
@@ -84,14 +85,14 @@ impl Database {
             "csv" => Driver::Csv(Csv::open(rest, timeout)?),
             _ => return Err(invalid("unsupported source URL scheme")),
         };
-        let (counter_tables, gaps) = (BTreeMap::new(), BTreeMap::new());
+
         Ok(Self {
             driver,
             options,
             url: url.to_owned(),
             address: address(rest),
-            counter_tables,
-            gaps,
+            counter_tables: BTreeMap::new(),
+            gaps: BTreeMap::new(),
         })
     }
 }

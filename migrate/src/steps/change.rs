@@ -8,15 +8,15 @@ use super::shard::Shard;
 use crate::error::{EntryError, Error};
 use crate::plan::Planned;
 use crate::rules::limits::pending_statements;
-use crate::source::{Batch, Limit, flatten};
+use crate::source::{Batch, Limit, RunMode, flatten};
 
 /// Options for steps that modify the source.
 #[derive(Clone, Copy, Debug)]
 pub struct Change {
     /// Whether to apply the changes. `false` is a dry run.
     pub execute: bool,
-    /// How long to keep trying to get the lock of each table or counter, from 1 ms to 1 hour. Each attempt
-    /// holds up the application for at most a hundredth of this, or half a second.
+    /// How long to keep trying to get the lock of each table or counter, from 1 ms to 1 hour. Each
+    /// attempt holds up the application for at most a hundredth of this, or half a second.
     pub lock_timeout: Duration,
 }
 
@@ -29,8 +29,8 @@ impl Default for Change {
 
 impl Change {
     /// Returns the statements that enforce `limit` for an entry. Unless this is a dry run, runs
-    /// them and checks the result. In a plan with shards, a comment before the first statement names
-    /// the shard.
+    /// them and checks the result. In a plan with shards, a comment before the first statement
+    /// names the shard.
     pub(super) async fn set(
         self,
         shard: &mut Shard<'_>,
@@ -40,12 +40,16 @@ impl Change {
     ) -> Result<Vec<String>, EntryError> {
         let statements = self.apply(shard, planned, limit).await;
         let mut statements = flatten(statements.map_err(|error| shard.locate(error))?);
+
         if self.execute {
             let done = if statements.is_empty() { "" } else { "the change was applied, but " };
             let checked = shard.check_result(entry, limit).await;
             checked.map_err(|problem| shard.locate(format!("{done}{problem}")))?;
         }
-        if let Some(first) = statements.first_mut().filter(|_| shard.index.is_some()) {
+
+        if shard.index.is_some()
+            && let Some(first) = statements.first_mut()
+        {
             *first = format!("-- {}\n{first}", one_line(shard.locate("").0.trim_end()));
         }
         Ok(statements)
@@ -59,6 +63,7 @@ impl Change {
     ) -> Result<Vec<Batch>, Error> {
         let mut batches = pending_statements(shard.source, planned, limit).await?;
         self.run(shard, planned, &batches).await?;
+
         if let Limit::Close(boundary) = limit
             && let Some(seal) = shard.source.seal(&planned.supply, planned.fence, boundary).await?
         {
@@ -83,7 +88,8 @@ impl Change {
         if let Some(lock) = &mut shard.lock {
             lock.check().await?;
         }
-        let result = shard.source.run(batches, self.lock_timeout, false).await;
+
+        let result = shard.source.run(batches, self.lock_timeout, RunMode::Apply).await;
         result.map_err(|error| error.about(&planned.supply))
     }
 }

@@ -12,7 +12,7 @@ use crate::rules::counter_tables::missing_row;
 use crate::rules::limits::{has_fenced_table, pending_statements};
 use crate::rules::{end_of_columns, tenants};
 use crate::sequences::is_unused;
-use crate::source::{Database, Limit, Reading};
+use crate::source::{Database, Limit, Reading, RunMode};
 use crate::supply::Fence;
 
 /// How one database takes an entry's IDs over again.
@@ -31,6 +31,26 @@ pub(super) struct Resumption {
 }
 
 impl Resumption {
+    /// Describes the database from a reading alone, before its counter is classified.
+    fn new(shard: &mut Shard<'_>, entry: usize, reading: Reading) -> Self {
+        let planned = &shard.plan.sequences[entry];
+        let has_target_ids = reading
+            .stored
+            .is_some_and(|id| planned.direction().is_beyond(id, planned.last_of_source()));
+        let has_left_range = shard.has_own_range(entry)
+            && has_target_ids
+            && shard.source.generates_ids(&planned.supply);
+
+        Self {
+            stays: shard.has_own_range(entry) && !has_left_range,
+            manual: has_left_range.then(|| LEFT_RANGE.to_owned()),
+            ahead: explicit_id(planned, reading),
+            end: end_of_columns(planned, &shard.survey),
+            pool: shard.source.counter_table(&planned.supply).map_or(1, |(_, pool)| pool.into()),
+            is_postgres: shard.source.is_postgres(),
+        }
+    }
+
     /// Checks that the database can resume. Returns `None` if an earlier run has resumed it.
     pub(super) async fn prepare(
         shard: &mut Shard<'_>,
@@ -41,28 +61,18 @@ impl Resumption {
         let planned = &shard.plan.sequences[entry].clone();
         let reading = shard.source.read(&planned.supply).await;
         let reading = reading.map_err(|error| read_failure(planned, error))?;
-        let has_target_ids = reading
-            .stored
-            .is_some_and(|id| planned.direction().is_beyond(id, planned.last_of_source()));
-        let has_left_range = shard.has_own_range(entry)
-            && has_target_ids
-            && shard.source.generates_ids(&planned.supply);
-        let mut resumption = Self {
-            stays: shard.has_own_range(entry) && !has_left_range,
-            manual: has_left_range.then(|| LEFT_RANGE.to_owned()),
-            ahead: explicit_id(planned, reading),
-            end: end_of_columns(planned, &shard.survey),
-            pool: shard.source.counter_table(&planned.supply).map_or(1, |(_, pool)| pool.into()),
-            is_postgres: shard.source.is_postgres(),
-        };
+
+        let mut resumption = Self::new(shard, entry, reading);
         if info.retired && resumption.has_resumed(shard.source, planned, reading, info).await {
             return Ok(None);
         }
+
         if !is_unused(info) {
             let first = info.definition.start_value();
             tenants::check_rollback(shard.source, &shard.plan, planned, &shard.survey, first)
                 .await?;
         }
+
         let counter = shard.counter(entry, reading).await?;
         if counter.is_behind() {
             let direction = planned.direction();
@@ -71,13 +81,16 @@ impl Resumption {
         }
         let missing = missing_row(shard.source, planned, &shard.survey).await?;
         resumption.manual = resumption.manual.or(missing).or_else(|| counter.manual.clone());
+
         let limit = resumption.limit(planned, info)?;
         if let Some(last) = resumption.last(info) {
             shard.check_move(entry, &counter, last).await?;
         }
+
         let batches = pending_statements(shard.source, planned, limit).await?;
         if change.execute && !info.retired {
-            let rehearsed = shard.source.run(&batches, change.lock_timeout, true).await;
+            let rehearsed =
+                shard.source.run(&batches, change.lock_timeout, RunMode::Rehearse).await;
             rehearsed.map_err(|error| error.about(&planned.supply))?;
         }
         Ok(Some(resumption))
@@ -85,10 +98,14 @@ impl Resumption {
 
     /// Returns the ID to resume after, unless the counter stays where it is.
     fn last(&self, info: &SequenceInfo) -> Option<i64> {
+        if self.stays {
+            return None;
+        }
+
         let direction = Direction::of(info.definition.increment_by());
         let reserved = (!is_unused(info)).then_some(info.timestamp.value);
         let ids = reserved.into_iter().chain(self.ahead);
-        ids.reduce(|a, b| direction.furthest(a, b)).filter(|_| !self.stays)
+        ids.reduce(|a, b| direction.furthest(a, b))
     }
 
     fn reopen(&self, planned: &Planned, info: &SequenceInfo) -> Limit {
@@ -101,8 +118,8 @@ impl Resumption {
 
     /// Returns the limit that resumes the database after the target's reservations.
     ///
-    /// Requires confirmation if only the operator can advance the generator. `accepted` must contain
-    /// the last reserved ID, so that an earlier note does not count.
+    /// Requires confirmation if only the operator can advance the generator. `accepted` must
+    /// contain the last reserved ID, so that an earlier note does not count.
     pub(super) fn limit(
         &self,
         planned: &Planned,
@@ -116,23 +133,20 @@ impl Resumption {
                 self.end
             )));
         }
-        let confirms_last_id = |text: &String| {
-            let is_not_numeric = |c: char| !c.is_ascii_digit() && c != '-';
-            let mut words = text.split_whitespace();
-            words.any(|word| word.trim_matches(is_not_numeric) == last.to_string())
-        };
+
         // No generator can collide with a target that has reserved nothing.
-        match self.manual.as_ref().filter(|_| !is_unused(info)) {
-            Some(why) if !planned.accepted.as_ref().is_some_and(confirms_last_id) => {
-                Err(EntryError(format!(
-                    "cannot advance the source past {last} because {why}: stop the target's clients, \
+        if let Some(why) = &self.manual
+            && !is_unused(info)
+            && !is_confirmed(planned, last)
+        {
+            return Err(EntryError(format!(
+                "cannot advance the source past {last} because {why}: stop the target's clients, \
                  make sure that the source's next ID will be beyond that number once this step has \
                  advanced the entry's counter, if it can. Then confirm it \
                  in the plan entry, including the number: `accepted = \"... {last} ...\"`"
-                )))
-            }
-            _ => Ok(self.reopen(planned, info)),
+            )));
         }
+        Ok(self.reopen(planned, info))
     }
 
     /// Returns whether the database has already resumed after the dropped sequence's reservations.
@@ -144,22 +158,33 @@ impl Resumption {
         reading: Reading,
         info: &SequenceInfo,
     ) -> bool {
-        let (counter, last) = (planned.supply.without_columns(), self.last(info));
+        let counter = planned.supply.without_columns();
+        let last = self.last(info);
         let fence = Limit::Fence(last.unwrap_or(planned.last_of_source()));
         if counter.counter.is_some() && source.holds(&counter, Fence::Counter, fence).await {
             return false;
         }
+
         let Some(last) = last else { return !has_fenced_table(source, planned).await };
         let furthest = reading.counter.or(reading.stored);
         if furthest.is_none_or(|id| planned.direction().is_beyond(last, id)) {
             return false;
         }
+
         // An interrupted rollback may have advanced the counter but left the fence of a table.
         if self.is_postgres {
             return !has_fenced_table(source, planned).await;
         }
         source.holds(&planned.supply, planned.fence, self.reopen(planned, info)).await
     }
+}
+
+/// Returns whether the entry's `accepted` contains the number `last`.
+fn is_confirmed(planned: &Planned, last: i64) -> bool {
+    let Some(text) = &planned.accepted else { return false };
+    let is_not_numeric = |c: char| !c.is_ascii_digit() && c != '-';
+    let mut words = text.split_whitespace();
+    words.any(|word| word.trim_matches(is_not_numeric) == last.to_string())
 }
 
 /// Returns the furthest stored ID if it is beyond the boundary and the counter has not issued it.

@@ -68,6 +68,14 @@ enum Section {
     Quoted,
 }
 
+/// Whether an expression may contain the clauses of an upsert or `MERGE` that write rows.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Actions {
+    /// It may, because [`dml::parse`] has recorded their writes.
+    Recorded,
+    Rejected,
+}
+
 /// Everything a routine does that can affect IDs. Names are not yet resolved.
 #[derive(Debug, Default)]
 pub(super) struct Effects {
@@ -144,12 +152,20 @@ impl Effects {
 
     /// Consumes one construct that precedes a statement, such as `BEGIN` or `IF ... THEN`.
     fn control_prefix<'n>(&mut self, nodes: &'n [Node]) -> Option<&'n [Node]> {
-        let rest = nodes.get(1..).filter(|_| self.section != Section::Quoted)?;
+        if self.section == Section::Quoted {
+            return None;
+        }
+
+        let rest = nodes.get(1..)?;
         let is_mysql = self.engine == Engine::MySql;
         let end_of_loop_header = if is_mysql { "do" } else { "loop" };
+
+        // A construct with a condition yields the keyword that ends it. All others return here.
         let terminator = match (keyword(nodes, 0), keyword(nodes, 1)) {
             (_, ":=" | "=") => return None,
+            // A PL/pgSQL label or option.
             ("<<", _) | ("#", "variable_conflict") => return nodes.get(3..),
+            // A MySQL label.
             (_, ":") => return nodes.get(2..),
             ("begin", _) => {
                 self.section = Section::Statements;
@@ -162,6 +178,7 @@ impl Effects {
             }
             _ if self.section == Section::Declarations => return None,
             ("declare", "continue" | "exit") => {
+                // Skip `DECLARE CONTINUE HANDLER FOR`. A `NOT FOUND` handler catches no error.
                 let (conditions, action) = handlers::conditions(skip(nodes, 4))?;
                 self.catches_errors |= conditions.iter().any(|last| last.keyword() != "found");
                 return Some(action);
@@ -182,8 +199,9 @@ impl Effects {
             }
             _ => return None,
         };
+
         let (condition, body) = split_before(rest, &[terminator]);
-        self.expression(condition, false);
+        self.expression(condition);
         body.get(1..)
     }
 
@@ -192,9 +210,11 @@ impl Effects {
         if self.section == Section::Declarations {
             return self.declaration(nodes);
         }
-        if self.assignment(nodes).or_else(|| self.select_next_value(nodes)).is_some() {
+        if self.assignment(nodes).is_some() || self.select_next_value(nodes).is_some() {
             return Some(());
         }
+
+        // Each arm that does not return leaves the expressions to be checked in `rest`.
         let (first, mut rest) = nodes.split_first()?;
         match (first.keyword(), self.engine) {
             ("with" | "insert" | "replace" | "update" | "merge", _) => return self.query(nodes),
@@ -236,7 +256,8 @@ impl Effects {
             _ if matches!(first, Node::Parens(_)) => self.block(first.children()),
             _ => return None,
         }
-        self.expression(rest, false);
+
+        self.expression(rest);
         Some(())
     }
 
@@ -245,6 +266,7 @@ impl Effects {
         if self.engine != Engine::Postgres || self.section != Section::Statements {
             return None;
         }
+
         let (command, _) = split_before(nodes, &["into", "using"]);
         let parts = command.split(|node| node.keyword() == "||").map(|part| match part {
             // The meaning of a backslash depends on `standard_conforming_strings`.
@@ -253,10 +275,12 @@ impl Effects {
         });
         let sql = tokenize(&parts.collect::<Option<String>>()?, Dialect::default()).ok()?;
         self.quoted.extend(names_in(&sql).into_iter().flatten());
+
         let earlier_writes = self.writes.len();
         self.section = Section::Quoted;
         self.block(&sql);
         self.section = Section::Statements;
+
         // The routine's variables are not visible in the string.
         let writes = self.writes.iter_mut().skip(earlier_writes);
         writes.flat_map(|write| &mut write.values).for_each(Value::distrust_variables);
@@ -267,32 +291,44 @@ impl Effects {
     fn query(&mut self, nodes: &[Node]) -> Option<()> {
         let verbs = ["select", "values", "delete", "insert", "replace", "update", "merge"];
         let (with, statement) = split_before(nodes, &verbs);
-        self.expression(with, false);
+        self.expression(with);
+
         if matches!(statement.first()?.keyword(), "select" | "values" | "delete") {
-            self.expression(statement, false);
+            self.expression(statement);
         } else {
             let (writes, rest) = dml::parse(statement, self.engine)?;
             self.writes.extend(writes);
-            self.expression(rest, keyword(statement, 0) != "update");
+            let is_update = keyword(statement, 0) == "update";
+            self.scan(rest, if is_update { Actions::Rejected } else { Actions::Recorded });
         }
         Some(())
     }
 
     /// Records calls, `INTO` targets and subqueries, and rejects any other embedded statement.
-    ///
-    /// `has_actions` allows the upsert and `MERGE` clauses that [`dml::parse`] has recorded.
-    pub(super) fn expression(&mut self, nodes: &[Node], has_actions: bool) {
+    pub(super) fn expression(&mut self, nodes: &[Node]) {
+        self.scan(nodes, Actions::Rejected);
+    }
+
+    /// Like [`expression`](Self::expression), but may allow the clauses of an upsert or `MERGE`.
+    fn scan(&mut self, nodes: &[Node], actions: Actions) {
+        let has_actions = actions == Actions::Recorded;
+
         for (index, node) in nodes.iter().enumerate() {
-            let (before, rest) = (&nodes[..index], skip(nodes, index + 1));
+            let before = &nodes[..index];
+            let rest = skip(nodes, index + 1);
             let previous = before.last().map_or("", Node::keyword);
             let is_call = matches!(rest.first(), Some(Node::Parens(_)));
+
             match (previous, node.keyword()) {
                 ("do" | "key" | "then", "update") | ("then", "insert") if has_actions => {}
                 // Row locks, and MySQL's INSERT() string function.
                 ("for" | "key", "update") if split_before(rest, &["set"]).1.is_empty() => {}
                 (_, "insert") if is_call && self.engine == Engine::MySql => {}
                 (_, "execute") => {
-                    self.execute(rest).unwrap_or_else(|| self.reject(&nodes[index..]));
+                    let is_recorded = self.execute(rest).is_some();
+                    if !is_recorded {
+                        self.reject(&nodes[index..]);
+                    }
                 }
                 (_, "next") if !is_call => {
                     self.sequences.extend(SequenceRef::next_value_for(&nodes[index..]).map(Some));
@@ -304,9 +340,10 @@ impl Effects {
                 _ if is_call => self.call(before, node.path(), rest),
                 _ => {}
             }
+
             let inner = node.children();
             if !may_write(inner) || self.engine != Engine::Postgres {
-                self.expression(inner, false);
+                self.expression(inner);
             } else if self.query(inner).is_none() {
                 self.reject(inner);
             }
@@ -319,9 +356,11 @@ impl Effects {
             matches!(node, Node::Parens(_)) || matches!(node.keyword(), "as" | "ordinality")
         });
         let is_cte = keyword(rest, 1) == "as" && matches!(rest.get(2), Some(Node::Parens(_)));
-        let Some(function) = name.last().filter(|last| *last != "*" && !is_alias && !is_cte) else {
+        let Some(function) = name.last() else { return };
+        if function == "*" || is_alias || is_cte {
             return;
-        };
+        }
+
         let arguments = rest[0].children();
         if matches!(function.as_str(), "nextval" | "setval") && !is_own_serial(arguments) {
             self.sequences.push(SequenceRef::parse(arguments, self.engine));

@@ -20,6 +20,12 @@ const MODIFIERS: [&str; 11] = [
     "only",
 ];
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum WriteKind {
+    Insert,
+    Update,
+}
+
 /// One inserted row, or one `SET` list.
 #[derive(Debug)]
 pub(super) struct Write {
@@ -36,10 +42,11 @@ pub(super) struct Write {
 pub(super) fn parse(nodes: &[Node], engine: Engine) -> Option<(Vec<Write>, &[Node])> {
     let (table, rest) = skip_any(skip(nodes, 1), &MODIFIERS).split_first()?;
     let mut parser = Parser { engine, tables: vec![name(table)?], writes: Vec::new() };
+
     let has_aliases = match keyword(nodes, 0) {
         "update" => {
             parser.update(rest)?;
-            keyword(rest, 0) != "set" || !split_before(rest, &["from"]).1.is_empty()
+            keyword(rest, 0) != "set" || has_clause(rest, &["from"])
         }
         "merge" => {
             parser.actions(rest)?;
@@ -48,9 +55,10 @@ pub(super) fn parse(nodes: &[Node], engine: Engine) -> Option<(Vec<Write>, &[Nod
         _ => {
             parser.insert(rest)?;
             parser.actions(rest)?;
-            !split_before(rest, &["from"]).1.is_empty()
+            has_clause(rest, &["from"])
         }
     };
+
     for write in &mut parser.writes {
         for value in &mut write.values {
             // In a `SET` list, a bare name may be one of the table's own columns.
@@ -70,6 +78,12 @@ fn name(node: &Node) -> Option<Name> {
     }
 }
 
+/// Returns whether `nodes` have a clause that starts with one of `keywords`.
+fn has_clause(nodes: &[Node], keywords: &[&str]) -> bool {
+    let (_, clause) = split_before(nodes, keywords);
+    !clause.is_empty()
+}
+
 fn is_query(nodes: &[Node]) -> bool {
     matches!(keyword(nodes, 0), "select" | "with" | "values" | "table")
 }
@@ -81,7 +95,8 @@ struct Parser {
 }
 
 impl Parser {
-    fn push(&mut self, columns: Vec<String>, values: Vec<Value>, is_insert: bool) {
+    fn push(&mut self, columns: Vec<String>, values: Vec<Value>, kind: WriteKind) {
+        let is_insert = kind == WriteKind::Insert;
         self.writes.push(Write { tables: self.tables.clone(), columns, values, is_insert });
     }
 
@@ -105,36 +120,40 @@ impl Parser {
         items(list).map(parse).collect()
     }
 
+    /// Parses what follows the table name of an `INSERT`.
     fn insert(&mut self, mut nodes: &[Node]) -> Option<()> {
         if keyword(nodes, 0) == "as" {
             nodes = skip(nodes, 2);
         }
+
         let mut columns = Vec::new();
         if let [Node::Parens(list), rest @ ..] = nodes
             && !is_query(list)
         {
-            (columns, nodes) = (self.columns(list)?, rest);
+            columns = self.columns(list)?;
+            nodes = rest;
         }
         if keyword(nodes, 0) == "overriding" {
             nodes = skip(nodes, 3);
         }
-        let is_compound = !split_before(nodes, &["union", "except", "intersect"]).1.is_empty();
+
+        let is_compound = has_clause(nodes, &["union", "except", "intersect"]);
         let rest = skip(nodes, 1);
         match keyword(nodes, 0) {
-            "default" => self.push(columns, Vec::new(), true),
-            "set" => self.assignments(rest, true)?,
+            "default" => self.push(columns, Vec::new(), WriteKind::Insert),
+            "set" => self.assignments(rest, WriteKind::Insert)?,
             "values" | "value" if !is_compound => {
                 for row in items(split_before(rest, &["on", "returning", "as", "when"]).0) {
                     let [Node::Parens(row)] = skip_any(row, &["row"]) else { return None };
-                    self.push(columns.clone(), self.values(row), true);
+                    self.push(columns.clone(), self.values(row), WriteKind::Insert);
                 }
             }
             "select" if !is_compound => {
                 let (list, _) = split_before(rest, &["from", "where"]);
-                self.push(columns, self.values(list), true);
+                self.push(columns, self.values(list), WriteKind::Insert);
             }
             _ if is_query(nodes) || is_query(nodes.first()?.children()) => {
-                self.push(columns, vec![Value::Star(String::new())], true);
+                self.push(columns, vec![Value::Star(String::new())], WriteKind::Insert);
             }
             _ => return None,
         }
@@ -150,7 +169,7 @@ impl Parser {
                 self.tables.push(name(&pair[1])?);
             }
         }
-        self.assignments(assignments.get(1..)?, false)
+        self.assignments(assignments.get(1..)?, WriteKind::Update)
     }
 
     /// Parses the `UPDATE` clauses of an upsert and the `THEN` clauses of a `MERGE`.
@@ -159,7 +178,7 @@ impl Parser {
             let rest = skip(nodes, index + 2);
             match (pair[0].keyword(), pair[1].keyword()) {
                 ("do" | "key" | "then", "update") => {
-                    self.assignments(skip_any(rest, &["set"]), false)?;
+                    self.assignments(skip_any(rest, &["set"]), WriteKind::Update)?;
                 }
                 ("then", "insert") if self.engine == Engine::Postgres => self.insert(rest)?,
                 _ => {}
@@ -168,7 +187,7 @@ impl Parser {
         Some(())
     }
 
-    fn assignments(&mut self, nodes: &[Node], is_insert: bool) -> Option<()> {
+    fn assignments(&mut self, nodes: &[Node], kind: WriteKind) -> Option<()> {
         // Only reserved words can end the list. MySQL allows a column named `returning`, and both
         // it and SQLite allow one named `end`, which would expose the WHEN of a CASE.
         let terminators: &[&str] = match self.engine {
@@ -177,7 +196,9 @@ impl Parser {
             Engine::Sqlite => &["where", "from", "on"],
         };
         let (list, _) = split_before(nodes, terminators);
-        let (mut columns, mut values) = (Vec::new(), Vec::new());
+
+        let mut columns = Vec::new();
+        let mut values = Vec::new();
         for item in items(list) {
             let (target, value) = split_before(item, &["=", ":="]);
             let value = value.get(1..)?;
@@ -189,7 +210,8 @@ impl Parser {
                 values.push(Value::parse(value, self.engine));
             }
         }
-        self.push(columns, values, is_insert);
+
+        self.push(columns, values, kind);
         Some(())
     }
 }

@@ -83,20 +83,22 @@ impl<'a> Graph<'a> {
         roots: impl IntoIterator<Item = usize>,
         follow: Follow,
     ) -> BTreeSet<usize> {
-        let (mut reached, mut pending) = (BTreeSet::new(), Vec::from_iter(roots));
+        let mut reached = BTreeSet::new();
+        let mut pending = Vec::from_iter(roots);
+
         while let Some(index) = pending.pop() {
-            if reached.insert(index) {
-                let Effects { identifiers, quoted, .. } = self.effects(index);
-                let quoted = quoted.iter().filter(|_| follow >= Follow::Strings);
-                for name in identifiers.iter().chain(quoted) {
-                    pending.extend(self.named(name));
-                    pending.extend(
-                        self.by_table
-                            .get(name)
-                            .filter(|_| follow == Follow::Triggers)
-                            .into_iter()
-                            .flatten(),
-                    );
+            if !reached.insert(index) {
+                continue;
+            }
+
+            let Effects { identifiers, quoted, .. } = self.effects(index);
+            let quoted = quoted.iter().filter(|_| follow >= Follow::Strings);
+            for name in identifiers.iter().chain(quoted) {
+                pending.extend(self.named(name));
+                if follow == Follow::Triggers
+                    && let Some(triggers) = self.by_table.get(name)
+                {
+                    pending.extend(triggers);
                 }
             }
         }

@@ -19,6 +19,7 @@ pub(super) fn exposed_tables(schema: &Schema, graph: &Graph<'_>) -> BTreeMap<Str
     let nested = graph.called_from(|routine| {
         is_mysql(routine) && !matches!(routine.kind, RoutineKind::Procedure | RoutineKind::Event)
     });
+
     let mut tables = BTreeMap::new();
     for (index, routine) in schema.routines.iter().enumerate() {
         if !is_mysql(routine) || !graph.effects(index).catches_errors {
@@ -35,6 +36,7 @@ pub(super) fn exposed_tables(schema: &Schema, graph: &Graph<'_>) -> BTreeMap<Str
         } else {
             continue;
         };
+
         for table in names {
             let problem = format!(
                 "{} catches errors and may write to {table}, in which case {outcome}",
@@ -66,6 +68,7 @@ fn leaks_ids(schema: &Schema, graph: &Graph<'_>, index: usize) -> bool {
             && graph.effects(other).identifiers.iter().any(|name| reads_last_id(name))
             && graph.reachable([other], Follow::Strings).contains(&index)
     };
+
     match nodes.map_or(Recovery::Continues, |nodes| recovery(&nodes)) {
         Recovery::Fails => false,
         Recovery::RollsBack => (0..schema.routines.len()).any(is_caller_that_reads),
@@ -90,19 +93,23 @@ enum Recovery {
 
 /// Returns the most dangerous recovery among the handlers of a procedure.
 fn recovery(mut nodes: &[Node]) -> Recovery {
-    let (mut worst, mut blocks) = (Recovery::Fails, usize::from(!starts_with_block(nodes)));
+    let mut worst = Recovery::Fails;
+    let mut blocks = usize::from(!starts_with_block(nodes));
+
     while let [first, rest @ ..] = nodes {
         nodes = rest;
         blocks += usize::from(first.keyword() == "begin");
         if (keyword(rest, 0), keyword(rest, 1)) != ("handler", "for") {
             continue;
         }
+
         let Some((conditions, rest)) = conditions(skip(rest, 2)) else {
             return Recovery::Continues;
         };
         let (action, rest) = split_statement(rest);
         if conditions.into_iter().any(may_match_fence) || has_keyword(action, "handler") {
-            worst = worst.max(classify(action, first.keyword() == "exit" && blocks == 1));
+            let ends_procedure = first.keyword() == "exit" && blocks == 1;
+            worst = worst.max(classify(action, ends_procedure));
         }
         nodes = rest;
     }
@@ -133,7 +140,8 @@ fn may_match_fence(condition: &Node) -> bool {
 
 /// Splits after the first statement, which may be a block.
 fn split_statement(nodes: &[Node]) -> (&[Node], &[Node]) {
-    let (mut depth, mut previous) = (0_usize, "");
+    let mut depth = 0_usize;
+    let mut previous = "";
     for (index, node) in nodes.iter().enumerate() {
         match (node.keyword(), keyword(nodes, index + 1)) {
             (";", _) if depth == 0 => return nodes.split_at(index),

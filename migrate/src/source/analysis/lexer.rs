@@ -5,7 +5,7 @@
 
 use std::mem;
 
-use sqlparser::tokenizer::{Token, Tokenizer, Whitespace};
+use sqlparser::tokenizer::{Token, Tokenizer, Whitespace, Word};
 
 use crate::error::ParseError;
 
@@ -150,11 +150,15 @@ fn build_tree(text: &str, dialect: Dialect) -> Result<Vec<Node>, ParseError> {
     const UNBALANCED: &str = "unbalanced brackets";
     let tokens = Tokenizer::new(&dialect, text).with_unescape(false).tokenize();
     let tokens = tokens.map_err(|error| error.to_string())?;
-    let (mut nodes, mut enclosing) = (Vec::<Node>::new(), Vec::new());
+
+    // `nodes` is the innermost open group, and `enclosing` has the groups around it.
+    let mut nodes = Vec::<Node>::new();
+    let mut enclosing = Vec::new();
     for (index, token) in tokens.iter().enumerate() {
         if is_ambiguous(&tokens[index..], dialect.engine) {
             return Err(ParseError(format!("ambiguous syntax near `{token}`")));
         }
+
         let node = match token {
             Token::Whitespace(_) => continue,
             Token::LParen | Token::LBracket if enclosing.len() == MAX_DEPTH => {
@@ -168,22 +172,7 @@ fn build_tree(text: &str, dialect: Dialect) -> Result<Vec<Node>, ParseError> {
                 let inner = mem::replace(&mut nodes, enclosing.pop().ok_or(UNBALANCED)?);
                 if *token == Token::RParen { Node::Parens(inner) } else { Node::Brackets(inner) }
             }
-            Token::Word(word) => {
-                let mut name = match word.quote_style {
-                    Some('"') => word.value.replace("\"\"", "\""),
-                    Some('`') => word.value.replace("``", "`"),
-                    _ => word.value.clone(),
-                };
-                if dialect.engine == Engine::Postgres {
-                    name.truncate(name.floor_char_boundary(MAX_POSTGRES_NAME_BYTES));
-                }
-                let is_name = nodes.last().is_some_and(|last| matches!(last.keyword(), "as" | "."));
-                if is_name || word.quote_style.is_some() {
-                    Node::Name(qualify(&mut nodes, name.to_lowercase()))
-                } else {
-                    Node::Word(name.to_lowercase())
-                }
-            }
+            Token::Word(word) => word_node(word, &mut nodes, dialect),
             Token::Mul => Node::Name(qualify(&mut nodes, "*".to_owned())),
             Token::SingleQuotedString(text) => Node::String(text.replace("''", "'")),
             Token::DollarQuotedString(string) => Node::String(string.value.clone()),
@@ -191,7 +180,27 @@ fn build_tree(text: &str, dialect: Dialect) -> Result<Vec<Node>, ParseError> {
         };
         nodes.push(node);
     }
+
     if enclosing.is_empty() { Ok(nodes) } else { Err(UNBALANCED.into()) }
+}
+
+/// Converts a word to a keyword or a name. A name takes its qualifier off the end of `nodes`.
+fn word_node(word: &Word, nodes: &mut Vec<Node>, dialect: Dialect) -> Node {
+    let mut name = match word.quote_style {
+        Some('"') => word.value.replace("\"\"", "\""),
+        Some('`') => word.value.replace("``", "`"),
+        _ => word.value.clone(),
+    };
+    if dialect.engine == Engine::Postgres {
+        name.truncate(name.floor_char_boundary(MAX_POSTGRES_NAME_BYTES));
+    }
+
+    let is_name = nodes.last().is_some_and(|last| matches!(last.keyword(), "as" | "."));
+    if is_name || word.quote_style.is_some() {
+        Node::Name(qualify(nodes, name.to_lowercase()))
+    } else {
+        Node::Word(name.to_lowercase())
+    }
 }
 
 /// Returns the path that ends in `name`, taking a qualifier such as `a.` or `(a).` off `nodes`.
@@ -211,6 +220,7 @@ fn qualify(nodes: &mut Vec<Node>, name: String) -> Vec<String> {
         },
         _ => Vec::new(),
     };
+
     if !path.is_empty() {
         nodes.truncate(nodes.len() - 2);
     }
@@ -270,7 +280,8 @@ pub(super) fn skip_any<'n>(nodes: &'n [Node], keywords: &[&str]) -> &'n [Node] {
 
 /// Splits before the first of `keywords` that is not part of `CASE ... END` or `DISTINCT FROM`.
 pub(super) fn split_before<'n>(nodes: &'n [Node], keywords: &[&str]) -> (&'n [Node], &'n [Node]) {
-    let (mut open_cases, mut previous) = (0_usize, "");
+    let mut open_cases = 0_usize;
+    let mut previous = "";
     for (index, node) in nodes.iter().enumerate() {
         match node.keyword() {
             "case" => open_cases += 1,

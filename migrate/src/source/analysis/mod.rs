@@ -87,10 +87,11 @@ pub(crate) struct Analysis {
 
 impl Analysis {
     pub(super) fn new(schema: &Schema) -> Self {
-        let (mut analysis, graph) = (Self::default(), Graph::new(&schema.routines));
+        let graph = Graph::new(&schema.routines);
         let triggers = schema.routines.iter().enumerate();
         let triggers = triggers.filter(|(_, routine)| routine.trigger_name().is_some());
         let triggered = graph.reachable(triggers.map(|(index, _)| index), Follow::Strings);
+
         let mut active = graph.called_from(|routine| routine.kind != RoutineKind::Extension);
         active.retain(|index| {
             let routine = &schema.routines[*index];
@@ -99,49 +100,76 @@ impl Analysis {
         let used: BTreeMap<_, _> =
             active.iter().map(|index| (*index, used_sequences(schema, &graph, *index))).collect();
         let mut passed = passed_sequences(&graph, &used);
+
+        let mut analysis = Self::default();
         let mut obstacles = BTreeMap::new();
         for (index, used) in used {
             let routine = &schema.routines[index];
             let sequences = &used | &passed.remove(&index).unwrap_or_default();
+            let is_triggered = triggered.contains(&index);
+
+            // `None` stands for a direct call, which is how a routine without triggers runs.
             let direct_call = routine.triggers.is_empty().then_some(None);
             for trigger in routine.triggers.iter().map(Some).chain(direct_call) {
-                let resolved = Resolver::run(schema, &graph, index, trigger);
-                if let Some(obstacle) = resolved.opaque {
+                let mut resolved = Resolver::run(schema, &graph, index, trigger);
+                if let Some(obstacle) = resolved.opaque.take() {
                     obstacles.entry(index).or_insert(obstacle);
                 }
-                let name = trigger.map_or(&routine.path[1], |trigger| &trigger.name);
-                for column in resolved.changed_fields {
-                    analysis.row_triggers.entry(column).or_default().insert(name.clone());
-                }
-                let fills_own_insert = trigger.is_some_and(|trigger| trigger.is_insert_only);
-                let writes = resolved.writes.into_iter().zip(repeat(triggered.contains(&index)));
-                let row_writes = resolved.row_writes.into_iter().zip(repeat(!fills_own_insert));
-                for ((column, origin), is_side_effect) in writes.chain(row_writes) {
-                    let sequences = match &origin {
-                        Origin::Sequence(sequence) => BTreeSet::from([sequence.clone()]),
-                        Origin::Unknown | Origin::Computed => sequences.clone(),
-                        _ => BTreeSet::new(),
-                    };
-                    let label = trigger
-                        .map_or_else(|| routine.label.clone(), |_| format!("trigger {name}"));
-                    let trigger = is_side_effect.then(|| name.clone());
-                    analysis.add(column, Writer { label, origin, trigger, sequences });
-                }
+                analysis.add_writes(routine, trigger, resolved, &sequences, is_triggered);
             }
             analysis.sequences.entry(routine.path[1].to_lowercase()).or_default().extend(used);
         }
+
         analysis.opaque = opaque::describe(schema, &graph, &active, &obstacles);
-        for Cascade { name, column, references } in &schema.cascades {
-            let (label, origin) =
-                (format!("foreign key {name}"), Origin::Copied(lowercase(references)));
-            analysis.add(
+        analysis.add_cascades(&schema.cascades);
+        analysis.tables.clone_from(&schema.tables);
+        analysis.error_handlers = handlers::exposed_tables(schema, &graph);
+        analysis
+    }
+
+    /// Records what a routine writes when `trigger` runs it, or when it is called directly.
+    ///
+    /// `sequences` are those whose values it may hold, and `is_triggered` is whether any trigger,
+    /// rule or event can reach it.
+    fn add_writes(
+        &mut self,
+        routine: &Routine,
+        trigger: Option<&Trigger>,
+        resolved: Resolver<'_>,
+        sequences: &BTreeSet<CounterPath>,
+        is_triggered: bool,
+    ) {
+        let name = trigger.map_or(&routine.path[1], |trigger| &trigger.name);
+        for column in resolved.changed_fields {
+            self.row_triggers.entry(column).or_default().insert(name.clone());
+        }
+
+        let fills_own_insert = trigger.is_some_and(|trigger| trigger.is_insert_only);
+        let writes = resolved.writes.into_iter().zip(repeat(is_triggered));
+        let row_writes = resolved.row_writes.into_iter().zip(repeat(!fills_own_insert));
+
+        for ((column, origin), is_side_effect) in writes.chain(row_writes) {
+            let sequences = match &origin {
+                Origin::Sequence(sequence) => BTreeSet::from([sequence.clone()]),
+                Origin::Unknown | Origin::Computed => sequences.clone(),
+                _ => BTreeSet::new(),
+            };
+            let label =
+                if trigger.is_some() { format!("trigger {name}") } else { routine.label.clone() };
+            let trigger = is_side_effect.then(|| name.clone());
+            self.add(column, Writer { label, origin, trigger, sequences });
+        }
+    }
+
+    fn add_cascades(&mut self, cascades: &[Cascade]) {
+        for Cascade { name, column, references } in cascades {
+            let label = format!("foreign key {name}");
+            let origin = Origin::Copied(lowercase(references));
+            self.add(
                 lowercase(column),
                 Writer { label, origin, trigger: None, sequences: BTreeSet::new() },
             );
         }
-        analysis.tables.clone_from(&schema.tables);
-        analysis.error_handlers = handlers::exposed_tables(schema, &graph);
-        analysis
     }
 
     fn add(&mut self, column: ColumnPath, writer: Writer) {
@@ -177,6 +205,7 @@ impl Analysis {
     ) -> Option<&ColumnPath> {
         let is_copy =
             |writer: &Writer| matches!(writer.origin, Origin::Archived(_) | Origin::Copied(_));
+
         match &self.bypass(column, supply)?.origin {
             Origin::Archived(from) | Origin::Copied(from) if !has_counter => Some(from),
             Origin::Archived(from)
@@ -206,13 +235,15 @@ impl Analysis {
 fn used_sequences(schema: &Schema, graph: &Graph<'_>, index: usize) -> BTreeSet<CounterPath> {
     let mut used = BTreeSet::new();
     for callee in graph.reachable([index], Follow::Strings) {
-        let (routine, effects) = (&schema.routines[callee], graph.effects(callee));
+        let routine = &schema.routines[callee];
+        let effects = graph.effects(callee);
         for reference in &effects.sequences {
             match reference {
                 Some(reference) => used.extend(schema.sequences(routine, reference)),
                 None => used.extend(&schema.sequences),
             }
         }
+
         let is_quoted = |[_, name]: &&CounterPath| effects.quoted.contains(&name.to_lowercase());
         if !effects.quoted.is_empty() {
             used.extend(schema.sequences.iter().filter(is_quoted));
@@ -251,9 +282,11 @@ fn sample_schema(text: &str, dialect: Dialect) -> Schema {
             ..Relation::default()
         });
     }
+
     schema.sequences = vec![path("orders_id_seq"), path("other")];
     schema.serials = vec![(["shop", "orders", "id"].map(str::to_owned), path("orders_id_seq"))];
     schema.builtins.extend(["now", "nextval", "pg_get_serial_sequence"].map(str::to_owned));
+
     let triggers = vec![Trigger {
         name: "t".to_owned(),
         table: path("orders"),

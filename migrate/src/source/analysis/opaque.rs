@@ -88,19 +88,17 @@ pub(super) fn describe(
     let callees = |follow| -> BTreeMap<usize, BTreeSet<usize>> {
         active.iter().map(|index| (*index, graph.reachable([*index], follow))).collect()
     };
-    let (named, possible) = (callees(Follow::Identifiers), callees(Follow::Strings));
-    // A digest does not cover a caller that names the routine only in a string, so such a caller
-    // needs its own review.
-    let quoted_call = |index: usize| {
-        let Effects { identifiers, quoted, .. } = graph.effects(index);
-        let roots = quoted.difference(identifiers).flat_map(|name| graph.named(name));
-        let mut reached = graph.reachable(roots, Follow::Strings).into_iter();
-        let callee = reached.find(|other| obstacles.contains_key(other) || !active.contains(other));
-        callee.map(|callee| Reason::QuotedCall.at(&schema.routines[callee].label))
-    };
-    let opaque = named.iter().filter_map(|(index, reached)| {
-        let Obstacle { reason, detail } =
-            obstacles.get(index).cloned().or_else(|| quoted_call(*index))?;
+    let named = callees(Follow::Identifiers);
+    let possible = callees(Follow::Strings);
+
+    let mut opaque = Vec::new();
+    for (index, reached) in &named {
+        let obstacle = obstacles
+            .get(index)
+            .cloned()
+            .or_else(|| quoted_call(schema, graph, active, obstacles, *index));
+        let Some(Obstacle { reason, detail }) = obstacle else { continue };
+
         // Callers and callees can supply the SQL that an opaque routine runs.
         let related = named
             .iter()
@@ -109,20 +107,48 @@ pub(super) fn describe(
             let Routine { label, text, settings, .. } = &schema.routines[*other];
             format!("{label}\0{settings}\0{text}")
         });
-        let running = possible.iter().filter(|(_, reached)| reached.contains(index));
-        let mut running = running.map(|(other, _)| &schema.routines[*other]);
-        let trigger = running.clone().find_map(Routine::trigger_name);
-        let trigger =
-            trigger.filter(|_| running.any(|routine| mentions(routine, &["insert", "merge"])));
+
         let routine = &schema.routines[*index];
-        Some(Opaque {
+        opaque.push(Opaque {
             detail,
             may_write: mentions(routine, &["insert", "update", "merge", "replace", "copy"]),
-            trigger: trigger.cloned(),
+            trigger: inserting_trigger(schema, &possible, *index),
             ..Opaque::new(routine.label.clone(), reason.phrase().to_owned(), definitions.collect())
-        })
-    });
-    opaque.collect()
+        });
+    }
+    opaque
+}
+
+/// Returns the obstacle of a routine that may call opaque or unanalyzed code from a string.
+///
+/// A digest does not cover a caller that names the code only in a string, so such a caller needs
+/// its own review.
+fn quoted_call(
+    schema: &Schema,
+    graph: &Graph<'_>,
+    active: &BTreeSet<usize>,
+    obstacles: &BTreeMap<usize, Obstacle>,
+    index: usize,
+) -> Option<Obstacle> {
+    let Effects { identifiers, quoted, .. } = graph.effects(index);
+    let roots = quoted.difference(identifiers).flat_map(|name| graph.named(name));
+    let mut reached = graph.reachable(roots, Follow::Strings).into_iter();
+    let callee = reached.find(|other| obstacles.contains_key(other) || !active.contains(other));
+    callee.map(|callee| Reason::QuotedCall.at(&schema.routines[callee].label))
+}
+
+/// Returns a trigger that may run a routine, if the routine or a caller mentions inserting rows.
+fn inserting_trigger(
+    schema: &Schema,
+    callees: &BTreeMap<usize, BTreeSet<usize>>,
+    index: usize,
+) -> Option<String> {
+    let running = callees.iter().filter(|(_, reached)| reached.contains(&index));
+    let mut running = running.map(|(other, _)| &schema.routines[*other]);
+
+    let trigger = running.clone().find_map(Routine::trigger_name)?;
+    let may_insert = running.any(|routine| mentions(routine, &["insert", "merge"]));
+    may_insert.then(|| trigger.clone())
 }
 
 fn mentions(routine: &Routine, keywords: &[&str]) -> bool {

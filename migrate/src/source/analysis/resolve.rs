@@ -55,7 +55,8 @@ impl<'a> Resolver<'a> {
         index: usize,
         trigger: Option<&'a Trigger>,
     ) -> Self {
-        let (routine, effects) = (&schema.routines[index], graph.effects(index));
+        let routine = &schema.routines[index];
+        let effects = graph.effects(index);
         let tables =
             trigger.map(|trigger| schema.relations(&lowercase(&trigger.table))).unwrap_or_default();
         let mut resolver = Self {
@@ -71,26 +72,28 @@ impl<'a> Resolver<'a> {
             changed_fields: Vec::new(),
             opaque: routine.unsupported.clone().or_else(|| effects.opaque.clone()),
         };
+
         for call in &effects.calls {
             resolver.call(call);
         }
         for write in &effects.writes {
             resolver.write(write);
         }
+
         if !effects.changed_tables.iter().all(|table| resolver.is_temporary(table)) {
             resolver.opaque.get_or_insert_with(|| Reason::Statement.at("DDL on a permanent table"));
         }
         if routine.is_read_only {
             resolver.opaque = None;
         }
+
         // The caller is what the operator can review, and it is one decision for all overloads.
         let callees = effects.identifiers.iter().flat_map(|name| graph.named(name));
-        if let Some(callee) = callees
-            .map(|index| &schema.routines[index])
-            .find(|callee| callee.is_compiled_extension())
-        {
+        let mut callees = callees.map(|index| &schema.routines[index]);
+        if let Some(callee) = callees.find(|callee| callee.is_compiled_extension()) {
             resolver.reject(Reason::Extension, &callee.path[1..]);
         }
+
         if trigger.is_some_and(|trigger| trigger.can_modify_row) {
             for table in tables {
                 resolver.row_changes(table);
@@ -105,14 +108,15 @@ impl<'a> Resolver<'a> {
 
     /// Checks that a callee exists. Its own writes are found when it is resolved in turn.
     fn call(&mut self, call: &Call) {
-        let (name, function) =
-            (self.routine.qualify(&call.name), call.name.last().map_or("", String::as_str));
+        let name = self.routine.qualify(&call.name);
+        let function = call.name.last().map_or("", String::as_str);
         let callees = self.graph.named(function).map(|index| &self.schema.routines[index]);
         let callees: Vec<_> = callees.filter(|callee| may_refer_to(&name, &callee.path)).collect();
         if callees.iter().any(|callee| callee.has_out_parameters) {
             self.assignments
                 .extend(call.arguments.iter().map(|name| (name.clone(), Value::Computed)));
         }
+
         // MySQL does not list its built-in functions, but it does list all stored ones.
         let is_syntax = call.name.len() == 1
             && (self.routine.dialect.engine == Engine::MySql
@@ -138,7 +142,8 @@ impl<'a> Resolver<'a> {
         is_created && self.schema.relations(&self.routine.qualify(name)).is_empty()
     }
 
-    fn write(&mut self, write: &Write) {
+    /// Returns the tables that a write may refer to. Rejects unknown tables and columns.
+    fn target_tables(&mut self, write: &Write) -> Vec<&'a Relation> {
         let mut tables = Vec::new();
         for name in &write.tables {
             let candidates = self.schema.relations(&self.routine.qualify(name));
@@ -149,15 +154,23 @@ impl<'a> Resolver<'a> {
             }
             tables.extend(candidates.into_iter().filter(|table| table.kind == RelationKind::Table));
         }
+
         for column in &write.columns {
             let exists = tables.iter().any(|table| table.columns.contains(column));
             if !exists && !tables.is_empty() && !self.is_rowid(column) {
                 self.reject(Reason::UnknownTarget, std::slice::from_ref(column));
             }
         }
+        tables
+    }
+
+    /// Records the origin of the value that a write stores in each column.
+    fn write(&mut self, write: &Write) {
+        let tables = self.target_tables(write);
         for table in &tables {
             let targets = if write.columns.is_empty() { &table.columns } else { &write.columns };
             let origins = self.expand(&write.values, targets.len());
+
             for column in &table.columns {
                 let is_target = |name: &String| {
                     name == column || (table.rowid.as_ref() == Some(column) && self.is_rowid(name))
@@ -192,6 +205,7 @@ impl<'a> Resolver<'a> {
                 let [schema, name] = table.path.clone();
                 self.changed_fields.push([schema, name, column.clone()]);
             }
+
             let origin = match merge(values.iter().map(|value| self.origin(value))) {
                 _ if self.effects.returns_other_row => Origin::Computed,
                 Origin::Default => continue,
@@ -249,6 +263,7 @@ impl<'a> Resolver<'a> {
         if matches!(row, "new" | "old") {
             return table.columns.iter().map(|column| self.field(row, column)).collect();
         }
+
         let declarations: Vec<_> =
             self.effects.variables.iter().filter(|(name, _)| name == row).collect();
         let row_type = only(&self.schema.relations(&only(&declarations)?.1))?;

@@ -35,25 +35,19 @@ pub(super) enum Value {
 impl Value {
     pub(super) fn parse(nodes: &[Node], engine: Engine) -> Self {
         let parse = |nodes: &[Node]| Self::parse(nodes, engine);
-        // `t.* AS alias` and `(t).*` expand too, unlike the `*` in a product.
-        let is_star = |(index, node): (usize, &Node)| {
-            let is_operator = node.path().len() == 1
-                && index > 0
-                && index + 1 < nodes.len()
-                && keyword(nodes, index - 1) != ".";
-            node.path().last().is_some_and(|last| last == "*") && !is_operator
-        };
         let uncast = without_casts(nodes, &INTEGER_TYPES);
+
         match nodes {
             [Node::Parens(inner)] if keyword(inner, 0) != "select" => parse(inner),
             [word] if matches!(word.keyword(), "null" | "default") => Self::Default,
             [Node::Name(path)] if path.len() == 2 && path[1] == "*" => Self::Star(path[0].clone()),
-            _ if nodes.iter().enumerate().any(is_star) => Self::Star(String::new()),
+            _ if has_star(nodes) => Self::Star(String::new()),
             [value @ Node::Parens(_), Node::Word(_) | Node::Name(_)]
                 if matches!(parse(std::slice::from_ref(value)), Self::Star(_)) =>
             {
                 Self::Star(String::new())
             }
+
             [value, word, _] if word.keyword() == "as" => parse(std::slice::from_ref(value)),
             [Node::Name(path)] if path.len() == 2 && is_row(&path[..1]) => {
                 Self::Field { row: path[0].clone(), column: path[1].clone() }
@@ -62,8 +56,10 @@ impl Value {
             [Node::Name(_)] => Self::Unknown,
             [Node::String(_)] => Self::Constant,
             [Node::Symbol(number)] if number.parse::<u64>().is_ok() => Self::Constant,
+
             [function, Node::Parens(arguments)] => Self::call(function, arguments, engine),
             _ if uncast.len() < nodes.len() => Self::one_of([parse(uncast)]),
+            // `NEXT VALUE FOR name`.
             [_, _, _, _] => {
                 SequenceRef::next_value_for(nodes).map_or(Self::Computed, Self::NextVal)
             }
@@ -110,6 +106,18 @@ impl Value {
             _ => {}
         }
     }
+}
+
+/// Returns whether an expression expands to several columns. `t.* AS alias` and `(t).*` do, unlike
+/// the `*` in a product.
+fn has_star(nodes: &[Node]) -> bool {
+    nodes.iter().enumerate().any(|(index, node)| {
+        let is_operator = node.path().len() == 1
+            && index > 0
+            && index + 1 < nodes.len()
+            && keyword(nodes, index - 1) != ".";
+        node.path().last().is_some_and(|last| last == "*") && !is_operator
+    })
 }
 
 /// A constant reference to a sequence.

@@ -11,6 +11,7 @@ impl Effects {
         if is_row(name.path()) || matches!(name.keyword(), "insert" | "update" | "merge") {
             return None;
         }
+
         let (modifiers, initializer) = split_before(rest, &[":=", "=", "default"]);
         if kind.keyword() == "alias" {
             // Assignments to an alias change the original, so neither has a known value.
@@ -20,12 +21,13 @@ impl Effects {
             }
             self.assign(original, Value::Computed);
         }
+
         if !skip_any(modifiers, &["%", "rowtype", "type"]).is_empty() && initializer.is_empty() {
             self.assign(name.path(), Value::Computed);
         }
         self.variables.push((name.path().first()?.clone(), kind.path().to_vec()));
         self.declare(name, initializer.get(1..))?;
-        self.expression(rest, false);
+        self.expression(rest);
         Some(())
     }
 
@@ -58,13 +60,17 @@ impl Effects {
         let list = nodes.get(1..).filter(|_| keyword(nodes, 0) == "select")?;
         let (before, into) = split_before(list, &["into"]);
         let (target, after) = skip_any(into.get(1..)?, &["strict"]).split_first()?;
-        let (([], list) | (list, [])) = (before, after) else { return None };
+        if !before.is_empty() && !after.is_empty() {
+            return None;
+        }
+        let list = if before.is_empty() { after } else { before };
+
         let value = Value::parse(list, self.engine);
         if !matches!(value.clone().into_alternatives()[..], [Value::NextVal(_)]) {
             return None;
         }
         self.assign(target.path(), value);
-        self.expression(list, false);
+        self.expression(list);
         Some(())
     }
 
@@ -76,7 +82,7 @@ impl Effects {
             return None;
         }
         self.assign(target.path(), Value::parse(skip(rest, 1), self.engine));
-        self.expression(rest, false);
+        self.expression(rest);
         Some(())
     }
 

@@ -89,6 +89,7 @@ impl Catalog for Csv {
             // The operator set the limit manually, and removes it manually.
             Limit::Reopen { .. } => return Ok(Vec::new()),
         };
+
         Err(Error::refused(format!(
             "cannot fence a CSV source: ensure manually that the database {requirement}, then \
              describe how with `accepted = \"...\"` in the plan entry"

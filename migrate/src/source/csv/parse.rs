@@ -34,22 +34,27 @@ pub(super) fn parse(text: &str) -> Result<Vec<Entry>, TableError> {
         let problem = "missing header with the columns table, column and type";
         return Err(TableError::Table(problem.to_owned()));
     };
+
     let rows = Reader::new(separator).rows(text).collect::<Result<Vec<_>, _>>()?;
-    let (titles, first, rows) = (&rows[..index], &rows[index], &rows[index + 1..]);
+    let titles = &rows[..index];
+    let header_row = &rows[index];
+    let rows = &rows[index + 1..];
     for title in titles {
         if title.cells.iter().any(|cell| bounds_of(&normalize(cell)).is_some()) {
             return Err(title.problem("data row before the header"));
         }
     }
-    let header = Header::new(first)?;
+
+    let header = Header::new(header_row)?;
     let mut entries = Vec::new();
-    let mut numbers = BTreeMap::new();
+    let mut line_numbers = BTreeMap::new();
     // Database clients repeat the header on each page.
-    for row in rows.iter().filter(|row| row.cells != first.cells) {
+    for row in rows.iter().filter(|row| row.cells != header_row.cells) {
         let entry = header.entry(row)?;
         let column = [entry.table.clone(), entry.column.clone()];
-        if let Some(earlier) = numbers.insert(column, row.line) {
-            let (table, column) = (&entry.table, &entry.column);
+        if let Some(earlier) = line_numbers.insert(column, row.line) {
+            let table = &entry.table;
+            let column = &entry.column;
             let number = row.line;
             return Err(TableError::Table(format!(
                 "lines {earlier} and {number} both describe {table}.{column}: remove one of them"
@@ -93,6 +98,7 @@ impl<'r> Header<'r> {
             let follows_id = index > 0 && [max_id, counter].contains(&Some(index - 1));
             let is_digit_group =
                 follows_id && is_numeric && cell.len() == 3 && !row.cells[index - 1].is_empty();
+
             let problem = if is_digit_group && row.cells.len() > self.names.len() {
                 "may be part of the preceding number: remove thousands separators and surplus cells"
             } else if self.indexes.contains(&Some(index)) {
@@ -117,9 +123,11 @@ impl<'r> Header<'r> {
 
     fn entry(&self, row: &Row<'_>) -> Result<Entry, TableError> {
         self.check_extra_cells(row)?;
+
         let cells = self.indexes.map(|index| index.and_then(|at| row.cells.get(at)));
         let [table, column, kind, max_id, counter] =
             cells.map(|cell| cell.map_or("", String::as_str));
+
         for (heading, name) in [("table", table), ("column", column)] {
             if name.is_empty() {
                 return Err(row.problem(format_args!("missing {heading} name")));
@@ -129,20 +137,24 @@ impl<'r> Header<'r> {
                 return Err(row.problem(format_args!("`{name}` contains an invisible character")));
             }
         }
+
         let Some(bounds) = bounds_of(&normalize(kind)) else {
             let kind = excerpt(kind);
             return Err(row.problem(format_args!(
                 "unsupported type `{kind}`: expected smallint, int or bigint"
             )));
         };
+
         let [max_id, counter] =
             [max_id, counter].map(|cell| number(cell).map_err(|why| row.problem(why)));
-        let (max_id, counter) = (max_id?, counter?);
+        let max_id = max_id?;
+        let counter = counter?;
         if max_id.or(counter).is_none() {
             return Err(row.problem(
                 "max_id and counter are both empty: use 0 for a table that never had a row",
             ));
         }
+
         Ok(Entry { table: table.to_owned(), column: column.to_owned(), bounds, max_id, counter })
     }
 }

@@ -42,10 +42,19 @@ const METADATA_LOCKS: &str = "performance_schema.metadata_locks LEFT JOIN \
      performance_schema.events_transactions_current ON THREAD_ID = OWNER_THREAD_ID AND STATE = \
      'ACTIVE' WHERE OBJECT_TYPE = 'TABLE'";
 
+/// The tables that a write lock on another table may also lock.
+struct RelatedTables {
+    /// Those that are locked for reading.
+    read: Vec<String>,
+    /// Those that are locked for writing.
+    written: Vec<String>,
+}
+
 impl MySql {
     /// Runs a batch under its lock, or returns [`Error::busy`] if nothing was changed.
     pub(super) async fn attempt(&mut self, batch: &Batch, wait: Duration) -> Result<(), Error> {
         self.check_trigger_privilege(batch).await?;
+
         let mut settings = vec![
             // MySQL accepts no shorter timeouts.
             Setting("lock_wait_timeout", 1),
@@ -57,6 +66,7 @@ impl MySql {
         if !self.is_mariadb {
             settings.push(Setting("information_schema_stats_expiry", 0));
         }
+
         self.set(&settings).await?;
         let done = self.lock_and_change(batch, wait).await;
         let unlocked = self.connection.run("UNLOCK TABLES".to_owned()).await;
@@ -99,7 +109,8 @@ impl MySql {
         is_sequence: bool,
         wait: Duration,
     ) -> Result<(), Error> {
-        let (lock, started) = (write_lock(object), Instant::now());
+        let lock = write_lock(object);
+        let started = Instant::now();
         // This request never queues, so it can neither delay nor abort a transaction.
         while started.elapsed() < POLLING {
             match self.connection.run(format!("{lock} NOWAIT")).await {
@@ -107,18 +118,22 @@ impl MySql {
                 result => return result,
             }
         }
+
         let bounded = format!("SET STATEMENT max_statement_time = {:.3} FOR ", wait.as_secs_f64());
         // Taking a value from a sequence involves no earlier read.
         if is_sequence {
             return self.try_lock(format!("{bounded}{lock}")).await;
         }
+
         // MariaDB does not show who holds which lock. It is safe to queue only for a single table,
         // and only if every transaction on the server is waiting.
-        if !self.related_tables(object).await?.iter().all(Vec::is_empty) {
+        let related = self.related_tables(object).await?;
+        if !related.read.is_empty() || !related.written.is_empty() {
             return Err(Error::busy());
         }
         self.pause_writes(object, &bounded).await?;
         sleep(PAUSE).await;
+
         let conflicts = "SELECT 1 FROM information_schema.INNODB_TRX JOIN \
              information_schema.PROCESSLIST ON ID = trx_mysql_thread_id WHERE ID <> \
              CONNECTION_ID() AND NOT STATE <=> 'Waiting for table metadata lock'";
@@ -127,10 +142,12 @@ impl MySql {
 
     async fn lock_mysql(&mut self, object: &[String; 2], wait: Duration) -> Result<(), Error> {
         let lock = write_lock(object);
+
+        // Without `performance_schema`, the open transactions cannot be checked, only waited for.
         // This query finds its own locks, unless they are hidden or not recorded.
-        let own =
+        let own_locks =
             format!("SELECT 1 FROM {METADATA_LOCKS} AND OWNER_THREAD_ID = PS_CURRENT_THREAD_ID()");
-        match self.connection.row(own).await {
+        match self.connection.row(own_locks).await {
             Err(error) if error.kind() == ErrorKind::Refused => {
                 self.connection.run(format!("LOCK TABLES {} READ", qualified(object))).await?;
                 sleep(wait).await;
@@ -138,34 +155,31 @@ impl MySql {
             }
             result => result?,
         };
-        let [read, written] = self.related_tables(object).await?.map(|names| {
-            names.iter().fold("''".to_owned(), |list, name| format!("{list}, {}", literal(name)))
-        });
-        let [schema, table] = object.each_ref().map(|name| literal(name));
-        let users = format!(
-            "SELECT 1 FROM {METADATA_LOCKS} AND OWNER_THREAD_ID <> PS_CURRENT_THREAD_ID() AND \
-             OBJECT_SCHEMA = {schema} AND (OBJECT_NAME IN ({table}, {written}) OR OBJECT_NAME IN \
-             ({read}) AND LOCK_TYPE <> 'SHARED_READ') GROUP BY OWNER_THREAD_ID"
-        );
+
+        let users = self.users_query(object).await?;
         // Writes must not be paused for a transaction that is unlikely to end soon.
         let picoseconds = wait.as_nanos() * 1000;
-        let long = format!("{users} HAVING MAX(TIMER_WAIT) > {picoseconds}");
-        if !self.connection.rows(long).await?.is_empty() {
+        let long_running = format!("{users} HAVING MAX(TIMER_WAIT) > {picoseconds}");
+        if !self.connection.rows(long_running).await?.is_empty() {
             return Err(Error::busy());
         }
+
         self.pause_writes(object, "").await?;
         let paused = Instant::now();
         sleep(INTERVAL).await;
         if !self.connection.rows(users.clone()).await?.is_empty() {
             sleep(PAUSE).await;
         }
+
         // The server locks the related tables after this one. A transaction that uses them in the
         // opposite order would deadlock, and a writer is likely to repeat the order that it shows.
+        let table = literal(&object[1]);
         let conflicts = format!(
             "{users} HAVING (MAX(AUTOCOMMIT = 'YES') OR MAX(LOCK_STATUS = 'PENDING' OR ACCESS_MODE \
              = 'READ ONLY') AND MIN(IF(OBJECT_NAME = {table}, OWNER_EVENT_ID, NULL)) = \
              MIN(OWNER_EVENT_ID)) IS NOT TRUE"
         );
+
         // One request leaves the least time for a new transaction to read the table.
         let request = format!("{}; {lock}", fail_if_any(&conflicts));
         loop {
@@ -175,6 +189,21 @@ impl MySql {
                 Some(_) => return Err(Error::busy()),
             }
         }
+    }
+
+    /// Returns a query for the other sessions whose locks conflict with a write lock on a table.
+    async fn users_query(&mut self, object: &[String; 2]) -> Result<String, Error> {
+        let RelatedTables { read, written } = self.related_tables(object).await?;
+        let [read, written] = [read, written].map(|names| {
+            names.iter().fold("''".to_owned(), |list, name| format!("{list}, {}", literal(name)))
+        });
+        let [schema, table] = object.each_ref().map(|name| literal(name));
+
+        Ok(format!(
+            "SELECT 1 FROM {METADATA_LOCKS} AND OWNER_THREAD_ID <> PS_CURRENT_THREAD_ID() AND \
+             OBJECT_SCHEMA = {schema} AND (OBJECT_NAME IN ({table}, {written}) OR OBJECT_NAME IN \
+             ({read}) AND LOCK_TYPE <> 'SHARED_READ') GROUP BY OWNER_THREAD_ID"
+        ))
     }
 
     /// Takes a read lock, which deadlocks with nobody. The next `LOCK TABLES` releases it, grants
@@ -196,10 +225,12 @@ impl MySql {
         self.connection.refusal(request).await?.map_or(Ok(()), |_| Err(Error::busy()))
     }
 
-    /// Returns the tables that a write lock on this one may also lock for reading, and for writing.
-    async fn related_tables(&mut self, object: &[String; 2]) -> Result<[Vec<String>; 2], Error> {
+    /// Finds the tables that foreign keys or triggers connect to this one.
+    async fn related_tables(&mut self, object: &[String; 2]) -> Result<RelatedTables, Error> {
         let [schema, table] = object.each_ref().map(|name| literal(name));
-        let (mut read, mut written) = (Vec::new(), Vec::new());
+        let mut read = Vec::new();
+        let mut written = Vec::new();
+
         let keys = format!(
             "REFERENTIAL_CONSTRAINTS WHERE CONSTRAINT_SCHEMA = {schema} AND (TABLE_NAME = {table}) \
              <> (REFERENCED_TABLE_NAME = {table})"
@@ -214,6 +245,7 @@ impl MySql {
                 written.push(child);
             }
         }
+
         let triggers = format!(
             "TRIGGERS WHERE EVENT_OBJECT_SCHEMA = {schema} AND EVENT_OBJECT_TABLE = {table} AND \
              LEFT(TRIGGER_NAME, 5) <> 'lseq_'"
@@ -223,7 +255,7 @@ impl MySql {
             let words = body.split(|c: char| !c.is_alphanumeric() && c != '_' && c != '$');
             written.extend(words.map(str::to_owned));
         }
-        Ok([read, written])
+        Ok(RelatedTables { read, written })
     }
 
     /// Runs DDL statements. Each commits separately; the table lock hides intermediate states.
@@ -232,6 +264,7 @@ impl MySql {
             let Err(error) = self.connection.run(statement.clone()).await else {
                 continue;
             };
+
             if statement.starts_with("SELECT")
                 && error.kind() == ErrorKind::Refused
                 && !error.is_busy()
@@ -242,6 +275,7 @@ impl MySql {
                 );
                 return Err(Error::refused(message).with_source(error.in_one_line()));
             }
+
             let changes = ["CREATE", "DROP", "ALTER"];
             let is_change =
                 |statement: &String| changes.iter().any(|word| statement.starts_with(word));

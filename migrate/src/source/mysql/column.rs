@@ -67,6 +67,7 @@ impl Column {
                 self.kind
             )
         })?;
+
         let generator = if has_period {
             Some(Generator::Database("updating part of a period generates new IDs".to_owned()))
         } else if self.default.contains('(') {
@@ -74,6 +75,7 @@ impl Column {
         } else {
             (!self.is_auto_increment).then_some(Generator::Application)
         };
+
         let supply = self.supply(database);
         let mut found = Found::column(&supply.columns[0], bounds, generator.as_ref());
         if self.is_auto_increment || self.is_plain_call() {
@@ -83,6 +85,7 @@ impl Column {
             found.remarks.clear();
             found.is_computed = has_period;
         }
+
         if !is_indexed {
             found
                 .remarks
@@ -130,12 +133,12 @@ fn bounds_of(kind: &str) -> Option<(i64, i64)> {
         }
         _ => return None,
     };
+
     let signed = i64::MAX >> (64 - bits);
-    Some(match kind.contains("unsigned") {
-        true if bits < 64 => (0, signed * 2 + 1),
-        true => (0, i64::MAX),
-        false => (-signed - 1, signed),
-    })
+    if !kind.contains("unsigned") {
+        return Some((-signed - 1, signed));
+    }
+    Some((0, if bits < 64 { signed * 2 + 1 } else { i64::MAX }))
 }
 
 #[cfg(test)]

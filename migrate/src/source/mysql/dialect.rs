@@ -24,7 +24,8 @@ pub(super) struct MySqlDialect {
     /// Whether an application trigger can change an ID after the fence has checked it.
     pub(super) is_overridden: bool,
     pub(super) gaps: Vec<Gap>,
-    /// The lowercase names that a new trigger must avoid, because it is created beside the old ones.
+    /// The lowercase names that a new trigger must avoid, because it is created beside the old
+    /// ones.
     pub(super) taken: Vec<String>,
 }
 
@@ -106,15 +107,18 @@ impl Dialect for MySqlDialect {
     }
 
     fn create(&self, trigger: &FenceTrigger) -> Vec<String> {
-        let (column, last) = (&self.column, trigger.last);
+        let column = &self.column;
+        let last = trigger.last;
         let is_beyond = trigger.is_fenced_off(&format!("NEW.{column}"), &self.gaps);
         let message = trigger.message();
+
         let update_guard = self.trigger(
             &self.helper(UPDATE_GUARD, last),
             "BEFORE UPDATE",
             &format!("{is_beyond} AND NOT NEW.{column} <=> OLD.{column}"),
             &format!("lseq migrate: cannot update an ID to a value beyond {last}"),
         );
+
         match trigger.rejects {
             Rejects::BeyondBoundary => vec![
                 self.trigger(

@@ -19,7 +19,9 @@ use sqlx::mysql::{MySqlConnectOptions, MySqlRow};
 pub(super) use self::dialect::{literal, quoted};
 use super::analysis::Cascade;
 use super::connection::{Connection, first, get};
-use super::{Batch, Catalog, Condition, Gap, Identity, Limit, NO_BOUNDARY, Reading, Seal, Survey};
+use super::{
+    Batch, Catalog, Condition, Gap, Identity, Limit, LockState, NO_BOUNDARY, Reading, Seal, Survey,
+};
 use crate::error::{Error, ErrorKind};
 use crate::supply::{ColumnPath, Fence, Supply};
 
@@ -53,6 +55,7 @@ impl MySql {
             .await?;
         let version: String = get(&row, 1)?;
         let is_mariadb = version.contains("MariaDB");
+
         Ok(Self {
             connection,
             database: get(&row, 0)?,
@@ -98,6 +101,7 @@ impl MySql {
         let list = columns.map(|column| format!("COALESCE(CAST({column} AS CHAR), '')")).join(", ");
         let rows =
             self.rows(&format!("SELECT {list} FROM information_schema.{}", from.trim())).await?;
+
         let parse = |row| {
             let mut values = [const { String::new() }; N];
             for (index, value) in values.iter_mut().enumerate() {
@@ -164,7 +168,9 @@ impl Catalog for MySql {
         // MariaDB has no server UUID, so fall back to the host and port.
         let sql = "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('server_uuid', 'hostname', \
             'port')";
-        let (mut uuid, mut host, mut port) = (None, String::new(), String::new());
+        let mut uuid = None;
+        let mut host = String::new();
+        let mut port = String::new();
         for row in self.connection.rows(sql.to_owned()).await? {
             match get::<_, String>(&row, 0)?.as_str() {
                 "server_uuid" => uuid = Some(get(&row, 1)?),
@@ -181,6 +187,7 @@ impl Catalog for MySql {
         if !["0", "OFF"].contains(&get::<_, String>(&row, 0)?.as_str()) {
             return Ok(true);
         }
+
         // The syntax of MariaDB, MySQL, and MySQL before 8.0.22. Each requires a privilege that the
         // user may lack.
         for sql in ["SHOW ALL SLAVES STATUS", "SHOW REPLICA STATUS", "SHOW SLAVE STATUS"] {
@@ -190,6 +197,7 @@ impl Catalog for MySql {
                 Err(error) => return Err(error),
             }
         }
+
         // This status variable needs no privilege, but MySQL 8 does not have it.
         let running =
             self.connection.rows("SHOW GLOBAL STATUS LIKE 'Slaves_running'".to_owned()).await?;
@@ -237,18 +245,20 @@ impl Catalog for MySql {
             Some(path) => vec![Batch::new(path, self.sequence(path).await?.statements(limit))],
             None => Vec::new(),
         };
+
         for path in &supply.columns {
             let (table, mut dialect) = self.table(path).await?;
             dialect.is_overridden = self.is_fence_overridden(path).await?;
             dialect.gaps = gaps.to_vec();
+
             // The AUTO_INCREMENT column and the primary key can differ, and need distinct names.
             let name = if table.counter.is_some() { &dialect.label } else { &dialect.path };
-            let own = table.statements(name, fence, limit, &dialect);
+            let statements = table.statements(name, fence, limit, &dialect);
             // Check fenced tables too: the schema may have changed since they were fenced.
             if !matches!(limit, Limit::Reopen { .. } | Limit::Close(NO_BOUNDARY)) {
                 self.check_engine(path)?;
             }
-            batches.push(Batch::new(path, own));
+            batches.push(Batch::new(path, statements));
         }
         Ok(batches)
     }
@@ -279,9 +289,10 @@ impl Catalog for MySql {
         self.limits(column).await
     }
 
-    async fn try_lock(&mut self) -> Result<bool, Error> {
+    async fn try_lock(&mut self) -> Result<LockState, Error> {
         let sql = "SELECT 1 FROM DUAL WHERE GET_LOCK(LEFT(CONCAT('lseq ', DATABASE()), 64), 0)";
-        Ok(!self.connection.rows(sql.to_owned()).await?.is_empty())
+        let rows = self.connection.rows(sql.to_owned()).await?;
+        Ok(if rows.is_empty() { LockState::Busy } else { LockState::Held })
     }
 
     fn locks(&self, _: &[String]) -> &'static str {

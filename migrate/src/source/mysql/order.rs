@@ -15,11 +15,14 @@ impl MySql {
     pub(super) async fn is_fence_overridden(&mut self, path: &ColumnPath) -> Result<bool, Error> {
         let lowercase = path.each_ref().map(|part| part.to_lowercase());
         let Some(changers) = self.row_triggers.get(&lowercase).cloned() else { return Ok(false) };
+
         let table = is_table(path, "EVENT_OBJECT_SCHEMA", "EVENT_OBJECT_TABLE");
         let from =
             format!("TRIGGERS WHERE {table} AND ACTION_TIMING = 'BEFORE' ORDER BY ACTION_ORDER");
         let fields = ["TRIGGER_NAME", "EVENT_MANIPULATION", "ACTION_STATEMENT"];
-        let (mut checked_events, id) = (Vec::new(), format!("NEW.{}", quoted(&path[2])));
+        let mut checked_events = Vec::new();
+        let id = format!("NEW.{}", quoted(&path[2]));
+
         for [name, event, body] in self.catalog(fields, &from).await? {
             if changers.contains(&name) && checked_events.contains(&event) {
                 return Ok(true);

@@ -4,10 +4,18 @@ use lamport_seq::__private::text::split_quoted;
 
 /// The privileges of the current user.
 pub(super) struct Privileges {
-    /// Privilege, database pattern and table. A table of `None` means all tables.
-    granted: Vec<(String, String, Option<String>)>,
+    granted: Vec<Grant>,
     /// Partial revokes, which exclude a database from a global grant.
-    revoked: Vec<(String, String, Option<String>)>,
+    revoked: Vec<Grant>,
+}
+
+/// One privilege and its scope.
+struct Grant {
+    privilege: String,
+    /// The name of a database, or a pattern if `table` is `None`.
+    database: String,
+    /// `None` means all tables.
+    table: Option<String>,
 }
 
 impl Privileges {
@@ -42,21 +50,22 @@ impl Privileges {
 
     /// Returns whether the user has a privilege on `table`, or on all tables if it is `None`.
     pub(super) fn has(&self, privilege: &str, database: &str, table: Option<&str>) -> bool {
-        let applies = |(own, pattern, only): &(String, String, Option<String>)| {
-            let is_granted = own == privilege || own == "ALL PRIVILEGES";
-            is_granted
-                && match only {
-                    // Wildcards apply only in database-level grants.
-                    None => matches(pattern, database),
-                    Some(only) => pattern == database && Some(&**only) == table,
-                }
+        let applies = |grant: &Grant| {
+            if grant.privilege != privilege && grant.privilege != "ALL PRIVILEGES" {
+                return false;
+            }
+            match &grant.table {
+                // Wildcards apply only in database-level grants.
+                None => matches(&grant.database, database),
+                Some(only) => grant.database == database && Some(&**only) == table,
+            }
         };
         self.granted.iter().any(applies) && !self.revoked.iter().any(applies)
     }
 }
 
 /// Parses the text after `GRANT` or `REVOKE` into privileges and their scope.
-fn parse_grant(grant: &str) -> Option<impl Iterator<Item = (String, String, Option<String>)>> {
+fn parse_grant(grant: &str) -> Option<impl Iterator<Item = Grant>> {
     let (privileges, rest) = grant.split_once(" ON ")?;
     let (database, rest) = name(rest)?;
     let (table, _) = name(rest.strip_prefix('.')?)?;
@@ -65,7 +74,11 @@ fn parse_grant(grant: &str) -> Option<impl Iterator<Item = (String, String, Opti
         Some(database) => (database, table),
     };
     let privileges = privileges.split(',').map(|privilege| privilege.trim().to_owned());
-    Some(privileges.map(move |privilege| (privilege, database.clone(), table.clone())))
+    Some(privileges.map(move |privilege| Grant {
+        privilege,
+        database: database.clone(),
+        table: table.clone(),
+    }))
 }
 
 /// Splits a quoted identifier, or `None` for `*`, from the start of `text`.

@@ -70,6 +70,7 @@ pub(super) async fn load(source: &mut MySql) -> Result<Schema, Error> {
     source.fences.clear();
     let from = "PARAMETERS WHERE SPECIFIC_SCHEMA = DATABASE() AND PARAMETER_MODE <> 'IN'";
     let with_outputs = source.catalog(["SPECIFIC_NAME"], from).await?;
+
     for (view, columns) in CODE {
         // Code in another database can write to this one only by naming it.
         let [_, database, _, body, ..] = columns;
@@ -77,56 +78,68 @@ pub(super) async fn load(source: &mut MySql) -> Result<Schema, Error> {
             "{view} WHERE {database} = DATABASE() OR ({database} NOT IN ('sys', 'mysql') AND \
              LOCATE(LOWER(DATABASE()), LOWER({body})) > 0)"
         );
-        for [kind, database, name, body, mode, language, table, timing, event] in
-            source.catalog(columns, &from).await?
-        {
-            let is_local = database.eq_ignore_ascii_case(&source.database);
-            if is_local && kind == "TRIGGER" && name.starts_with("lseq_") {
-                source.fences.push((name.clone(), table.clone()));
-            }
-            let is_fence = name.starts_with("lseq_") && body.contains("'lseq migrate: ");
-            if is_fence || !(is_local || uses_database(&body, &source.database)) {
-                continue;
-            }
-            let dialect = Dialect::new(Engine::MySql, &mode);
-            let trigger = Trigger {
-                name: name.clone(),
-                table: [database.clone(), table.clone()],
-                can_modify_row: timing == "BEFORE",
-                is_insert_only: event == "INSERT",
-                ..Trigger::default()
-            };
-            let unsupported = if language != "SQL" && !language.is_empty() {
-                Some(Reason::Language.at(language))
-            } else {
-                let syntax = ["ORACLE", "MSSQL"].into_iter().find(|syntax| mode.contains(syntax));
-                syntax.map(|syntax| Reason::Language.at(format!("sql_mode {syntax}")))
-            };
-            let has_out_parameters =
-                !is_local || with_outputs.contains(std::array::from_ref(&name));
-            let path = [database, name];
-            schema.routines.push(Routine {
-                label: format!("{} {}", kind.to_lowercase(), path.join(".")),
-                kind: match &*kind {
-                    "PROCEDURE" => RoutineKind::Procedure,
-                    "EVENT" => RoutineKind::Event,
-                    _ => RoutineKind::Function,
-                },
-                text: original_text(source, &kind, &path, body, dialect).await?,
-                settings: format!("{mode} {timing} {table}"),
-                triggers: Vec::from_iter((kind == "TRIGGER").then_some(trigger)),
-                starts_at: &[],
-                path,
-                dialect,
-                unsupported,
-                is_read_only: false,
-                has_out_parameters,
-            });
+        for row in source.catalog(columns, &from).await? {
+            schema.routines.extend(load_routine(source, row, &with_outputs).await?);
         }
     }
+
     load_relations(source, &mut schema).await?;
     schema.cascades = cascades(source).await?;
     Ok(schema)
+}
+
+/// Loads the routine in a row of [`CODE`], unless it is a fence or cannot write to this database.
+/// `with_outputs` names the routines that have output parameters.
+async fn load_routine(
+    source: &mut MySql,
+    row: [String; 9],
+    with_outputs: &[[String; 1]],
+) -> Result<Option<Routine>, Error> {
+    let [kind, database, name, body, mode, language, table, timing, event] = row;
+    let is_local = database.eq_ignore_ascii_case(&source.database);
+    if is_local && kind == "TRIGGER" && name.starts_with("lseq_") {
+        source.fences.push((name.clone(), table.clone()));
+    }
+
+    let is_fence = name.starts_with("lseq_") && body.contains("'lseq migrate: ");
+    if is_fence || !(is_local || uses_database(&body, &source.database)) {
+        return Ok(None);
+    }
+
+    let dialect = Dialect::new(Engine::MySql, &mode);
+    let trigger = Trigger {
+        name: name.clone(),
+        table: [database.clone(), table.clone()],
+        can_modify_row: timing == "BEFORE",
+        is_insert_only: event == "INSERT",
+        ..Trigger::default()
+    };
+    let unsupported = if language != "SQL" && !language.is_empty() {
+        Some(Reason::Language.at(language))
+    } else {
+        let syntax = ["ORACLE", "MSSQL"].into_iter().find(|syntax| mode.contains(syntax));
+        syntax.map(|syntax| Reason::Language.at(format!("sql_mode {syntax}")))
+    };
+    let has_out_parameters = !is_local || with_outputs.contains(std::array::from_ref(&name));
+
+    let path = [database, name];
+    Ok(Some(Routine {
+        label: format!("{} {}", kind.to_lowercase(), path.join(".")),
+        kind: match &*kind {
+            "PROCEDURE" => RoutineKind::Procedure,
+            "EVENT" => RoutineKind::Event,
+            _ => RoutineKind::Function,
+        },
+        text: original_text(source, &kind, &path, body, dialect).await?,
+        settings: format!("{mode} {timing} {table}"),
+        triggers: Vec::from_iter((kind == "TRIGGER").then_some(trigger)),
+        starts_at: &[],
+        path,
+        dialect,
+        unsupported,
+        is_read_only: false,
+        has_out_parameters,
+    }))
 }
 
 /// Returns whether `text` contains `database` as the qualifier of a name.
@@ -154,6 +167,7 @@ async fn original_text(
         .connection
         .row(format!("SHOW CREATE {kind} {}.{}", quoted(database), quoted(name)))
         .await?;
+
     // An event has an extra column, its time zone, before the statement.
     let statement: String = get(&row, if kind == "EVENT" { 3 } else { 2 })?;
     let start = statement
@@ -174,42 +188,56 @@ async fn load_relations(source: &mut MySql, schema: &mut Schema) -> Result<(), E
             || routines
                 .any(|routine| routine.path[0] == *name || uses_database(&routine.text, name))
     });
+
     for [database] in databases {
-        let filter = format!("WHERE TABLE_SCHEMA = {}", literal(&database));
-        // An INSERT without a column list skips invisible columns.
-        let from = format!("COLUMNS {filter} ORDER BY EXTRA LIKE '%INVISIBLE%', ORDINAL_POSITION");
-        let mut columns: BTreeMap<String, Vec<String>> = BTreeMap::new();
-        for [table, column] in source.catalog(["TABLE_NAME", "COLUMN_NAME"], &from).await? {
-            columns.entry(table).or_default().push(column);
+        load_database(source, &database, schema).await?;
+    }
+    Ok(())
+}
+
+/// Loads the tables, views and sequences of one database.
+async fn load_database(
+    source: &mut MySql,
+    database: &str,
+    schema: &mut Schema,
+) -> Result<(), Error> {
+    let filter = format!("WHERE TABLE_SCHEMA = {}", literal(database));
+    // An INSERT without a column list skips invisible columns.
+    let from = format!("COLUMNS {filter} ORDER BY EXTRA LIKE '%INVISIBLE%', ORDINAL_POSITION");
+    let mut columns: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for [table, column] in source.catalog(["TABLE_NAME", "COLUMN_NAME"], &from).await? {
+        columns.entry(table).or_default().push(column);
+    }
+
+    let fields = ["TABLE_NAME", "UPPER(ENGINE)", "TABLE_TYPE"];
+    for [table, engine, kind] in source.catalog(fields, &format!("TABLES {filter}")).await? {
+        if kind == "SEQUENCE" {
+            schema.sequences.push([database.to_owned(), table.clone()]);
         }
-        let fields = ["TABLE_NAME", "UPPER(ENGINE)", "TABLE_TYPE"];
-        for [table, engine, kind] in source.catalog(fields, &format!("TABLES {filter}")).await? {
-            if kind == "SEQUENCE" {
-                schema.sequences.push([database.clone(), table.clone()]);
-            }
-            schema.add_relation(Relation {
-                kind: if LOCAL_ENGINES.contains(&&*engine) {
-                    RelationKind::Table
-                } else {
-                    RelationKind::Proxy
-                },
-                columns: columns.remove(&table).unwrap_or_default(),
-                path: [database.clone(), table],
-                ..Relation::default()
-            });
-        }
-        for [name, text] in
-            source.catalog(["TABLE_NAME", "VIEW_DEFINITION"], &format!("VIEWS {filter}")).await?
-        {
-            let (path, dialect) = ([database.clone(), name], Dialect::new(Engine::MySql, ""));
-            schema.routines.push(Routine {
-                path,
-                text,
-                dialect,
-                kind: RoutineKind::View,
-                ..Routine::default()
-            });
-        }
+        schema.add_relation(Relation {
+            kind: if LOCAL_ENGINES.contains(&&*engine) {
+                RelationKind::Table
+            } else {
+                RelationKind::Proxy
+            },
+            columns: columns.remove(&table).unwrap_or_default(),
+            path: [database.to_owned(), table],
+            ..Relation::default()
+        });
+    }
+
+    for [name, text] in
+        source.catalog(["TABLE_NAME", "VIEW_DEFINITION"], &format!("VIEWS {filter}")).await?
+    {
+        let path = [database.to_owned(), name];
+        let dialect = Dialect::new(Engine::MySql, "");
+        schema.routines.push(Routine {
+            path,
+            text,
+            dialect,
+            kind: RoutineKind::View,
+            ..Routine::default()
+        });
     }
     Ok(())
 }
@@ -219,6 +247,7 @@ async fn cascades(source: &mut MySql) -> Result<Vec<Cascade>, Error> {
         'CASCADE'";
     let cascading =
         BTreeSet::from_iter(source.catalog(["CONSTRAINT_NAME", "TABLE_NAME"], from).await?);
+
     let columns = [
         "CONSTRAINT_NAME",
         "TABLE_NAME",
@@ -227,13 +256,13 @@ async fn cascades(source: &mut MySql) -> Result<Vec<Cascade>, Error> {
         "REFERENCED_TABLE_NAME",
         "REFERENCED_COLUMN_NAME",
     ];
-    let keys = source.catalog(columns, FOREIGN_KEYS).await?.into_iter();
-    let cascades = keys.filter(|key| cascading.contains(&key[..2])).map(
-        |[name, table, column, references @ ..]| Cascade {
-            name,
-            column: [source.database.clone(), table, column],
-            references,
-        },
-    );
-    Ok(cascades.collect())
+    let mut cascades = Vec::new();
+    for key in source.catalog(columns, FOREIGN_KEYS).await? {
+        if cascading.contains(&key[..2]) {
+            let [name, table, column, references @ ..] = key;
+            let column = [source.database.clone(), table, column];
+            cascades.push(Cascade { name, column, references });
+        }
+    }
+    Ok(cascades)
 }

@@ -40,22 +40,28 @@ impl MySql {
         ];
         let fields = fields.map(|field| format!("CAST({field} AS CHAR)")).join(", ");
         let row = self.row(&format!("SELECT {fields} FROM {name}")).await?;
+
         let number = |index| bigint(&get::<_, String>(&row, index)?);
-        let (next, end, increment, original) = (number(0)?, number(2)?, number(3)?, number(5)?);
+        let next = number(0)?;
+        let end = number(2)?;
+        let increment = number(3)?;
+        let original_start = number(5)?;
+
         // An exhausted sequence stops just after its end, whatever its offset.
-        let value = if next > end { original } else { next };
-        let start = Direction::Ascending.align(original, value, increment.max(1));
+        let value = if next > end { original_start } else { next };
+        let start = Direction::Ascending.align(original_start, value, increment.max(1));
         let mut sequence = Sequence {
             name,
             next,
             lowest_end: number(1)?.max(start),
             start,
-            is_start_moved: start != original,
+            is_start_moved: start != original_start,
             minimum: number(6)?,
             end,
             increment,
             cycles: number(4)? != 0,
         };
+
         // `RESTART WITH` accepts a value beyond the end, which the sequence never issues.
         if sequence.is_sealed() {
             sequence.next = next.min(end.saturating_add(1));
@@ -83,6 +89,7 @@ impl MySql {
         if sequence.is_sealed() {
             return Ok((Vec::new(), ids(minimum, end)));
         }
+
         // The last value that still leaves room for a `MAXVALUE` within the fence.
         let latest = Direction::Descending.align(boundary - increment, start, increment);
         let first = sequence.resume_after(i64::MIN).min(latest);
@@ -118,47 +125,74 @@ impl Sequence {
 
     /// Returns the statements that enforce `limit`. `ALTER SEQUENCE` also empties the cache.
     pub(super) fn statements(&self, limit: Limit) -> Vec<String> {
-        let name = &self.name;
-        let fence_end = |boundary: i64| boundary.saturating_sub(self.increment - 1);
-        // The start value remembers the offset after the sequence is exhausted.
-        let start =
-            if self.is_start_moved { format!(" START WITH {}", self.start) } else { String::new() };
-        let end_at = |end: i64| format!("ALTER SEQUENCE {name} MAXVALUE {end} NOCYCLE{start}");
         match limit {
-            Limit::Fence(boundary) if self.end <= fence_end(boundary) => Vec::new(),
-            Limit::Fence(boundary) => vec![end_at(fence_end(boundary))],
-            // A closed sequence ends before the fence, which distinguishes it from one whose last
-            // values are still in the cache.
-            Limit::Close(boundary) => {
-                let end = (self.next - 1).min(fence_end(boundary) - 1).max(self.lowest_end);
-                if self.end <= end && self.next > self.end && !self.cycles {
-                    return Vec::new();
-                }
-                let exhaust =
-                    (self.next <= end).then(|| format!("SET @lseq_value = SETVAL({name}, {end})"));
-                exhaust.into_iter().chain([end_at(end)]).collect()
-            }
+            Limit::Fence(boundary) if self.end <= self.fence_end(boundary) => Vec::new(),
+            Limit::Fence(boundary) => vec![self.end_at(self.fence_end(boundary))],
+            Limit::Close(boundary) => self.close(boundary),
             Limit::Extend { last, boundary } => {
-                let (end, resume) = (fence_end(boundary), self.resume_after(last));
+                let name = &self.name;
+                let end = self.fence_end(boundary);
+                let resume = self.resume_after(last);
                 vec![format!(
                     "ALTER SEQUENCE {name} MINVALUE {resume} MAXVALUE {end} NOCYCLE START WITH \
                      {resume} RESTART WITH {resume}"
                 )]
             }
-            Limit::Reopen { last, boundary } => {
-                let is_behind = self.next < last.saturating_add(self.increment);
-                let is_limited = self.end <= boundary.max(last) && (is_behind || !self.cycles);
-                let mut changes = Vec::new();
-                changes.extend(is_limited.then(|| "NO MAXVALUE".to_owned()));
-                changes.extend((is_limited && self.minimum > 1).then(|| "NO MINVALUE".to_owned()));
-                // A restart at a value that the sequence can still reach could move it backward.
-                if is_behind || (is_limited && self.next > self.end) {
-                    changes.push(format!("RESTART WITH {}", self.resume_after(last)));
-                }
-                // One statement makes both changes, so that no value is issued in between.
-                let reopen = format!("ALTER SEQUENCE {name} {}", changes.join(" "));
-                if changes.is_empty() { Vec::new() } else { vec![reopen] }
-            }
+            Limit::Reopen { last, boundary } => self.reopen(last, boundary),
         }
+    }
+
+    /// Returns the `MAXVALUE` of a fence at `boundary`, allowing for the IDs that one value covers.
+    fn fence_end(&self, boundary: i64) -> i64 {
+        boundary.saturating_sub(self.increment - 1)
+    }
+
+    /// Returns the statement that makes `end` the last value.
+    fn end_at(&self, end: i64) -> String {
+        let name = &self.name;
+        // The start value remembers the offset after the sequence is exhausted.
+        let start =
+            if self.is_start_moved { format!(" START WITH {}", self.start) } else { String::new() };
+        format!("ALTER SEQUENCE {name} MAXVALUE {end} NOCYCLE{start}")
+    }
+
+    /// Exhausts the sequence. It then ends before the fence, which distinguishes it from one whose
+    /// last values are still in the cache.
+    fn close(&self, boundary: i64) -> Vec<String> {
+        let end = (self.next - 1).min(self.fence_end(boundary) - 1).max(self.lowest_end);
+        if self.end <= end && self.next > self.end && !self.cycles {
+            return Vec::new();
+        }
+
+        let name = &self.name;
+        let mut statements = Vec::new();
+        if self.next <= end {
+            statements.push(format!("SET @lseq_value = SETVAL({name}, {end})"));
+        }
+        statements.push(self.end_at(end));
+        statements
+    }
+
+    /// Removes the fence, and moves the sequence past `last`.
+    fn reopen(&self, last: i64, boundary: i64) -> Vec<String> {
+        let is_behind = self.next < last.saturating_add(self.increment);
+        let is_limited = self.end <= boundary.max(last) && (is_behind || !self.cycles);
+
+        let mut changes = Vec::new();
+        if is_limited {
+            changes.push("NO MAXVALUE".to_owned());
+        }
+        if is_limited && self.minimum > 1 {
+            changes.push("NO MINVALUE".to_owned());
+        }
+        // A restart at a value that the sequence can still reach could move it backward.
+        if is_behind || (is_limited && self.next > self.end) {
+            changes.push(format!("RESTART WITH {}", self.resume_after(last)));
+        }
+
+        // One statement makes both changes, so that no value is issued in between.
+        let name = &self.name;
+        let reopen = format!("ALTER SEQUENCE {name} {}", changes.join(" "));
+        if changes.is_empty() { Vec::new() } else { vec![reopen] }
     }
 }

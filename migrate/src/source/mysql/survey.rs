@@ -32,12 +32,22 @@ const SEQUENCES: &str = "TABLES WHERE TABLE_SCHEMA = DATABASE() AND TABLE_TYPE =
 /// The SQLSTATE that a user with only table-level grants gets for any other table, existing or not.
 const ACCESS_DENIED: &str = "42000";
 
+/// What the catalog says about the columns and tables, beyond the definition of each column.
+struct Layout {
+    /// The table and name of each column that starts an index.
+    indexed: BTreeSet<(String, String)>,
+    /// The table and name of each column in a foreign key.
+    foreign_keys: BTreeSet<(String, String)>,
+    /// The tables that have an application-time period.
+    periods: Vec<String>,
+}
+
 pub(super) async fn survey(source: &mut MySql) -> Result<Survey, Error> {
-    let database = source.database.clone();
     let rows = source.catalog(Column::FIELDS, COLUMNS).await?;
     let columns: Vec<_> = rows.into_iter().map(Column::new).collect();
     let privileges = privileges(source).await?;
-    check_trigger_privilege(&database, &privileges, &columns)?;
+    check_trigger_privilege(&source.database, &privileges, &columns)?;
+
     let indexed = column_set(source, INDEXED).await?;
     let foreign_keys = column_set(source, FOREIGN_KEYS).await?;
     let engines = source.catalog(["t.TABLE_NAME", "t.ENGINE"], NON_TRANSACTIONAL).await?;
@@ -47,23 +57,44 @@ pub(super) async fn survey(source: &mut MySql) -> Result<Survey, Error> {
         Err(error) if error.kind() == ErrorKind::Refused => Vec::new(),
         periods => periods?.into_flattened(),
     };
+    let layout = Layout { indexed, foreign_keys, periods };
+
     let schema = routines::load(source).await?;
     let mut survey = Survey { analysis: Analysis::new(&schema), ..Survey::default() };
     survey.hidden = hidden(source, &privileges, &schema).await?;
+
     source.error_handlers = std::mem::take(&mut survey.analysis.error_handlers);
     source.row_triggers = std::mem::take(&mut survey.analysis.row_triggers);
     source.cascades = schema.cascades;
     let generating = columns.iter().filter(|column| column.is_auto_increment);
-    source.auto_increment =
-        generating.map(|own| [own.table.to_lowercase(), own.name.to_lowercase()]).collect();
+    source.auto_increment = generating
+        .map(|column| [column.table.to_lowercase(), column.name.to_lowercase()])
+        .collect();
+
     let mut sequences = sequences(source, &columns, &mut survey).await?;
+    add_columns(source, &columns, &layout, &mut sequences, &mut survey);
+    survey.found.extend(sequences.into_values());
+    Ok(survey)
+}
+
+/// Adds each ID column to the supply of the sequence that its default calls, or else to the survey.
+fn add_columns(
+    source: &MySql,
+    columns: &[Column],
+    layout: &Layout,
+    sequences: &mut BTreeMap<CounterPath, Found>,
+    survey: &mut Survey,
+) {
+    let Layout { indexed, foreign_keys, periods } = layout;
     let fed: BTreeMap<_, _> = survey.analysis.fed_columns().collect();
     let mut key_parts: BTreeMap<&str, usize> = BTreeMap::new();
     for column in columns.iter().filter(|column| column.is_key) {
         *key_parts.entry(&column.table).or_default() += 1;
     }
-    for column in &columns {
-        let (key, supply) = ((column.table.clone(), column.name.clone()), column.supply(&database));
+
+    for column in columns {
+        let key = (column.table.clone(), column.name.clone());
+        let supply = column.supply(&source.database);
         let is_whole_key = column.is_key && key_parts[&*column.table] == 1;
         let has_counter = column.is_auto_increment || column.default.contains("nextval(");
         let path = supply.columns[0].each_ref().map(|name| name.to_lowercase());
@@ -71,15 +102,17 @@ pub(super) async fn survey(source: &mut MySql) -> Result<Survey, Error> {
         if !has_counter && !is_whole_key && !is_fed {
             continue;
         }
+
         let is_copy =
             survey.analysis.copied_from(&supply.columns[0], &supply, has_counter).is_some();
         if is_copy || (foreign_keys.contains(&key) && !column.is_auto_increment) {
             survey.derived.extend(column.is_integer().then_some(supply));
             continue;
         }
+
         let engine = source.engines.get(&column.table).map(String::as_str);
         let has_period = periods.contains(&column.table);
-        match column.found(&database, indexed.contains(&key), engine, has_period) {
+        match column.found(&source.database, indexed.contains(&key), engine, has_period) {
             Ok(found) => match column.sequence().and_then(|path| sequences.get_mut(&path)) {
                 Some(sequence) => sequence.merge(found),
                 None => survey.found.push(found),
@@ -88,8 +121,6 @@ pub(super) async fn survey(source: &mut MySql) -> Result<Survey, Error> {
             Err(_) => {}
         }
     }
-    survey.found.extend(sequences.into_values());
-    Ok(survey)
 }
 
 /// Describes the database's MariaDB sequences, and those of other databases that a default calls.
@@ -99,8 +130,9 @@ async fn sequences(
     survey: &mut Survey,
 ) -> Result<BTreeMap<CounterPath, Found>, Error> {
     let mut paths: BTreeSet<_> = columns.iter().filter_map(Column::sequence).collect();
-    let own = source.catalog(["TABLE_NAME"], SEQUENCES).await?;
-    paths.extend(own.into_iter().map(|[name]| [source.database.clone(), name]));
+    let local = source.catalog(["TABLE_NAME"], SEQUENCES).await?;
+    paths.extend(local.into_iter().map(|[name]| [source.database.clone(), name]));
+
     let mut sequences = BTreeMap::new();
     for path in paths {
         let supply = Supply { counter: Some(path.clone()), columns: Vec::new() };
@@ -129,7 +161,8 @@ async fn hidden(
     privileges: &Privileges,
     schema: &Schema,
 ) -> Result<Vec<String>, Error> {
-    let (name, database) = (&source.database, quoted(&source.database));
+    let name = &source.database;
+    let database = quoted(&source.database);
     let probe = format!("SELECT 1 FROM {database}.`lseq: no such table`");
     let sees_tables = source.connection.refusal(probe).await?.as_deref() != Some(ACCESS_DENIED);
     // Another user's routine can be listed without its body.
@@ -137,29 +170,26 @@ async fn hidden(
         .routines
         .iter()
         .all(|routine| !routine.text.is_empty() || routine.kind == RoutineKind::View);
-    let routine_grant =
-        if source.is_mariadb { "SELECT ON mysql.proc" } else { "SHOW_ROUTINE ON *.*" };
-    let checks = [
-        (
-            sees_tables && privileges.has("TRIGGER", name, None),
-            "tables and triggers",
-            format!("SELECT, TRIGGER ON {database}.*"),
-        ),
-        (
-            sees_bodies && privileges.can_see_routines(name),
-            "procedures and functions",
-            routine_grant.to_owned(),
-        ),
-        (privileges.can_see_events(name), "events", format!("EVENT ON {database}.*")),
-    ];
-    let hidden =
-        checks.into_iter().filter(|(is_visible, ..)| !is_visible).map(|(_, objects, grant)| {
-            format!(
-                "the user cannot read all {objects} of {database}, so the plan may be incomplete: \
-                 GRANT {grant} to the user"
-            )
-        });
-    Ok(hidden.collect())
+
+    let mut hidden = Vec::new();
+    let mut report = |objects: &str, grant: &str| {
+        hidden.push(format!(
+            "the user cannot read all {objects} of {database}, so the plan may be incomplete: \
+             GRANT {grant} to the user"
+        ));
+    };
+
+    if !sees_tables || !privileges.has("TRIGGER", name, None) {
+        report("tables and triggers", &format!("SELECT, TRIGGER ON {database}.*"));
+    }
+    if !sees_bodies || !privileges.can_see_routines(name) {
+        let grant = if source.is_mariadb { "SELECT ON mysql.proc" } else { "SHOW_ROUTINE ON *.*" };
+        report("procedures and functions", grant);
+    }
+    if !privileges.can_see_events(name) {
+        report("events", &format!("EVENT ON {database}.*"));
+    }
+    Ok(hidden)
 }
 
 async fn privileges(source: &mut MySql) -> Result<Privileges, Error> {

@@ -21,47 +21,62 @@ impl InstalledTrigger {
 }
 
 impl MySql {
+    /// Reads the state of a column's table, and prepares to generate its fence SQL.
     pub(super) async fn table(
         &mut self,
         path: &ColumnPath,
     ) -> Result<(Table, MySqlDialect), Error> {
-        let [schema, table, column] = path;
+        let [_, table, column] = path;
         let found = self.triggers_for(path).await?;
         let triggers = FenceTriggers::new(found.iter().map(|trigger| &*trigger.name));
+        let state = self.read_table(path, triggers).await?;
+
+        let is_current = found.iter().all(|trigger| trigger.refers_to(column));
+        let mut dialect = MySqlDialect::new(path, self.label(table, column), is_current);
+        let renamed = self.fences.iter().filter(|(name, on)| on != table && name.ends_with('~'));
+        let taken = found.iter().map(|trigger| &trigger.name).chain(renamed.map(|(name, _)| name));
+        dialect.taken = taken.map(|name| name.to_lowercase()).collect();
+        Ok((state, dialect))
+    }
+
+    /// Reads the counter and the largest IDs in one query.
+    async fn read_table(
+        &mut self,
+        path: &ColumnPath,
+        triggers: FenceTriggers,
+    ) -> Result<Table, Error> {
+        let [schema, table, column] = path;
         let largest = format!(
             "SELECT CAST(MAX({}) AS CHAR) FROM {}.{}",
             quoted(column),
             quoted(schema),
             quoted(table)
         );
-        let own = match triggers.closed_boundary() {
+        let generated = match triggers.closed_boundary() {
             Some(boundary) => format!("{largest} WHERE {} <= {boundary}", quoted(column)),
             None => largest.clone(),
         };
+
         // AUTO_INCREMENT can be NULL for a table that has never had a row.
         let sql = format!(
             "SELECT CAST((SELECT COALESCE(t.AUTO_INCREMENT, 1) FROM information_schema.COLUMNS c \
              WHERE {} AND c.COLUMN_NAME = {} AND c.EXTRA LIKE '%auto_increment%') AS CHAR), \
-             ({largest}), ({own}) FROM information_schema.TABLES t WHERE {}",
+             ({largest}), ({generated}) FROM information_schema.TABLES t WHERE {}",
             is_table(path, "c.TABLE_SCHEMA", "c.TABLE_NAME"),
             literal(column),
             is_table(path, "t.TABLE_SCHEMA", "t.TABLE_NAME")
         );
         let row = self.row(&sql).await?;
+
         let number = |index| {
             let text: Option<String> = get(&row, index)?;
             text.map(|text| bigint(&text)).transpose()
         };
-        let (next, largest) = (number(0)?, number(1)?);
+        let next = number(0)?;
+        let largest = number(1)?;
         // The server may read the counter before the rows.
         let counter = next.map(|next| next.saturating_sub(1).max(largest.unwrap_or(0)));
-        let state = Table { triggers, counter, largest, largest_generated: number(2)? };
-        let is_current = found.iter().all(|trigger| trigger.refers_to(column));
-        let mut dialect = MySqlDialect::new(path, self.label(table, column), is_current);
-        let renamed = self.fences.iter().filter(|(name, on)| on != table && name.ends_with('~'));
-        let taken = found.iter().map(|own| &own.name).chain(renamed.map(|(name, _)| name));
-        dialect.taken = taken.map(|name| name.to_lowercase()).collect();
-        Ok((state, dialect))
+        Ok(Table { triggers, counter, largest, largest_generated: number(2)? })
     }
 
     /// See [`MySqlDialect::temporary_fence`].
@@ -85,8 +100,10 @@ impl MySql {
         let bounded = last.iter().filter(|[_, end]| !end.contains("MAXVALUE"));
         let bounds = bounded
             .map(|[key, end]| ["its partition bounds".to_owned(), format!("({key}) < ({end})")]);
+        let bounds: Vec<_> = bounds.collect();
+
         let schema = literal(&path[0]);
-        let own = if self.is_mariadb {
+        let of_table = if self.is_mariadb {
             is_table(path, "CONSTRAINT_SCHEMA", "TABLE_NAME")
         } else {
             format!(
@@ -94,9 +111,9 @@ impl MySql {
                  information_schema.TABLE_CONSTRAINTS WHERE {table} AND ENFORCED = 'YES')"
             )
         };
-        let from = format!("CHECK_CONSTRAINTS WHERE {own}");
-        let bounds: Vec<_> = bounds.collect();
+        let from = format!("CHECK_CONSTRAINTS WHERE {of_table}");
         let checks = self.catalog(["CONSTRAINT_NAME", "CHECK_CLAUSE"], &from).await?.into_iter();
+
         // The catalog does not preserve the escaping of strings, so those are never run.
         let checks = checks.map(|[name, sql]| [format!("constraint {name}"), sql]);
         Ok(checks.chain(bounds).filter(|[_, sql]| !sql.contains(['\'', ';'])).collect())
@@ -111,14 +128,17 @@ impl MySql {
             is_table(path, "EVENT_OBJECT_SCHEMA", "EVENT_OBJECT_TABLE")
         );
         let rows = self.rows(&sql).await?;
-        let rows = rows
-            .iter()
-            .map(|row| Ok::<_, Error>(InstalledTrigger { name: get(row, 0)?, body: get(row, 1)? }));
-        let mut found = rows.collect::<Result<Vec<_>, _>>()?;
+        let mut found = Vec::new();
+        for row in &rows {
+            found.push(InstalledTrigger { name: get(row, 0)?, body: get(row, 1)? });
+        }
+
         let column = &path[2];
         if found.iter().all(|trigger| trigger.refers_to(column)) {
             return Ok(found);
         }
+
+        // A trigger that refers to another existing column belongs to that column's fence.
         let sql = format!(
             "SELECT CAST(COLUMN_NAME AS CHAR) FROM information_schema.COLUMNS WHERE {} AND \
              COLUMN_NAME <> {}",
@@ -140,12 +160,14 @@ impl MySql {
             let last = end.split_once('_').filter(|(last, _)| last.parse::<i64>().is_ok());
             Some(last.map_or(end, |(_, end)| end).to_owned())
         };
+
         // Trigger names are case-insensitive.
         let is_taken = |label: &str| {
             let ends = [label.to_lowercase(), format!("{label}.{column}").to_lowercase()];
             let mut others = self.fences.iter().filter(|(_, on)| on != table);
             others.any(|(name, _)| end(name).is_some_and(|end| ends.contains(&end.to_lowercase())))
         };
+
         let mut label = table.to_owned();
         while is_taken(&label) {
             label.push('~');
@@ -161,7 +183,8 @@ pub(super) fn is_table(
     schema_column: &str,
     table_column: &str,
 ) -> String {
-    let (schema, table) = (literal(schema), literal(table));
+    let schema = literal(schema);
+    let table = literal(table);
     format!(
         "{schema_column} = {schema} AND {table_column} = {table} AND BINARY {table_column} = \
          {table}"

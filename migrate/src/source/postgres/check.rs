@@ -66,7 +66,8 @@ impl<'c> Checks<'c> {
     /// Returns the statement that adds a constraint. It is `NOT VALID` to avoid scanning the rows.
     fn add(&self, prefix: &str, boundary: i64, condition: &str) -> String {
         let [schema, table, column] = self.column;
-        let (table, name) = (path([schema, table]), quoted(&name(prefix, column, boundary)));
+        let table = path([schema, table]);
+        let name = quoted(&name(prefix, column, boundary));
         format!("ALTER TABLE {table} ADD CONSTRAINT {name} CHECK ({condition}) NOT VALID")
     }
 
@@ -102,10 +103,12 @@ impl<'c> Checks<'c> {
     pub(super) fn replace(&self, direction: Direction, last: i64) -> Vec<String> {
         let operator = if direction == Direction::Ascending { "<=" } else { ">=" };
         let id = self.id();
+
         let gaps = self.gaps.iter().filter(|[low, _]| direction.is_beyond(last, *low));
         let gaps = gaps.map(|[low, high]| format!(" AND {id} NOT BETWEEN {low} AND {high}"));
         let gaps = gaps.collect::<Vec<_>>().concat();
         let create = self.add(PREFIX, last, &format!("{id} {operator} {last}{gaps}"));
+
         // Drop broken fences first, because one may have the name of the new constraint.
         let broken = self.drop(|constraint| constraint.last.is_none());
         broken.chain([create]).chain(self.drop(|constraint| constraint.last.is_some())).collect()

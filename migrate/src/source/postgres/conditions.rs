@@ -7,7 +7,10 @@ use crate::supply::ColumnPath;
 /// partition. Levels that are not partitioned by ranges of the column accept every ID.
 pub(super) fn query([schema, table, name]: &ColumnPath) -> String {
     let path = path([schema, table]);
-    let (is_text, table, column) = (is_text(&path, name), literal(&path), literal(name));
+    let is_text = is_text(&path, name);
+    let table = literal(&path);
+    let column = literal(name);
+
     let number = |table: &str| {
         format!("(SELECT attnum FROM pg_attribute WHERE attrelid = {table} AND attname = {column})")
     };
@@ -18,6 +21,7 @@ pub(super) fn query([schema, table, name]: &ColumnPath) -> String {
              pg_class WHERE oid = inhrelid)"
         )
     };
+
     format!(
         "WITH RECURSIVE tree (id, sql) AS (
              SELECT {table}::regclass::oid, 'true'::text

@@ -55,6 +55,7 @@ impl Postgres {
             literal(column)
         );
         let sql = COPIES.replace("{column}", &condition);
+
         let mut copies = Vec::new();
         for row in self.rows(&sql).await? {
             copies.push(CopiedFence {
@@ -98,7 +99,7 @@ impl Postgres {
             self.copies(column).await?
         {
             let is_alike = has_same_name
-                || boundary_in_name(&name).is_some_and(|own| boundaries.contains(&own));
+                || boundary_in_name(&name).is_some_and(|boundary| boundaries.contains(&boundary));
             if is_alike && !is_ours && !is_planned(&other) {
                 warnings.push(format!(
                     "{} may have a copy of its fence, which this step leaves as it is. Unless that \
@@ -108,6 +109,7 @@ impl Postgres {
                 ));
             }
         }
+
         let [schema, table, _] = column.each_ref().map(|name| literal(name));
         let sql = format!(
             "SELECT FROM pg_publication_tables WHERE schemaname = {schema} AND tablename = {table}"

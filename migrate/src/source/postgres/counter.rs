@@ -44,6 +44,13 @@ pub(super) struct Bound {
     pub(super) cycles: bool,
 }
 
+/// Whether a sequence's comment must say that it is closed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ClosedMarker {
+    Required,
+    NotRequired,
+}
+
 /// Starts the note in a sequence's comment that saves its original bound. The note and the new
 /// bound are written in one transaction.
 const SAVED_BOUND: &str = "[lseq: before the fence ";
@@ -96,7 +103,10 @@ impl State {
         if !self.bound.cycles && !self.direction().is_beyond(self.bound.end, end) {
             return Vec::new();
         }
-        [self.alter(path, end)].into_iter().chain(self.annotate(path, last, false)).collect()
+
+        let mut statements = vec![self.alter(path, end)];
+        statements.extend(self.annotate(path, last, ClosedMarker::NotRequired));
+        statements
     }
 
     /// Bounds the sequence at its current value, so that a rollback can resume there if the target
@@ -104,11 +114,16 @@ impl State {
     fn close(&self, path: &str, last: i64) -> Vec<String> {
         let direction = self.direction();
         // A sequence that ends at the fence needs a marker to distinguish closed from exhausted.
-        let annotate =
-            |end| self.annotate(path, last, !direction.is_beyond(self.fence_bound(last), end));
+        let annotate = |end| {
+            let ends_before_fence = direction.is_beyond(self.fence_bound(last), end);
+            let marker =
+                if ends_before_fence { ClosedMarker::NotRequired } else { ClosedMarker::Required };
+            self.annotate(path, last, marker)
+        };
         if !self.is_open() && !self.bound.cycles {
             return annotate(self.bound.end).into_iter().collect();
         }
+
         // `MINVALUE` and `MAXVALUE` must differ.
         let end = if self.last_value == self.start {
             direction.after(self.start, 1)
@@ -116,29 +131,33 @@ impl State {
             self.last_value
         };
         let mut statements = vec![self.alter(path, end)];
+
         // A larger increment already steps over the end, and must keep its offset.
         let value = if self.increment.unsigned_abs() == 1 { end } else { self.last_value };
         if !self.is_called || value != self.last_value {
             statements.push(format!("SELECT setval({}, {value})", literal(path)));
         }
+
         statements.extend(annotate(end));
         statements
     }
 
+    /// Restores the bound from before the fence, and moves the sequence past `last`.
     fn reopen(&self, path: &str, last: i64, boundary: i64) -> Vec<String> {
         let direction = self.direction();
-        let (_, before) = self.parse_comment();
+        let (_, saved) = self.parse_comment();
         // A cycling bound is never a fence.
         let boundary = if self.bound.cycles { last } else { direction.furthest(boundary, last) };
         let is_limited =
             !direction.is_beyond(self.bound.end, boundary) && self.bound.end != self.end_of_type;
         let is_behind = self.next().is_none_or(|next| !direction.is_beyond(next, last));
+
         let mut statements = Vec::new();
-        if is_limited || before.is_some() {
+        if is_limited || saved.is_some() {
             // Restoring a bound that either side has reached would leave no IDs.
             let furthest = direction.furthest(last, self.last_value);
-            let before = before.filter(|before| direction.is_beyond(before.end, furthest));
-            statements.push(match before {
+            let saved = saved.filter(|saved| direction.is_beyond(saved.end, furthest));
+            statements.push(match saved {
                 Some(Bound { end, cycles }) if cycles || end != self.end_of_type => {
                     let cycle = if cycles { "CYCLE" } else { "NO CYCLE" };
                     format!("ALTER SEQUENCE {path} {} {end} {cycle}", self.keyword())
@@ -150,6 +169,7 @@ impl State {
             // value.
             statements.push(self.alter(path, self.bound.end));
         }
+
         if is_behind {
             statements.push(self.advance(path, last));
         }
@@ -188,36 +208,51 @@ impl State {
         format!("ALTER SEQUENCE {path} {} {end} NO CYCLE", self.keyword())
     }
 
-    fn annotate(&self, path: &str, boundary: i64, label_closed: bool) -> Option<String> {
-        self.annotated(boundary, label_closed).map(|comment| set_comment(path, &comment))
+    fn annotate(&self, path: &str, boundary: i64, marker: ClosedMarker) -> Option<String> {
+        self.annotated(boundary, marker).map(|comment| set_comment(path, &comment))
     }
 
     /// Returns the sequence's new comment, if it needs updating.
     ///
     /// The comment saves the original bound for `rollback`, and shows other plans that the sequence
     /// is fenced. The saved bound comes last, where earlier releases expect it.
-    pub(super) fn annotated(&self, boundary: i64, label_closed: bool) -> Option<String> {
+    pub(super) fn annotated(&self, boundary: i64, marker: ClosedMarker) -> Option<String> {
         let (comment, saved) = self.parse_comment();
         // A fence of the first release has no note. It is at the boundary, unless it was closed.
         let is_fence = self.bound.end == self.fence_bound(boundary) || !self.is_open();
         let is_original =
             self.bound.cycles || self.direction().is_beyond(self.bound.end, boundary) || !is_fence;
-        let marker = Some(closed_marker(boundary))
-            .filter(|marker| label_closed && !comment.contains(marker));
-        if marker.is_none() && (saved.is_some() || !is_original) {
+
+        let closed = closed_marker(boundary);
+        let lacks_marker = marker == ClosedMarker::Required && !comment.contains(&closed);
+        let lacks_saved_bound = saved.is_none() && is_original;
+        if !lacks_marker && !lacks_saved_bound {
             return None;
         }
-        let suffix = saved.or(is_original.then_some(self.bound)).map(|Bound { end, cycles }| {
-            let cycle = if cycles { " CYCLE" } else { "" };
-            // A default bound is not saved as a number, because the type may be widened later.
-            match self.keyword() {
-                keyword if end == self.end_of_type => format!("{SAVED_BOUND}NO {keyword}{cycle}]"),
-                keyword => format!("{SAVED_BOUND}{keyword} {end}{cycle}]"),
-            }
-        });
-        let comment = (!comment.is_empty()).then(|| comment.to_owned());
-        let parts: Vec<_> = [comment, marker, suffix].into_iter().flatten().collect();
+
+        let mut parts = Vec::new();
+        if !comment.is_empty() {
+            parts.push(comment.to_owned());
+        }
+        if lacks_marker {
+            parts.push(closed);
+        }
+        if let Some(bound) = saved {
+            parts.push(self.bound_note(bound));
+        } else if is_original {
+            parts.push(self.bound_note(self.bound));
+        }
         Some(parts.join(" "))
+    }
+
+    /// Formats the note that saves a bound in the comment.
+    fn bound_note(&self, Bound { end, cycles }: Bound) -> String {
+        let cycle = if cycles { " CYCLE" } else { "" };
+        // A default bound is not saved as a number, because the type may be widened later.
+        match self.keyword() {
+            keyword if end == self.end_of_type => format!("{SAVED_BOUND}NO {keyword}{cycle}]"),
+            keyword => format!("{SAVED_BOUND}{keyword} {end}{cycle}]"),
+        }
     }
 
     /// Returns the comment without what [`annotated`](Self::annotated) has added.

@@ -30,6 +30,8 @@ impl Postgres {
             };
             batches.push(Batch::new(counter, statements));
         }
+
+        // The last ID that the tables may accept, or `None` if they are to have no fence.
         let last = match (fence, limit) {
             (Fence::Counter, _) | (_, Limit::Reopen { .. }) => None,
             (Fence::Table, Limit::Fence(last) | Limit::Extend { boundary: last, .. }) => Some(last),
@@ -39,6 +41,7 @@ impl Postgres {
                 Some(direction.nearest(last, stored.unwrap_or(0)))
             }
         };
+
         for column in &supply.columns {
             let Some(mut checks) = self.checks(column).await? else { continue };
             checks.gaps = gaps;
@@ -46,6 +49,7 @@ impl Postgres {
                 (Limit::Extend { .. }, Some(last)) => checks.replace(direction, last),
                 _ => checks.statements(direction, last),
             };
+
             if matches!(limit, Limit::Reopen { .. } | Limit::Extend { .. }) {
                 statements.extend(checks.unseal());
                 statements.extend(self.drop_copies(column, supply).await?);
@@ -80,6 +84,7 @@ impl Postgres {
             literal(path)
         );
         let row = self.row(&sql).await?;
+
         let increment = get(&row, "seqincrement")?;
         Ok(State {
             last_value: get(&row, "last_value")?,
@@ -106,6 +111,7 @@ impl Postgres {
              FROM tree JOIN pg_class USING (oid) WHERE relkind NOT IN ('r', 'p') LIMIT 1",
             literal(&path)
         );
+
         let Some(row) = self.rows(&sql).await?.pop() else { return Ok(()) };
         let other: String = get(&row, "name")?;
         Err(Error::refused(format!(
@@ -135,12 +141,15 @@ impl Postgres {
         let first = rows.first().ok_or_else(|| {
             Error::refused(format!("{} has no column {name}", path([schema, table])))
         })?;
+
         let mut constraints = Vec::new();
         for row in &rows {
             let Some(name) = get(row, "name")? else { continue };
-            let (inherited, definition) = (get(row, "inherited")?, get(row, "definition")?);
+            let inherited = get(row, "inherited")?;
+            let definition = get(row, "definition")?;
             constraints.push(Constraint::new(name, inherited, definition, get(row, "comment")?));
         }
+
         let checks = Checks::new(column, get(first, "is_text")?, constraints);
         Ok(get::<_, bool>(first, "is_local")?.then_some(checks))
     }

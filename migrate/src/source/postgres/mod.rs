@@ -15,7 +15,9 @@ use sqlx::Postgres as Engine;
 use sqlx::postgres::{PgConnectOptions, PgRow};
 
 use super::connection::{Connection, first, get};
-use super::{Batch, Catalog, Condition, Gap, Identity, Limit, Reading, Seal, Survey, quoted};
+use super::{
+    Batch, Catalog, Condition, Gap, Identity, Limit, LockState, Reading, Seal, Survey, quoted,
+};
 use crate::error::Error;
 use crate::supply::{ColumnPath, CounterPath, Fence, Supply};
 
@@ -123,18 +125,21 @@ impl Catalog for Postgres {
 
     async fn read(&mut self, supply: &Supply) -> Result<Reading, Error> {
         // `greatest` and `least` ignore NULLs.
-        let stored = |aggregate: &str| {
+        let of_columns = |aggregate: &str| {
             let columns = supply.columns.iter().map(|column| stored(aggregate, column));
             format!("NULL::bigint{}", columns.collect::<String>())
         };
-        let (max, min) = (stored("max"), stored("min"));
+        let max = of_columns("max");
+        let min = of_columns("min");
         let stored =
             format!("CASE WHEN increment > 0 THEN greatest({max}) ELSE least({min}) END AS stored");
+
         let Some(counter) = &supply.counter else {
             let sql = format!("SELECT {stored} FROM (SELECT 1 AS increment) AS ascending");
             let row = self.row(&sql).await?;
             return Ok(Reading::new(None, get(&row, "stored")?));
         };
+
         let path = counter_path(counter);
         let sql = format!(
             "SELECT last_value, is_called, \"lseq: steps\".*, {stored} FROM {path}, (SELECT \
@@ -144,6 +149,7 @@ impl Catalog for Postgres {
             literal(&path)
         );
         let row = self.row(&sql).await?;
+
         let (last, is_called) =
             match reset::sealed_value(get(&row, "comment")?, get(&row, "bounds")?) {
                 Some(value) => (value, true),
@@ -202,7 +208,7 @@ impl Catalog for Postgres {
     }
 
     /// Leaves a transaction open, because a pooler would pass a session's lock on to other clients.
-    async fn try_lock(&mut self) -> Result<bool, Error> {
+    async fn try_lock(&mut self) -> Result<LockState, Error> {
         // A step calls this again to check its lock, and a second BEGIN would cause a warning.
         let begin = if self.holds_lock {
             ""
@@ -213,10 +219,11 @@ impl Catalog for Postgres {
         let sql = format!("{begin}SELECT pg_try_advisory_xact_lock({LOCK_KEY})");
         self.holds_lock = get(&self.connection.row(sql).await?, 0)?;
 
-        if !self.holds_lock {
-            self.connection.run("ROLLBACK".to_owned()).await?;
+        if self.holds_lock {
+            return Ok(LockState::Held);
         }
-        Ok(self.holds_lock)
+        self.connection.run("ROLLBACK".to_owned()).await?;
+        Ok(LockState::Busy)
     }
 
     fn about_limits(&self) -> &'static str {
@@ -238,8 +245,10 @@ impl Catalog for Postgres {
 /// Returns a comma followed by the SQL for a column's `max` or `min`. Text is compared numerically;
 /// integer columns can use an index.
 fn stored(aggregate: &str, [schema, table, column]: &ColumnPath) -> String {
-    let (path, identifier) = (path([schema, table]), quoted(column));
-    let (is_text, number) = (is_text(&path, column), number_in_text(&identifier));
+    let path = path([schema, table]);
+    let identifier = quoted(column);
+    let is_text = is_text(&path, column);
+    let number = number_in_text(&identifier);
     format!(
         ", CASE WHEN {is_text} THEN (SELECT {aggregate}({number}) FROM {path}) ELSE (SELECT \
          {aggregate}({identifier}) FROM {path})::bigint END"

@@ -2,7 +2,7 @@
 //!
 //! The sequence's comment saves what a rollback needs to undo this.
 
-use super::counter::{Bound, State};
+use super::counter::{Bound, ClosedMarker, State};
 use super::literal;
 use crate::direction::Direction;
 
@@ -33,7 +33,8 @@ impl State {
 
     /// Returns the statements that confine the sequence to the range after `last`.
     pub(super) fn extend(&self, path: &str, last: i64, boundary: i64) -> Vec<String> {
-        let (direction, increment) = (self.direction(), self.increment);
+        let direction = self.direction();
+        let increment = self.increment;
         let next = direction.align(last, self.last_value, increment).saturating_add(increment);
         let value = format!("{}(last_value + {increment}, {next})", self.furthest());
         vec![
@@ -44,8 +45,8 @@ impl State {
         ]
     }
 
-    /// Returns the statements that leave a closed sequence only the two values at its fence, and the
-    /// IDs that an application could make of those.
+    /// Returns the statements that leave a closed sequence only the two values at its fence, and
+    /// the IDs that an application could make of those.
     pub(super) fn seal(&self, path: &str, boundary: i64) -> (Vec<String>, [i64; 2]) {
         let direction = self.direction();
         // A bound at the end of the type would move if the type were widened.
@@ -57,10 +58,14 @@ impl State {
         if self.sealed_value().is_some() {
             return (Vec::new(), ids);
         }
-        let mut comment = self.annotated(boundary, true).unwrap_or_else(|| self.comment.clone());
+
+        let mut comment = self
+            .annotated(boundary, ClosedMarker::Required)
+            .unwrap_or_else(|| self.comment.clone());
         take::<1>(&mut comment, SAVED_VALUE);
         let comment =
             format!("{SAVED_VALUE}{}] {}", self.last_value, self.with_saved_start(comment));
+
         let mut statements = self.redefine(path, [end - direction.unit(), end], end, end);
         statements.push(set_comment(path, &comment));
         (statements, ids)
@@ -80,6 +85,7 @@ impl State {
                 state,
             );
         };
+
         let direction = self.direction();
         let end = direction.furthest(last_value, direction.after(start, 1));
         let bound = Bound { end: direction.furthest(end, restart), cycles: false };

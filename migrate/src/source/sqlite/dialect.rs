@@ -47,7 +47,8 @@ impl SqliteDialect {
     fn update_guard(&self, fence: &FenceTrigger) -> [String; 2] {
         let last = fence.last;
         let name = truncate_name(&format!("{UPDATE_GUARD}{last}_{}", self.name));
-        let (table, column) = (quoted(&self.table), quoted(&self.column));
+        let table = quoted(&self.table);
+        let column = quoted(&self.column);
         let is_fenced_off = fence.is_fenced_off(&format!("NEW.{column}"), &self.gaps);
         let text = format!(
             "CREATE TRIGGER {} BEFORE UPDATE ON {table} WHEN {is_fenced_off} AND \
@@ -76,7 +77,8 @@ impl Dialect for SqliteDialect {
         if self.is_derived {
             return Vec::new();
         }
-        let (table, column) = (quoted(&self.table), quoted(&self.column));
+        let table = quoted(&self.table);
+        let column = quoted(&self.column);
         let until =
             boundary.map(|boundary| format!(" AND {column} <= {boundary}")).unwrap_or_default();
         // An invalid JSON path raises an error that quotes the path.
@@ -95,8 +97,10 @@ impl Dialect for SqliteDialect {
     }
 
     fn create(&self, trigger: &FenceTrigger) -> Vec<String> {
-        let (name, table, column) =
-            (quoted(&trigger.name), quoted(&self.table), quoted(&self.column));
+        let name = quoted(&trigger.name);
+        let table = quoted(&self.table);
+        let column = quoted(&self.column);
+
         let when = match trigger.rejects {
             Rejects::BeyondBoundary => {
                 let is_fenced_off = trigger.is_fenced_off(&format!("NEW.{column}"), &self.gaps);
@@ -109,6 +113,7 @@ impl Dialect for SqliteDialect {
                 format!("BEFORE INSERT ON {table} WHEN coalesce(NEW.{column}, 0) < 1")
             }
         };
+
         let message = trigger.message();
         let [_, update_guard] = self.update_guard(trigger);
         vec![
@@ -125,6 +130,7 @@ impl Dialect for SqliteDialect {
         if trigger.rejects == Rejects::BeyondBoundary && self.skippable.contains(&trigger.name) {
             return false;
         }
+
         let [name, update_guard] = self.update_guard(trigger);
         let may_update = |(name, text): (&String, &String)| {
             !name.starts_with("lseq_") && text.to_ascii_lowercase().contains("update")
@@ -147,7 +153,8 @@ impl Dialect for SqliteDialect {
 
     fn seal(&self, seal: Seal, boundary: i64) -> String {
         let name = quoted(&truncate_name(&format!("{SEAL}{boundary}_{}", self.name)));
-        let (table, (when, condition)) = (quoted(&self.table), seal.trigger(&quoted(&self.column)));
+        let table = quoted(&self.table);
+        let (when, condition) = seal.trigger(&quoted(&self.column));
         format!(
             "CREATE TRIGGER {name} {when} ON {table} WHEN {condition} BEGIN SELECT RAISE(ABORT, \
              '{MESSAGE}'); END"

@@ -13,7 +13,9 @@ use self::dialect::{SKIPPABLE, SqliteDialect, belongs, checks};
 use super::fence::{FenceTriggers, MAX_NAME_LEN, Table};
 use super::file::SourceFile;
 use super::query::UNKNOWN_COLUMN;
-use super::{Batch, Catalog, Condition, Gap, Identity, Limit, Reading, Seal, Survey, quoted};
+use super::{
+    Batch, Catalog, Condition, Gap, Identity, Limit, LockState, Reading, Seal, Survey, quoted,
+};
 use crate::error::Error;
 use crate::supply::{ColumnPath, Fence, Supply};
 
@@ -43,14 +45,10 @@ impl Sqlite {
         if let Err(error) = probe(&connection)
             && error.sqlite_error_code() == Some(ErrorCode::ReadOnly)
         {
-            probe(&connect(&file, OpenFlags::SQLITE_OPEN_READ_WRITE, timeout)?).map_err(
-                |error| {
-                    classify(
-                        "cannot recover the source's journal after an interrupted write",
-                        error,
-                    )
-                },
-            )?;
+            let writable = connect(&file, OpenFlags::SQLITE_OPEN_READ_WRITE, timeout)?;
+            probe(&writable).map_err(|error| {
+                classify("cannot recover the source's journal after an interrupted write", error)
+            })?;
         }
         Ok(Self { connection, file, timeout, rowid_keys: Vec::new(), lock: None })
     }
@@ -103,14 +101,16 @@ impl Sqlite {
         self.rowid_keys.iter().find(matches)
     }
 
-    fn dialect(&self, path: &ColumnPath) -> rusqlite::Result<SqliteDialect> {
-        let [_, table, column] = path;
-        // Identifiers are case-insensitive, but `sqlite_sequence` needs the exact spelling.
+    /// Returns the names of a table and its column as the schema spells them. Identifiers are
+    /// case-insensitive, but `sqlite_sequence` needs the exact spelling.
+    fn exact_names(&self, [_, table, column]: &ColumnPath) -> rusqlite::Result<[String; 2]> {
         let sql =
             "SELECT name FROM sqlite_schema WHERE type = 'table' AND name = ?1 COLLATE NOCASE";
-        let found = self.connection.query_row(sql, [table], |row| row.get(0)).optional()?;
-        let (table, is_known): (String, _) =
-            found.map_or_else(|| (table.clone(), false), |table| (table, true));
+        let found: Option<String> =
+            self.connection.query_row(sql, [table], |row| row.get(0)).optional()?;
+        let is_known = found.is_some();
+        let table = found.unwrap_or_else(|| table.clone());
+
         let sql = "SELECT name FROM pragma_table_info(?1) WHERE name = ?2 COLLATE NOCASE";
         let found =
             self.connection.query_row(sql, (&table, column), |row| row.get(0)).optional()?;
@@ -121,9 +121,17 @@ impl Sqlite {
             }
             found => found.unwrap_or_else(|| column.clone()),
         };
-        let row = self.rowid_key(path);
-        let name = if row.is_some() { table.clone() } else { format!("{table}.{column}") };
-        let (mut triggers, mut strays) = (BTreeMap::new(), Vec::new());
+        Ok([table, column])
+    }
+
+    /// Reads the triggers that affect a column's fence, and prepares to generate its SQL.
+    fn dialect(&self, path: &ColumnPath) -> rusqlite::Result<SqliteDialect> {
+        let [table, column] = self.exact_names(path)?;
+        let rowid_key = self.rowid_key(path);
+        let name = if rowid_key.is_some() { table.clone() } else { format!("{table}.{column}") };
+
+        let mut triggers = BTreeMap::new();
+        let mut strays = Vec::new();
         // A truncated trigger name ends in a hash instead of the table name.
         let sql = format!(
             "SELECT name, tbl_name, sql FROM sqlite_schema WHERE type = 'trigger' AND (tbl_name \
@@ -141,7 +149,8 @@ impl Sqlite {
                 strays.push(format!("DROP TRIGGER IF EXISTS {}", quoted(&trigger)));
             }
         }
-        let is_derived = row.is_some_and(|row| row.parent.is_some());
+
+        let is_derived = rowid_key.is_some_and(|key| key.parent.is_some());
         let mut query = self.connection.prepare(SKIPPABLE)?;
         let skippable = query.query_map([&table], |row| row.get(0))?.collect::<Result<_, _>>()?;
         let gaps = Vec::new();
@@ -158,6 +167,7 @@ impl Sqlite {
             let access = OpenFlags::SQLITE_OPEN_READ_WRITE;
             self.connection = connect(&self.file, access, self.timeout)?;
         }
+
         let sql = format!("BEGIN IMMEDIATE; {}; {end}", statements.join("; "));
         self.connection.busy_timeout(timeout).map_err(failure)?;
         let done = self.connection.execute_batch(&sql);
@@ -165,6 +175,7 @@ impl Sqlite {
         if !self.connection.is_autocommit() {
             self.connection.execute_batch("ROLLBACK").map_err(failure)?;
         }
+
         done.map_err(|error| {
             classify("the source rejected the statement; nothing was changed", error)
         })
@@ -173,11 +184,13 @@ impl Sqlite {
     fn table(&self, dialect: &SqliteDialect) -> rusqlite::Result<Table> {
         let triggers = FenceTriggers::new(dialect.triggers.keys().map(String::as_str));
         let boundary = triggers.closed_boundary().unwrap_or(i64::MAX);
-        let (table, column) = (quoted(&dialect.table), quoted(&dialect.column));
+        let table = quoted(&dialect.table);
+        let column = quoted(&dialect.column);
         let sql = format!(
             "SELECT (SELECT max({column}) FROM {table}) AS largest, \
              (SELECT max({column}) FROM {table} WHERE {column} <= ?1) AS generated"
         );
+
         let (largest, largest_generated) = self
             .connection
             .query_row(&sql, [boundary], |row| Ok((row.get("largest")?, row.get("generated")?)))?;
@@ -225,9 +238,12 @@ impl Catalog for Sqlite {
         for path in &supply.columns {
             let gaps = gaps.to_vec();
             let dialect = SqliteDialect { gaps, ..self.dialect(path).map_err(failure)? };
-            let (state, table) = (self.table(&dialect).map_err(failure)?, &*dialect.table);
-            if let (Limit::Reopen { last, .. }, Fence::Counter, None) =
-                (limit, fence, state.counter)
+            let state = self.table(&dialect).map_err(failure)?;
+            let table = &*dialect.table;
+
+            if let Limit::Reopen { last, .. } = limit
+                && fence == Fence::Counter
+                && state.counter.is_none()
                 && self.rowid_key(path).is_some()
                 && state.largest.unwrap_or(0) < last
             {
@@ -237,6 +253,7 @@ impl Catalog for Sqlite {
                      and keep one that does"
                 )));
             }
+
             statements.extend(state.statements(&dialect.name, fence, limit, &dialect));
             for key in self.derived_keys(table) {
                 let gaps = dialect.gaps.clone();
@@ -245,6 +262,7 @@ impl Catalog for Sqlite {
                 statements.extend(state.statements(&dialect.name, Fence::Counter, limit, &dialect));
             }
         }
+
         // One lock covers the whole database.
         Ok(supply.columns.first().map(|path| Batch::new(path, statements)).into_iter().collect())
     }
@@ -287,23 +305,27 @@ impl Catalog for Sqlite {
 
     /// Locks a file beside the database. Closing the database file itself would release the locks
     /// that SQLite has on it.
-    async fn try_lock(&mut self) -> Result<bool, Error> {
+    async fn try_lock(&mut self) -> Result<LockState, Error> {
         if self.lock.is_some() {
-            return Ok(true);
+            return Ok(LockState::Held);
         }
+
         let path = format!("{}-lseq", self.file.path.display());
         let unusable = |error| {
             Error::refused(format!("cannot lock {path}"))
                 .with_source(error)
                 .with_hint("nothing was changed: check the permissions of its directory")
         };
+
         let file = File::open(&path).or_else(|_| File::create(&path)).map_err(unusable)?;
         match file.try_lock() {
-            Ok(()) => self.lock = Some(file),
-            Err(TryLockError::WouldBlock) => {}
-            Err(TryLockError::Error(error)) => return Err(unusable(error)),
+            Ok(()) => {
+                self.lock = Some(file);
+                Ok(LockState::Held)
+            }
+            Err(TryLockError::WouldBlock) => Ok(LockState::Busy),
+            Err(TryLockError::Error(error)) => Err(unusable(error)),
         }
-        Ok(self.lock.is_some())
     }
 
     fn about_limits(&self) -> &'static str {

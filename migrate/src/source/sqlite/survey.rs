@@ -63,6 +63,14 @@ struct Key {
     parent: Option<String>,
 }
 
+/// What a key's column holds.
+enum Contents {
+    Integers,
+    /// Integers and other values.
+    Mixed,
+    NoIntegers,
+}
+
 impl Sqlite {
     pub(super) fn scan_schema(&mut self) -> Result<Survey, Error> {
         let keys = self.query(KEYS, (), |row| {
@@ -75,6 +83,7 @@ impl Sqlite {
         })?;
         let mut survey =
             Survey { analysis: Analysis::new(&self.schema(&keys)?), ..Survey::default() };
+
         self.rowid_keys.clear();
         for Key { column, is_rowid, is_integer, parent } in keys {
             let supply = Supply::of(column.clone());
@@ -87,44 +96,52 @@ impl Sqlite {
                 survey.derived.extend(is_integer.then_some(supply));
                 continue;
             }
-            match if is_integer { (true, false) } else { self.stored_types(&column)? } {
-                (false, _) => {}
-                (true, true) => {
-                    survey.unresolved.push((supply, MIXED_TYPES.to_owned()));
-                }
-                (true, false) => {
-                    let generator = (!is_rowid).then_some(Generator::Application);
-                    let mut found =
-                        Found::column(&column, (i64::MIN, i64::MAX), generator.as_ref());
-                    if is_rowid && self.counter(&column[1], &column[2]).map_err(failure)?.is_none()
-                    {
-                        found.remarks.push(
-                            "no AUTOINCREMENT: deleted IDs above the current maximum are unknown"
-                                .to_owned(),
-                        );
-                    }
-                    survey.found.push(found);
-                }
+
+            let contents = if is_integer { Contents::Integers } else { self.contents(&column)? };
+            match contents {
+                Contents::Integers => survey.found.push(self.describe_key(&column, is_rowid)?),
+                Contents::Mixed => survey.unresolved.push((supply, MIXED_TYPES.to_owned())),
+                Contents::NoIntegers => {}
             }
         }
         Ok(survey)
     }
 
-    /// Returns whether a column holds integers, and whether it holds other values. Numbers sort
-    /// first, so the two ends of the index answer both questions.
-    fn stored_types(&self, [_, table, column]: &ColumnPath) -> Result<(bool, bool), Error> {
-        let (table, column) = (quoted(table), quoted(column));
+    /// Describes an integer key. SQLite generates its IDs only if it is the rowid.
+    fn describe_key(&self, column: &ColumnPath, is_rowid: bool) -> Result<Found, Error> {
+        let generator = (!is_rowid).then_some(Generator::Application);
+        let mut found = Found::column(column, (i64::MIN, i64::MAX), generator.as_ref());
+        if is_rowid && self.counter(&column[1], &column[2]).map_err(failure)?.is_none() {
+            found.remarks.push(
+                "no AUTOINCREMENT: deleted IDs above the current maximum are unknown".to_owned(),
+            );
+        }
+        Ok(found)
+    }
+
+    /// Classifies a column by its values. Numbers sort first, so the two ends of the index suffice.
+    fn contents(&self, [_, table, column]: &ColumnPath) -> Result<Contents, Error> {
+        let table = quoted(table);
+        let column = quoted(column);
         let sql = format!(
             "SELECT (SELECT typeof(min({column})) FROM {table}) = 'integer', (SELECT \
              typeof(max({column})) FROM {table}) <> 'integer'"
         );
-        self.connection.query_row(&sql, (), |row| row.try_into()).map_err(failure)
+        let (has_integers, has_others): (bool, bool) =
+            self.connection.query_row(&sql, (), |row| row.try_into()).map_err(failure)?;
+
+        Ok(match (has_integers, has_others) {
+            (false, _) => Contents::NoIntegers,
+            (true, false) => Contents::Integers,
+            (true, true) => Contents::Mixed,
+        })
     }
 
     fn schema(&self, keys: &[Key]) -> Result<Schema, Error> {
         let mut schema = Schema::default();
         let path = |name: String| ["main".to_owned(), name];
         schema.builtins.extend(self.query::<String>(BUILTINS, (), |row| row.get(0))?);
+
         for (name, is_virtual) in
             self.query::<(String, bool)>(RELATIONS, (), |row| row.try_into())?
         {
@@ -145,6 +162,7 @@ impl Sqlite {
                 relatives: Vec::new(),
             });
         }
+
         schema.routines = self.query(TRIGGERS, (), |row| {
             let (name, table, text): (String, _, _) = row.try_into()?;
             Ok(Routine {

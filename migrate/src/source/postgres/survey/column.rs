@@ -31,7 +31,9 @@ pub(super) struct Column {
 
 impl Column {
     pub(super) fn new(row: &PgRow) -> Result<Self, Error> {
-        let (path, kind): (ColumnPath, String) = (get(row, "path")?, get(row, "kind")?);
+        let path: ColumnPath = get(row, "path")?;
+        let kind: String = get(row, "kind")?;
+
         // An identity column has no default expression.
         let expression: Option<&str> = get(row, "expression")?;
         let generator = match expression {
@@ -42,9 +44,13 @@ impl Column {
             _ if get(row, "is_direct")? => None,
             _ => Some(Generator::Application),
         };
+
         // A text column counts as an ID column only if a sequence fills it directly.
         let digits = digits_of(&kind).filter(|_| generator.is_none());
         let is_generated_always: bool = get(row, "is_generated_always")?;
+        // For `currval`, an unqualified name in a text argument always counts as ambiguous.
+        let trusts_bare_name = false;
+
         Ok(Self {
             always_remark: is_generated_always.then(|| always_remark(&path)),
             path,
@@ -54,7 +60,8 @@ impl Column {
             is_indexed: get(row, "is_indexed")?,
             is_key: get(row, "is_key")?,
             sequence: get(row, "sequence")?,
-            is_copied: expression.is_some_and(|default| is_call("currval", default, false)),
+            is_copied: expression
+                .is_some_and(|default| is_call("currval", default, trusts_bare_name)),
             generator,
         })
     }
@@ -66,7 +73,8 @@ impl Column {
 
     /// Returns the most important review note for the column.
     pub(super) fn remark(&self) -> Option<String> {
-        let (path, kind) = (dotted(&self.path), &self.kind);
+        let path = dotted(&self.path);
+        let kind = &self.kind;
         if self.is_copied {
             Some(format!("{path} copies its IDs with currval and needs no sequence"))
         } else if self.bounds.is_none() {

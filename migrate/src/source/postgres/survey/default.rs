@@ -6,19 +6,24 @@ pub(super) fn is_call(function: &str, expression: &str, is_only_of_its_name: boo
     let is_type = |kind: &str| kind.chars().all(|c| c.is_alphanumeric() || " _(),.\"".contains(c));
     let inner = expression.strip_prefix('(').and_then(|rest| rest.rsplit_once(")::"));
     let call = inner.filter(|(_, kind)| is_type(kind)).map_or(expression, |(call, _)| call);
+
     let argument = call.strip_prefix(function).and_then(|rest| rest.strip_prefix('('));
-    let argument = argument.and_then(|rest| rest.strip_suffix("::regclass)"));
-    let name = argument.map(|text| {
-        // A text argument is resolved on each call, so an unqualified name depends on the caller's
-        // search path if several sequences have it.
-        let text = text
-            .strip_prefix('(')
-            .and_then(|text| text.strip_suffix("::text)"))
-            .map_or(Some(text), |text| (is_only_of_its_name || text.contains('.')).then_some(text));
-        text.unwrap_or_default()
-    });
-    let name =
-        name.and_then(|name| name.trim_start_matches('E').strip_prefix('\'')?.strip_suffix('\''));
+    let Some(mut argument) = argument.and_then(|rest| rest.strip_suffix("::regclass)")) else {
+        return false;
+    };
+
+    // A text argument is resolved on each call, so an unqualified name depends on the caller's
+    // search path if several sequences have it.
+    if let Some(text) = argument.strip_prefix('(').and_then(|rest| rest.strip_suffix("::text)")) {
+        if !is_only_of_its_name && !text.contains('.') {
+            return false;
+        }
+        argument = text;
+    }
+
+    // The argument must be a single string literal.
+    let literal = argument.trim_start_matches('E');
+    let name = literal.strip_prefix('\'').and_then(|rest| rest.strip_suffix('\''));
     name.is_some_and(|name| !name.replace("''", "").contains('\''))
 }
 

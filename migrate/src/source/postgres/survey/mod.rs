@@ -28,22 +28,41 @@ pub(super) async fn survey(source: &mut Postgres) -> Result<Survey, Error> {
     for row in source.rows(ANCESTORS).await? {
         ancestors.entry(get(&row, "child")?).or_default().push(get(&row, "ancestor")?);
     }
+
     let mut schema = routines::load(source, &ancestors).await?;
     schema.sequences = sequences.iter().map(|sequence| sequence.path.clone()).collect();
     let mut survey = Survey { analysis: Analysis::new(&schema), ..Survey::default() };
+
     let coded = survey.analysis.fed_columns().map(|(column, is_certain)| {
         format!(", ({}, {is_certain})", column.each_ref().map(|name| literal(name)).join(", "))
     });
     let rows =
         source.rows(&COLUMNS.replace("{coded}", &coded.collect::<Vec<_>>().concat())).await?;
+    let Columns { generating, derived } = classify_columns(&rows, &mut survey)?;
+
+    add_supplies(sequences, Grouped::new(generating, &ancestors), derived, &mut survey);
+    Ok(survey)
+}
+
+/// The ID columns, divided by where their IDs come from.
+struct Columns {
+    generating: Vec<Column>,
+    /// The keys that only repeat the IDs of another table.
+    derived: Vec<Column>,
+}
+
+/// Parses the rows of [`COLUMNS`], and records the sequences that defaults use through functions.
+fn classify_columns(rows: &[PgRow], survey: &mut Survey) -> Result<Columns, Error> {
     let all = rows.iter().map(Column::new).collect::<Result<Vec<_>, _>>()?;
     let mut supplies = BTreeMap::new();
     for Column { sequence, path, .. } in all.iter().filter(|column| column.sequence.is_some()) {
         let empty = Supply { counter: sequence.clone(), columns: Vec::new() };
         supplies.entry(sequence.clone()).or_insert(empty).columns.push(path.clone());
     }
-    let (mut columns, mut derived) = (Vec::new(), Vec::new());
-    for (mut column, row) in all.into_iter().zip(&rows) {
+
+    let mut generating = Vec::new();
+    let mut derived = Vec::new();
+    for (mut column, row) in all.into_iter().zip(rows) {
         if get(row, "is_view")? {
             // The fence of the underlying table covers a view that uses the same sequence.
             if get(row, "is_passthrough")? && column.generator.is_none() {
@@ -52,15 +71,15 @@ pub(super) async fn survey(source: &mut Postgres) -> Result<Survey, Error> {
             column.generator =
                 Some(Generator::Database("it is a view with its own default".to_owned()));
         }
-        if let (Some(default), Some(_), true) =
-            (get(row, "expression")?, &column.generator, column.is_id_column())
+
+        if let Some(default) = get(row, "expression")?
+            && column.generator.is_some()
+            && column.is_id_column()
         {
-            survey
-                .indirect
-                .entry(column.path.clone())
-                .or_default()
-                .extend(survey.analysis.sequences_behind(default));
+            let sequences = survey.analysis.sequences_behind(default);
+            survey.indirect.entry(column.path.clone()).or_default().extend(sequences);
         }
+
         let standalone = Supply::of(column.path.clone());
         let supply = supplies.get(&column.sequence).unwrap_or(&standalone);
         let has_counter =
@@ -70,22 +89,35 @@ pub(super) async fn survey(source: &mut Postgres) -> Result<Survey, Error> {
         {
             derived.push(column);
         } else {
-            columns.push(column);
+            generating.push(column);
         }
     }
+
     // A key is not derived if any of its partitions generates IDs.
-    derived.retain(|key| key.is_id_column() && !columns.iter().any(|other| other.path == key.path));
-    let mut grouped = Grouped::new(columns, &ancestors);
+    derived
+        .retain(|key| key.is_id_column() && !generating.iter().any(|other| other.path == key.path));
+    Ok(Columns { generating, derived })
+}
+
+/// Adds a supply for each sequence, and for each column that has no single known sequence.
+fn add_supplies(
+    sequences: Vec<Sequence>,
+    mut grouped: Grouped,
+    derived: Vec<Column>,
+    survey: &mut Survey,
+) {
     for sequence in sequences {
         survey.owners.extend(sequence.owner.clone().map(|owner| (sequence.path.clone(), owner)));
         let columns = grouped.by_sequence.remove(&sequence.path).unwrap_or_default();
+
         // A sequence that belongs only to an archive table is never used.
-        if !columns.is_empty()
-            || !derived.iter().any(|key| key.sequence.as_ref() == Some(&sequence.path))
-        {
+        let is_unused = columns.is_empty()
+            && derived.iter().any(|key| key.sequence.as_ref() == Some(&sequence.path));
+        if !is_unused {
             survey.found.push(sequence.found(columns));
         }
     }
+
     grouped.others.extend(grouped.by_sequence.into_values().flatten());
     survey.found.extend(grouped.others.into_iter().filter_map(Column::found));
     survey.derived.extend(derived.into_iter().map(|key| Supply::of(key.path)));
@@ -93,7 +125,6 @@ pub(super) async fn survey(source: &mut Postgres) -> Result<Survey, Error> {
         survey.unresolved.push(ambiguous(column.clone(), &counters));
         survey.defaults.insert(column, counters);
     }
-    Ok(survey)
 }
 
 /// ID columns grouped by the sequence that feeds them.
@@ -112,49 +143,32 @@ impl Grouped {
             sequences.entry(column.path.clone()).or_default().extend(column.sequence.clone());
         }
 
-        // An inherited column is read and fenced through its topmost ancestor.
-        let origin = |column: &Column| {
-            let [schema, table, name] = &column.path;
-            let parents = ancestors.get(&[schema.clone(), table.clone()]).into_iter().flatten();
-            let above =
-                parents.map(|[schema, table]| [schema.clone(), table.clone(), name.clone()]);
-            // A child's own default generates IDs in the parent's ID space.
-            let overrides_default = column.sequence.is_none()
-                && matches!(column.generator, Some(Generator::Database(_)));
-            let is_same = |above: &ColumnPath| match sequences.get(above) {
-                Some(counters) => {
-                    overrides_default || Some(counters) == sequences.get(&column.path)
-                }
-                None => false,
-            };
-            let height = |above: &ColumnPath| {
-                let table = [above[0].clone(), above[1].clone()];
-                ancestors.get(&table).map_or(0, Vec::len)
-            };
-            above.filter(is_same).min_by_key(height).unwrap_or_else(|| column.path.clone())
-        };
         // Partitions and children of one table may generate IDs in different ways.
         let mut merged: BTreeMap<(ColumnPath, Option<CounterPath>), Column> = BTreeMap::new();
-        let (mut by_database, mut generators) = (BTreeMap::new(), BTreeMap::new());
+        let mut by_database = BTreeMap::new();
+        let mut by_application = BTreeMap::new();
         for column in columns {
-            let key = (origin(&column), column.sequence.clone());
+            let origin = origin(&column, &sequences, ancestors);
+            let key = (origin.clone(), column.sequence.clone());
             match &column.generator {
                 Some(generator @ Generator::Database(_)) => {
-                    by_database.entry(key.0.clone()).or_insert_with(|| generator.clone());
+                    by_database.entry(origin.clone()).or_insert_with(|| generator.clone());
                 }
                 Some(Generator::Application) => {
-                    generators.insert(key.clone(), Generator::Application);
+                    by_application.insert(key.clone(), Generator::Application);
                 }
                 None => {}
             }
-            if key.0 == column.path {
+            if origin == column.path {
                 merged.insert(key, column);
             }
         }
+
         let mut grouped =
             Self { by_sequence: BTreeMap::new(), others: Vec::new(), ambiguous: Vec::new() };
         for (key, mut column) in merged {
-            column.generator = by_database.get(&key.0).cloned().or_else(|| generators.remove(&key));
+            column.generator =
+                by_database.get(&column.path).cloned().or_else(|| by_application.remove(&key));
             let counters = &sequences[&column.path];
             match (column.sequence.clone(), counters.len()) {
                 (Some(sequence), 1) => {
@@ -170,6 +184,32 @@ impl Grouped {
         }
         grouped
     }
+}
+
+/// Returns the column through which `column` is read and fenced: that of its topmost ancestor in
+/// the same ID space, or else itself.
+fn origin(
+    column: &Column,
+    sequences: &BTreeMap<ColumnPath, BTreeSet<CounterPath>>,
+    ancestors: &BTreeMap<TablePath, Vec<TablePath>>,
+) -> ColumnPath {
+    let [schema, table, name] = &column.path;
+    let parents = ancestors.get(&[schema.clone(), table.clone()]).into_iter().flatten();
+    let above = parents.map(|[schema, table]| [schema.clone(), table.clone(), name.clone()]);
+
+    // A child's own default generates IDs in the parent's ID space.
+    let overrides_default =
+        column.sequence.is_none() && matches!(column.generator, Some(Generator::Database(_)));
+    let is_same = |above: &ColumnPath| match sequences.get(above) {
+        Some(counters) => overrides_default || Some(counters) == sequences.get(&column.path),
+        None => false,
+    };
+
+    let depth = |above: &ColumnPath| {
+        let table = [above[0].clone(), above[1].clone()];
+        ancestors.get(&table).map_or(0, Vec::len)
+    };
+    above.filter(is_same).min_by_key(depth).unwrap_or_else(|| column.path.clone())
 }
 
 fn ambiguous(column: ColumnPath, counters: &BTreeSet<CounterPath>) -> (Supply, String) {
@@ -206,16 +246,18 @@ impl Sequence {
 
     fn found(self, columns: Vec<Column>) -> Found {
         let mut remarks: Vec<String> = columns.iter().filter_map(Column::remark).collect();
-        let rejections = columns.iter().filter_map(|own| own.always_remark.clone()).collect();
+        let rejections = columns.iter().filter_map(|column| column.always_remark.clone()).collect();
         let columns: Vec<Column> = columns.into_iter().filter(Column::is_id_column).collect();
         let feeds = columns.iter().map(|column| Feed::of(column.generator.as_ref()));
         let feed = feeds.max().unwrap_or(Feed::Counter);
+
         // The columns determine the range, because the sequence may be wider.
         let bounds = columns.iter().filter_map(|column| column.bounds);
         let bounds = bounds.reduce(|a, b| (a.0.max(b.0), a.1.min(b.1)));
         let bounds =
             bounds.or_else(|| column::bounds_of(&self.kind)).unwrap_or((i64::MIN, i64::MAX));
         remarks.extend(self.remarks(bounds));
+
         let columns = columns.into_iter().map(|column| column.path).collect();
         Found {
             increment_by: self.increment_by,
@@ -232,6 +274,7 @@ impl Sequence {
         let mut remarks = Vec::new();
         let direction = Direction::of(self.increment_by);
         let last = if direction == Direction::Ascending { bounds.1 } else { bounds.0 };
+
         if self.cycles {
             remarks.push("its counter cycles, so IDs may already have been reissued".to_owned());
         } else if self.end != end_of_type(&self.kind, direction)
@@ -243,6 +286,7 @@ impl Sequence {
                 self.end
             ));
         }
+
         if self.increment_by.unsigned_abs() != 1 {
             remarks.push(format!(
                 "its counter increments by {}: the skipped IDs count as issued, and the target \

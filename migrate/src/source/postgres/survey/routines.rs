@@ -151,12 +151,34 @@ pub(super) async fn load(
     ancestors: &BTreeMap<TablePath, Vec<TablePath>>,
 ) -> Result<Schema, Error> {
     let mut schema = Schema::default();
+    load_relations(source, ancestors, &mut schema).await?;
+    schema.builtins.extend(get::<_, Vec<String>>(&source.row(BUILTINS).await?, "names")?);
+    for row in source.rows(SERIALS).await? {
+        schema.serials.push((get(&row, "path")?, get(&row, "sequence")?));
+    }
+
+    load_routines(source, &mut schema).await?;
+    for row in source.rows(CASCADES).await? {
+        let column = get(&row, "path")?;
+        let references = get(&row, "referenced")?;
+        schema.cascades.push(Cascade { name: get(&row, "name")?, column, references });
+    }
+    Ok(schema)
+}
+
+/// Loads the tables and views, each with the ancestors and descendants that share its rows.
+async fn load_relations(
+    source: &mut Postgres,
+    ancestors: &BTreeMap<TablePath, Vec<TablePath>>,
+    schema: &mut Schema,
+) -> Result<(), Error> {
     let mut relatives = ancestors.clone();
     for (child, parents) in ancestors {
         for parent in parents {
             relatives.entry(parent.clone()).or_default().push(child.clone());
         }
     }
+
     for row in source.rows(RELATIONS).await? {
         let path: TablePath = get(&row, "path")?;
         schema.add_relation(Relation {
@@ -167,10 +189,11 @@ pub(super) async fn load(
             path,
         });
     }
-    schema.builtins.extend(get::<_, Vec<String>>(&source.row(BUILTINS).await?, "names")?);
-    for row in source.rows(SERIALS).await? {
-        schema.serials.push((get(&row, "path")?, get(&row, "sequence")?));
-    }
+    Ok(())
+}
+
+/// Loads the functions with their triggers, and the rules. Harmless functions count as built in.
+async fn load_routines(source: &mut Postgres, schema: &mut Schema) -> Result<(), Error> {
     let mut views = Views::new();
     for row in source.rows(CLIENT_COLUMNS).await? {
         views.insert(get(&row, "path")?, get(&row, "columns")?);
@@ -179,6 +202,7 @@ pub(super) async fn load(
     for row in source.rows(TRIGGERS).await? {
         triggers.entry(get(&row, "function")?).or_default().push(row);
     }
+
     for row in source.rows(FUNCTIONS).await? {
         let routine =
             function(&row, &triggers.remove(&get(&row, "id")?).unwrap_or_default(), &views)?;
@@ -188,6 +212,7 @@ pub(super) async fn load(
             schema.routines.push(routine);
         }
     }
+
     for row in source.rows(RULES).await? {
         schema.routines.push(Routine {
             label: get(&row, "label")?,
@@ -197,17 +222,15 @@ pub(super) async fn load(
             ..Routine::default()
         });
     }
-    for row in source.rows(CASCADES).await? {
-        let (column, references) = (get(&row, "path")?, get(&row, "referenced")?);
-        schema.cascades.push(Cascade { name: get(&row, "name")?, column, references });
-    }
-    Ok(schema)
+    Ok(())
 }
 
 /// Returns whether the catalog alone shows that a function cannot write an ID.
 fn is_harmless(row: &PgRow, routine: &Routine) -> Result<bool, Error> {
-    let (is_trigger, is_used, is_volatile): (bool, bool, bool) =
-        (get(row, "is_trigger")?, get(row, "is_used")?, get(row, "is_volatile")?);
+    let is_trigger: bool = get(row, "is_trigger")?;
+    let is_used: bool = get(row, "is_used")?;
+    let is_volatile: bool = get(row, "is_volatile")?;
+
     Ok(match get::<_, Option<&str>>(row, "extension")? {
         _ if get::<_, &str>(row, "language")? == "internal" => true,
         Some(extension) => TRUSTED_EXTENSIONS.contains(&extension) || !(is_volatile || is_trigger),
@@ -218,8 +241,8 @@ fn is_harmless(row: &PgRow, routine: &Routine) -> Result<bool, Error> {
 
 /// Parses a row of [`TRIGGERS`] or [`RULES`].
 fn trigger(row: &PgRow, views: &Views) -> Result<Trigger, Error> {
-    let (table, is_insert_only): (TablePath, bool) =
-        (get(row, "path")?, get(row, "is_insert_only")?);
+    let table: TablePath = get(row, "path")?;
+    let is_insert_only: bool = get(row, "is_insert_only")?;
     Ok(Trigger {
         name: get(row, "name")?,
         can_modify_row: get(row, "can_modify_row")?,
@@ -229,20 +252,24 @@ fn trigger(row: &PgRow, views: &Views) -> Result<Trigger, Error> {
     })
 }
 
+/// Parses a row of [`FUNCTIONS`], with the rows of [`TRIGGERS`] that run it.
 fn function(row: &PgRow, trigger_rows: &[PgRow], views: &Views) -> Result<Routine, Error> {
-    let (mut triggers, mut settings) = (Vec::new(), vec![get::<_, &str>(row, "settings")?]);
+    let mut triggers = Vec::new();
+    let mut settings = vec![get::<_, &str>(row, "settings")?];
     for row in trigger_rows {
         triggers.push(trigger(row, views)?);
         settings.push(get(row, "settings")?);
     }
     settings.dedup();
-    let (language, extension): (&str, Option<&str>) =
-        (get(row, "language")?, get(row, "extension")?);
+
+    let language: &str = get(row, "language")?;
+    let extension: Option<&str> = get(row, "extension")?;
     let is_active = extension.is_none() || get(row, "is_used")?;
     // Even a read-only trigger can change the row that is being stored.
     let is_read_only = !get::<_, bool>(row, "is_volatile")?
         && READ_ONLY_LANGUAGES.contains(&language)
         && !triggers.iter().any(|trigger| trigger.can_modify_row);
+
     Ok(Routine {
         label: get(row, "label")?,
         path: get(row, "path")?,
