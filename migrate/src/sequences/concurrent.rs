@@ -16,15 +16,20 @@ pub(super) async fn run_concurrently<T: Send + 'static>(
     // A cluster batches the disk syncs of concurrent requests, whereas SQLite runs one at a time
     // while the timeouts of the others pass.
     let max_in_flight = if sequences.store.location().starts_with("sqlite:") { 4 } else { 64 };
+
     let total = calls.len() as u64;
     let mut results: Vec<_> = (0..total).map(|_| None).collect();
-    let (mut calls, mut done) = (calls.enumerate(), 0);
-    let (mut tasks, mut may_continue) = (JoinSet::new(), true);
+    let mut calls = calls.enumerate();
+    let mut done = 0;
+    let mut tasks = JoinSet::new();
+    let mut may_continue = true;
+
     loop {
         while may_continue && tasks.len() < max_in_flight {
             let Some((index, call)) = calls.next() else { break };
             tasks.spawn(async move { (index, call.await) });
         }
+
         match tasks.join_next().await {
             Some(Ok((index, result))) => {
                 may_continue &= !matches!(result, Err(Error::Unavailable { .. }));

@@ -38,12 +38,12 @@ async fn finish_drop(
             catalog.drop(&name).await.map(drop)
         }
         // S33: a repeated drop fails only once the first one is on disk.
-        Ok(info) if info.retired && store.declaration() != Declaration::Independent => catalog
-            .drop(&name)
-            .await
-            .err()
-            .filter(|error| error.stop().is_none())
-            .map_or(Ok(()), Err),
+        Ok(info) if info.retired && store.declaration() != Declaration::Independent => {
+            match catalog.drop(&name).await {
+                Err(error) if error.stop().is_none() => Err(error),
+                _ => Ok(()),
+            }
+        }
         Err(error) if error.is_retryable() => Err(error),
         // The next read reports any other error.
         _ => Ok(()),

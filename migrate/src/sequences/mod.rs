@@ -10,7 +10,7 @@ mod target;
 use lamport_seq::{Catalog, Error, StoreHandle};
 
 use self::concurrent::run_concurrently;
-pub(crate) use self::ownership::check_ownership;
+pub(crate) use self::ownership::{SeedResult, check_ownership};
 pub use self::place::Placed;
 pub(crate) use self::place::{Placement, PriorState, WriteMode, check_definition, suits};
 pub(crate) use self::stored::{StoredSequence, is_unused};
@@ -62,7 +62,8 @@ impl Sequences {
     ) -> Vec<Lookup> {
         let catalog = self.catalog();
         let call = |planned: &Planned| {
-            let (catalog, name) = (catalog.clone(), planned.name.clone());
+            let catalog = catalog.clone();
+            let name = planned.name.clone();
             async move { StoredSequence::get(&catalog, &name).await }
         };
         run_concurrently(self, planned.map(call)).await

@@ -17,8 +17,13 @@ use crate::source::{Database, Limit, flatten};
 /// Stores with fewer sequences than this are checked with one listing instead of many lookups.
 const LISTING_LIMIT: u32 = 1000;
 
-/// A plan entry, its sequence before seeding, and the result of seeding it.
-pub(crate) type SeedResult<'p> = (&'p Planned, Option<&'p StoredSequence>, Placement);
+/// A plan entry and the result of seeding it.
+pub(crate) struct SeedResult<'p> {
+    pub(crate) planned: &'p Planned,
+    /// The sequence before seeding.
+    pub(crate) before: Option<&'p StoredSequence>,
+    pub(crate) placement: &'p Placement,
+}
 
 impl Sequences {
     /// Looks up the plan's sequences. Fails if the plan was seeded into a different store, or,
@@ -29,30 +34,47 @@ impl Sequences {
         {
             return Ok(all_absent);
         }
+
         let lookups = self.lookup(plan.sequences.iter()).await;
         // As with `lseq create`, the first sequence creates the watermark directory.
         if !lookups.iter().all(|lookup| matches!(lookup, Some(Err(StoreError::NotFound { .. })))) {
             self.check_locations().await?;
         }
-        let Some(seeded) = &plan.seeded else { return Ok(lookups) };
-        let (replaced, kept): (Vec<_>, Vec<_>) = (plan.sequences.iter().zip(&lookups))
-            .filter(|(planned, _)| plan.seed_record(planned).is_some())
-            .filter_map(|(planned, lookup)| Some((planned, stored(lookup)?)))
-            .partition(|(planned, stored)| plan.is_replaced(planned, &stored.identity));
+
+        self.check_identities(plan, &lookups, adopt)?;
+        Ok(lookups)
+    }
+
+    /// Compares the stored sequences with the identities that the plan recorded when seeding them.
+    fn check_identities(&self, plan: &Plan, lookups: &[Lookup], adopt: bool) -> Result<(), Error> {
+        let Some(seeded) = &plan.seeded else { return Ok(()) };
+
+        let mut replaced = Vec::new();
+        let mut has_match = false;
+        for (planned, lookup) in plan.sequences.iter().zip(lookups) {
+            let Some(stored) = stored(lookup) else { continue };
+            if plan.is_replaced(planned, &stored.identity) {
+                replaced.push(&planned.name);
+            } else if plan.seed_record(planned).is_some() {
+                has_match = true;
+            }
+        }
+
         let location = self.store.location();
         // Several URLs can name one store, so compare them only if no identity matches.
-        if kept.is_empty() && seeded.store != location {
+        if !has_match && seeded.store != location {
             let message =
                 format!("the plan was seeded into {}, but this store is {location}", seeded.store);
             let hint = format!("nothing was changed: {}", plan.other_store_hint(location));
             return Err(Error::refused(message).with_hint(hint));
         }
-        if let Some((Planned { name, .. }, _)) = replaced.first().filter(|_| !adopt) {
+
+        if !adopt && let Some(name) = replaced.first() {
             let message = format!("sequence `{name}` was recreated after this plan seeded it");
             let hint = format!("nothing was changed: {}", plan.replaced_hint());
             return Err(Error::refused(message).with_hint(hint));
         }
-        Ok(lookups)
+        Ok(())
     }
 
     /// Returns `NotFound` for every entry if one listing shows that none of them exists.
@@ -66,13 +88,16 @@ impl Sequences {
             Err(corrupt) => &corrupt.name,
         });
         let names: BTreeSet<&SequenceName> = names.collect();
+
         let is_known = |planned: &Planned| names.contains(&planned.name);
         if listed.len() >= LISTING_LIMIT as usize || plan.sequences.iter().any(is_known) {
             return None;
         }
+
         let location: Arc<str> = self.store.location().into();
         let lookup = |planned: &Planned| {
-            let (sequence, location) = (planned.name.clone(), location.clone());
+            let sequence = planned.name.clone();
+            let location = location.clone();
             Some(Err(StoreError::NotFound { sequence, location }))
         };
         Some(plan.sequences.iter().map(lookup).collect())
@@ -122,19 +147,22 @@ impl Sequences {
     pub(crate) async fn save_seeded(
         &self,
         plan: &mut Plan,
-        placed: &[SeedResult<'_>],
+        results: &[SeedResult<'_>],
     ) -> Result<Vec<Problem>, Error> {
         // Sequences that this run created need no second lookup.
-        let found: Vec<_> = placed.iter().filter(|(.., placement)| placement.1.is_none()).collect();
-        let mut lookups = self.lookup(found.iter().map(|(planned, ..)| *planned)).await.into_iter();
-        let (mut records, mut problems) = (BTreeMap::new(), Vec::new());
-        for (planned, before, (placed, created)) in placed {
-            let lookup = match created {
+        let found: Vec<_> =
+            results.iter().filter(|result| result.placement.created.is_none()).collect();
+        let mut lookups = self.lookup(found.iter().map(|result| result.planned)).await.into_iter();
+
+        let mut records = BTreeMap::new();
+        let mut problems = Vec::new();
+        for SeedResult { planned, before, placement } in results {
+            let lookup = match &placement.created {
                 Some(created) => Some(Ok(created.clone())),
                 None => lookups.next().flatten(),
             };
             let checked = match lookup {
-                Some(Ok(now)) => confirm_record(plan, planned, *before, *placed, now),
+                Some(Ok(now)) => confirm_record(plan, planned, *before, placement.placed, now),
                 Some(Err(error)) => Err(EntryError(format!(
                     "the sequence was seeded, but reading it back failed: {}",
                     with_hint(&error)
@@ -148,6 +176,7 @@ impl Sequences {
                 Err(problem) => problems.push(Problem::new(&planned.name, problem)),
             }
         }
+
         // Keep records that a concurrent run has added.
         plan.refresh(self.options.timeout);
         if let Some(mut seeded) = plan.seeded.clone() {
@@ -168,20 +197,14 @@ pub(crate) async fn check_ownership(
     source: &mut Database,
 ) -> Result<(), EntryError> {
     plan.check_name(planned)?;
+
     match lookup {
         // The rollback may be incomplete. A complete one moves the source past this plan's
         // boundary.
-        Some(Ok(stored))
-            if stored.info.retired
-                && !is_unused(&stored.info)
-                && plan.start_of(planned, &stored.identity)
-                    == Some(planned.definition.start_value()) =>
-        {
-            Err(EntryError(format!(
-                "the sequence was dropped by a rollback: finish {}, then discover again",
-                Suggestion::RollBack(&plan.file)
-            )))
-        }
+        Some(Ok(stored)) if is_rolled_back(plan, planned, stored) => Err(EntryError(format!(
+            "the sequence was dropped by a rollback: finish {}, then discover again",
+            Suggestion::RollBack(&plan.file)
+        ))),
         Some(Ok(stored)) if is_owned(plan, planned, stored) => Ok(()),
         // `lookup_plan` has required `--adopt`.
         Some(Ok(stored))
@@ -189,47 +212,70 @@ pub(crate) async fn check_ownership(
         {
             check_recovered(plan, planned, stored, source).await
         }
-        Some(Ok(stored)) => {
-            let (last, value) = (planned.last_of_source(), stored.info.timestamp.value);
-            let boundary = planned.direction().furthest(last, value);
-            let removal = removal(planned, boundary, source).await;
-            let is_limited = !removal.is_empty();
-            if let Some(start) = plan.start_of(planned, &stored.identity).filter(|_| is_limited) {
-                return Err(EntryError(format!(
-                    "the sequence was seeded and fenced to start at {start}, and the plan was \
-                     edited since: revert the edit"
-                )));
-            }
-            check_adoptable(plan, planned, stored, furthest, adopt)?;
-            if is_limited && !is_fenced_at_boundary(planned, source).await {
-                return Err(EntryError(format!(
-                    "the source is fenced by an earlier plan: roll that plan back first. {}",
-                    existing_fence_hint(&removal)
-                )));
-            }
-            Ok(())
-        }
+        Some(Ok(stored)) => check_takeover(plan, planned, stored, furthest, adopt, source).await,
         Some(Err(StoreError::NotFound { .. })) if plan.seed_record(planned).is_some() => {
             Err("the sequence was seeded but no longer exists in this store: recover the original \
              store, which has the only record of the issued IDs"
                 .into())
         }
-        Some(Err(StoreError::NotFound { .. })) => {
-            let removal = removal(planned, planned.last_of_source(), source).await;
-            if removal.is_empty() {
-                return Ok(());
-            }
-            Err(EntryError(format!(
-                "the source is already fenced or bounded, but the sequence does not exist in this \
-                 store: another store may be issuing its IDs. Use that store and its plan. {}",
-                existing_fence_hint(&removal)
-            )))
-        }
+        Some(Err(StoreError::NotFound { .. })) => check_unfenced(planned, source).await,
         // `--recreate` decides later whether a missing row is restored.
         Some(Err(error)) if is_missing(error) => Ok(()),
         Some(Err(error)) => Err(EntryError(with_hint(error))),
         None => Err(STORE_UNAVAILABLE.into()),
     }
+}
+
+/// Returns whether this plan seeded the sequence, and it was used and then dropped.
+fn is_rolled_back(plan: &Plan, planned: &Planned, stored: &StoredSequence) -> bool {
+    stored.info.retired
+        && !is_unused(&stored.info)
+        && plan.start_of(planned, &stored.identity) == Some(planned.definition.start_value())
+}
+
+/// Checks that the plan can take over a sequence that it has not seeded at the entry's boundary.
+async fn check_takeover(
+    plan: &Plan,
+    planned: &Planned,
+    stored: &StoredSequence,
+    furthest: i64,
+    adopt: bool,
+    source: &mut Database,
+) -> Result<(), EntryError> {
+    let boundary =
+        planned.direction().furthest(planned.last_of_source(), stored.info.timestamp.value);
+    let removal = removal(planned, boundary, source).await;
+    let is_limited = !removal.is_empty();
+
+    if is_limited && let Some(start) = plan.start_of(planned, &stored.identity) {
+        return Err(EntryError(format!(
+            "the sequence was seeded and fenced to start at {start}, and the plan was \
+             edited since: revert the edit"
+        )));
+    }
+
+    check_adoptable(plan, planned, stored, furthest, adopt)?;
+    if is_limited && !is_fenced_at_boundary(planned, source).await {
+        return Err(EntryError(format!(
+            "the source is fenced by an earlier plan: roll that plan back first. {}",
+            existing_fence_hint(&removal)
+        )));
+    }
+    Ok(())
+}
+
+/// Fails if the source has a fence for an entry whose sequence does not exist yet.
+async fn check_unfenced(planned: &Planned, source: &mut Database) -> Result<(), EntryError> {
+    let removal = removal(planned, planned.last_of_source(), source).await;
+    if removal.is_empty() {
+        return Ok(());
+    }
+
+    Err(EntryError(format!(
+        "the source is already fenced or bounded, but the sequence does not exist in this \
+         store: another store may be issuing its IDs. Use that store and its plan. {}",
+        existing_fence_hint(&removal)
+    )))
 }
 
 fn existing_fence_hint(removal: &[String]) -> String {
@@ -267,7 +313,9 @@ async fn check_recovered(
                     every host moves it past them"
             .into());
     }
-    let (Planned { supply, fence, .. }, boundary) = (planned, planned.last_of_source());
+
+    let Planned { supply, fence, .. } = planned;
+    let boundary = planned.last_of_source();
     let nearer = boundary.saturating_sub(planned.direction().unit());
     // A plan with an earlier boundary has issued IDs that this one would leave to the source.
     if starts_before(&stored.info.definition, planned)
@@ -304,8 +352,10 @@ fn check_adoptable(
     adopt: bool,
 ) -> Result<(), EntryError> {
     let definition = &stored.info.definition;
-    let (first, last) = (definition.start_value(), stored.info.timestamp.value);
+    let first = definition.start_value();
+    let last = stored.info.timestamp.value;
     let is_dropped = stored.info.retired;
+
     if stored.may_overlap(planned, furthest) {
         let (is, advice) = if is_dropped {
             ("was dropped", FINISH_ROLLBACK_HINT.to_owned())
@@ -319,11 +369,13 @@ fn check_adoptable(
             other_database_hint(plan, planned)
         )));
     }
+
     // The default start indicates a sequence that was created manually, not by a plan.
     let is_free = is_dropped || first.unsigned_abs() == 1;
     if is_free || adopt || plan.seed_record(planned).is_some() {
         return Ok(());
     }
+
     Err(EntryError(format!(
         "the sequence already exists and was not created by this plan. If an earlier plan for \
          this database created it, retry with --adopt: a second sequence for the same table \
@@ -368,17 +420,20 @@ fn confirm_record(
     now: StoredSequence,
 ) -> Result<SeedRecord, EntryError> {
     let is_owned = plan.check_seed_record(planned, Some(&now.identity)).is_ok();
-    let found = match placed {
+    let found_value = match placed {
         Placed::Advanced { before, .. } => before,
         Placed::Created | Placed::Unchanged => now.info.timestamp.value,
     };
-    let is_untouched = before.is_some_and(|stored| stored.info.timestamp.value == found);
+    let is_untouched = before.is_some_and(|stored| stored.info.timestamp.value == found_value);
+
     // Clients may keep using a recovered sequence while it is adopted.
     let is_adopted = plan.has_seeded_start(planned)
         && before.is_some_and(|stored| {
             stored.identity == now.identity && stored.may_be_recovered(planned)
         });
-    let is_safe = is_owned || is_adopted || is_untouched || plan.is_pending_at(planned, found);
+
+    let is_safe =
+        is_owned || is_adopted || is_untouched || plan.is_pending_at(planned, found_value);
     if starts_before(&now.info.definition, planned) && !is_safe {
         return Err(EntryError(format!(
             "another client created or used the sequence during seeding: inspect it with {} before \
@@ -386,6 +441,7 @@ fn confirm_record(
             Suggestion::Status(planned.name.as_str())
         )));
     }
+
     let ranges = if plan.has_seeded_start(planned) { plan.ranges(planned) } else { &[] };
     Ok(SeedRecord { ranges: ranges.to_vec(), ..SeedRecord::new(planned, now.identity) })
 }

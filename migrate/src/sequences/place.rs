@@ -24,8 +24,18 @@ pub enum Placed {
     Unchanged,
 }
 
-/// The change made, with the new sequence if this call created it.
-pub(crate) type Placement = (Placed, Option<StoredSequence>);
+/// The result of seeding one sequence.
+pub(crate) struct Placement {
+    pub(crate) placed: Placed,
+    /// The new sequence, if this call created it.
+    pub(crate) created: Option<StoredSequence>,
+}
+
+impl Placement {
+    fn of_new(sequence: StoredSequence) -> Self {
+        Self { placed: Placed::Created, created: Some(sequence) }
+    }
+}
 
 /// The state of a sequence when `seed` first looked it up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,7 +66,8 @@ impl Sequences {
     ) -> Vec<Option<Result<Option<Placement>, Error>>> {
         let catalog = self.catalog();
         let call = |(planned, before): (&Planned, PriorState)| {
-            let (catalog, planned) = (catalog.clone(), planned.clone());
+            let catalog = catalog.clone();
+            let planned = planned.clone();
             async move {
                 match place(&catalog, &planned, before, mode).await {
                     // If the store has lost the drop, this fails with the advice for that.
@@ -67,6 +78,7 @@ impl Sequences {
                 }
             }
         };
+
         run_concurrently(self, planned.map(call)).await
     }
 }
@@ -80,22 +92,26 @@ async fn place(
     before: PriorState,
     mode: WriteMode,
 ) -> Result<Placement, Error> {
-    let Planned { name, definition, .. } = planned;
+    let name = &planned.name;
+
     // Skip the lookup to save one round trip per sequence.
     if before == PriorState::Absent && mode.execute {
         match create(catalog, planned).await {
-            Ok(Some(created)) => return Ok((Placed::Created, Some(created))),
+            Ok(Some(created)) => return Ok(Placement::of_new(created)),
             Err(error) if !is_missing(&error) => return Err(error),
             _ => {}
         }
     }
+
     let found = match catalog.get(name).await {
         Err(error) if is_missing(&error) && mode.recreate => None,
-        Err(Error::NotFound { .. }) if !mode.execute => return Ok((Placed::Created, None)),
+        Err(Error::NotFound { .. }) if !mode.execute => {
+            return Ok(Placement { placed: Placed::Created, created: None });
+        }
         // A concurrent run may be between the two writes of a creation; `create` waits for it.
         Err(error) if may_be_created(&error) && mode.execute => {
             if let Some(created) = create(catalog, planned).await? {
-                return Ok((Placed::Created, Some(created)));
+                return Ok(Placement::of_new(created));
             }
             Some(catalog.get(name).await?)
         }
@@ -104,6 +120,22 @@ async fn place(
     if let Some(found) = &found {
         check_definition(found, planned, before)?;
     }
+
+    let placed = advance_to_start(catalog, planned, found, before, mode).await?;
+    Ok(Placement { placed, created: None })
+}
+
+/// Advances a sequence to its planned start. Recreates it if it has no row, in which case `found`
+/// is `None`, or if it was already dropped at the first lookup.
+async fn advance_to_start(
+    catalog: &Catalog,
+    planned: &Planned,
+    found: Option<SequenceInfo>,
+    before: PriorState,
+    mode: WriteMode,
+) -> Result<Placed, Error> {
+    let Planned { name, definition, .. } = planned;
+
     // S12: the reviewed plan confirms the jump, and its starts were checked against the columns.
     let mut advance = Advance::above(planned.last_of_source()).max_jump(u64::MAX);
     if !mode.execute {
@@ -113,6 +145,7 @@ async fn place(
     if found.as_ref().is_none_or(|found| found.retired && before == PriorState::Dropped) {
         advance = advance.recreate(*definition);
     }
+
     let advanced = catalog.advance(name, advance).await?;
     let placed = match (found, advanced.before) {
         (Some(found), Some(before)) if advanced.recreated || before != advanced.after => {
@@ -121,7 +154,7 @@ async fn place(
         (Some(_), Some(_)) => Placed::Unchanged,
         _ => Placed::Created,
     };
-    Ok((placed, None))
+    Ok(placed)
 }
 
 /// Creates the sequence, or returns `None` if the name already exists.
@@ -160,7 +193,9 @@ pub(crate) fn check_definition(
     {
         return Ok(());
     }
-    let (sequence, expected) = (found.name.clone(), planned.definition);
+
+    let sequence = found.name.clone();
+    let expected = planned.definition;
     Err(Error::DefinitionMismatch { sequence, expected, found: found.definition })
 }
 

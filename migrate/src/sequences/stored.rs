@@ -30,7 +30,8 @@ impl StoredSequence {
     ///
     /// A dropped sequence cannot overlap once the source has advanced past its last reservation.
     pub(crate) fn may_overlap(&self, planned: &Planned, furthest: i64) -> bool {
-        let (direction, value) = (planned.direction(), self.info.timestamp.value);
+        let direction = planned.direction();
+        let value = self.info.timestamp.value;
         let is_unused =
             is_unused(&self.info) || direction.is_beyond(self.info.definition.start_value(), value);
         let is_passed = self.info.retired && !direction.is_beyond(value, furthest);

@@ -154,11 +154,13 @@ impl Sequences {
         let mut on_progress = |ScanProgress { done, total, .. }: ScanProgress<'_>| {
             (self.options.progress)(Progress { unit: "parts", done, total });
         };
+
         let summary = scan(session, &target.column, options, &mut on_progress).await;
         let summary = summary.map_err(|error| match error.source() {
             Some(cause) => format!("{error}: {cause}"),
             None => error.to_string(),
         })?;
+
         if summary.ignored > 0 {
             return Err("the target table contains an ID outside the bigint range".into());
         }

@@ -18,7 +18,7 @@ use crate::source::{Database, Found, Limit, Survey};
 use crate::supply::Fence;
 
 /// The target sequence and the measurement of each shard, or the problem with a plan entry.
-type Checked = Result<(SequenceInfo, Vec<Measured>), EntryError>;
+pub(super) type Checked = Result<(SequenceInfo, Vec<Measured>), EntryError>;
 
 /// Checks every plan entry against the source and the store. The results are in plan order.
 pub(super) async fn check_entries(
@@ -29,34 +29,46 @@ pub(super) async fn check_entries(
 ) -> Result<Vec<Checked>, Error> {
     let readings = measure_entries(shards, over).await?;
     let lookups = sequences.lookup(plan.sequences.iter()).await;
+
     let mut entries = Vec::new();
     for (entry, (readings, lookup)) in readings.into_iter().zip(lookups).enumerate() {
-        let checked = async {
-            let mut all = collect_all(shards.iter().zip(readings).map(|(shard, measured)| {
-                measured.map_err(|error| {
-                    shard.locate(read_failure(&shard.plan.sequences[entry], error))
-                })
-            }))?;
-            let target = target(plan, &plan.sequences[entry], lookup, sequences.store.location())?;
-            let value = target.timestamp.value;
-            let roll_back = Suggestion::RollBack(&plan.file);
-            let mut crossings: Vec<Result<(), _>> = Vec::new();
-            for (shard, measured) in shards.iter_mut().zip(&mut all) {
-                let (planned, source) = shard.entry(entry);
-                // The store was read after the source, so `value` covers every target ID in its rows.
-                *measured = measured.without_target_ids(source, planned, value);
-                if let Err(problem) = check_crossing(source, planned, measured).await {
-                    let restart = restart_advice(source, planned).await.unwrap_or_default();
-                    let problem = shard.locate(format!("{problem}, after {roll_back}{restart}"));
-                    crossings.push(Err(problem));
-                }
-            }
-            collect_all(crossings)?;
-            Ok((target, all))
-        };
-        entries.push(checked.await);
+        entries.push(check_entry(shards, plan, entry, readings, lookup, sequences).await);
     }
     Ok(entries)
+}
+
+/// Checks that an entry's sequence matches the plan, and that no shard has crossed the boundary.
+async fn check_entry(
+    shards: &mut [Shard<'_>],
+    plan: &Plan,
+    entry: usize,
+    readings: Vec<Result<Measured, Error>>,
+    lookup: Lookup,
+    sequences: &Sequences,
+) -> Checked {
+    let readings = shards.iter().zip(readings).map(|(shard, measured)| {
+        measured.map_err(|error| shard.locate(read_failure(&shard.plan.sequences[entry], error)))
+    });
+    let mut measurements = collect_all(readings)?;
+
+    let target = target(plan, &plan.sequences[entry], lookup, sequences.store.location())?;
+    let value = target.timestamp.value;
+
+    let roll_back = Suggestion::RollBack(&plan.file);
+    let mut crossings: Vec<Result<(), _>> = Vec::new();
+    for (shard, measured) in shards.iter_mut().zip(&mut measurements) {
+        let (planned, source) = shard.entry(entry);
+        // The store was read after the source, so `value` covers every target ID in its rows.
+        *measured = measured.without_target_ids(source, planned, value);
+        if let Err(problem) = check_crossing(source, planned, measured).await {
+            let restart = restart_advice(source, planned).await.unwrap_or_default();
+            let problem = shard.locate(format!("{problem}, after {roll_back}{restart}"));
+            crossings.push(Err(problem));
+        }
+    }
+    collect_all(crossings)?;
+
+    Ok((target, measurements))
 }
 
 /// MariaDB accepts a restart beyond a sequence's fence, which looks as if it had issued those IDs.
@@ -84,8 +96,8 @@ pub(super) fn furthest(planned: &Planned, measured: &[Measured]) -> i64 {
 /// The only reason in `accepted` that explains rows which do not interleave.
 const MOVED_ROWS: &str = "rows were moved between shards";
 
-/// Fails if the rows show that the auto-increment counters of an entry do not interleave as the plan
-/// says. Advancing them all would then make them issue the same IDs.
+/// Fails if the rows show that the auto-increment counters of an entry do not interleave as the
+/// plan says. Advancing them all would then make them issue the same IDs.
 pub(super) async fn check_sharding(
     shards: &mut [Shard<'_>],
     entry: usize,
@@ -99,10 +111,12 @@ pub(super) async fn check_sharding(
     {
         return Ok(());
     }
+
     let last = planned.last_of_source();
     let range = plan.ranges(planned).iter().copied().find(|range| range[1] == last);
     let tables = shards.iter_mut().map(|shard| shard.entry(entry));
     let tables = tables.map(|(planned, source)| (source, &planned.supply)).collect();
+
     match against_interleaving(tables, range.unwrap_or([i64::MIN, last])).await? {
         Some(evidence) => Err(EntryError(format!(
             "its counters {evidence}. If each shard has its own range, set `sharding = \"ranges\"` in \
@@ -129,7 +143,8 @@ pub(super) async fn check_crossing(
 
 /// Explains a failure to read a supply, typically because its table was renamed or dropped.
 pub(super) fn read_failure(planned: &Planned, error: Error) -> String {
-    let (kind, why) = (error.kind(), error.about(&planned.supply).in_one_line());
+    let kind = error.kind();
+    let why = error.about(&planned.supply).in_one_line();
     if kind != ErrorKind::Refused {
         return why;
     }
@@ -169,22 +184,8 @@ fn target(
     lookup: Lookup,
     location: &str,
 ) -> Result<SequenceInfo, EntryError> {
-    let StoredSequence { info, identity } = match lookup {
-        Some(Ok(known)) => known,
-        Some(Err(StoreError::NotFound { .. })) if plan.seed_record(planned).is_some() => {
-            plan.check_seed_record(planned, None)?;
-            return Err("the sequence does not exist".into());
-        }
-        Some(Err(StoreError::NotFound { .. })) => {
-            return Err(EntryError(format!(
-                "it was not seeded: run {}",
-                Suggestion::Seed(&plan.file)
-            )));
-        }
-        Some(Err(error)) => return Err(EntryError(with_hint(&error))),
-        None => return Err(STORE_UNAVAILABLE.into()),
-    };
-    let (direction, start) = (planned.direction(), planned.definition.start_value());
+    let StoredSequence { info, identity } = existing_sequence(plan, planned, lookup)?;
+
     let value = info.timestamp.value;
     if info.retired && plan.seed_record(planned).is_none() {
         return Err(EntryError(format!(
@@ -204,6 +205,7 @@ fn target(
             plan.add_columns()
         )));
     }
+
     plan.check_identity(planned, &identity, location)?;
     if !suits(&info.definition, planned) {
         return Err(EntryError(format!(
@@ -211,8 +213,10 @@ fn target(
             info.definition, planned.definition
         )));
     }
+
     check_ranges(plan, planned, value)?;
-    let is_behind = direction.is_beyond(planned.last_of_source(), value);
+    let start = planned.definition.start_value();
+    let is_behind = planned.direction().is_beyond(planned.last_of_source(), value);
     match plan.check_seed_record(planned, Some(&identity)) {
         // A plan edited after seeding is the more useful explanation of a low value.
         Err(problem) if plan.seed_record(planned).is_some() => Err(problem),
@@ -221,5 +225,25 @@ fn target(
             Suggestion::Seed(&plan.file)
         ))),
         checked => checked.map(|()| info),
+    }
+}
+
+/// Returns the sequence that a lookup has found, or explains why there is none.
+fn existing_sequence(
+    plan: &Plan,
+    planned: &Planned,
+    lookup: Lookup,
+) -> Result<StoredSequence, EntryError> {
+    match lookup {
+        Some(Ok(stored)) => Ok(stored),
+        Some(Err(StoreError::NotFound { .. })) if plan.seed_record(planned).is_some() => {
+            plan.check_seed_record(planned, None)?;
+            Err("the sequence does not exist".into())
+        }
+        Some(Err(StoreError::NotFound { .. })) => {
+            Err(EntryError(format!("it was not seeded: run {}", Suggestion::Seed(&plan.file))))
+        }
+        Some(Err(error)) => Err(EntryError(with_hint(&error))),
+        None => Err(STORE_UNAVAILABLE.into()),
     }
 }

@@ -6,7 +6,7 @@ use lamport_seq::__private::Suggestion;
 use lamport_seq::__private::text::shell_word;
 use lamport_seq::{SequenceName, StoreHandle};
 
-use super::checks::{check_entries, furthest};
+use super::checks::{Checked, check_entries, furthest};
 use super::shard::{Shard, collect_all};
 use super::{Change, Measured, Report};
 use crate::error::{EntryError, Error, Problem};
@@ -70,7 +70,8 @@ pub async fn cutover(
     change: Change,
     options: &Cutover,
 ) -> Result<Result<Report<Closed>, Vec<Problem>>, Error> {
-    cutover_with(plan, source, store, change, options, false).await
+    let only_idle = false;
+    cutover_with(plan, source, store, change, options, only_idle).await
 }
 
 /// Like [`cutover()`]. With `only_idle`, closes the entries that issue no ID while it watches, even
@@ -88,86 +89,140 @@ pub async fn cutover_with(
     only_idle: bool,
 ) -> Result<Result<Report<Closed>, Vec<Problem>>, Error> {
     let chosen = plan.chosen(only)?;
-    let is_postgres = source.databases[0].is_postgres();
-    if *in_use && is_postgres {
+    if *in_use && source.databases[0].is_postgres() {
         let message = "--in-use is not supported for PostgreSQL";
         return Err(Error::refused(message).with_hint(
             "cut over once the source is idle; until then, PostgreSQL accepts both generated IDs \
              and target IDs",
         ));
     }
+
     let mut shards = Shard::locked(plan, source, change, *over).await?;
     let sequences = Sequences::checked(store, &shards[0].source.options).await?;
     let mut blockers: Vec<_> = shards.iter().flat_map(Shard::coverage_problems).collect();
     blockers.extend(sequences.orphaned(plan).await);
-    let advice = if is_postgres {
-        ""
-    } else {
-        ": stop its writers, or pass `--in-use` if they can supply IDs from now on"
-    };
+
+    // Such a trigger may insert into any table, so the operator must choose what to close.
     let dynamic = shards.iter().find_map(|shard| dynamic_trigger(shard.source, &shard.survey));
     let dynamic = dynamic.filter(|_| only.is_empty() && !only_idle).map(str::to_owned);
-    let (mut report, mut ready, mut undecided) = (Report::new(), Vec::new(), 0);
+
+    // Check every entry before closing any.
+    let mut report = Report::new();
+    let mut ready = Vec::new();
+    let mut undecided = 0;
     let checked = check_entries(&mut shards, plan, &sequences, *over).await?;
-    for (entry, status) in checked.into_iter().enumerate().filter(|(own, _)| chosen.contains(own)) {
+    for (entry, status) in checked.into_iter().enumerate() {
+        if !chosen.contains(&entry) {
+            continue;
+        }
+
         let planned = &plan.sequences[entry];
-        let mut own = shards.iter().map(|shard| (&shard.plan.sequences[entry], &shard.survey));
-        let filling = own.find_map(|(planned, survey)| filling_trigger(planned, survey));
+        let filling = filling_trigger_in_any(&shards, entry);
         let may_move = *in_use || filling.is_some();
-        undecided += usize::from(filling.is_none() && dynamic.is_some());
-        let filled_by = filling.map(str::to_owned).or_else(|| dynamic.clone());
-        // Check every entry before closing any.
-        let checked = async {
-            let (_, measured) = status?;
-            let mut checks = Vec::new();
-            for (shard, measured) in shards.iter_mut().zip(&measured) {
-                let checked = check_shard(shard, entry, measured, filled_by.is_some()).await;
-                checks.push(checked.map_err(|why| shard.locate(why)));
-            }
-            collect_all(checks).map(|_| measured)
-        };
-        let measured = match checked.await {
+        if filling.is_none() && dynamic.is_some() {
+            undecided += 1;
+        }
+        let filled_by = filling.or_else(|| dynamic.clone());
+
+        let measured = match check_shards(&mut shards, entry, status, filled_by.is_some()).await {
             Ok(measured) => measured,
             Err(problem) => {
                 blockers.push(Problem::new(&planned.name, problem));
                 continue;
             }
         };
-        let idle = shards.iter().zip(&measured).map(|(shard, Measured { moved, over, .. })| {
-            let problem = format!("the source issued {moved} more IDs within {over:.0?}{advice}");
-            if *moved == 0 || may_move { Ok(()) } else { Err(shard.locate(problem)) }
-        });
-        if let Err(problem) = collect_all(idle) {
+        if !may_move && let Err(problem) = check_idle(&shards, &measured) {
             let problems = if only_idle { &mut report.problems } else { &mut blockers };
             problems.push(Problem::new(&planned.name, problem));
             continue;
         }
-        let (sequence, furthest) = (planned.name.clone(), furthest(planned, &measured));
+
+        let sequence = planned.name.clone();
+        let furthest = furthest(planned, &measured);
         ready.push((entry, Closed { sequence, statements: Vec::new(), furthest, filled_by }));
     }
     if !blockers.is_empty() {
         return Ok(Err(blockers));
     }
+
     for (entry, closed) in ready {
-        let mut changes = Vec::new();
-        for shard in &mut shards {
-            let own = shard.plan.sequences[entry].clone();
-            let limit = limit(&own, closed.filled_by.is_some());
-            changes.push(change.set(shard, entry, &own, limit).await);
-        }
-        let closed = collect_all(changes).map(|all| Closed { statements: all.concat(), ..closed });
+        let closed = close(&mut shards, entry, closed, change).await;
         report.add(&plan.sequences[entry].name, closed);
     }
-    if let Some(trigger) = dynamic.filter(|_| undecided > 0) {
-        let problem = format!(
-            "it may insert into any table, so {undecided} of the entries were left open. Run {} to \
-             close those that receive no rows within TIME, such as 1h, or name the ones to close with \
-             --only",
-            Suggestion::CutOverIdle(&plan.file)
-        );
-        report.problems.push(Problem::new(&format!("trigger {trigger}"), problem));
+    if undecided > 0
+        && let Some(trigger) = dynamic
+    {
+        report.problems.push(left_open(plan, &trigger, undecided));
     }
     Ok(Ok(report))
+}
+
+/// Returns a trigger, in any shard, that would fail if the entry were closed.
+fn filling_trigger_in_any(shards: &[Shard<'_>], entry: usize) -> Option<String> {
+    shards
+        .iter()
+        .find_map(|shard| filling_trigger(&shard.plan.sequences[entry], &shard.survey))
+        .map(str::to_owned)
+}
+
+/// Fails if any shard issued IDs while it was measured.
+fn check_idle(shards: &[Shard<'_>], measured: &[Measured]) -> Result<(), EntryError> {
+    let advice = if shards[0].source.is_postgres() {
+        ""
+    } else {
+        ": stop its writers, or pass `--in-use` if they can supply IDs from now on"
+    };
+
+    let idle = shards.iter().zip(measured).map(|(shard, Measured { moved, over, .. })| {
+        let problem = format!("the source issued {moved} more IDs within {over:.0?}{advice}");
+        if *moved == 0 { Ok(()) } else { Err(shard.locate(problem)) }
+    });
+    collect_all(idle).map(drop)
+}
+
+/// Applies an entry's [`limit`] in every shard, and adds the statements to `closed`.
+async fn close(
+    shards: &mut [Shard<'_>],
+    entry: usize,
+    closed: Closed,
+    change: Change,
+) -> Result<Closed, EntryError> {
+    let mut changes = Vec::new();
+    for shard in shards {
+        let planned = shard.plan.sequences[entry].clone();
+        let limit = limit(&planned, closed.filled_by.is_some());
+        changes.push(change.set(shard, entry, &planned, limit).await);
+    }
+
+    Ok(Closed { statements: collect_all(changes)?.concat(), ..closed })
+}
+
+/// Reports the entries that were not closed because `trigger` runs dynamic SQL.
+fn left_open(plan: &Plan, trigger: &str, undecided: usize) -> Problem {
+    let problem = format!(
+        "it may insert into any table, so {undecided} of the entries were left open. Run {} to \
+         close those that receive no rows within TIME, such as 1h, or name the ones to close with \
+         --only",
+        Suggestion::CutOverIdle(&plan.file)
+    );
+    Problem::new(&format!("trigger {trigger}"), problem)
+}
+
+/// Checks that every shard can close an entry, and returns their measurements.
+async fn check_shards(
+    shards: &mut [Shard<'_>],
+    entry: usize,
+    status: Checked,
+    is_filled: bool,
+) -> Result<Vec<Measured>, EntryError> {
+    let (_, measured) = status?;
+
+    let mut checks = Vec::new();
+    for (shard, measured) in shards.iter_mut().zip(&measured) {
+        let checked = check_shard(shard, entry, measured, is_filled).await;
+        checks.push(checked.map_err(|why| shard.locate(why)));
+    }
+    collect_all(checks).map(|_| measured)
 }
 
 /// Fails unless closing an entry stops all of its IDs in one database, and no ignored table.
@@ -178,11 +233,11 @@ async fn check_shard(
     is_filled: bool,
 ) -> Result<(), EntryError> {
     let planned = &shard.plan.sequences[entry];
-    if pending_statements(shard.source, planned, limit(planned, is_filled)).await?.is_empty()
-        || is_filled
-    {
+    let pending = pending_statements(shard.source, planned, limit(planned, is_filled)).await?;
+    if pending.is_empty() || is_filled {
         return Ok(());
     }
+
     if let Some(column) = ignored_column(&shard.plan, planned) {
         return Err(EntryError(format!(
             "{column} is ignored, but shares this entry's counter. Leave the entry open with \
@@ -190,6 +245,7 @@ async fn check_shard(
             shell_word(planned.name.as_str())
         )));
     }
+
     let counter = shard.counter(entry, measured.reading).await?;
     shard.check_bypass(entry, &counter)
 }

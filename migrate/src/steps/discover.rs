@@ -27,7 +27,8 @@ pub struct Discover {
 }
 
 impl Default for Discover {
-    /// Covers the whole source and measures its rate for 5 seconds, as `lseq migrate discover` does.
+    /// Covers the whole source and measures its rate for 5 seconds, as `lseq migrate discover`
+    /// does.
     fn default() -> Self {
         Self { scope: Scope::default(), head_room: None, measure: Duration::from_secs(5) }
     }
@@ -36,7 +37,8 @@ impl Default for Discover {
 /// The result of [`discover()`].
 #[derive(Debug)]
 pub struct Discovery {
-    /// The proposed plan. To seed it, [write](Self::write) it to a file and [read](Plan::read) that.
+    /// The proposed plan. To seed it, [write](Self::write) it to a file and [read](Plan::read)
+    /// that.
     pub plan: Plan,
     pub(super) review: Review,
     /// Warnings about objects that the database user lacks the privileges to see.
@@ -88,10 +90,13 @@ pub async fn discover_with(
     options: &Discover,
     decisions: &Decisions,
 ) -> Result<Discovery, Error> {
-    let (scope, Decisions { rows, sharding, .. }) = (options.scope.clone(), decisions);
+    let scope = options.scope.clone();
+    let Decisions { rows, sharding, .. } = decisions;
     let empty = Plan { scope, rows: *rows, sharding: *sharding, ..Plan::of(source).await? };
+
     let (mut discovery, _) = Draft::new(&empty, source, options, decisions).await?.finish().await?;
     discovery.review.missing.extend(shard_problems(&discovery.plan, &discovery, source).await?);
+
     if discovery.plan.sequences.is_empty() && discovery.missing().is_empty() {
         let message = "no ID columns or counters were found in the source";
         let hint = "nothing was written: check --source, --schema and --table";
@@ -146,7 +151,9 @@ pub async fn extend_with(
 
     // Without their table fences, the existing entries need a review of the stored code too.
     let shards = Shard::all(plan, source).await.map_err(interrupted)?;
-    problems.extend(shards.iter().flat_map(Shard::coverage_problems).map(|own| own.to_string()));
+    problems.extend(
+        shards.iter().flat_map(Shard::coverage_problems).map(|problem| problem.to_string()),
+    );
     problems.retain(|problem| !added.missing().contains(problem));
 
     added.review.missing.extend(problems);
@@ -177,5 +184,9 @@ async fn shard_problems(
         return Ok(Vec::new());
     }
     let shards = Shard::all(plan, source).await?;
-    Ok(shards[1..].iter().flat_map(Shard::coverage_problems).map(|own| own.to_string()).collect())
+    Ok(shards[1..]
+        .iter()
+        .flat_map(Shard::coverage_problems)
+        .map(|problem| problem.to_string())
+        .collect())
 }

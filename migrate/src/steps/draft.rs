@@ -54,52 +54,24 @@ impl<'a> Draft<'a> {
                  each has its own offset, or `--shards ranges` if each has its own range of IDs",
             ));
         }
+
         let mut shards = Shard::unscoped(existing, source).await?;
         let mut plan = Plan { shards: existing.shards.clone(), ..existing.of_shard(0) };
         let Shard { survey, source, .. } = &mut shards[0];
         decisions.apply(&mut plan, survey)?;
         survey.keep(&plan);
+
         plan.sequences.clear();
         survey.found.retain(|found| existing.entry_of(&found.supply).is_none());
         survey.unresolved.retain(|(supply, _)| existing.entry_of(supply).is_none());
-        // A renamed table would look new and get a second sequence that duplicates the first.
-        for planned in &existing.sequences {
-            if let Err(error) = source.read(&planned.supply).await {
-                let message = format!("{}: {}", planned.name, read_failure(planned, error));
-                let hint = "nothing was added: fix that plan entry first";
-                return Err(Error::refused(message).with_hint(hint));
-            }
-        }
-        let (mut review, mut columns) = (Review::default(), Columns::new());
-        let is_known = |found: &mut Found| {
-            existing.sequences.iter().any(|planned| planned.supply.overlaps(&found.supply))
-        };
-        for found in survey.found.extract_if(.., is_known) {
-            match new_columns(existing, &found) {
-                Some(new) => columns.extend(new),
-                None => review.missing.push(unplanned(existing, &found).to_string()),
-            }
-        }
-        survey.found.retain(|found| {
-            let is_open = !found.lacks_counter() && !decisions.is_independent(&found.supply);
-            let question = tenants::question(existing, &found.supply).filter(|_| is_open);
-            let is_kept = question.is_none();
-            review.missing.extend(question);
-            is_kept
-        });
+        check_readable(existing, source).await?;
+
+        let mut review = Review::default();
+        let columns = take_new_columns(existing, survey, &mut review);
+        remove_tenants(existing, decisions, survey, &mut review);
         review.derived = survey.derived.iter().map(ToString::to_string).collect();
-        let is_ready = |found: &mut Found| {
-            !is_undecided(&plan, found)
-                && (!found.supply.columns.is_empty() || decisions.replaces(&found.supply))
-        };
-        let mut found = generators::merge_clocks(survey.found.extract_if(.., is_ready));
-        let wants_table_fence =
-            plan.rows.map_or(decisions.fence == Fence::Table, |rows| rows == Rows::Move);
-        for found in found.iter_mut().filter(|found| !found.supply.columns.is_empty()) {
-            if wants_table_fence || found.lacks_counter() || found.clock.is_some() {
-                found.fence = Fence::Table;
-            }
-        }
+
+        let found = take_decided(&plan, decisions, survey);
         decisions.check_strict(&found)?;
         Ok(Self { existing, options, decisions, plan, review, shards, found, columns })
     }
@@ -110,49 +82,80 @@ impl<'a> Draft<'a> {
             if self.options.head_room.is_some() { Duration::ZERO } else { self.options.measure };
         let mut found = std::mem::take(&mut self.found);
         let measured = self.measure(&found, over).await?;
+
         let Shard { survey, source, .. } = &mut self.shards[0];
         let parts: Vec<_> = found.iter().map(|found| named_part(source, survey, found)).collect();
         let names = names(&parts, &self.existing.sequences);
         let others = other_counters(&found, &measured, survey);
         let tables = generators::unexplained_tables(&self.plan, &found, source, survey).await;
+
         let mut proposals = Vec::new();
-        for (((found, others), measured), name) in
-            found.iter_mut().zip(others).zip(measured).zip(names)
-        {
+        let inputs = measured.into_iter().zip(others).zip(names);
+        for (found, ((measured, others), name)) in found.iter_mut().zip(inputs) {
             proposals.push(self.propose(name, found, measured, others).await);
         }
+
         // A counter table that is ahead of one key may feed the others too.
-        let proposed = found.iter().zip(&proposals);
-        let mut proposed = proposed.filter_map(|(found, own)| Some((found, own.as_ref().ok()?)));
-        let table =
-            proposed.find_map(|(found, own)| generators::table_ahead(&tables, found, &own.planned));
-        self.review.missing.extend(table.clone());
+        let table_problem = found.iter().zip(&proposals).find_map(|(found, proposal)| {
+            generators::table_ahead(&tables, found, &proposal.as_ref().ok()?.planned)
+        });
+        let has_table_ahead = table_problem.is_some();
+        self.review.missing.extend(table_problem);
+
         let mut measurements = Vec::new();
         for (found, proposal) in found.into_iter().zip(proposals) {
-            let Proposal { planned, details, remarks, measured } = match proposal {
-                Ok(proposal) => proposal,
-                Err(problem) => {
-                    self.review.missing.push(format!("{}: {problem}", found.supply));
-                    // The keys of a clock stay undecided, so that another boundary can be given.
-                    let keys = found.supply.columns.iter().filter(|_| found.clock.is_some());
-                    let keys: Vec<_> = keys.map(|key| dotted(key)).collect();
-                    self.plan.independent.retain(|key| !keys.contains(key));
-                    continue;
+            match proposal {
+                Ok(proposal) => {
+                    measurements.extend(self.add_entry(found, proposal, has_table_ahead).await);
                 }
-            };
-            let clock = generators::clock_problem(&found, &planned, measured.reading);
-            if clock.is_some() || (table.is_some() && generators::is_independent(&found)) {
-                self.review.missing.extend(clock);
-                self.plan.independent.retain(|key| *key != found.supply.to_string());
-                self.shards[0].survey.found.extend(found.lacks_counter().then_some(found));
-                continue;
+                Err(problem) => self.leave_out(&found, &problem),
             }
-            self.check_fence(&planned, &found).await;
-            self.plan.details.insert(planned.name.clone(), details);
-            self.plan.sequences.push(planned);
-            self.review.remarks.push(remarks);
-            measurements.push(measured);
         }
+
+        self.review.lasts = lasts(&self.plan.sequences, &measurements, over);
+        Ok(self.into_discovery())
+    }
+
+    /// Adds a proposed entry and returns its measurement, unless a clock or a counter table seems
+    /// to generate its IDs. The operator then has to decide again.
+    async fn add_entry(
+        &mut self,
+        found: Found,
+        proposal: Proposal,
+        has_table_ahead: bool,
+    ) -> Option<Measured> {
+        let Proposal { planned, details, remarks, measured } = proposal;
+
+        let clock = generators::clock_problem(&found, &planned, measured.reading);
+        if clock.is_some() || (has_table_ahead && generators::is_independent(&found)) {
+            self.review.missing.extend(clock);
+            self.plan.independent.retain(|key| *key != found.supply.to_string());
+            if found.lacks_counter() {
+                self.shards[0].survey.found.push(found);
+            }
+            return None;
+        }
+
+        self.check_fence(&planned, &found).await;
+        self.plan.details.insert(planned.name.clone(), details);
+        self.plan.sequences.push(planned);
+        self.review.remarks.push(remarks);
+        Some(measured)
+    }
+
+    /// Reports a supply for which no entry could be proposed.
+    fn leave_out(&mut self, found: &Found, problem: &EntryError) {
+        self.review.missing.push(format!("{}: {problem}", found.supply));
+
+        // The keys of a clock stay undecided, so that another boundary can be given.
+        if found.clock.is_some() {
+            let keys: Vec<_> = found.supply.columns.iter().map(|key| dotted(key)).collect();
+            self.plan.independent.retain(|key| !keys.contains(key));
+        }
+    }
+
+    /// Completes the review with the keys, findings and routines that still need the operator.
+    fn into_discovery(self) -> (Discovery, Columns) {
         let Self { plan, mut review, mut shards, columns, .. } = self;
         let mut survey = shards.remove(0).survey;
         // One list in the plan accepts the routines of all shards.
@@ -161,20 +164,21 @@ impl<'a> Draft<'a> {
                 survey.analysis.opaque.push(routine);
             }
         }
+
         let undecided = survey.found.iter().filter(|found| is_undecided(&plan, found));
         review.undecided = undecided.map(|found| found.supply.to_string()).collect();
         if review.undecided.is_empty() {
-            review
-                .undecided
-                .extend(standalone::undecided(&plan, &survey).iter().map(ToString::to_string));
+            let counters = standalone::undecided(&plan, &survey);
+            review.undecided = counters.iter().map(ToString::to_string).collect();
         }
-        review.lasts = lasts(&plan.sequences, &measurements, over);
+
         review.missing.extend(findings(&plan, &survey).iter().map(ToString::to_string));
         let routines = open_routines(&plan, &survey).into_iter();
         review.routines = routines
             .map(|opaque| format!("{} # {}", acceptance(opaque), description(opaque)))
             .collect();
-        Ok((Discovery { plan, review, hidden: survey.hidden }, columns))
+
+        (Discovery { plan, review, hidden: survey.hidden }, columns)
     }
 
     /// Returns the measurements of each supply in all shards, or why one cannot be read.
@@ -196,6 +200,7 @@ impl<'a> Draft<'a> {
             measure(shard.source, &supplies, over).await.map_err(|error| shard.not_read(error))
         });
         let by_shard = try_join_all(shards.collect::<Vec<_>>()).await?;
+
         let of_supply = |supply: usize| {
             let each = self.shards.iter().zip(&by_shard).map(|(shard, measured)| {
                 measured[supply].as_ref().copied().map_err(|error| unreadable(shard, error))
@@ -205,6 +210,8 @@ impl<'a> Draft<'a> {
         Ok((0..found.len()).map(of_supply).collect())
     }
 
+    /// Proposes the entry of a supply from its measurements in `all` shards. `others` is the
+    /// high-water mark of any other counters that feed its columns.
     async fn propose(
         &mut self,
         name: SequenceName,
@@ -212,21 +219,24 @@ impl<'a> Draft<'a> {
         all: Result<Vec<Measured>, EntryError>,
         others: Option<i64>,
     ) -> Result<Proposal, EntryError> {
-        let (all, direction) = (all?, found.direction());
+        let all = all?;
+        let direction = found.direction();
         let shards = self.positions(found, &all).await?;
         let last_seed_row = self.last_seed_row(found, &all).await?;
-        let mut advancing = all.iter().enumerate();
-        let is_ahead = advancing.any(|(index, own)| {
-            own.reading.is_ahead(direction)
-                && own.reading.stored > last_seed_row
-                && shards.get(index).is_none_or(|own| !own.keeps_range)
+
+        // Rows ahead of the counter suggest another generator, which only a table fence stops.
+        let is_ahead = all.iter().enumerate().any(|(index, Measured { reading, .. })| {
+            let keeps_range = shards.get(index).is_some_and(|shard| shard.keeps_range);
+            reading.is_ahead(direction) && reading.stored > last_seed_row && !keeps_range
         });
-        if !needs_table_fence(&self.plan, found)
-            && self.plan.rows == Some(Rows::Stay)
-            && !(found.lacks_counter() || found.clock.is_some() || is_ahead)
-        {
+        let keeps_fence = needs_table_fence(&self.plan, found)
+            || found.lacks_counter()
+            || found.clock.is_some()
+            || is_ahead;
+        if self.plan.rows == Some(Rows::Stay) && !keeps_fence {
             found.fence = Fence::Counter;
         }
+
         let further = |a: Measured, b: &Measured| {
             if direction.is_beyond(b.furthest, a.furthest) { *b } else { a }
         };
@@ -239,21 +249,20 @@ impl<'a> Draft<'a> {
             is_wide: self.plan.rows == Some(Rows::Move) && found.fence == Fence::Table,
         };
         let (planned, mut remarks) = propose(name, found, &measured, wishes)?;
+
         if self.plan.rows.is_none() && found.fence == Fence::Counter {
             remarks.extend(found.rejections.iter().cloned());
         }
-        let start = planned.definition.start_value();
-        let last = shards.iter().position(|shard| !shard.keeps_range).unwrap_or(0);
-        let own = Planned { supply: self.plan.supply_in(last, &planned.supply), ..planned.clone() };
-        if let Err(problem) = self.shards[last].check_accepts(&own, start).await {
+        if let Err(problem) = self.check_start(&planned, &shards).await {
             if self.plan.rows == Some(Rows::Stay) {
                 self.review.missing.push(format!("{}: {problem}", planned.name));
             } else {
                 remarks.push(format!("after `extend` or `rollback`, {problem}"));
             }
         }
+
         let pool_size = self.decisions.pool_size;
-        let rows = all.iter().map(|own| own.reading.counter_rows()).min().unwrap_or(0);
+        let rows = all.iter().map(|measured| measured.reading.counter_rows()).min().unwrap_or(0);
         let column = found.counter_column.clone();
         let counter_table = column.map(|column| CounterTable { column, pool_size, rows, block: 0 });
         let details =
@@ -261,6 +270,20 @@ impl<'a> Draft<'a> {
         Ok(Proposal { planned, details, remarks, measured })
     }
 
+    /// Fails if a table would reject the entry's first ID, in a shard whose counter may move there.
+    async fn check_start(
+        &mut self,
+        planned: &Planned,
+        shards: &[ShardPosition],
+    ) -> Result<(), EntryError> {
+        let start = planned.definition.start_value();
+        let last = shards.iter().position(|shard| !shard.keeps_range).unwrap_or(0);
+        let in_shard =
+            Planned { supply: self.plan.supply_in(last, &planned.supply), ..planned.clone() };
+        self.shards[last].check_accepts(&in_shard, start).await
+    }
+
+    /// Returns the largest ID, in any shard, of the rows with fixed keys ahead of the counter.
     async fn last_seed_row(
         &mut self,
         found: &Found,
@@ -271,11 +294,13 @@ impl<'a> Draft<'a> {
         if !is_counted || found.direction() == Direction::Descending {
             return Ok(None);
         }
+
         let mut last = None;
-        for (index, (shard, own)) in self.shards.iter_mut().zip(all).enumerate() {
+        for (index, (shard, measured)) in self.shards.iter_mut().zip(all).enumerate() {
             let supply = self.plan.supply_in(index, &found.supply);
-            last =
-                last.max(last_seed_row(shard.source, &supply, &shard.survey, own.reading).await?);
+            let in_shard =
+                last_seed_row(shard.source, &supply, &shard.survey, measured.reading).await?;
+            last = last.max(in_shard);
         }
         Ok(last)
     }
@@ -302,10 +327,14 @@ impl<'a> Draft<'a> {
             let checked = shard.source.check_fence(&supply, planned.fence).await;
             problems.extend(checked.err().map(|error| shard.locate(error).0));
         }
+
         if self.plan.rows == Some(Rows::Stay) {
             problems.extend(found.rejections.iter().cloned());
-            problems.extend((planned.fence == Fence::Table).then(|| NO_TARGET_IDS.to_owned()));
+            if planned.fence == Fence::Table {
+                problems.push(NO_TARGET_IDS.to_owned());
+            }
         }
+
         let name = &planned.name;
         self.review.missing.extend(problems.iter().map(|problem| format!("{name}: {problem}")));
     }
@@ -325,16 +354,86 @@ const NO_TARGET_IDS: &str = "its IDs are not a counter's own values, so only a t
     switch it with a short downtime: see \"Keys that need a table fence\" in \
     docs/reference/migration-reference.md";
 
+/// Fails if an existing entry cannot be read. A renamed table would look new and get a second
+/// sequence that duplicates the first.
+async fn check_readable(existing: &Plan, source: &mut Database) -> Result<(), Error> {
+    for planned in &existing.sequences {
+        if let Err(error) = source.read(&planned.supply).await {
+            let message = format!("{}: {}", planned.name, read_failure(planned, error));
+            let hint = "nothing was added: fix that plan entry first";
+            return Err(Error::refused(message).with_hint(hint));
+        }
+    }
+    Ok(())
+}
+
+/// Removes the supplies that overlap an existing entry, and returns the columns that they add.
+/// Reports those that cannot simply join their entry.
+fn take_new_columns(existing: &Plan, survey: &mut Survey, review: &mut Review) -> Columns {
+    let is_known = |found: &mut Found| {
+        existing.sequences.iter().any(|planned| planned.supply.overlaps(&found.supply))
+    };
+
+    let mut columns = Columns::new();
+    for found in survey.found.extract_if(.., is_known) {
+        match new_columns(existing, &found) {
+            Some(new) => columns.extend(new),
+            None => review.missing.push(unplanned(existing, &found).to_string()),
+        }
+    }
+    columns
+}
+
+/// Removes the supplies that may use another tenant's sequence, and asks the operator about each.
+fn remove_tenants(
+    existing: &Plan,
+    decisions: &Decisions,
+    survey: &mut Survey,
+    review: &mut Review,
+) {
+    survey.found.retain(|found| {
+        let is_open = !found.lacks_counter() && !decisions.is_independent(&found.supply);
+        if is_open && let Some(question) = tenants::question(existing, &found.supply) {
+            review.missing.push(question);
+            return false;
+        }
+        true
+    });
+}
+
+/// Removes and returns the supplies that need no further answer, with a table fence if required.
+fn take_decided(plan: &Plan, decisions: &Decisions, survey: &mut Survey) -> Vec<Found> {
+    let is_ready = |found: &mut Found| {
+        !is_undecided(plan, found)
+            && (!found.supply.columns.is_empty() || decisions.replaces(&found.supply))
+    };
+    let mut found = generators::merge_clocks(survey.found.extract_if(.., is_ready));
+
+    let wants_table_fence =
+        plan.rows.map_or(decisions.fence == Fence::Table, |rows| rows == Rows::Move);
+    for found in found.iter_mut().filter(|found| !found.supply.columns.is_empty()) {
+        if wants_table_fence || found.lacks_counter() || found.clock.is_some() {
+            found.fence = Fence::Table;
+        }
+    }
+    found
+}
+
 fn unreadable(shard: &Shard<'_>, error: &Error) -> EntryError {
     let advice =
         "; if only some shards have it, leave it out with --ignore and give it a plan of its own";
     shard.locate(error.in_one_line() + if shard.index.is_some() { advice } else { "" })
 }
 
-/// Returns the columns that `found` adds to the entry of its counter, if that entry's fence suffices.
+/// Returns the columns that `found` adds to the entry of its counter, if that entry's fence
+/// suffices.
 fn new_columns(plan: &Plan, found: &Found) -> Option<Columns> {
     let mut entries = plan.sequences.iter().filter(|own| own.supply.overlaps(&found.supply));
-    let (planned, None) = (entries.next()?, entries.next()) else { return None };
+    let planned = entries.next()?;
+    if entries.next().is_some() {
+        return None;
+    }
+
     let Supply { counter, columns } = &planned.supply;
     let fits = (counter.is_some() || found.is_auto_increment())
         && *counter == found.supply.counter
@@ -357,18 +456,22 @@ fn other_counters(
     measured: &[Result<Vec<Measured>, EntryError>],
     survey: &Survey,
 ) -> Vec<Option<i64>> {
-    let positions = found.iter().zip(measured).filter_map(|(found, measured)| {
-        let each = measured.as_ref().ok()?.iter().filter_map(|own| own.reading.counter);
-        Some((
-            found.supply.counter.as_ref()?,
-            each.reduce(|a, b| found.direction().furthest(a, b))?,
-        ))
-    });
-    let positions: BTreeMap<_, _> = positions.collect();
-    let furthest = |own: &Found| {
-        let counters = own.supply.columns.iter().flat_map(|column| survey.proven_counters(column));
+    let mut positions = BTreeMap::new();
+    for (found, measured) in found.iter().zip(measured) {
+        let Some(counter) = &found.supply.counter else { continue };
+        let Ok(shards) = measured else { continue };
+
+        let values = shards.iter().filter_map(|shard| shard.reading.counter);
+        if let Some(position) = values.reduce(|a, b| found.direction().furthest(a, b)) {
+            positions.insert(counter, position);
+        }
+    }
+
+    let furthest = |found: &Found| {
+        let counters =
+            found.supply.columns.iter().flat_map(|column| survey.proven_counters(column));
         let reached = counters.filter_map(|counter| positions.get(counter).copied());
-        reached.reduce(|a, b| own.direction().furthest(a, b))
+        reached.reduce(|a, b| found.direction().furthest(a, b))
     };
     found.iter().map(furthest).collect()
 }
@@ -380,6 +483,7 @@ fn lasts(sequences: &[Planned], measurements: &[Measured], over: Duration) -> St
             lasts."
             .to_owned();
     }
+
     let days = sequences.iter().zip(measurements).filter_map(|(planned, measured)| {
         let left = planned.left(measured.furthest);
         Some((measured.days(left)?, planned, measured.lasts(left)))

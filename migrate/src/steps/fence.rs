@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use lamport_seq::{SequenceName, StoreHandle};
 
-use super::checks::check_entries;
+use super::checks::{Checked, check_entries};
 use super::shard::{Shard, collect_all};
 use super::{Change, Measured, Report};
 use crate::error::{EntryError, Error};
@@ -44,29 +44,38 @@ pub async fn fence(
 ) -> Result<Report<Fenced>, Error> {
     let mut shards = Shard::locked(plan, source, change, over).await?;
     let sequences = Sequences::checked(store, &shards[0].source.options).await?;
+
     let mut report = Report::new();
     let checked = check_entries(&mut shards, plan, &sequences, over).await?;
     for (entry, (planned, status)) in plan.sequences.iter().zip(checked).enumerate() {
-        let fenced = async {
-            let (mut statements, mut headrooms) = (Vec::new(), Vec::new());
-            for (shard, measured) in shards.iter_mut().zip(status?.1) {
-                let own = shard.plan.sequences[entry].clone();
-                // A problem in one shard must not leave the others without a fence.
-                statements
-                    .push(change.set(shard, entry, &own, Limit::Fence(own.last_of_source())).await);
-                headrooms.push((own.left(measured.furthest), measured));
-            }
-            let statements = collect_all(statements)?.concat();
-            headrooms.sort_by_key(|(left, measured)| measured.urgency(*left));
-            let (left, measured) = headrooms[0];
-            Ok::<_, EntryError>(Fenced {
-                sequence: planned.name.clone(),
-                statements,
-                left,
-                measured,
-            })
-        };
-        report.add(&planned.name, fenced.await);
+        let fenced = fence_entry(&mut shards, entry, &planned.name, status, change).await;
+        report.add(&planned.name, fenced);
     }
     Ok(report)
+}
+
+/// Fences an entry in every shard, and reports the headroom of the one that runs out first.
+async fn fence_entry(
+    shards: &mut [Shard<'_>],
+    entry: usize,
+    name: &SequenceName,
+    status: Checked,
+    change: Change,
+) -> Result<Fenced, EntryError> {
+    let (_, measurements) = status?;
+
+    let mut statements = Vec::new();
+    let mut headrooms = Vec::new();
+    for (shard, measured) in shards.iter_mut().zip(measurements) {
+        let planned = shard.plan.sequences[entry].clone();
+        let limit = Limit::Fence(planned.last_of_source());
+        // A problem in one shard must not leave the others without a fence.
+        statements.push(change.set(shard, entry, &planned, limit).await);
+        headrooms.push((planned.left(measured.furthest), measured));
+    }
+    let statements = collect_all(statements)?.concat();
+
+    headrooms.sort_by_key(|(left, measured)| measured.urgency(*left));
+    let (left, measured) = headrooms[0];
+    Ok(Fenced { sequence: name.clone(), statements, left, measured })
 }

@@ -42,6 +42,7 @@ pub(super) async fn unexplained_tables(
     if !found.iter().any(is_independent) {
         return values;
     }
+
     for column in counter_tables::likely(survey).collect::<Vec<_>>() {
         let table = Supply::of(column.clone());
         let is_explained = plan.scope.ignores(&table)

@@ -1,7 +1,7 @@
 //! The `extend` step: gives the source a range of IDs that it reserves from the target.
 //!
-//! The range is recorded in the plan before the source changes. An interrupted run leaves at most an
-//! unused range, and the next run reserves another.
+//! The range is recorded in the plan before the source changes. An interrupted run leaves at most
+//! an unused range, and the next run reserves another.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use super::{Change, Measured, Report};
 use crate::error::{EntryError, Error, with_hint};
 use crate::plan::{Plan, Planned};
 use crate::rules::limits::pending_statements;
-use crate::rules::{State, end_of_columns};
+use crate::rules::{Counter, State, end_of_columns};
 use crate::sequences::Sequences;
 use crate::source::{Limit, Source};
 use crate::supply::Fence;
@@ -67,22 +67,30 @@ pub async fn add_headroom(
     let mut shards = Shard::locked(plan, source, change, options.over).await?;
     plan.seeded.clone_from(&shards[0].plan.seeded);
     let sequences = Sequences::checked(store, &shards[0].source.options).await?;
+
     let mut report = Report::new();
     let checked = check_entries(&mut shards, plan, &sequences, options.over).await?;
-    for (entry, status) in checked.into_iter().enumerate().filter(|(own, _)| chosen.contains(own)) {
+    for (entry, status) in checked.into_iter().enumerate() {
+        if !chosen.contains(&entry) {
+            continue;
+        }
+
         let extended = async {
             let (target, measured) = status?;
             let value = target.timestamp.value;
             check_sharding(&mut shards, entry).await?;
+
             let shards = shards.iter_mut().zip(measured);
             let mut shards: Vec<_> =
                 shards.filter(|(shard, _)| !shard.has_own_range(entry)).collect();
             let Some(need) = Need::of(plan, entry, value, &mut shards, options).await? else {
                 return Ok(None);
             };
+
             let range = need.reserve(plan, entry, value, &sequences, change).await?;
             need.grant(plan, entry, &mut shards, range, change).await.map(Some)
         };
+
         if let Some(extended) = extended.await.transpose() {
             report.add(&plan.sequences[entry].name, extended);
         }
@@ -96,6 +104,8 @@ struct Need {
     ids: u64,
     /// The fewest IDs that are of any use to the counter.
     fewest: u64,
+    /// How many IDs a counter skips at the start of its range, to keep its offset and its pools.
+    skipped: u64,
     /// The last ID that the columns can store.
     end: i64,
     /// Why only the operator can move the generator.
@@ -111,48 +121,84 @@ impl Need {
         shards: &mut [(&mut Shard<'_>, Measured)],
         options: &Headroom,
     ) -> Result<Option<Self>, EntryError> {
-        let (planned, is_named) = (&plan.sequences[entry], !options.only.is_empty());
+        let planned = &plan.sequences[entry];
+        let is_named = !options.only.is_empty();
         let direction = planned.direction();
-        let (mut is_needed, mut per_day, mut skipped) = (is_named, 0.0_f64, 0_u64);
-        let mut need = Self { ids: 0, fewest: 1, end: direction.after(0, u64::MAX), manual: None };
+
+        let mut need =
+            Self { ids: 0, fewest: 1, skipped: 0, end: direction.after(0, u64::MAX), manual: None };
+        let mut is_needed = is_named;
+        let mut per_day = 0.0_f64;
         let mut counters = Vec::new();
         for (shard, measured) in shards.iter_mut() {
             let watched = shard.position(entry, *measured).await;
-            match (watched.is_closed, is_named) {
-                (true, true) => return Err(shard.locate("the source is closed by `cutover`")),
-                (true, false) => return Ok(None),
-                (false, _) => {}
+            if watched.is_closed && is_named {
+                return Err(shard.locate("the source is closed by `cutover`"));
             }
-            let is_soon = measured.days(watched.left).is_some_and(|own| own < options.days.into());
+            if watched.is_closed {
+                return Ok(None);
+            }
+
+            let is_soon =
+                measured.days(watched.left).is_some_and(|days| days < options.days.into());
             is_needed |= is_soon || is_low(plan, &watched);
             per_day = per_day.max(measured.per_day());
+
             let counter = shard.counter(entry, measured.reading).await;
             let counter = counter.map_err(|error| shard.locate(error))?;
             is_needed |= shard.lacks_last_range(entry)
                 || counter.state == State::BeforeRange
                 || (counter.state == State::Repeating && counter.manual.is_none());
-            need.manual = need.manual.or_else(|| counter.manual.clone());
+
+            need.add_shard(shard, entry, &counter);
             counters.push(counter);
-            // A SQLite table without `AUTOINCREMENT` continues after its largest row.
-            if need.manual.is_none() && measured.reading.counter.is_none() {
-                need.manual = Some("its IDs do not come from a counter".to_owned());
-            }
-            let own = &shard.plan.sequences[entry];
-            need.end = direction.nearest(need.end, end_of_columns(own, &shard.survey));
-            // A counter skips some IDs at the start of its range, to keep its offset and its pools.
-            let pool = shard.source.counter_table(&own.supply).map(|(_, pool)| pool.into());
-            let step = shard.increment(entry);
-            skipped = skipped.max(pool.unwrap_or((step - 1).saturating_mul(2)));
-            // A sequence needs several values between its bounds.
-            if own.supply.counter.is_some() {
-                need.fewest =
-                    need.fewest.max(pool.unwrap_or(step.saturating_mul(2).saturating_add(1)));
-            }
         }
         if !is_needed {
             return Ok(None);
         }
-        if let Some(why) = need.manual.as_ref().filter(|_| planned.fence == Fence::Counter) {
+
+        need.check_generator(plan, planned, options)?;
+        check_shards(shards, &counters, entry, value).await?;
+
+        let ids = options.ids.unwrap_or_else(|| default_headroom(per_day, need.end));
+        need.ids = ids.max(need.fewest).saturating_add(need.skipped);
+        need.fewest = need.fewest.saturating_add(need.skipped);
+        Ok(Some(need))
+    }
+
+    /// Takes the counter and the columns of one shard into account.
+    fn add_shard(&mut self, shard: &Shard<'_>, entry: usize, counter: &Counter) {
+        if self.manual.is_none() {
+            self.manual.clone_from(&counter.manual);
+        }
+        // A SQLite table without `AUTOINCREMENT` continues after its largest row.
+        if self.manual.is_none() && counter.reading.counter.is_none() {
+            self.manual = Some("its IDs do not come from a counter".to_owned());
+        }
+
+        let planned = &shard.plan.sequences[entry];
+        self.end = planned.direction().nearest(self.end, end_of_columns(planned, &shard.survey));
+
+        let pool = shard.source.counter_table(&planned.supply).map(|(_, pool)| pool.into());
+        let step = shard.increment(entry);
+        self.skipped = self.skipped.max(pool.unwrap_or((step - 1).saturating_mul(2)));
+
+        // A sequence needs several values between its bounds.
+        if planned.supply.counter.is_some() {
+            self.fewest = self.fewest.max(pool.unwrap_or(step.saturating_mul(2).saturating_add(1)));
+        }
+    }
+
+    /// Fails if the IDs come from a generator that this step can neither move nor predict.
+    fn check_generator(
+        &self,
+        plan: &Plan,
+        planned: &Planned,
+        options: &Headroom,
+    ) -> Result<(), EntryError> {
+        if planned.fence == Fence::Counter
+            && let Some(why) = &self.manual
+        {
             return Err(EntryError(format!(
                 "cannot move the source past the target's IDs, because {why}"
             )));
@@ -160,21 +206,7 @@ impl Need {
         if plan.details(planned).is_clock && options.ids.is_none() {
             return Err("its IDs come from a clock: state how far it may go with --headroom".into());
         }
-        let mut checks = Vec::new();
-        for ((shard, _), counter) in shards.iter_mut().zip(&counters) {
-            let (own, source) = shard.entry(entry);
-            let can_fence =
-                pending_statements(source, own, Limit::Fence(own.last_of_source())).await;
-            checks.push(can_fence.map(drop).map_err(|error| shard.locate(error)));
-            checks.push(
-                shard.check_move(entry, counter, value).await.map_err(|why| shard.locate(why)),
-            );
-        }
-        collect_all(checks)?;
-        let ids = options.ids.unwrap_or_else(|| default_headroom(per_day, need.end));
-        let [ids, fewest] =
-            [ids.max(need.fewest), need.fewest].map(|own| own.saturating_add(skipped));
-        Ok(Some(Self { ids, fewest, ..need }))
+        Ok(())
     }
 
     /// Reserves a range from the sequence, which is at `value`, and records it.
@@ -187,12 +219,15 @@ impl Need {
         change: Change,
     ) -> Result<[i64; 2], EntryError> {
         let planned = plan.sequences[entry].clone();
-        let (direction, definition) = (planned.direction(), planned.definition);
+        let direction = planned.direction();
+        let definition = planned.definition;
         let target_end = direction.furthest(definition.min_value(), definition.max_value());
+
         // The target keeps at least half of its IDs.
         let ids = self.ids.min(direction.distance(value, self.end));
         let ids = ids.min(direction.distance(value, target_end) / 2);
-        let full = |value| {
+
+        let no_ids_left = |value| {
             format!(
                 "the target is at {value} and the source's columns end at {}, so no IDs are left for \
                  the source: cut over, or widen the columns",
@@ -200,23 +235,27 @@ impl Need {
             )
         };
         if ids < self.fewest {
-            return Err(EntryError(full(value)));
+            return Err(EntryError(no_ids_left(value)));
         }
         if definition.increment_by() != direction.unit() {
             return Err("its sequence must count by 1".into());
         }
+
         if !change.execute {
             return Ok([direction.after(value, 1), direction.after(value, ids)]);
         }
+
         let timeout = sequences.options.timeout;
         let sequence = Sequence::open(&sequences.store, &planned.name).timeout(timeout);
         let sequence = sequence.max_jump(ids).prefetch(false);
         let reserved = async { sequence.await?.reserve(ids).await }.await;
         let reserved = reserved.map_err(|error| with_hint(&error))?;
+
         let range = [reserved.first(), direction.nearest(reserved.last(), self.end)];
         if direction.is_beyond(range[0], range[1]) {
-            return Err(EntryError(full(reserved.last())));
+            return Err(EntryError(no_ids_left(reserved.last())));
         }
+
         plan.add_range(&planned, range, timeout).map_err(|error| {
             format!("{}; the source was not changed, so run this step again", error.in_one_line())
         })?;
@@ -234,27 +273,32 @@ impl Need {
     ) -> Result<Extended, EntryError> {
         let planned = &plan.sequences[entry];
         let before = first.saturating_sub(planned.direction().unit());
-        let (mut changes, mut has_gap) = (Vec::new(), false);
+
+        let mut changes = Vec::new();
+        let mut has_gap = false;
         for (shard, measured) in shards {
             shard.set_gaps(&plan.gaps(planned, Some(range)), entry);
             shard.plan.seeded.clone_from(&plan.seeded);
-            let own = &shard.plan.sequences[entry];
-            has_gap |= own.last_of_source() != before;
+            let in_shard = &shard.plan.sequences[entry];
+            has_gap |= in_shard.last_of_source() != before;
+
             // IDs that are computed from a counter would pass the new range if it jumped there.
             let is_ahead = measured.reading.is_ahead(planned.direction());
             let supply = if self.manual.is_some() && is_ahead {
-                own.supply.without_counter()
+                in_shard.supply.without_counter()
             } else {
-                own.supply.clone()
+                in_shard.supply.clone()
             };
-            let own = Planned { supply, ..own.clone() };
+            let in_shard = Planned { supply, ..in_shard.clone() };
             let limit = Limit::Extend { last: before, boundary: last };
-            changes.push(change.set(shard, entry, &own, limit).await);
+            changes.push(change.set(shard, entry, &in_shard, limit).await);
         }
+
         let unfinished = |problem| {
             format!("{problem}. To finish, run this step again with `--only {}`", planned.name)
         };
         let statements = collect_all(changes).map_err(unfinished)?.concat();
+
         match &self.manual {
             Some(why) if has_gap && !plan.details(planned).is_clock => Err(EntryError(format!(
                 "the fence {} the IDs from {first} to {last}, but the source may not have moved \
@@ -264,4 +308,24 @@ impl Need {
             _ => Ok(Extended { sequence: planned.name.clone(), range, statements }),
         }
     }
+}
+
+/// Fails unless every shard can be fenced, and its tables accept the first ID past `value`.
+async fn check_shards(
+    shards: &mut [(&mut Shard<'_>, Measured)],
+    counters: &[Counter],
+    entry: usize,
+    value: i64,
+) -> Result<(), EntryError> {
+    let mut checks = Vec::new();
+    for ((shard, _), counter) in shards.iter_mut().zip(counters) {
+        let (planned, source) = shard.entry(entry);
+        let can_fence =
+            pending_statements(source, planned, Limit::Fence(planned.last_of_source())).await;
+        checks.push(can_fence.map(drop).map_err(|error| shard.locate(error)));
+
+        let can_move = shard.check_move(entry, counter, value).await;
+        checks.push(can_move.map_err(|why| shard.locate(why)));
+    }
+    collect_all(checks).map(drop)
 }

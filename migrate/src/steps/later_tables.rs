@@ -15,25 +15,34 @@ use crate::supply::{Fence, Supply};
 /// Returns a warning for each such table. The shard's survey must cover the whole schema.
 pub(super) async fn warnings(shard: &mut Shard<'_>, sequences: &Sequences) -> Vec<Problem> {
     let Shard { plan, survey, source, .. } = shard;
-    let (mut warnings, mut unknown) = (Vec::new(), Vec::new());
+    let mut warnings = Vec::new();
+    let mut unknown = Vec::new();
+
     for key in survey.found.iter().filter(|key| key.feed != Feed::Expression) {
         let [column] = &key.supply.columns[..] else { continue };
         let Ok(name) = SequenceName::new(column[1].as_str()) else { continue };
-        if plan.sequences.iter().any(|own| own.name == name || own.supply.overlaps(&key.supply)) {
+        let is_planned = plan
+            .sequences
+            .iter()
+            .any(|planned| planned.name == name || planned.supply.overlaps(&key.supply));
+        if is_planned {
             continue;
         }
+
         let mut supply = key.supply.clone();
         if key.lacks_counter() {
             let mut counters = survey.standalone.iter();
             supply.counter =
-                counters.find(|own| standalone::belongs_to(own, column, survey)).cloned();
+                counters.find(|counter| standalone::belongs_to(counter, column, survey)).cloned();
         }
+
         let warning = match StoredSequence::get(&sequences.catalog(), &name).await {
             Ok(stored) => advice(source, key, &supply, &stored).await,
             Err(StoreError::NotFound { .. } | StoreError::KeyRequired { .. }) => {
-                let has_none = key.lacks_counter() && supply.counter.is_none();
-                let is_listed = has_none && !history::is_history(column, survey);
-                unknown.extend(is_listed.then(|| supply.to_string()));
+                let lacks_counter = key.lacks_counter() && supply.counter.is_none();
+                if lacks_counter && !history::is_history(column, survey) {
+                    unknown.push(supply.to_string());
+                }
                 continue;
             }
             // Each further lookup would also wait for the timeout.
@@ -46,9 +55,12 @@ pub(super) async fn warnings(shard: &mut Shard<'_>, sequences: &Sequences) -> Ve
         let warning = warning.unwrap_or_else(|why| Some(format!("was not checked: {why}")));
         warnings.extend(warning.map(|warning| Problem::new(&supply, warning)));
     }
-    let warning = "has no known counter. If it takes its IDs from a sequence outside the plan, drop \
-        that sequence, and give the table a counter that starts beyond it";
-    warnings.extend((!unknown.is_empty()).then(|| Problem::new(&unknown.join(", "), warning)));
+
+    if !unknown.is_empty() {
+        let warning = "has no known counter. If it takes its IDs from a sequence outside the plan, \
+            drop that sequence, and give the table a counter that starts beyond it";
+        warnings.push(Problem::new(&unknown.join(", "), warning));
+    }
     warnings
 }
 
@@ -59,12 +71,16 @@ async fn advice(
     supply: &Supply,
     StoredSequence { info, .. }: &StoredSequence,
 ) -> Result<Option<String>, EntryError> {
-    let (name, value, direction) = (&info.name, info.timestamp.value, key.direction());
+    let name = &info.name;
+    let value = info.timestamp.value;
+    let direction = key.direction();
+
     // A fence belongs to another plan, whose rollback returns this key.
     let unfence = Limit::Reopen { last: direction.before_all(), boundary: value };
     if !source.statements(supply, Fence::Counter, unfence).await?.is_empty() {
         return Ok(None);
     }
+
     let last = direction.furthest(value, source.read(supply).await?.stored.unwrap_or(value));
     let repair = match source.counter_after(key, supply, last).await? {
         Some(statements) if statements.is_empty() && info.retired => return Ok(None),
@@ -72,6 +88,7 @@ async fn advice(
         Some(statements) => format!("run this SQL: {};", statements.join("; ")),
         None => format!("rebuild the table with a counter that starts after {last}"),
     };
+
     let drop = Suggestion::Drop(name.as_str());
     let steps = if info.retired {
         repair

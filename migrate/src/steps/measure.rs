@@ -33,24 +33,27 @@ impl Measured {
     ) -> Self {
         // Track the counter and the column separately: a manually inserted high ID would hide
         // counter movement.
-        let moved = |from: Option<i64>, to: Option<i64>| match (from, to) {
+        let distance = |from: Option<i64>, to: Option<i64>| match (from, to) {
             (Some(from), Some(to)) => direction.distance(from, to),
             // The table was empty, but its counter may already have been far along.
             (None, Some(to)) => direction.distance(earlier.furthest(direction), to).max(1),
             (_, None) => 0,
         };
-        let counted = moved(earlier.counter, reading.counter);
+        let counted = distance(earlier.counter, reading.counter);
+
         // After `rollback` the counter is far ahead of the stored IDs. That gap is not traffic.
-        let stored = match (counted, earlier.stored, earlier.counter) {
-            (1.., Some(stored), Some(last)) => Some(direction.furthest(stored, last)),
+        let stored = match (earlier.stored, earlier.counter) {
+            (Some(stored), Some(last)) if counted > 0 => Some(direction.furthest(stored, last)),
             _ => earlier.stored,
         };
+
         // Any row of a counter table may be the busy one, and so may any of its tables.
         let by_row = earlier.rows.zip(reading.rows).map_or(0, |(from, to)| {
             let has_new_ids = to.stored > from.stored && reading.stored.is_some();
             u64::try_from(to.counted - from.counted).unwrap_or(0).max(has_new_ids.into())
         });
-        let moved = counted.max(moved(stored, reading.stored)).max(by_row);
+
+        let moved = counted.max(distance(stored, reading.stored)).max(by_row);
         Self { earlier, reading, furthest: reading.furthest(direction), moved, over }
     }
 
@@ -65,7 +68,9 @@ impl Measured {
         if planned.fence == Fence::Table || !source.has_counters() {
             return self;
         }
-        let (direction, boundary) = (planned.direction(), planned.last_of_source());
+
+        let direction = planned.direction();
+        let boundary = planned.last_of_source();
         let source_only = |reading: Reading| {
             let is_target_id = reading.stored.is_some_and(|id| {
                 direction.is_beyond(id, boundary) && !direction.is_beyond(id, value)
@@ -80,6 +85,7 @@ impl Measured {
                 _ => reading,
             }
         };
+
         Self::new(source_only(self.earlier), source_only(self.reading), self.over, direction)
     }
 
@@ -123,26 +129,33 @@ pub(super) async fn measure(
 ) -> Result<Vec<Result<Measured, Error>>, Error> {
     let total = supplies.len() as u64 * if over.is_zero() { 1 } else { 2 };
     let mut readings = 0;
+
     let mut first = Vec::new();
     for (supply, _) in supplies {
         first.push((read(source, supply).await?, Instant::now()));
         readings += 1;
         source.progress("readings", readings, total);
     }
+
     let mut measured = Vec::with_capacity(first.len());
-    for ((supply, direction), (earlier, at)) in supplies.iter().zip(first) {
+    for ((supply, direction), (earlier, read_at)) in supplies.iter().zip(first) {
         let direction = *direction;
         let earlier = match earlier {
-            Ok(earlier) if !over.is_zero() => earlier,
-            only => {
-                let only = only.map(|only| Measured::new(only, only, Duration::ZERO, direction));
-                measured.push(only);
+            Ok(only) if over.is_zero() => {
+                measured.push(Ok(Measured::new(only, only, Duration::ZERO, direction)));
+                continue;
+            }
+            Ok(earlier) => earlier,
+            Err(error) => {
+                measured.push(Err(error));
                 continue;
             }
         };
-        sleep(over.saturating_sub(at.elapsed())).await;
+
+        sleep(over.saturating_sub(read_at.elapsed())).await;
         let later = read(source, supply).await?;
-        measured.push(later.map(|later| Measured::new(earlier, later, at.elapsed(), direction)));
+        measured
+            .push(later.map(|later| Measured::new(earlier, later, read_at.elapsed(), direction)));
         readings += 1;
         source.progress("readings", readings, total);
     }

@@ -50,8 +50,8 @@ impl<T> Report<T> {
     ///
     /// # Errors
     ///
-    /// Lists the problems. The kind is [`ErrorKind::Unavailable`] if a write has an unknown outcome,
-    /// and otherwise [`ErrorKind::Refused`].
+    /// Lists the problems. The kind is [`ErrorKind::Unavailable`] if a write has an unknown
+    /// outcome, and otherwise [`ErrorKind::Refused`].
     pub fn into_result(self) -> Result<Vec<T>, Error> {
         if self.problems.is_empty() {
             return Ok(self.done);

@@ -41,6 +41,7 @@ impl Shard<'_> {
         let Some(counter) = self.open_counter(entry, position).await? else { return Ok(()) };
         self.check_position(entry, &counter, position.left).await?;
         self.check_bypass(entry, &counter)?;
+
         if let State::Incomplete { evidence } = counter.state {
             return Err(EntryError(format!(
                 "{evidence}, and the application would start a missing row again at 0. Insert that \
@@ -48,6 +49,7 @@ impl Shard<'_> {
                  is gone, lower `rows` in the plan entry"
             )));
         }
+
         if self.lacks_last_range(entry) {
             return Err(EntryError(format!(
                 "the source is not in the last range that the plan gives it: it was restored and may \
@@ -108,6 +110,7 @@ impl Shard<'_> {
             _ if self.is_meant_to_stop(entry) => return Ok(()),
             _ => "the source has no IDs left, so its inserts fail",
         };
+
         Err(EntryError(format!(
             "{problem}: cut over, or run {}",
             Suggestion::Extend(&self.plan.file)
@@ -138,13 +141,17 @@ impl Shard<'_> {
         let Some(counter) = reading.nearest_counter().filter(|_| manual.is_none()) else {
             return Ok(());
         };
+
         let planned = &self.plan.sequences[entry].clone();
         let direction = planned.direction();
         let increment = self.increment(entry);
         let pool = self.source.counter_table(&planned.supply).map(|(_, pool)| pool.into());
-        let next = direction.after(counter, u64::from(pool.is_none()));
+
+        // The reading of a counter table is its next ID, and that of any other counter its last.
+        let next = if pool.is_some() { counter } else { direction.after(counter, 1) };
         let from = direction.furthest(next, direction.after(last, pool.unwrap_or(increment)));
         let id = direction.align(from, next, increment.try_into().unwrap_or(1));
+
         // Hibernate starts a row at 0, and its IDs at 1.
         self.check_accepts(planned, if id == 0 { direction.unit() } else { id }).await
     }
@@ -161,6 +168,7 @@ impl Shard<'_> {
             if planned.accepted.as_ref().is_some_and(|reason| reason.contains(&waiver)) {
                 continue;
             }
+
             if let Some(rejection) = self.source.rejection(column, id).await? {
                 return Err(EntryError(format!(
                     "{rejection}: add a partition or change the constraint. If the table never \
@@ -186,7 +194,8 @@ impl Shard<'_> {
             (true, Some(Rows::Stay)) => {
                 "the source still has a table fence, which rejects target IDs"
             }
-            // A table fence, which the first release always installed, is stricter and also suffices.
+            // A table fence, which the first release always installed, is stricter and also
+            // suffices.
             (true, _) => return Ok(()),
         };
         Err(EntryError(format!("{problem}; run {}", Suggestion::Fence(&self.plan.file))))
@@ -201,9 +210,11 @@ impl Shard<'_> {
         if let Limit::Extend { boundary, .. } = limit {
             self.plan.sequences[entry].move_boundary(boundary);
         }
+
         let (planned, source) = self.entry(entry);
         let reading = source.read(&planned.supply).await;
         let reading = reading.map_err(|error| read_failure(planned, error))?;
+
         if let Limit::Reopen { .. } = limit {
             if source.has_counters() && !source.holds(&planned.supply, planned.fence, limit).await {
                 return Err("the source was changed meanwhile".into());
@@ -211,14 +222,17 @@ impl Shard<'_> {
             let counter = self.counter(entry, reading).await?;
             return self.check_next_id(entry, &counter).await;
         }
+
         let measured = Measured::new(reading, reading, Duration::ZERO, planned.direction());
         let position = self.position(entry, measured).await;
         self.check_fence(entry).await?;
+
         let (planned, source) = self.entry(entry);
         check_crossing(source, planned, &position.measured).await?;
         if matches!(limit, Limit::Close(_)) && !position.is_closed && has_fence(planned, source) {
             return Err("the source is still open: run this step again".into());
         }
+
         let Some(counter) = self.open_counter(entry, &position).await? else { return Ok(()) };
         self.check_position(entry, &counter, position.left).await
     }

@@ -43,12 +43,17 @@ pub(super) fn propose(
     measured: &Measured,
     Wishes { others, headroom, per_day, is_wide, is_strict }: Wishes,
 ) -> Result<(Planned, Vec<String>), EntryError> {
-    let (direction, furthest, end) = (found.direction(), measured.furthest, found.end_of_columns());
+    let direction = found.direction();
+    let furthest = measured.furthest;
+    let end = found.end_of_columns();
     let (min, max) = if is_wide { (i64::MIN, i64::MAX) } else { found.bounds };
+
+    // The headroom starts beyond the other counters too, unless they have reached the columns' end.
     let others = others.filter(|id| direction.is_beyond(end, *id));
     let from = others.map_or(furthest, |id| direction.furthest(furthest, id));
     let left = direction.distance(from, end);
     let target_left = direction.distance(from, direction.furthest(min, max));
+
     let wanted = match found.clock {
         Some(last) if direction.is_beyond(last, from) => direction.distance(from, last),
         Some(last) => {
@@ -58,6 +63,7 @@ pub(super) fn propose(
         }
         None => headroom.unwrap_or_else(|| default_headroom(per_day, end).min(target_left / 2)),
     };
+    // If the target's range is wider, the source still cannot pass the end of its columns.
     let wanted = if target_left > left { wanted.min(left) } else { wanted };
     if wanted >= target_left {
         return Err(EntryError(format!(
@@ -66,21 +72,26 @@ pub(super) fn propose(
             if max == i64::MAX { "" } else { "; with `--rows move`, the target is a bigint" }
         )));
     }
+
     let start = direction.after(from, wanted + 1);
+    let is_ascending = direction.unit() > 0;
     let definition = Definition::builder()
         .start_value(start)
         .strict(is_strict)
         .increment_by(direction.unit())
-        .min_value(if direction.unit() > 0 { start.min(1) } else { min })
-        .max_value(if direction.unit() > 0 { max } else { start.max(-1) })
+        .min_value(if is_ascending { start.min(1) } else { min })
+        .max_value(if is_ascending { max } else { start.max(-1) })
         .build()
         .map_err(|error| error.to_string())?;
+
     let mut remarks = remarks(found, measured, end, left);
     if target_left > left && !remarks.is_empty() {
         remarks.push(format!("once the target passes {end}, a rollback needs a wider column"));
     }
     remarks.extend(found.remarks.iter().cloned());
-    let (supply, fence) = (found.supply.clone(), found.fence);
+
+    let supply = found.supply.clone();
+    let fence = found.fence;
     Ok((Planned { name, definition, furthest, supply, fence, accepted: None }, remarks))
 }
 
@@ -103,6 +114,7 @@ fn remarks(found: &Found, measured: &Measured, end: i64, left: u64) -> Vec<Strin
         let lasts = measured.lasts(left);
         remarks.push(format!("its column ends at {end}: {left} IDs remain, {lasts}"));
     }
+
     if let (Some(counted), Some(stored)) = (measured.reading.counter, measured.reading.stored)
         && found.direction().is_beyond(stored, counted)
         && found.fence == Fence::Counter
@@ -128,6 +140,7 @@ pub(super) fn names(supplies: &[Supply], existing: &[Planned]) -> Vec<SequenceNa
             *uses.entry(candidate).or_default() += 1;
         }
     }
+
     let mut name = |supply| {
         let candidates = candidates(supply);
         let numbered = (2..).map(|number| format!("sequence-{number}"));
@@ -135,6 +148,7 @@ pub(super) fn names(supplies: &[Supply], existing: &[Planned]) -> Vec<SequenceNa
         let mut names = unique.chain(numbered).filter_map(|name| SequenceName::new(name).ok());
         names.find(|name| taken.insert(name.clone()))
     };
+
     supplies
         .iter()
         .map(|supply| name(supply).unwrap_or_else(|| unreachable!("numbered names never run out")))

@@ -55,54 +55,90 @@ pub async fn rollback(
     let chosen: BTreeSet<_> = plan.chosen(only)?.into_iter().collect();
     let mut shards = Shard::locked(plan, source, change, Duration::ZERO).await?;
     let sequences = Sequences::checked(store, &shards[0].source.options).await?;
-    let mut report = Report::new();
-    let mut stages = [Vec::new(), Vec::new()];
+
     let mut finished = vec![Ok(()); chosen.len()];
     if change.execute {
         let names = chosen.iter().map(|entry| plan.sequences[*entry].name.clone());
         finished = sequences.finish_drops(names.collect()).await;
     }
+
+    // A counter returns only after the entries that rely on its fence.
+    let mut report = Report::new();
+    let mut first_stage = Vec::new();
+    let mut second_stage = Vec::new();
     for (entry, finished) in chosen.into_iter().zip(finished) {
-        // A counter returns only after the entries that rely on its fence.
         let waiting = dependents(&plan.sequences[entry], plan, &shards[0].survey);
         match finished {
-            Ok(()) => stages[usize::from(!waiting.is_empty())].push((entry, waiting)),
+            Ok(()) if waiting.is_empty() => first_stage.push((entry, waiting)),
+            Ok(()) => second_stage.push((entry, waiting)),
             Err(problem) => report.problems.push(problem),
         }
     }
-    for stage in stages {
-        let mut ready = Vec::new();
-        for (entry, waiting) in stage {
-            if let Some(other) = first_active(plan, &waiting, &report.done, &sequences).await {
-                let problem = format!(
-                    "its counter may feed `{other}`, which has no other fence: roll that back \
-                     first, or list its key in `independent` under [scope] if no counter feeds it"
-                );
-                report.problems.push(Problem::new(&plan.sequences[entry].name, problem));
-                continue;
-            }
-            match prepare(plan, entry, &mut shards, &sequences, change).await {
-                Ok(prepared) => ready.extend(prepared),
-                Err(problem) => report.problems.push(problem),
-            }
-        }
-        let infos = ready.iter().map(|ready| ready.info.clone());
-        let infos = if change.execute {
-            sequences.drop_all(infos.collect()).await
-        } else {
-            infos.map(Ok).collect()
-        };
-        for (ready, info) in ready.into_iter().zip(infos) {
-            let resumed =
-                async { resume(plan, Ready { info: info?, ..ready }, &mut shards, change).await };
-            match resumed.await {
-                Ok(returned) => report.done.push(returned),
-                Err(problem) => report.problems.push(problem),
-            }
-        }
+
+    for stage in [first_stage, second_stage] {
+        let ready = prepare_stage(plan, stage, &mut shards, &sequences, change, &mut report).await;
+        drop_and_resume(plan, ready, &mut shards, &sequences, change, &mut report).await;
     }
+
     report.problems.extend(sequences.orphaned(plan).await);
     Ok(report)
+}
+
+/// Returns the entries that can be rolled back, and reports the others. Each entry of `stage` comes
+/// with those that must have been rolled back before it.
+async fn prepare_stage(
+    plan: &Plan,
+    stage: Vec<(usize, Vec<&Planned>)>,
+    shards: &mut [Shard<'_>],
+    sequences: &Sequences,
+    change: Change,
+    report: &mut Report<Returned>,
+) -> Vec<Ready> {
+    let mut ready = Vec::new();
+    for (entry, waiting) in stage {
+        if let Some(other) = first_active(plan, &waiting, &report.done, sequences).await {
+            let problem = format!(
+                "its counter may feed `{other}`, which has no other fence: roll that back \
+                 first, or list its key in `independent` under [scope] if no counter feeds it"
+            );
+            report.problems.push(Problem::new(&plan.sequences[entry].name, problem));
+            continue;
+        }
+
+        match prepare(plan, entry, shards, sequences, change).await {
+            Ok(prepared) => ready.extend(prepared),
+            Err(problem) => report.problems.push(problem),
+        }
+    }
+    ready
+}
+
+/// Drops the sequences, so that they reserve no more IDs, and then resumes the source after each.
+async fn drop_and_resume(
+    plan: &Plan,
+    ready: Vec<Ready>,
+    shards: &mut [Shard<'_>],
+    sequences: &Sequences,
+    change: Change,
+    report: &mut Report<Returned>,
+) {
+    let infos = ready.iter().map(|ready| ready.info.clone());
+    let infos = if change.execute {
+        sequences.drop_all(infos.collect()).await
+    } else {
+        infos.map(Ok).collect()
+    };
+
+    for (ready, info) in ready.into_iter().zip(infos) {
+        let resumed = match info {
+            Ok(info) => resume(plan, Ready { info, ..ready }, shards, change).await,
+            Err(problem) => Err(problem),
+        };
+        match resumed {
+            Ok(returned) => report.done.push(returned),
+            Err(problem) => report.problems.push(problem),
+        }
+    }
 }
 
 /// Returns the first of `entries` that has not been rolled back, in this run or an earlier one.
@@ -144,6 +180,7 @@ async fn prepare(
     let Some(stored) = seeded_sequence(plan, planned, sequences).await? else { return Ok(None) };
     let name = &planned.name;
     check_evidence(plan, planned, &stored.info, sequences).await?;
+
     // Do not drop the sequence unless every shard can resume.
     if !is_unused(&stored.info) {
         check_sharding(shards, entry).await.map_err(|problem| Problem::new(name, problem))?;
@@ -154,6 +191,7 @@ async fn prepare(
         resumptions.push(resumption.map_err(|problem| shard.locate(problem)));
     }
     let resumptions = collect_all(resumptions).map_err(|problem| Problem::new(name, problem))?;
+
     let ahead = resumptions.iter().flatten().filter_map(|resumption| resumption.ahead);
     // A table fence has admitted no explicit ID.
     if planned.fence == Fence::Counter
@@ -161,6 +199,7 @@ async fn prepare(
     {
         check_reserved(plan, planned, id, sequences).await?;
     }
+
     Ok(Some(Ready { entry, info: stored.info, resumptions }))
 }
 
@@ -171,38 +210,48 @@ async fn resume(
     shards: &mut [Shard<'_>],
     change: Change,
 ) -> Result<Returned, Problem> {
-    let (name, direction) = (&info.name, plan.sequences[entry].direction());
+    let name = &info.name;
+    let direction = plan.sequences[entry].direction();
+
     // The store may have lost writes since the last check, and a drop succeeds regardless.
     if let Some(cause) = &info.rollback {
         return Err(needs_recovery(plan, name, cause));
     }
-    let unfinished = |problem: EntryError| {
-        if !info.retired {
-            return Problem::new(name, problem);
-        }
-        let problem = format!(
-            "{problem}; the sequence is already dropped but the source has not resumed: run {} \
-             again before any other step",
-            Suggestion::RollBack(&plan.file)
-        );
-        Problem::new(name, problem)
-    };
-    let (mut statements, mut last_ids) = (Vec::new(), Vec::new());
+
+    let mut statements = Vec::new();
+    let mut last_ids = Vec::new();
     for (shard, resumption) in shards.iter_mut().zip(resumptions) {
-        let own = shard.plan.sequences[entry].clone();
+        let planned = shard.plan.sequences[entry].clone();
         let resumed = async {
             if let Some(resumption) = resumption {
                 // The sequence may have reserved more IDs before it was dropped.
-                let limit = resumption.limit(&own, &info).map_err(|why| shard.locate(why))?;
-                statements.extend(change.set(shard, entry, &own, limit).await?);
+                let limit = resumption.limit(&planned, &info).map_err(|why| shard.locate(why))?;
+                statements.extend(change.set(shard, entry, &planned, limit).await?);
             }
-            last_used_id(&own, shard.source, &info).await.map_err(|error| shard.locate(error))
+            last_used_id(&planned, shard.source, &info).await.map_err(|error| shard.locate(error))
         };
         last_ids.push(resumed.await);
     }
-    let last_ids = collect_all(last_ids).map_err(unfinished)?.into_iter();
-    let reserved = last_ids.fold(direction.before_all(), |a, b| direction.furthest(a, b));
+
+    let last_ids = collect_all(last_ids).map_err(|problem| not_resumed(plan, &info, problem))?;
+    let reserved =
+        last_ids.into_iter().fold(direction.before_all(), |a, b| direction.furthest(a, b));
     Ok(Returned { sequence: name.clone(), reserved, statements })
+}
+
+/// Reports a failure to resume, and how to finish the rollback if the sequence is already dropped.
+fn not_resumed(plan: &Plan, info: &SequenceInfo, problem: EntryError) -> Problem {
+    let name = &info.name;
+    if !info.retired {
+        return Problem::new(name, problem);
+    }
+
+    let problem = format!(
+        "{problem}; the sequence is already dropped but the source has not resumed: run {} \
+         again before any other step",
+        Suggestion::RollBack(&plan.file)
+    );
+    Problem::new(name, problem)
 }
 
 /// Fails if any evidence is beyond the row. Unlike a lookup, this also reads the reservation
@@ -215,6 +264,7 @@ async fn check_evidence(
 ) -> Result<(), Problem> {
     let name = &planned.name;
     check_ranges(plan, planned, info.timestamp.value).map_err(|why| Problem::new(name, why))?;
+
     let evidence = sequences.catalog().evidence(name).await;
     let evidence = evidence.map_err(|error| Problem::from_store(name, &error))?;
     if evidence.was_moved {
@@ -222,6 +272,7 @@ async fn check_evidence(
             that store, and set `store` under [seeded] to its URL";
         return Err(Problem::new(name, problem));
     }
+
     let Some(Observation { source, value, .. }) = evidence.contradictions().next() else {
         return Ok(());
     };
@@ -239,10 +290,12 @@ async fn check_reserved(
     // Read the sequence after the rows, because its clients may still be inserting.
     let info = sequences.catalog().get(name).await;
     let info = info.map_err(|error| Problem::from_store(name, &error))?;
+
     // A dropped sequence cannot be advanced, so the source resumes after the stored ID.
     if info.retired || !planned.direction().is_beyond(id, info.timestamp.value) {
         return Ok(());
     }
+
     let problem = format!(
         "{} has ID {id}, which the sequence has not reserved. The entry was not changed. If the \
          store may have lost writes, follow docs/guides/recovery.md with {}, and add \
@@ -292,12 +345,14 @@ async fn seeded_sequence(
         Err(StoreError::NotFound { .. }) => None,
         stored => Some(stored.map_err(|error| Problem::from_store(&planned.name, &error))?),
     };
+
     let is_owned = stored.as_ref().is_some_and(|StoredSequence { info, .. }| {
         // Another plan may have recreated and dropped the sequence. Resuming after its value is
         // still safe.
         let is_dropped = info.retired && plan.is_seeded_into(sequences.store.location());
         is_dropped || plan.is_pending_at(planned, info.timestamp.value)
     });
+
     let refused = |problem: EntryError| Problem::new(&planned.name, problem);
     if !is_owned {
         let identity = stored.as_ref().map(|stored| &*stored.identity);
@@ -306,5 +361,6 @@ async fn seeded_sequence(
         }
         plan.check_seed_record(planned, identity).map_err(refused)?;
     }
+
     stored.map(Some).ok_or_else(|| refused("the sequence does not exist".into()))
 }

@@ -11,8 +11,8 @@ use super::{Measured, Report};
 use crate::error::{EntryError, Error, Problem, with_hint};
 use crate::plan::{Plan, Planned};
 use crate::sequences::{
-    Lookup, Placed, PriorState, STORE_UNAVAILABLE, Sequences, WriteMode, check_definition,
-    check_ownership, stored,
+    Lookup, Placed, Placement, PriorState, STORE_UNAVAILABLE, SeedResult, Sequences, WriteMode,
+    check_definition, check_ownership, stored,
 };
 use crate::source::Source;
 
@@ -72,6 +72,7 @@ pub async fn seed(
         return Err(Error::refused(message)
             .with_hint("save it with `Discovery::write`, and load it with `Plan::read`"));
     }
+
     let sequences = Sequences::new(store, source.options());
     let mut shards = Shard::all(plan, source).await?;
     let before = loop {
@@ -82,40 +83,59 @@ pub async fn seed(
             break before;
         }
     };
+
     let mut report = Report::new();
     let ready = ready(plan, &mut shards, &before, adopt, &mut report).await?;
     if execute && !ready.is_empty() {
         let new: Vec<_> = ready.iter().filter(|ready| ready.is_new(plan)).collect();
         sequences.save_pending(plan, new.iter().map(|ready| &ready.planned))?;
     }
+
     let planned = ready.iter().map(|ready| (&ready.planned, ready.prior));
     let results = sequences.place(planned, WriteMode { execute, recreate }).await;
     let mut placed = Vec::new();
     for (ready, result) in ready.iter().zip(results) {
-        let name = &ready.planned.name;
-        match result {
-            Some(Ok(Some(placement))) => placed.push((ready, placement)),
-            Some(Ok(None)) => {
-                let problem = format!(
-                    "the sequence was dropped or repaired while this step ran, and it stays \
-                     dropped; unless a rollback is in progress, run {} again",
-                    Suggestion::Seed(&plan.file)
-                );
-                report.problems.push(Problem::new(name, problem));
-            }
-            Some(Err(error)) => report.problems.push(Problem::from_store(name, &error)),
-            None => report.problems.push(Problem::new(name, STORE_UNAVAILABLE)),
+        match placement(plan, &ready.planned.name, result) {
+            Ok(placement) => placed.push((ready, placement)),
+            Err(problem) => report.problems.push(problem),
         }
     }
+
     if execute {
         let results: Vec<_> = placed
             .iter()
-            .map(|(ready, placement)| (&ready.planned, stored(ready.before), placement.clone()))
+            .map(|(ready, placement)| SeedResult {
+                planned: &ready.planned,
+                before: stored(ready.before),
+                placement,
+            })
             .collect();
         report.problems.extend(sequences.save_seeded(plan, &results).await?);
     }
-    report.done = placed.into_iter().map(|(ready, (change, _))| ready.seeded(change)).collect();
+
+    report.done = placed.iter().map(|(ready, placement)| ready.seeded(placement.placed)).collect();
     Ok(report)
+}
+
+/// Interprets one result of [`Sequences::place`].
+fn placement(
+    plan: &Plan,
+    name: &SequenceName,
+    result: Option<Result<Option<Placement>, StoreError>>,
+) -> Result<Placement, Problem> {
+    match result {
+        Some(Ok(Some(placement))) => Ok(placement),
+        Some(Ok(None)) => {
+            let problem = format!(
+                "the sequence was dropped or repaired while this step ran, and it stays \
+                 dropped; unless a rollback is in progress, run {} again",
+                Suggestion::Seed(&plan.file)
+            );
+            Err(Problem::new(name, problem))
+        }
+        Some(Err(error)) => Err(Problem::from_store(name, &error)),
+        None => Err(Problem::new(name, STORE_UNAVAILABLE)),
+    }
 }
 
 /// A plan entry that has passed all checks for seeding.
@@ -140,52 +160,62 @@ async fn ready<'b>(
     report: &mut Report<Seeded>,
 ) -> Result<Vec<Ready<'b>>, Error> {
     let readings = measure_entries(shards, Duration::ZERO).await?;
+
     let mut ready = Vec::new();
     for (entry, (readings, lookup)) in readings.into_iter().zip(before).enumerate() {
         let planned = &plan.sequences[entry];
-        let checked = async {
-            let mut marks = Vec::new();
-            for (shard, measured) in shards.iter_mut().zip(readings) {
-                let own = check_shard(plan, shard, entry, measured, lookup, adopt).await;
-                marks.push(own.map_err(|problem| shard.locate(problem)));
-            }
-            let (mut furthest, mut left) = (planned.direction().before_all(), u64::MAX);
-            for (shard, own) in shards.iter().zip(collect_all(marks)?) {
-                furthest = planned.direction().furthest(furthest, own);
-                left = left.min(shard.plan.sequences[entry].left(own));
-            }
-            let prior = match lookup {
-                Some(Err(StoreError::NotFound { .. })) => PriorState::Absent,
-                Some(Ok(stored)) if stored.info.retired => PriorState::Dropped,
-                _ if plan.seed_record(planned).is_some() => PriorState::Seeded,
-                _ => PriorState::Active,
-            };
-            if let Some(stored) = stored(lookup) {
-                check_ranges(plan, planned, stored.info.timestamp.value)?;
-            }
-            // Once the entry is recorded as pending, it cannot be renamed.
-            if let Some(dropped) = stored(lookup).filter(|stored| stored.info.retired)
-                && let Err(error) = check_definition(&dropped.info, planned, prior)
-            {
-                return Err(EntryError(format!(
-                    "{error}. A dropped sequence keeps its definition, so give this entry a new \
-                     name, and use that name in the application"
-                )));
-            }
-            Ok::<_, EntryError>(Ready {
-                planned: planned.clone(),
-                furthest,
-                left,
-                before: lookup,
-                prior,
-            })
-        };
-        match checked.await {
+        match check_entry(plan, shards, entry, readings, lookup, adopt).await {
             Ok(checked) => ready.push(checked),
             Err(problem) => report.problems.push(Problem::new(&planned.name, problem)),
         }
     }
     Ok(ready)
+}
+
+/// Checks that every shard and the stored sequence allow an entry to be seeded.
+async fn check_entry<'b>(
+    plan: &Plan,
+    shards: &mut [Shard<'_>],
+    entry: usize,
+    readings: Vec<Result<Measured, Error>>,
+    lookup: &'b Lookup,
+    adopt: bool,
+) -> Result<Ready<'b>, EntryError> {
+    let planned = &plan.sequences[entry];
+    let mut marks = Vec::new();
+    for (shard, measured) in shards.iter_mut().zip(readings) {
+        let mark = check_shard(plan, shard, entry, measured, lookup, adopt).await;
+        marks.push(mark.map_err(|problem| shard.locate(problem)));
+    }
+
+    let mut furthest = planned.direction().before_all();
+    let mut left = u64::MAX;
+    for (shard, mark) in shards.iter().zip(collect_all(marks)?) {
+        furthest = planned.direction().furthest(furthest, mark);
+        left = left.min(shard.plan.sequences[entry].left(mark));
+    }
+
+    let prior = match lookup {
+        Some(Err(StoreError::NotFound { .. })) => PriorState::Absent,
+        Some(Ok(stored)) if stored.info.retired => PriorState::Dropped,
+        _ if plan.seed_record(planned).is_some() => PriorState::Seeded,
+        _ => PriorState::Active,
+    };
+    if let Some(stored) = stored(lookup) {
+        check_ranges(plan, planned, stored.info.timestamp.value)?;
+    }
+
+    // Once the entry is recorded as pending, it cannot be renamed.
+    if let Some(dropped) = stored(lookup).filter(|stored| stored.info.retired)
+        && let Err(error) = check_definition(&dropped.info, planned, prior)
+    {
+        return Err(EntryError(format!(
+            "{error}. A dropped sequence keeps its definition, so give this entry a new \
+             name, and use that name in the application"
+        )));
+    }
+
+    Ok(Ready { planned: planned.clone(), furthest, left, before: lookup, prior })
 }
 
 /// Checks that one shard allows an entry to be seeded, and returns its high-water mark.
@@ -197,14 +227,16 @@ async fn check_shard(
     lookup: &Lookup,
     adopt: bool,
 ) -> Result<i64, EntryError> {
-    let own = &shard.plan.sequences[entry];
-    let planned = Planned { supply: own.supply.clone(), ..plan.sequences[entry].clone() };
+    let in_shard = &shard.plan.sequences[entry];
+    let planned = Planned { supply: in_shard.supply.clone(), ..plan.sequences[entry].clone() };
+
     // On a rerun, the source may already contain target IDs.
     let reserved =
         stored(lookup).map_or(planned.last_of_source(), |stored| stored.info.timestamp.value);
-    let measured = measured?.without_target_ids(shard.source, own, reserved);
-    let boundary = check_crossing(shard.source, own, &measured).await;
+    let measured = measured?.without_target_ids(shard.source, in_shard, reserved);
+    let boundary = check_crossing(shard.source, in_shard, &measured).await;
     boundary.map_err(|problem| explain_crossing(plan, &planned, lookup, problem))?;
+
     if plan.seed_record(&planned).is_none() {
         check_bounds(&planned, &shard.survey)?;
     }
@@ -251,9 +283,13 @@ impl Ready<'_> {
         let Self { planned, furthest, left, .. } = self;
         let direction = planned.direction();
         // The source has already advanced past every ID of a dropped sequence.
-        let may_overlap = self.prior != PriorState::Dropped
-            && matches!(placed, Placed::Advanced { before, first }
-            if !direction.is_beyond(first, direction.nearest(before, *furthest)));
+        let may_overlap = match placed {
+            Placed::Advanced { before, first } if self.prior != PriorState::Dropped => {
+                !direction.is_beyond(first, direction.nearest(before, *furthest))
+            }
+            _ => false,
+        };
+
         Seeded {
             sequence: planned.name.clone(),
             start_value: planned.definition.start_value(),

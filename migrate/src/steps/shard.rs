@@ -37,8 +37,8 @@ impl<'s> Shard<'s> {
         Ok(shards)
     }
 
-    /// Like [`all`](Self::all), but first locks each database, unless this is a dry run. It waits long
-    /// enough for another step that also measures the source for `over`.
+    /// Like [`all`](Self::all), but first locks each database, unless this is a dry run. It waits
+    /// long enough for another step that also measures the source for `over`.
     pub(super) async fn locked(
         plan: &Plan,
         source: &'s mut Source,
@@ -48,12 +48,14 @@ impl<'s> Shard<'s> {
         if !change.execute {
             return Self::all(plan, source).await;
         }
+
         // This sorts the databases, so two steps cannot wait for each other.
         plan.check_source(source).await?;
         let mut locks = Vec::new();
         for database in &mut source.databases {
             locks.push(database.lock(change.lock_timeout.saturating_add(over)).await?);
         }
+
         // The step that had the lock may have recorded a range.
         let latest = plan.with_new_ranges(source.options().timeout);
         let mut shards = Self::all(latest.as_ref().unwrap_or(plan), source).await?;
@@ -68,9 +70,13 @@ impl<'s> Shard<'s> {
         plan.check_source(source).await?;
         let mut shards = Vec::new();
         for (index, source) in source.databases.iter_mut().enumerate() {
-            let (own, index) = (plan.of_shard(index), (!plan.shards.is_empty()).then_some(index));
-            let mut shard =
-                Self { plan: own, source, survey: Survey::default(), index, lock: None };
+            let mut shard = Self {
+                plan: plan.of_shard(index),
+                source,
+                survey: Survey::default(),
+                index: (!plan.shards.is_empty()).then_some(index),
+                lock: None,
+            };
             let opened = shard.open(plan).await;
             opened.map_err(|error| shard.not_read(error))?;
             shards.push(shard);
@@ -81,6 +87,7 @@ impl<'s> Shard<'s> {
     async fn open(&mut self, plan: &Plan) -> Result<(), Error> {
         self.survey = self.source.survey().await?;
         self.plan.check_directions(&self.survey)?;
+
         self.source.counter_tables.clear();
         for (entry, planned) in plan.sequences.iter().enumerate() {
             let counter = self.plan.sequences[entry].supply.counter.clone();
@@ -117,6 +124,7 @@ impl<'s> Shard<'s> {
                 return;
             }
         }
+
         // No fence holds, so the position decides. The step's own reading reports a failure.
         let Ok(reading) = self.source.read(&planned.supply).await else { return };
         let direction = planned.direction();
@@ -124,10 +132,10 @@ impl<'s> Shard<'s> {
             Fence::Counter => reading.counter.or(reading.stored).unwrap_or(0),
             Fence::Table => reading.furthest(direction),
         };
+
         let next = direction.after(position, 1);
-        if let Some([_, last]) =
-            ranges.iter().rfind(|[first, _]| !direction.is_beyond(*first, next))
-        {
+        let current = ranges.iter().rfind(|[first, _]| !direction.is_beyond(*first, next));
+        if let Some([_, last]) = current {
             planned.move_boundary(*last);
         }
     }
@@ -139,7 +147,8 @@ impl<'s> Shard<'s> {
         position.is_some_and(|position| position.keeps_range)
     }
 
-    /// Returns whether the plan has a later range for an entry than the one that this database is in.
+    /// Returns whether the plan has a later range for an entry than the one that this database is
+    /// in.
     pub(super) fn lacks_last_range(&self, entry: usize) -> bool {
         let planned = &self.plan.sequences[entry];
         let last = self.plan.ranges(planned).last().filter(|_| !self.has_own_range(entry));
@@ -200,7 +209,8 @@ impl<'s> Shard<'s> {
 pub(super) fn collect_all<T>(
     results: impl IntoIterator<Item = Result<T, EntryError>>,
 ) -> Result<Vec<T>, EntryError> {
-    let (mut values, mut problems) = (Vec::new(), Vec::new());
+    let mut values = Vec::new();
+    let mut problems = Vec::new();
     for result in results {
         match result {
             Ok(value) => values.push(value),
@@ -221,6 +231,7 @@ pub(super) async fn measure_entries(
         let supplies: Vec<_> = planned.map(|own| (own.supply.clone(), own.direction())).collect();
         measure(shard.source, &supplies, over).await.map_err(|error| shard.not_read(error))
     });
+
     for measured in try_join_all(shards.collect::<Vec<_>>()).await? {
         entries.iter_mut().zip(measured).for_each(|(entry, measured)| entry.push(measured));
     }

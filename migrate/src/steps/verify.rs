@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use lamport_seq::{SequenceInfo, SequenceName, StoreHandle};
 
-use super::checks::{check_entries, check_sharding, furthest};
+use super::checks::{Checked, check_entries, check_sharding, furthest};
 use super::shard::{Shard, collect_all};
 use super::{Measured, Report};
 use crate::error::{EntryError, Error};
-use crate::plan::{Plan, Rows};
+use crate::plan::{Plan, Planned, Rows};
 use crate::rules::end_of_columns;
 use crate::sequences::Sequences;
 use crate::source::Source;
@@ -71,27 +71,38 @@ pub async fn verify_with_warnings(
     let checked = check_entries(&mut shards, plan, &sequences, Duration::ZERO).await?;
     for (entry, (checked, fences)) in checked.into_iter().zip(fences).enumerate() {
         let planned = &plan.sequences[entry];
-        let verified = async {
-            let (target, measured) = checked?;
-            let mut checks = Vec::new();
-            for ((shard, measured), fence) in shards.iter_mut().zip(&measured).zip(fences) {
-                let checked = fence.and(check_shard(shard, entry, *measured, &target).await);
-                checks.push(checked.map_err(|why| shard.locate(why)));
-            }
-            warnings.extend(collect_all(checks)?.into_iter().flatten());
-            check_sharding(&mut shards, entry).await?;
-
-            let value = target.timestamp.value;
-            let furthest = furthest(planned, &measured);
-            Ok::<_, EntryError>(Verified { sequence: planned.name.clone(), value, furthest })
-        };
-        let verified = verified.await;
+        let verified =
+            verify_entry(&mut shards, entry, planned, checked, fences, &mut warnings).await;
         report.add(&planned.name, verified);
     }
 
     // Shards with the same schema give the same warning.
     warnings.dedup();
     Ok((report, warnings))
+}
+
+/// Verifies one entry in every shard. `fences` has the result of checking each shard's fence.
+async fn verify_entry(
+    shards: &mut [Shard<'_>],
+    entry: usize,
+    planned: &Planned,
+    checked: Checked,
+    fences: Vec<Result<(), EntryError>>,
+    warnings: &mut Vec<String>,
+) -> Result<Verified, EntryError> {
+    let (target, measured) = checked?;
+
+    let mut checks = Vec::new();
+    for ((shard, measured), fence) in shards.iter_mut().zip(&measured).zip(fences) {
+        let checked = fence.and(check_shard(shard, entry, *measured, &target).await);
+        checks.push(checked.map_err(|why| shard.locate(why)));
+    }
+    warnings.extend(collect_all(checks)?.into_iter().flatten());
+    check_sharding(shards, entry).await?;
+
+    let value = target.timestamp.value;
+    let furthest = furthest(planned, &measured);
+    Ok(Verified { sequence: planned.name.clone(), value, furthest })
 }
 
 /// Checks the next IDs of both sides against one database, and returns any warning.

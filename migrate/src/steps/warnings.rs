@@ -22,18 +22,23 @@ pub async fn rollback_warnings(
     store: &StoreHandle,
     only: &[SequenceName],
 ) -> Result<Vec<Problem>, Error> {
-    let (chosen, mut warnings) = (plan.chosen(only)?, Vec::new());
+    let chosen = plan.chosen(only)?;
+    let mut warnings = Vec::new();
     let sequences = Sequences::new(store, source.options());
+
     for mut shard in Shard::unscoped(plan, source).await? {
         let mut found = Vec::new();
         if only.is_empty() && shard.source.has_counters() {
             found = later_tables::warnings(&mut shard, &sequences).await;
         }
-        let Shard { plan: own, survey, .. } = &mut shard;
-        let stranded = |entry: &usize| tenants::left_out(own, &own.sequences[*entry], survey);
+
+        let Shard { plan: shard_plan, survey, .. } = &mut shard;
+        let stranded =
+            |entry: &usize| tenants::left_out(shard_plan, &shard_plan.sequences[*entry], survey);
         found.extend(chosen.iter().filter_map(stranded));
-        survey.keep(own);
-        found.extend(other_generators(own, survey));
+        survey.keep(shard_plan);
+        found.extend(other_generators(shard_plan, survey));
+
         for &entry in &chosen {
             let planned = &shard.plan.sequences[entry];
             if shard.has_own_range(entry)
@@ -46,6 +51,7 @@ pub async fn rollback_warnings(
             }
             found.extend(copied_fences(plan, &mut shard, entry).await);
         }
+
         warnings.extend(found.into_iter().map(|problem| shard.locate_problem(problem)));
     }
     Ok(warnings)
@@ -61,10 +67,12 @@ pub async fn extension_warnings(
     source: &mut Source,
     only: &[SequenceName],
 ) -> Result<Vec<Problem>, Error> {
-    let (chosen, mut warnings) = (plan.chosen(only)?, Vec::new());
+    let chosen = plan.chosen(only)?;
+    let mut warnings = Vec::new();
     if only.is_empty() || !source.databases[0].is_postgres() {
         return Ok(warnings);
     }
+
     for mut shard in Shard::all(plan, source).await? {
         for &entry in &chosen {
             let found = copied_fences(plan, &mut shard, entry).await;
@@ -79,8 +87,11 @@ async fn copied_fences(plan: &Plan, shard: &mut Shard<'_>, entry: usize) -> Vec<
     let original = &plan.sequences[entry];
     let ends = plan.ranges(original).iter().map(|[_, last]| *last);
     let boundaries: Vec<_> = ends.chain([original.last_of_source()]).collect();
-    let is_planned = |own: &ColumnPath| shard.plan.entry_of(&Supply::of(own.clone())).is_some();
-    let (planned, mut found) = (&shard.plan.sequences[entry], Vec::new());
+    let is_planned =
+        |column: &ColumnPath| shard.plan.entry_of(&Supply::of(column.clone())).is_some();
+
+    let planned = &shard.plan.sequences[entry];
+    let mut found = Vec::new();
     for column in planned.supply.columns.iter().filter(|_| planned.fence == Fence::Table) {
         // The step itself reports a table that cannot be read.
         let copies = shard.source.other_copies(column, &boundaries, is_planned).await;

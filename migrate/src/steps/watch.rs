@@ -6,7 +6,7 @@ use lamport_seq::SequenceName;
 
 use super::shard::{Shard, collect_all, measure_entries};
 use super::{Measured, Problem, Report};
-use crate::error::Error;
+use crate::error::{EntryError, Error};
 use crate::plan::Plan;
 use crate::source::Source;
 
@@ -37,30 +37,40 @@ pub async fn watch(
     let mut shards = Shard::all(plan, source).await?;
     let mut report = Report::new();
     for (entry, readings) in measure_entries(&mut shards, over).await?.into_iter().enumerate() {
-        let watched = async {
-            let readings = shards.iter().zip(readings);
-            let readings =
-                collect_all(readings.map(|(shard, own)| own.map_err(|why| shard.locate(why))))?;
-            let mut all = Vec::new();
-            for (shard, measured) in shards.iter_mut().zip(readings) {
-                let position = shard.position(entry, measured).await;
-                // The result itself shows an exhausted source.
-                if position.left > 0
-                    && let Err(problem) = shard.audit_position(entry, &position).await
-                {
-                    report.problems.push(Problem::new(&position.sequence, shard.locate(problem)));
-                }
-                all.push(position);
-            }
-            all.sort_by_key(|own| {
-                (own.is_closed, !is_low(plan, own), own.measured.urgency(own.left))
-            });
-            Ok(all.swap_remove(0))
-        };
-        let watched = watched.await;
+        let watched = watch_entry(plan, &mut shards, entry, readings, &mut report.problems).await;
         report.add(&plan.sequences[entry].name, watched);
     }
     Ok(report)
+}
+
+/// Returns an entry's position in the shard that runs out first, and adds any shard's problems.
+async fn watch_entry(
+    plan: &Plan,
+    shards: &mut [Shard<'_>],
+    entry: usize,
+    readings: Vec<Result<Measured, Error>>,
+    problems: &mut Vec<Problem>,
+) -> Result<Watched, EntryError> {
+    let readings = shards.iter().zip(readings);
+    let readings =
+        collect_all(readings.map(|(shard, measured)| measured.map_err(|why| shard.locate(why))))?;
+
+    let mut positions = Vec::new();
+    for (shard, measured) in shards.iter_mut().zip(readings) {
+        let position = shard.position(entry, measured).await;
+        // The result itself shows an exhausted source.
+        if position.left > 0
+            && let Err(problem) = shard.audit_position(entry, &position).await
+        {
+            problems.push(Problem::new(&position.sequence, shard.locate(problem)));
+        }
+        positions.push(position);
+    }
+
+    positions.sort_by_key(|position| {
+        (position.is_closed, !is_low(plan, position), position.measured.urgency(position.left))
+    });
+    Ok(positions.swap_remove(0))
 }
 
 /// Returns whether an open source has no more than a tenth of its headroom left. Unlike the rate,
