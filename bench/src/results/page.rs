@@ -33,7 +33,7 @@ pub fn page(rows: &[Row], command: &str, facts: &[Fact]) -> String {
     let size = size_text(last);
     if rows.iter().any(|row| !is_last(&row)) {
         let what = "Total IDs per second, on a logarithmic scale.";
-        section(&mut page, throughput_title(rows), what, &throughput(rows).svg());
+        section(&mut page, Varied::of(rows).title(), what, &throughput(rows).svg());
     }
 
     let rows: Vec<&Row> = rows.iter().filter(is_last).collect();
@@ -100,15 +100,41 @@ fn legend(rows: &[Row], columns: &[Column]) -> String {
     format!("<dl class=\"legend\">{}</dl>", modes.chain(entries).collect::<String>())
 }
 
-/// Names the counts that vary along the x-axis of the throughput plot.
-fn throughput_title(rows: &[Row]) -> &'static str {
-    let varies = |number: fn(&Case) -> u64| {
-        rows.windows(2).any(|pair| number(&pair[0].case) != number(&pair[1].case))
-    };
-    match (varies(|case| case.clients), varies(|case| case.callers)) {
-        (true, true) => "Throughput by number of clients and callers",
-        (false, true) => "Throughput by number of callers",
-        (_, false) => "Throughput by number of clients",
+/// The counts that vary along the x-axis of the throughput plot.
+#[derive(Clone, Copy)]
+enum Varied {
+    Clients,
+    Callers,
+    Both,
+}
+
+impl Varied {
+    fn of(rows: &[Row]) -> Self {
+        let varies = |number: fn(&Case) -> u64| {
+            rows.windows(2).any(|pair| number(&pair[0].case) != number(&pair[1].case))
+        };
+        match (varies(|case| case.clients), varies(|case| case.callers)) {
+            (true, true) => Self::Both,
+            (false, true) => Self::Callers,
+            (_, false) => Self::Clients,
+        }
+    }
+
+    fn title(self) -> &'static str {
+        match self {
+            Self::Clients => "Throughput by number of clients",
+            Self::Callers => "Throughput by number of callers",
+            Self::Both => "Throughput by number of clients x callers",
+        }
+    }
+
+    /// Labels a tick with numbers only, because words would overlap those of the next tick.
+    fn label(self, (clients, callers): (u64, u64)) -> String {
+        match self {
+            Self::Clients => clients.to_string(),
+            Self::Callers => callers.to_string(),
+            Self::Both => format!("{clients} x {callers}"),
+        }
     }
 }
 
@@ -118,6 +144,7 @@ fn throughput(rows: &[Row]) -> Plot {
     let mut sizes: Vec<_> = rows.iter().map(|row| size(&row.case)).collect();
     sizes.dedup();
     let place = |case: &Case| sizes.iter().position(|other| *other == size(case));
+
     let mut lines: Vec<Line> = Vec::new();
     for row in rows {
         let point = (index(place(&row.case).unwrap_or_default()), row.ids());
@@ -126,7 +153,9 @@ fn throughput(rows: &[Row]) -> Plot {
             None => lines.push(Line { mode: row.case.mode, points: vec![point] }),
         }
     }
-    let ticks = sizes.iter().enumerate().map(|(number, size)| (index(number), size_text(*size)));
+
+    let varied = Varied::of(rows);
+    let ticks = sizes.iter().enumerate().map(|(number, size)| (index(number), varied.label(*size)));
     Plot { ticks: ticks.collect(), lines, show: amount, dots: true }
 }
 
@@ -202,11 +231,16 @@ mod tests {
     #[test]
     fn the_throughput_plot_names_what_varies() {
         let row = |clients, callers| Row::new(Case { mode: Mode::Strict, clients, callers });
-        for (last, varied) in
-            [(row(4, 1), "clients"), (row(1, 4), "callers"), (row(4, 4), "clients and callers")]
-        {
-            let title = throughput_title(&[row(1, 1), last]);
-            assert_eq!(title, format!("Throughput by number of {varied}"));
+        for (last, varied, labels) in [
+            (row(4, 1), "clients", ["1", "4"]),
+            (row(1, 8), "callers", ["1", "8"]),
+            (row(4, 8), "clients x callers", ["1 x 1", "4 x 8"]),
+        ] {
+            let rows = [row(1, 1), last];
+            assert_eq!(Varied::of(&rows).title(), format!("Throughput by number of {varied}"));
+
+            let ticks = throughput(&rows).ticks;
+            assert_eq!(ticks.into_iter().map(|(_, label)| label).collect::<Vec<_>>(), labels);
         }
     }
 }
