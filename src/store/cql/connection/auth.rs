@@ -27,7 +27,9 @@ pub(super) async fn configure(
     let Some(file) = options.password_file.clone() else {
         return Ok(builder.user(user, options.password.clone().unwrap_or_default()));
     };
-    let (files, timeout) = (vec![file.clone()], options.connect_timeout);
+
+    let files = vec![file.clone()];
+    let timeout = options.connect_timeout;
     let load = move || read_password(&file, timeout);
     let initial = match options.password.clone() {
         Some(password) => password,
@@ -35,6 +37,7 @@ pub(super) async fn configure(
             .await
             .map_err(|error| invalid(format!("cannot read the password file: {error}")))??,
     };
+
     let password = Arc::new(Reloading::new("store password", initial, files, load)?);
     Ok(builder.authenticator_provider(Arc::new(FileAuthenticator { user, password })))
 }
@@ -60,7 +63,9 @@ impl AuthenticatorProvider for FileAuthenticator {
     ) -> Result<(Option<Vec<u8>>, Box<dyn AuthenticatorSession>), AuthError> {
         let password = self.password.clone();
         let password = spawn_blocking(move || password.current()).await;
-        PlainTextAuthenticator::new(self.user.clone(), password.map_err(|error| error.to_string())?)
+        let password = password.map_err(|error| error.to_string())?;
+
+        PlainTextAuthenticator::new(self.user.clone(), password)
             .start_authentication_session(authenticator_name)
             .await
     }

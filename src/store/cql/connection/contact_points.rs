@@ -36,6 +36,7 @@ impl ContactPoints {
         for (host, outcome) in hosts.iter().zip(outcomes) {
             contacts.add(host, outcome);
         }
+
         match contacts.probes.values().find_map(|probe| probe.err()) {
             Some(stall) if contacts.selected.is_empty() => Err(stall),
             _ => Ok(contacts),

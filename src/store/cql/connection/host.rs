@@ -31,46 +31,24 @@ impl fmt::Display for Host {
 
 /// Parses `host[:port][,host...]`.
 pub(super) fn parse(text: &str) -> Result<Vec<Host>, Error> {
-    text.split(',').enumerate().map(|(index, text)| host(index + 1, text.trim_ascii())).collect()
+    text.split(',')
+        .enumerate()
+        .map(|(index, text)| parse_host(index + 1, text.trim_ascii()))
+        .collect()
 }
 
 /// Errors identify the host by position, because its text may contain a misplaced password.
-fn host(position: usize, text: &str) -> Result<Host, Error> {
+fn parse_host(position: usize, text: &str) -> Result<Host, Error> {
     if text.contains('@') {
         return Err(invalid(format!(
             "host {position} contains `@`; expected host[:port], with the user and password set \
              separately"
         )));
     }
-    let (name, port) = match text.strip_prefix('[') {
-        Some(bracketed) => {
-            let (name, port) = bracketed.split_once(']').unwrap_or(("", ""));
-            if name.parse::<Ipv6Addr>().is_err() {
-                return Err(invalid(format!(
-                    "host {position} of the store URL is not an IPv6 address in brackets"
-                )));
-            }
-            (name, port)
-        }
-        None => text.find(':').map_or((text, ""), |at| text.split_at(at)),
-    };
-    let port = match port.strip_prefix(':') {
-        None if port.is_empty() => DEFAULT_PORT,
-        Some(number) => number.parse().ok().filter(|port| *port > 0).ok_or_else(|| {
-            invalid(format!(
-                "host {position} of the store URL: the port is not a number from 1 to 65535 \
-                     (an IPv6 address must be written in brackets, and a user must be followed by \
-                     `@`)"
-            ))
-        })?,
-        None => {
-            let message = format!(
-                "host {position} of the store URL has text after the closing \
-                bracket"
-            );
-            return Err(invalid(message));
-        }
-    };
+
+    let (name, suffix) = split_name(position, text)?;
+    let port = parse_port(position, suffix)?;
+
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_' | ':');
     if name.is_empty() || !name.chars().all(is_allowed) {
         return Err(invalid(format!(
@@ -78,6 +56,40 @@ fn host(position: usize, text: &str) -> Result<Host, Error> {
              host[:port][,host...]"
         )));
     }
-    let name = name.to_owned();
-    Ok(Host { name, port })
+    Ok(Host { name: name.to_owned(), port })
+}
+
+/// Returns the name or address, without any brackets, and the text that follows it.
+fn split_name(position: usize, text: &str) -> Result<(&str, &str), Error> {
+    let Some(bracketed) = text.strip_prefix('[') else {
+        let end = text.find(':').unwrap_or(text.len());
+        return Ok(text.split_at(end));
+    };
+
+    match bracketed.split_once(']') {
+        Some((address, suffix)) if address.parse::<Ipv6Addr>().is_ok() => Ok((address, suffix)),
+        _ => Err(invalid(format!(
+            "host {position} of the store URL is not an IPv6 address in brackets"
+        ))),
+    }
+}
+
+/// Parses the optional `:port` that follows a name.
+fn parse_port(position: usize, suffix: &str) -> Result<u16, Error> {
+    if suffix.is_empty() {
+        return Ok(DEFAULT_PORT);
+    }
+    let Some(number) = suffix.strip_prefix(':') else {
+        return Err(invalid(format!(
+            "host {position} of the store URL has text after the closing bracket"
+        )));
+    };
+
+    match number.parse::<u16>() {
+        Ok(port) if port > 0 => Ok(port),
+        _ => Err(invalid(format!(
+            "host {position} of the store URL: the port is not a number from 1 to 65535 (an IPv6 \
+             address must be written in brackets, and a user must be followed by `@`)"
+        ))),
+    }
 }

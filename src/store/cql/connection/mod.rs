@@ -40,8 +40,8 @@ pub(super) const AGREEMENT_INTERVAL: Duration = Duration::from_millis(50);
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The keepalive timeout is the request timeout, clamped to these bounds.
-const KEEPALIVE_TIMEOUT_BOUNDS: (Duration, Duration) =
-    (Duration::from_secs(3), Duration::from_secs(10));
+const MIN_KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(3);
+const MAX_KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Connects within the configured connect timeout.
 pub(super) async fn session(options: &CqlOptions) -> Result<Session, Error> {
@@ -49,6 +49,7 @@ pub(super) async fn session(options: &CqlOptions) -> Result<Session, Error> {
     let started = Instant::now();
     let transport = Transport::new(options)?;
     let builder = auth::configure(builder(options), options).await?;
+
     let connecting = Box::pin(connect(builder, options, transport));
     let built = tokio::time::timeout_at(started + options.connect_timeout, connecting).await;
     let failure = match built {
@@ -62,6 +63,7 @@ pub(super) async fn session(options: &CqlOptions) -> Result<Session, Error> {
             StoreError::new(StoreErrorKind::NotApplied, message)
         }
     };
+
     let failure = match failure.hint() {
         Some(_) => failure,
         None => failure
@@ -75,6 +77,7 @@ pub(super) fn check_datacenter(options: &CqlOptions, session: &Session) -> Resul
     let Some(wanted) = &options.datacenter else {
         return Ok(());
     };
+
     let cluster = session.get_cluster_state();
     let nodes = cluster.get_nodes_info().iter();
     let known: BTreeSet<_> = nodes.filter_map(|node| node.datacenter.as_deref()).collect();
@@ -82,6 +85,7 @@ pub(super) fn check_datacenter(options: &CqlOptions, session: &Session) -> Resul
     if known.is_empty() || known.contains(wanted.as_str()) {
         return Ok(());
     }
+
     let known = known.into_iter().collect::<Vec<_>>().join(", ");
     Err(invalid(format!(
         "there is no datacenter `{}`: the cluster has {known}",
@@ -96,24 +100,29 @@ async fn connect(
     transport: Transport,
 ) -> Result<Session, Reason> {
     // The driver tries one contact point after the other, and then waits for every node.
-    let steps = u32::try_from(options.hosts.len() + 2).unwrap_or(u32::MAX);
-    let step = options.connect_timeout / steps;
+    let phases = u32::try_from(options.hosts.len() + 2).unwrap_or(u32::MAX);
+    let phase_timeout = options.connect_timeout / phases;
+
     let prober = Prober::new(transport.clone(), options.connect_timeout);
-    let contacts = ContactPoints::select(&options.hosts, &prober, step).await?;
+    let contacts = ContactPoints::select(&options.hosts, &prober, phase_timeout).await?;
+    // The driver will try an unreachable address too, and must give up on it quickly.
     let tcp_timeout = if contacts.includes_unreachable {
         2 * prober.grace(TCP_HANDSHAKE)
     } else {
         TCP_HANDSHAKE.max
     };
+
     let builder = transport
         .configure(builder)
         .known_nodes(contacts.selected)
-        .hostname_resolution_timeout(Some(step))
-        .connection_timeout(tcp_timeout.min(step))
+        .hostname_resolution_timeout(Some(phase_timeout))
+        .connection_timeout(tcp_timeout.min(phase_timeout))
         .address_translator(Arc::new(Translator::new(options, prober, contacts.probes)));
     let session = builder.build().await.map_err(|error| reason::session(&error));
+
     // The driver reports only the last contact point's error, which may hide a bad certificate.
-    if !session.as_ref().is_err_and(|reason| reason.kind == StoreErrorKind::Refused) {
+    let is_refused = session.as_ref().is_err_and(|reason| reason.kind == StoreErrorKind::Refused);
+    if !is_refused {
         transport.log_rejections();
     }
     session
@@ -123,10 +132,12 @@ fn builder(options: &CqlOptions) -> SessionBuilder {
     let identity = SelfIdentity::new()
         .with_application_name(env!("CARGO_PKG_NAME"))
         .with_application_version(env!("CARGO_PKG_VERSION"));
-    let (min_keepalive, max_keepalive) = KEEPALIVE_TIMEOUT_BOUNDS;
+    let keepalive_timeout =
+        options.request_timeout.clamp(MIN_KEEPALIVE_TIMEOUT, MAX_KEEPALIVE_TIMEOUT);
+
     let mut builder = SessionBuilder::new()
         .keepalive_interval(KEEPALIVE_INTERVAL)
-        .keepalive_timeout(options.request_timeout.clamp(min_keepalive, max_keepalive))
+        .keepalive_timeout(keepalive_timeout)
         .metadata_request_clientside_timeout(options.connect_timeout)
         .metadata_request_serverside_timeout(options.connect_timeout)
         // Routing needs the metadata of this keyspace only.
@@ -139,6 +150,7 @@ fn builder(options: &CqlOptions) -> SessionBuilder {
         .compression(None)
         .custom_identity(identity)
         .driver_config_reporting(false);
+
     if let Some(datacenter) = &options.datacenter {
         builder = builder.prefer_datacenter(datacenter.clone());
     }

@@ -16,6 +16,9 @@ pub(crate) const DEFAULT_REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 
 const DEFAULT_CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
+const MAX_IDENTIFIER_LENGTH: usize = 48;
+const MAX_PREFIX_LENGTH: usize = 32;
+
 const TIMEOUT_RANGE: std::ops::RangeInclusive<Duration> =
     Duration::from_millis(100)..=Duration::from_secs(300);
 
@@ -52,8 +55,10 @@ pub struct CqlOptions {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct TlsOptions {
     pub(crate) ca: PathBuf,
+    /// The client's certificate and its key.
     pub(crate) identity: Option<(PathBuf, PathBuf)>,
     pub(crate) server_names: Vec<NamePattern>,
+    /// Whether a node's certificate is accepted regardless of its names.
     pub(crate) chain_only: bool,
 }
 
@@ -229,6 +234,7 @@ impl CqlOptions {
     pub(crate) fn check(&self) -> Result<(), Error> {
         check_timeout("request_timeout", self.request_timeout)?;
         check_timeout("connect_timeout", self.connect_timeout)?;
+
         let Some(tls) = &self.tls else { return Ok(()) };
         let has_names = !tls.server_names.is_empty();
         if tls.ca.as_os_str().is_empty() {
@@ -260,12 +266,12 @@ pub(crate) fn location(scheme: &str, hosts: &str, keyspace: &str, prefix: &str) 
 
 /// Validates a CQL identifier. Reserved words are allowed, since statements quote them.
 pub(crate) fn identifier(what: &str, name: &str) -> Result<String, Error> {
-    checked_identifier(what, name, 48)
+    checked_identifier(what, name, MAX_IDENTIFIER_LENGTH)
 }
 
 /// Validates a table prefix, leaving room within Cassandra's 48-character limit for table names.
 pub(crate) fn table_prefix(prefix: &str) -> Result<String, Error> {
-    checked_identifier("prefix", prefix, 32)
+    checked_identifier("prefix", prefix, MAX_PREFIX_LENGTH)
 }
 
 fn checked_identifier(what: &str, name: &str, max: usize) -> Result<String, Error> {

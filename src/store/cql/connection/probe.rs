@@ -61,10 +61,14 @@ impl Prober {
         let connected = self.within(TCP_HANDSHAKE, TcpStream::connect(address)).await;
         let Ok(stream) = connected.ok_or(Stall::Unreachable)? else { return Ok(()) };
         let round_trip = started.elapsed();
+
         let response = self.within(FIRST_RESPONSE, self.transport.ping(stream)).await;
-        let error = response.ok_or(Stall::Unresponsive)?.err();
-        // A TLS error is a response. A closed connection is not: it may come from a port forwarder.
-        if error.is_none_or(|error| error.kind() == ErrorKind::InvalidData) {
+        let has_responded = match response.ok_or(Stall::Unresponsive)? {
+            Ok(()) => true,
+            // A TLS error is a response. A closed connection may come from a port forwarder.
+            Err(error) => error.kind() == ErrorKind::InvalidData,
+        };
+        if has_responded {
             self.round_trip.send_modify(|first| *first = first.or(Some(round_trip)));
         }
         Ok(())
@@ -75,12 +79,15 @@ impl Prober {
         limit.grace.min(self.max_grace) + 2 * self.round_trip.borrow().unwrap_or_default()
     }
 
+    /// Runs `step`. Returns `None` after the maximum time, or after a grace period that begins once
+    /// any node has responded.
     async fn within<T>(&self, limit: Limit, step: impl Future<Output = T>) -> Option<T> {
         let grace_period = async {
             // This cannot fail, because `self` holds the sender.
             drop(self.round_trip.subscribe().wait_for(Option::is_some).await);
             sleep(self.grace(limit)).await;
         };
+
         tokio::select! {
             biased;
             output = timeout(limit.max, step) => output.ok(),

@@ -1,6 +1,6 @@
 //! Credentials that are reloaded from their files for every new connection.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::sync::mpsc::{self, Sender, SyncSender};
 use std::thread;
@@ -42,30 +42,41 @@ impl<T: Clone + Send + 'static> Reloading<T> {
         load: impl Fn() -> Result<T, Error> + Send + 'static,
     ) -> Result<Self, Error> {
         let (reader, requests) = mpsc::sync_channel::<Sender<Reloaded<T>>>(MAX_QUEUED_READS);
-        let is_stream = |file: &PathBuf| file.metadata().is_ok_and(|m| !m.is_file() && !m.is_dir());
         let serve_requests = move || {
             for reply in requests {
-                let loaded = if files.iter().any(is_stream) { Ok(None) } else { load().map(Some) };
+                let has_stream = files.iter().any(|file| is_stream(file));
+                let loaded = if has_stream { Ok(None) } else { load().map(Some) };
                 // The caller may have timed out.
                 let _ = reply.send(loaded.map_err(|error| error.to_string()));
             }
         };
-        thread::Builder::new().name("lseq-reload".to_owned()).spawn(serve_requests).map_err(
-            |error| invalid(format!("cannot start a thread to reload the {description}: {error}")),
-        )?;
+
+        let spawned = thread::Builder::new().name("lseq-reload".to_owned()).spawn(serve_requests);
+        spawned.map_err(|error| {
+            invalid(format!("cannot start a thread to reload the {description}: {error}"))
+        })?;
+
         let state = Mutex::new(State { last_good: initial, logged_error: None });
         Ok(Self { description, reader, state })
+    }
+
+    /// Asks the thread for the value, and waits for at most [`READ_TIMEOUT`].
+    fn reload(&self) -> Reloaded<T> {
+        const NOT_RESPONDING: &str = "the file system is not responding";
+
+        let (reply, response) = mpsc::channel();
+        self.reader.try_send(reply).map_err(|_| NOT_RESPONDING)?;
+        response.recv_timeout(READ_TIMEOUT).map_err(|_| NOT_RESPONDING)?
     }
 
     /// Reloads and returns the value, blocking for at most [`READ_TIMEOUT`].
     ///
     /// A failure is logged once, until its reason changes or a reload succeeds.
     pub(super) fn current(&self) -> T {
-        let (reply, response) = mpsc::channel();
-        let queued = self.reader.try_send(reply).ok();
-        let loaded = queued.and_then(|()| response.recv_timeout(READ_TIMEOUT).ok());
+        let loaded = self.reload();
+
         let mut state = lock(&self.state);
-        match loaded.unwrap_or_else(|| Err("the file system is not responding".to_owned())) {
+        match loaded {
             Ok(Some(last_good)) => *state = State { last_good, logged_error: None },
             Err(error) if state.logged_error.as_ref() != Some(&error) => {
                 let description = self.description;
@@ -76,6 +87,10 @@ impl<T: Clone + Send + 'static> Reloading<T> {
         }
         state.last_good.clone()
     }
+}
+
+fn is_stream(file: &Path) -> bool {
+    file.metadata().is_ok_and(|metadata| !metadata.is_file() && !metadata.is_dir())
 }
 
 #[cfg(test)]

@@ -25,6 +25,7 @@ impl FromStr for NamePattern {
         if let Ok(address) = text.parse() {
             return Ok(Self::Ip(address));
         }
+
         let name = text.strip_suffix('.').unwrap_or(text).to_ascii_lowercase();
         match name.strip_prefix("*.") {
             Some(domain) if is_dns_name(domain) && domain.contains('.') => {
@@ -45,8 +46,10 @@ fn is_dns_name(name: &str) -> bool {
             && label.trim_matches('-') == label
             && label.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_'))
     };
+
     // A numeric last label means a mistyped IP address.
-    let is_numeric = name.chars().rev().take_while(|c| *c != '.').all(|c| c.is_ascii_digit());
+    let last_label = name.rsplit('.').next().unwrap_or(name);
+    let is_numeric = last_label.chars().all(|c| c.is_ascii_digit());
     name.len() <= MAX_NAME_LENGTH && name.split('.').all(is_label) && !is_numeric
 }
 

@@ -40,14 +40,17 @@ impl AddressTranslator for Translator {
         peer: &UntranslatedPeer,
     ) -> Result<SocketAddr, TranslationError> {
         let address = self.map.public(peer.untranslated_address());
-        if !lock(&self.attempted).insert(peer.host_id()) {
+        let is_first_attempt = lock(&self.attempted).insert(peer.host_id());
+        if !is_first_attempt {
             return Ok(address);
         }
+
         let outcome = match self.contact_points.get(&address) {
             Some(outcome) => *outcome,
             None => self.prober.probe(address).await,
         };
         let Err(stall) = outcome else { return Ok(address) };
+
         let message = format!("{address}: {stall}");
         tracing::warn!(hint = STALLED_NODE_HINT, "continuing without node {message}");
         Err(TranslationError::IoError(Arc::new(io::Error::new(io::ErrorKind::TimedOut, message))))
@@ -62,12 +65,15 @@ impl AddressMap {
     /// forwarding. A node whose IP address has exactly one entry is therefore matched regardless of
     /// port.
     fn public(&self, private: SocketAddr) -> SocketAddr {
-        let by_ip = || {
-            let mut same = self.0.iter().filter(|(key, _)| key.ip() == private.ip());
-            same.next().filter(|_| same.next().is_none())
-        };
-        let exact = self.0.get_key_value(&private);
-        exact.or_else(by_ip).map_or(private, |(_, public)| *public)
+        if let Some(public) = self.0.get(&private) {
+            return *public;
+        }
+
+        let same_ip: Vec<_> = self.0.iter().filter(|(key, _)| key.ip() == private.ip()).collect();
+        match same_ip[..] {
+            [(_, public)] => *public,
+            _ => private,
+        }
     }
 }
 

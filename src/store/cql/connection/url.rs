@@ -37,40 +37,41 @@ impl CqlOptions {
     pub fn from_url(url: &str) -> Result<Self, Error> {
         let url = text::value(url)
             .map_err(|why| invalid(format!("the store URL {why}; expected {SYNTAX}")))?;
-        let (scheme, rest) = scheme(url)?;
-        let (user, rest) = user(rest)?;
+
+        let (scheme, rest) = split_scheme(url)?;
+        let (user, rest) = split_user(rest)?;
         let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
-        let Some((hosts, keyspace)) = rest.split_once('/').filter(|(_, path)| !path.is_empty())
-        else {
+        let (hosts, path) = rest.split_once('/').unwrap_or((rest, ""));
+        if path.is_empty() {
             return Err(invalid(format!("the store URL names no keyspace; expected {SYNTAX}")));
-        };
+        }
         // Many tools append a trailing slash.
-        let keyspace = keyspace.strip_suffix('/').unwrap_or(keyspace);
+        let keyspace = path.strip_suffix('/').unwrap_or(path);
+
         let mut options = CqlOptions::new(hosts, &decode(keyspace, "the keyspace")?)?;
         options.scheme = scheme;
         options.user = user;
-        parameters(options, query)
+        apply_parameters(options, parse_parameters(query)?)
     }
 }
 
-fn scheme(url: &str) -> Result<(&'static str, &str), Error> {
-    let split = url.split_once("://");
-    let found = split.and_then(|(scheme, rest)| {
-        let known = SCHEMES.iter().find(|known| known.eq_ignore_ascii_case(scheme))?;
-        Some((*known, rest))
-    });
-    found.ok_or_else(|| {
-        invalid(format!(
-            "the store URL does not begin with cassandra:// or scylla://; expected {SYNTAX}"
-        ))
-    })
+fn split_scheme(url: &str) -> Result<(&'static str, &str), Error> {
+    if let Some((scheme, rest)) = url.split_once("://")
+        && let Some(known) = SCHEMES.into_iter().find(|known| known.eq_ignore_ascii_case(scheme))
+    {
+        return Ok((known, rest));
+    }
+    Err(invalid(format!(
+        "the store URL does not begin with cassandra:// or scylla://; expected {SYNTAX}"
+    )))
 }
 
 /// Splits off the user at the last `@`, since a misplaced password may itself contain `@`.
-fn user(rest: &str) -> Result<(Option<String>, &str), Error> {
+fn split_user(rest: &str) -> Result<(Option<String>, &str), Error> {
     let Some((user, rest)) = rest.rsplit_once('@') else {
         return Ok((None, rest));
     };
+
     if user.contains(':') {
         return Err(invalid(
             "the store URL contains a password; use LSEQ_PASSWORD or LSEQ_PASSWORD_FILE instead \
@@ -86,7 +87,8 @@ fn user(rest: &str) -> Result<(Option<String>, &str), Error> {
     Ok((Some(decode(user, "the user")?), rest))
 }
 
-fn parameters(options: CqlOptions, query: &str) -> Result<CqlOptions, Error> {
+/// Returns the lowercase name and the decoded value of each parameter.
+fn parse_parameters(query: &str) -> Result<Vec<(&'static str, String)>, Error> {
     let mut parsed: Vec<(&str, String)> = Vec::new();
     let pairs = query.split('&').filter(|pair| !pair.is_empty());
     for (index, pair) in pairs.enumerate() {
@@ -100,6 +102,7 @@ fn parameters(options: CqlOptions, query: &str) -> Result<CqlOptions, Error> {
                 "the store URL has the parameter `{known}` twice: keep one of them"
             )));
         }
+
         let value = decode(value, known)?;
         if value.is_empty() {
             return Err(invalid(format!(
@@ -109,7 +112,7 @@ fn parameters(options: CqlOptions, query: &str) -> Result<CqlOptions, Error> {
         }
         parsed.push((known, value));
     }
-    apply(options, parsed)
+    Ok(parsed)
 }
 
 fn unknown_parameter(position: usize, name: &str) -> Error {
@@ -123,49 +126,71 @@ fn unknown_parameter(position: usize, name: &str) -> Error {
     invalid(format!("parameter {position} of the store URL is unknown; expected one of {known}"))
 }
 
-fn apply(mut options: CqlOptions, parsed: Vec<(&str, String)>) -> Result<CqlOptions, Error> {
-    let (mut tls, mut ca, mut cert, mut key) = (TlsMode::Off, None, None, None);
+fn apply_parameters(
+    mut options: CqlOptions,
+    parsed: Vec<(&str, String)>,
+) -> Result<CqlOptions, Error> {
+    let mut tls = TlsParameters::default();
     for (name, value) in parsed {
         match name {
             "dc" => options.datacenter = Some(value),
-            "tls" => tls = tls_mode(&value)?,
-            "ca" => ca = Some(value),
-            "cert" => cert = Some(value),
-            "key" => key = Some(value),
+            "tls" => tls.mode = tls_mode(&value)?,
+            "ca" => tls.ca = Some(value),
+            "cert" => tls.cert = Some(value),
+            "key" => tls.key = Some(value),
             "server_name" => {
-                let mut names = value.split(',').map(str::trim_ascii);
-                options = names.try_fold(options, CqlOptions::tls_server_name)?;
+                for server_name in value.split(',') {
+                    options = options.tls_server_name(server_name.trim_ascii())?;
+                }
             }
             "prefix" => options = options.prefix(&value)?,
             "request_timeout" => options.request_timeout = duration(&value)?,
-            _ => options = map(options, &value)?,
+            // Only `map` remains of the known parameters.
+            _ => options = map_addresses(options, &value)?,
         }
     }
-    let options = match (tls, ca) {
-        (TlsMode::Off, None) => options,
-        (TlsMode::Off, Some(_)) => return Err(invalid("`ca` without TLS: add `tls=true`")),
-        (TlsMode::VerifyFull, Some(ca)) => options.tls(ca),
-        (TlsMode::VerifyCa, Some(ca)) => options.tls_verify_ca(ca),
-        (_, None) => {
-            return Err(invalid(
-                "`tls` needs `ca=FILE`, the certificate authority of the cluster (PEM)",
-            ));
-        }
-    };
-    let options = match (cert, key) {
-        (Some(cert), Some(key)) => options.client_certificate(cert, key),
-        (None, None) => options,
-        _ => {
-            return Err(invalid(
-                "only one of `cert` and `key` is set; a client certificate needs both PEM files",
-            ));
-        }
-    };
+
+    let options = tls.apply(options)?;
     options.check()?;
     Ok(options)
 }
 
+/// The parameters that are valid only in combination.
+#[derive(Default)]
+struct TlsParameters {
+    mode: TlsMode,
+    ca: Option<String>,
+    cert: Option<String>,
+    key: Option<String>,
+}
+
+impl TlsParameters {
+    fn apply(self, options: CqlOptions) -> Result<CqlOptions, Error> {
+        let options = match (self.mode, self.ca) {
+            (TlsMode::Off, None) => options,
+            (TlsMode::Off, Some(_)) => return Err(invalid("`ca` without TLS: add `tls=true`")),
+            (TlsMode::VerifyFull, Some(ca)) => options.tls(ca),
+            (TlsMode::VerifyCa, Some(ca)) => options.tls_verify_ca(ca),
+            (_, None) => {
+                return Err(invalid(
+                    "`tls` needs `ca=FILE`, the certificate authority of the cluster (PEM)",
+                ));
+            }
+        };
+
+        match (self.cert, self.key) {
+            (Some(cert), Some(key)) => Ok(options.client_certificate(cert, key)),
+            (None, None) => Ok(options),
+            _ => Err(invalid(
+                "only one of `cert` and `key` is set; a client certificate needs both PEM files",
+            )),
+        }
+    }
+}
+
+#[derive(Default)]
 enum TlsMode {
+    #[default]
     Off,
     VerifyFull,
     VerifyCa,
@@ -188,13 +213,9 @@ fn duration(value: &str) -> Result<Duration, Error> {
         .map_err(|error| invalid(format!("`request_timeout` in the store URL: {error}")))
 }
 
-fn map(mut options: CqlOptions, value: &str) -> Result<CqlOptions, Error> {
+fn map_addresses(mut options: CqlOptions, value: &str) -> Result<CqlOptions, Error> {
     for pair in value.split(',') {
-        let ends = pair.split_once('=').and_then(|(private, public)| {
-            let parse = |text: &str| text.parse::<SocketAddr>().ok();
-            Some((parse(private)?, parse(public)?))
-        });
-        let Some((private, public)) = ends else {
+        let Some((private, public)) = address_pair(pair) else {
             return Err(invalid(
                 "invalid `map` in the store URL; expected PRIVATE:PORT=PUBLIC:PORT[,...] with IP \
                  addresses, not host names",
@@ -203,6 +224,11 @@ fn map(mut options: CqlOptions, value: &str) -> Result<CqlOptions, Error> {
         options = options.map_address(private, public);
     }
     Ok(options)
+}
+
+fn address_pair(text: &str) -> Option<(SocketAddr, SocketAddr)> {
+    let (private, public) = text.split_once('=')?;
+    Some((private.parse().ok()?, public.parse().ok()?))
 }
 
 /// Decodes percent-encoding. Unlike in HTML forms, `+` is literal.

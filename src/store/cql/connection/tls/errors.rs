@@ -51,22 +51,25 @@ pub(super) fn describe(error: &Error) -> (String, &'static str) {
             "the server did not respond with TLS".to_owned(),
             "remove `tls=true` (or `tls=verify-ca`) and `ca` if the CQL port does not use TLS",
         ),
-        Error::AlertReceived(alert) => (
-            format!("the node rejected the TLS handshake: {alert:?}"),
-            match alert {
-                AlertDescription::ProtocolVersion => "enable TLS 1.2 or 1.3 on the node",
-                AlertDescription::HandshakeFailure => {
-                    "add `cert=FILE&key=FILE` if the cluster requires a client certificate; \
-                     otherwise enable an ECDHE cipher suite with AES-GCM on the node, and reissue \
-                     a DSA certificate with `keytool -keyalg RSA`"
-                }
-                _ => "add `cert=FILE&key=FILE` if the cluster requires a client certificate",
-            },
-        ),
+        Error::AlertReceived(alert) => {
+            (format!("the node rejected the TLS handshake: {alert:?}"), alert_hint(*alert))
+        }
         error => (
             format!("TLS failed: {error}"),
             "check `ca`, `cert` and `key`, and the node's own certificate",
         ),
+    }
+}
+
+fn alert_hint(alert: AlertDescription) -> &'static str {
+    match alert {
+        AlertDescription::ProtocolVersion => "enable TLS 1.2 or 1.3 on the node",
+        AlertDescription::HandshakeFailure => {
+            "add `cert=FILE&key=FILE` if the cluster requires a client certificate; otherwise \
+             enable an ECDHE cipher suite with AES-GCM on the node, and reissue a DSA certificate \
+             with `keytool -keyalg RSA`"
+        }
+        _ => "add `cert=FILE&key=FILE` if the cluster requires a client certificate",
     }
 }
 

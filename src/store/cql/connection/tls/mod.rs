@@ -42,6 +42,7 @@ impl Connector {
             algorithms: provider.signature_verification_algorithms,
             rejections: Arc::clone(&rejections),
         };
+
         let builder = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .map_err(|error| invalid(format!("cannot initialize TLS: {error}")))?
@@ -52,6 +53,7 @@ impl Connector {
             Some((certificate, key)) => builder
                 .with_client_cert_resolver(Arc::new(ClientCertificate::load(certificate, key)?)),
         };
+
         Ok(Self { config: Arc::new(config), rejections })
     }
 
@@ -88,11 +90,15 @@ fn roots(options: &TlsOptions) -> Result<RootCertStore, Error> {
 
 /// Returns whether `certificate` has the key of one of Mozilla's roots, or names one as its issuer.
 fn is_public_authority(certificate: &CertificateDer<'_>) -> bool {
-    let key = webpki::anchor_from_trusted_cert(certificate).map(|it| it.subject_public_key_info);
+    let key =
+        webpki::anchor_from_trusted_cert(certificate).map(|anchor| anchor.subject_public_key_info);
     let parsed = webpki::EndEntityCert::try_from(certificate);
+
     webpki_roots::TLS_SERVER_ROOTS.iter().any(|root| {
-        key.as_ref().is_ok_and(|key| *key == root.subject_public_key_info)
-            || parsed.as_ref().is_ok_and(|parsed| parsed.issuer() == root.subject.as_ref())
+        let has_root_key = key.as_ref().is_ok_and(|key| *key == root.subject_public_key_info);
+        let is_issued_by_root =
+            parsed.as_ref().is_ok_and(|parsed| parsed.issuer() == root.subject.as_ref());
+        has_root_key || is_issued_by_root
     })
 }
 
@@ -101,18 +107,17 @@ struct ClientCertificate(Reloading<Arc<CertifiedKey>>);
 
 impl ClientCertificate {
     fn load(certificate: &Path, key: &Path) -> Result<Self, Error> {
-        let (certificate, key) = (certificate.to_owned(), key.to_owned());
+        let certificate = certificate.to_owned();
+        let key = key.to_owned();
         let files = vec![certificate.clone(), key.clone()];
+
         let provider = rustls::crypto::aws_lc_rs::default_provider();
         let load = move || {
+            let chain = certificates("cert", &certificate)?;
             // This also rejects a mismatched pair, as seen halfway through a rotation.
-            CertifiedKey::from_der(
-                certificates("cert", &certificate)?,
-                private_key(&key)?,
-                &provider,
-            )
-            .map(Arc::new)
-            .map_err(|error| unusable("cert", &certificate, &error))
+            CertifiedKey::from_der(chain, private_key(&key)?, &provider)
+                .map(Arc::new)
+                .map_err(|error| unusable("cert", &certificate, &error))
         };
         Reloading::new("store client certificate", load()?, files, load).map(Self)
     }

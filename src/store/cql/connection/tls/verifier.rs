@@ -45,6 +45,7 @@ impl AcceptedNames {
         if options.chain_only {
             return Self::Any;
         }
+
         let names = hosts.iter().filter_map(|host| host.name.parse().ok());
         Self::AddressOr(names.filter(|name| matches!(name, NamePattern::Dns(_))).collect())
     }
@@ -57,11 +58,13 @@ impl AcceptedNames {
             }
             (Self::AddressOr(names) | Self::Only(names), _) => names.clone(),
         };
+
         let certificate =
             EndEntityCert::try_from(certificate).map_err(|_| CertificateError::BadEncoding)?;
         if expected.iter().any(|pattern| is_issued_for(&certificate, pattern)) {
             return Ok(());
         }
+
         let dns_names = certificate.valid_dns_names().map(str::to_owned).collect();
         let mismatch = NameMismatch { expected, dns_names };
         Err(CertificateError::Other(OtherError(Arc::new(mismatch))).into())
@@ -155,9 +158,11 @@ impl RejectionLog {
         if self.warnings.len() == MAX_REMEMBERED_REJECTIONS {
             self.warnings.clear();
         }
+
         let (reason, hint) = errors::describe(error);
         let warning = (format!("cannot use node {}: {reason}", node.to_str()), hint);
-        if self.warnings.insert(warning.clone()) && self.is_enabled {
+        let is_new = self.warnings.insert(warning.clone());
+        if is_new && self.is_enabled {
             warn(&warning);
         }
     }
