@@ -72,6 +72,7 @@ impl FromStr for Column {
         let path = split(parts.next().unwrap_or_default(), '.');
         let names: Option<Vec<_>> = path.map(identifier).collect();
         let keys: Option<Vec<_>> = parts.map(identifier).collect();
+
         match (names.as_deref(), keys) {
             (Some([keyspace, table, name]), Some(keys)) => {
                 Ok(Self::new(keyspace, table, name).keyed_by(keys))
@@ -85,7 +86,9 @@ impl FromStr for Column {
 fn split(text: &str, separator: char) -> impl Iterator<Item = &str> {
     let mut is_quoted = false;
     text.split(move |c| {
-        is_quoted ^= c == '"';
+        if c == '"' {
+            is_quoted = !is_quoted;
+        }
         c == separator && !is_quoted
     })
 }
@@ -99,7 +102,9 @@ fn identifier(text: &str) -> Option<String> {
         }
         _ => return None,
     };
-    (!name.is_empty() && !name.contains(char::is_control)).then_some(name)
+
+    let is_valid = !name.is_empty() && !name.contains(char::is_control);
+    is_valid.then_some(name)
 }
 
 #[cfg(test)]

@@ -36,18 +36,24 @@ pub fn scan_keys<'a>(
             return Err(refused("a per-key sequence needs key columns")
                 .with_hint(format!("append them with colons, as in {column}:tenant:year")));
         }
+
         let mut summary = ScanSummary::default();
         let mut on_page = |rows: &[Row]| {
-            let ids = furthest_ids(rows, &definition, &mut summary);
-            ids.iter().try_for_each(|(key, id)| on_key(key, *id)).map_err(|error| {
-                let hint = error.hint().unwrap_or("check the column and the bounds".to_owned());
-                refused(error.to_string()).with_hint(hint)
-            })
+            for (key, id) in furthest_ids(rows, &definition, &mut summary) {
+                on_key(&key, id).map_err(|error| key_rejected(&error))?;
+            }
+            Ok(())
         };
+
         summary.column_type =
             for_each_page(session, column, options, on_progress, &mut on_page).await?;
         Ok(summary)
     })
+}
+
+fn key_rejected(error: &Error) -> StoreError {
+    let hint = error.hint().unwrap_or("check the column and the bounds".to_owned());
+    refused(error.to_string()).with_hint(hint)
 }
 
 /// Returns the furthest ID of each key on a page, which often has many rows of the same key.
@@ -56,20 +62,23 @@ fn furthest_ids(
     definition: &Definition,
     summary: &mut ScanSummary,
 ) -> HashMap<Key, i64> {
-    let fits = |id: &i64| {
-        definition.align(*id) == Some(*id) && definition.is_beyond(*id, definition.initial_value())
+    let can_be_issued = |id: i64| {
+        definition.align(id) == Some(id) && definition.is_beyond(id, definition.initial_value())
     };
+
     let mut ids = HashMap::new();
     for row in rows {
         summary.rows += 1;
-        let [Some(id), parts @ ..] = &row.columns[..] else { continue };
-        let Some((key, id)) = key(parts).zip(integer(id).filter(fits)) else {
-            summary.ignored += 1;
-            continue;
-        };
-        summary.add_id(id);
-        let furthest = ids.entry(key).or_insert(id);
-        *furthest = definition.furthest(*furthest, id);
+        let [Some(id_cell), key_cells @ ..] = &row.columns[..] else { continue };
+
+        match (key(key_cells), integer(id_cell)) {
+            (Some(key), Some(id)) if can_be_issued(id) => {
+                summary.add_id(id);
+                let furthest = ids.entry(key).or_insert(id);
+                *furthest = definition.furthest(*furthest, id);
+            }
+            _ => summary.ignored += 1,
+        }
     }
     ids
 }
@@ -83,7 +92,8 @@ fn key(cells: &[Option<CqlValue>]) -> Option<Key> {
         CqlValue::Date(day) => date(*day),
         other => integer(other).map(|number| number.to_string()),
     });
-    Key::new(parts.collect::<Option<Vec<_>>>()?.join(":").as_str()).ok()
+    let parts: Vec<String> = parts.collect::<Option<_>>()?;
+    Key::new(parts.join(":").as_str()).ok()
 }
 
 /// Formats a date as `YYYY-MM-DD`. CQL counts days, with 1970-01-01 at 2^31.

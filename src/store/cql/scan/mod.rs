@@ -76,6 +76,7 @@ pub fn scan<'a>(
         if column.has_keys() {
             return Err(refused("only a per-key sequence has key columns"));
         }
+
         let mut summary = ScanSummary::default();
         let mut on_page = |rows: &[Row]| {
             for row in rows {
@@ -83,6 +84,7 @@ pub fn scan<'a>(
             }
             Ok(())
         };
+
         summary.column_type =
             for_each_page(session, column, options, on_progress, &mut on_page).await?;
         Ok(summary)
@@ -103,21 +105,29 @@ async fn for_each_page(
 ) -> Result<ColumnType, StoreError> {
     let reader = Arc::new(Reader::new(session.clone(), column, options).await?);
     let read = |cursor| reader.clone().read(cursor);
+
+    // These first requests set the concurrency, because each response starts at most one more.
     let mut ranges = (0..TOKEN_RANGES).map(token_range);
     let mut pages: JoinSet<_> =
         ranges.by_ref().take(options.concurrency.into()).map(read).collect();
+
     let mut throttle = Throttle::new(options.rate);
-    let (mut rows_read, mut done) = (0, 0);
-    while let Some(page) = pages.join_next().await {
-        let (rows, next) = page.map_err(|error| {
+    let mut progress = ScanProgress { column, done: 0, total: TOKEN_RANGES, rows: 0 };
+    while let Some(joined) = pages.join_next().await {
+        let page = joined.map_err(|error| {
             StoreError::new(StoreErrorKind::NotApplied, "the scan was interrupted")
                 .with_source(error)
-        })??;
+        })?;
+        let (rows, rest_of_range) = page?;
         on_page(&rows)?;
-        rows_read += rows.len() as u64;
-        done += u64::from(next.is_none());
-        on_progress(ScanProgress { column, done, total: TOKEN_RANGES, rows: rows_read });
-        if let Some(cursor) = next.or_else(|| ranges.next()) {
+
+        progress.rows += rows.len() as u64;
+        if rest_of_range.is_none() {
+            progress.done += 1;
+        }
+        on_progress(progress);
+
+        if let Some(cursor) = rest_of_range.or_else(|| ranges.next()) {
             throttle.wait(rows.len()).await;
             pages.spawn(read(cursor));
         }

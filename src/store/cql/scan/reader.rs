@@ -54,47 +54,18 @@ impl Reader {
         options: ScanOptions,
     ) -> Result<Self, StoreError> {
         check_partitioner(&session, options.timeout).await?;
-        let cql = "SELECT position, column_name, kind, type FROM system_schema.columns \
-                   WHERE keyspace_name = ? AND table_name = ?";
-        let mut columns: Vec<(i32, String, String, String)> =
-            system_rows(&session, cql, &(&column.keyspace, &column.table), options.timeout).await?;
+        let schema = TableSchema::read(&session, column, options.timeout).await?;
 
-        // Returns the index of a column's type in `types`.
-        let find_type = |name: &str, types: &[&str], problem: &str| {
-            let column = Column::new(&column.keyspace, &column.table, name);
-            let Some((.., cql_type)) = columns.iter().find(|(_, found, ..)| found == name) else {
-                let hint = "check the spelling; names with uppercase letters need double quotes";
-                return Err(refused(format!("column {column} does not exist")).with_hint(hint));
-            };
-            types.iter().position(|supported| supported == cql_type).ok_or_else(|| {
-                refused(format!("column {column} {problem}: its type is {cql_type}"))
-                    .with_hint(format!("supported types: {}", types.join(", ")))
-            })
-        };
         let integer_types = ColumnType::ALL.map(ColumnType::name);
-        let column_type =
-            ColumnType::ALL[find_type(&column.name, &integer_types, "is not an integer")?];
+        let index = schema.require_type(&column.name, &integer_types, "is not an integer")?;
+        let column_type = ColumnType::ALL[index];
         for key in &column.keys {
-            find_type(key, &KEY_TYPES, "cannot be part of a key")?;
+            schema.require_type(key, &KEY_TYPES, "cannot be part of a key")?;
         }
 
-        columns.retain(|(_, _, kind, _)| kind == "partition_key");
-        columns.sort();
-        let mut key_columns: Vec<_> = columns.iter().map(|(_, name, ..)| quoted(name)).collect();
-        let key = key_columns.join(", ");
-        let name = quoted(&column.name);
-        let selection = match key_columns.iter().position(|part| *part == name) {
-            _ if column.has_keys() => {
-                column.keys.iter().fold(name, |names, key| format!("{names}, {}", quoted(key)))
-            }
-            // DISTINCT reads one row per partition, but must select the whole partition key.
-            Some(index) => {
-                key_columns.swap(0, index);
-                format!("DISTINCT {}", key_columns.join(", "))
-            }
-            None => name,
-        };
-        let select = format!("SELECT {selection} FROM {}", column.table());
+        let partition_key = schema.partition_key();
+        let key = partition_key.join(", ");
+        let select = format!("SELECT {} FROM {}", selection(column, partition_key), column.table());
         Ok(Self { session, options, select, key, column_type })
     }
 
@@ -105,15 +76,17 @@ impl Reader {
     ) -> Result<(Vec<Row>, Option<Cursor>), StoreError> {
         let Self { session, options, select, key, .. } = &*self;
         let Cursor { start, end, state, mut page_size } = cursor;
+
         // Unprepared, because preparing waits for every node, including a stalled one (S13).
         let mut statement = Statement::new(format!(
             "{select} WHERE token({key}) > {start} AND token({key}) <= {end}"
         ));
         statement.set_consistency(options.consistency);
+
         let (rows, next) = loop {
             statement.set_page_size(page_size);
-            match fetch_page(session, statement.clone(), &(), state.clone(), options.timeout).await
-            {
+            let page = fetch_page(session, statement.clone(), &(), state.clone(), options.timeout);
+            match page.await {
                 // The tombstone limit applies to each page, and counts unselected columns too.
                 Err(error) if is_read_failure(&error) && page_size > 1 => {
                     page_size = (page_size / 10).max(1);
@@ -121,9 +94,81 @@ impl Reader {
                 result => break result?,
             }
         };
+
+        // A page that had to shrink grows back gradually, since more tombstones may follow.
         let page_size = (page_size * 2).min(PAGE_SIZE);
         Ok((rows, next.map(|state| Cursor { start, end, state, page_size })))
     }
+}
+
+/// The columns of the table that is scanned.
+struct TableSchema<'a> {
+    scanned: &'a Column,
+    columns: Vec<ColumnSchema>,
+}
+
+struct ColumnSchema {
+    /// The column's index within the partition key or the clustering key.
+    position: i32,
+    name: String,
+    kind: String,
+    cql_type: String,
+}
+
+impl<'a> TableSchema<'a> {
+    async fn read(
+        session: &Session,
+        scanned: &'a Column,
+        timeout: Duration,
+    ) -> Result<Self, StoreError> {
+        let cql = "SELECT position, column_name, kind, type FROM system_schema.columns \
+                   WHERE keyspace_name = ? AND table_name = ?";
+        let rows: Vec<(i32, String, String, String)> =
+            system_rows(session, cql, &(&scanned.keyspace, &scanned.table), timeout).await?;
+
+        let mut columns = Vec::new();
+        for (position, name, kind, cql_type) in rows {
+            columns.push(ColumnSchema { position, name, kind, cql_type });
+        }
+        Ok(Self { scanned, columns })
+    }
+
+    /// Returns the index of a column's type in `types`. Any other type is reported as `problem`.
+    fn require_type(&self, name: &str, types: &[&str], problem: &str) -> Result<usize, StoreError> {
+        let column = Column::new(&self.scanned.keyspace, &self.scanned.table, name);
+        let Some(found) = self.columns.iter().find(|found| found.name == name) else {
+            let hint = "check the spelling; names with uppercase letters need double quotes";
+            return Err(refused(format!("column {column} does not exist")).with_hint(hint));
+        };
+
+        let cql_type = &found.cql_type;
+        types.iter().position(|supported| supported == cql_type).ok_or_else(|| {
+            refused(format!("column {column} {problem}: its type is {cql_type}"))
+                .with_hint(format!("supported types: {}", types.join(", ")))
+        })
+    }
+
+    /// Returns the quoted names of the partition key's columns, in order.
+    fn partition_key(&self) -> Vec<String> {
+        let mut key: Vec<_> =
+            self.columns.iter().filter(|column| column.kind == "partition_key").collect();
+        key.sort_by_key(|column| column.position);
+        key.iter().map(|column| quoted(&column.name)).collect()
+    }
+}
+
+/// Returns the text between `SELECT` and `FROM`. Its first column is the scanned one.
+fn selection(column: &Column, mut partition_key: Vec<String>) -> String {
+    let name = quoted(&column.name);
+    if column.has_keys() {
+        let keys: Vec<_> = column.keys.iter().map(|key| quoted(key)).collect();
+        return format!("{name}, {}", keys.join(", "));
+    }
+
+    let Some(index) = partition_key.iter().position(|part| *part == name) else { return name };
+    // DISTINCT reads one row per partition, but must select the whole partition key.
+    partition_key.swap(0, index);
+    format!("DISTINCT {}", partition_key.join(", "))
 }
 
 /// Rejects partitioners whose tokens are not 64-bit integers, since the scan would miss rows.
@@ -145,7 +190,9 @@ async fn system_rows<T: OwnedRow>(
 ) -> Result<Vec<T>, StoreError> {
     let mut statement = Statement::new(cql);
     statement.set_consistency(Consistency::One);
-    let (mut rows, mut next) = (Vec::new(), Some(PagingState::start()));
+
+    let mut rows = Vec::new();
+    let mut next = Some(PagingState::start());
     while let Some(state) = next {
         let (page, rest) =
             fetch_page::<T>(session, statement.clone(), values, state, timeout).await?;
@@ -165,6 +212,7 @@ async fn fetch_page<T: OwnedRow>(
 ) -> Result<(Vec<T>, Option<PagingState>), StoreError> {
     apply_safe_defaults(&mut statement);
     let deadline = Instant::now() + timeout;
+
     let (result, paging) = loop {
         // Leave time for a second attempt.
         let limit = deadline.saturating_duration_since(Instant::now()).min(timeout / 2);
@@ -174,26 +222,36 @@ async fn fetch_page<T: OwnedRow>(
             Ok(response) => break response,
             Err(error) => failure::failed(LABEL, &error, limit),
         };
-        if !error.is_transient() {
-            // The default hints are about the store's own tables.
-            return Err(error.with_hint(
-                "check that the table exists and that this role has the SELECT privilege on it",
-            ));
-        }
-        let is_late = Instant::now() + 2 * RETRY_DELAY >= deadline;
-        // A smaller page may succeed, and the same one cannot get past its tombstones.
-        let is_final = statement.get_page_size() > 1 || failure::is_tombstone_limit(&error);
-        if is_read_failure(&error) && (is_final || is_late) {
-            return Err(error);
-        }
-        if is_late {
-            return Err(error.with_hint(
-                "check that all nodes are up, or retry with a longer timeout or a lower rate",
-            ));
-        }
+
+        check_retryable(error, statement.get_page_size(), deadline)?;
         sleep(RETRY_DELAY).await;
     };
+
     let rows = decoded(result)
         .map_err(|error| failure::unreadable(LABEL, StoreErrorKind::Refused, error))?;
     Ok((rows, paging.into_paging_control_flow().continue_value()))
+}
+
+/// Fails with `error`, and with a suitable hint, unless the same request is worth repeating.
+fn check_retryable(error: StoreError, page_size: i32, deadline: Instant) -> Result<(), StoreError> {
+    if !error.is_transient() {
+        // The default hints are about the store's own tables.
+        return Err(error.with_hint(
+            "check that the table exists and that this role has the SELECT privilege on it",
+        ));
+    }
+
+    let is_late = Instant::now() + 2 * RETRY_DELAY >= deadline;
+    // A smaller page may succeed, and the same one cannot get past its tombstones.
+    let needs_smaller_page = page_size > 1 || failure::is_tombstone_limit(&error);
+    if is_read_failure(&error) && (needs_smaller_page || is_late) {
+        return Err(error);
+    }
+
+    if is_late {
+        return Err(error.with_hint(
+            "check that all nodes are up, or retry with a longer timeout or a lower rate",
+        ));
+    }
+    Ok(())
 }

@@ -74,9 +74,13 @@ pub(super) fn integer(value: &CqlValue) -> Option<i64> {
         CqlValue::Int(id) => Some((*id).into()),
         CqlValue::BigInt(id) => Some(*id),
         CqlValue::Varint(id) => {
+            // The number is in two's complement, so only its first byte has a sign.
             let (first, rest) = id.as_signed_bytes_be_slice().split_first()?;
-            let append = |id: i64, byte: &u8| Some(id.checked_mul(256)? | i64::from(*byte));
-            rest.iter().try_fold(first.cast_signed().into(), append)
+            let mut number = i64::from(first.cast_signed());
+            for byte in rest {
+                number = number.checked_mul(256)? | i64::from(*byte);
+            }
+            Some(number)
         }
         _ => None,
     }

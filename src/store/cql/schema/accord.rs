@@ -24,12 +24,17 @@ pub(in crate::store::cql) async fn tables(
     let describe = |query: Query| async move { query.rows(cql).await };
     let rows: Vec<(String, String, String, String)> =
         first_response(executor, deadline, describe).await?;
-    let found = rows.into_iter().filter_map(|(_, kind, name, statement)| {
-        let mut ours = all().map(|expected| executor.tables.name(expected.table));
-        let table = ours.find(|table| kind == "table" && table == name.trim_matches('"'))?;
-        Some((table, unsupported_option(&statement)?))
-    });
-    Ok(found.collect())
+
+    let mut found = BTreeMap::new();
+    for (_keyspace, kind, name, statement) in rows {
+        let name = name.trim_matches('"');
+        let is_our_table =
+            kind == "table" && all().any(|expected| executor.tables.name(expected.table) == name);
+        if is_our_table && let Some(option) = unsupported_option(&statement) {
+            found.insert(name.to_owned(), option);
+        }
+    }
+    Ok(found)
 }
 
 /// Fails unless all existing tables of the store run on Paxos (S9). The keyspace must exist.
@@ -44,6 +49,7 @@ pub(super) async fn require_paxos(
     let Some((table, option)) = tables(executor, deadline).await?.pop_first() else {
         return Ok(());
     };
+
     let keyspace = &executor.tables.keyspace;
     let message = format!("table {keyspace}.{table} has {option}, but Accord is not supported");
     let hint =

@@ -63,59 +63,66 @@ pub(super) async fn await_agreement(
     // Keep waiting for a node that responded earlier, since it may be the one that disagrees.
     let mut max_responses = 0;
     let mut last_disagreement = None;
+
     loop {
-        let mut views = match views(executor, scope, deadline).await {
+        let mut views = match read_views(executor, scope, deadline).await {
             Ok(views) => views,
+            // An earlier disagreement says more than a read that may only have run out of time.
             Err(error) => return Err(last_disagreement.unwrap_or(error)),
         };
         max_responses = max_responses.max(views.len());
-        let is_complete = views.len() == max_responses;
-        let Some(first) = views.pop() else {
+        let all_responded = views.len() == max_responses;
+
+        let Some(reference) = views.pop() else {
             return Err(failure::deadline_passed(QUERY_LABEL));
         };
-        let tables_agree = is_complete && views.iter().all(|view| view.layout == first.layout);
-        if tables_agree && views.iter().all(|view| view.version == first.version) {
-            return Ok(first.layout);
+        let tables_agree =
+            all_responded && views.iter().all(|view| view.layout == reference.layout);
+        let versions_agree = views.iter().all(|view| view.version == reference.version);
+        if tables_agree && versions_agree {
+            return Ok(reference.layout);
         }
-        let disagreement = last_disagreement.insert(disagreement(tables_agree));
+
+        let disagreement = if tables_agree { versions_differ() } else { tables_differ() };
         if Instant::now() + AGREEMENT_INTERVAL >= deadline {
-            return Err(disagreement.clone());
+            return Err(disagreement);
         }
+        last_disagreement = Some(disagreement);
         tokio::time::sleep(AGREEMENT_INTERVAL).await;
     }
 }
 
-fn disagreement(tables_agree: bool) -> StoreError {
-    let (message, hint) = if tables_agree {
-        (
-            "the nodes have not agreed on the schema; no further changes were made",
-            "retry when `nodetool describecluster` shows a single schema version; during a rolling \
-             upgrade, wait until the last node is upgraded",
-        )
-    } else {
-        (
-            "the nodes have not agreed on the tables yet",
-            "retry when `nodetool describecluster` shows a single schema version",
-        )
-    };
-    StoreError::new(StoreErrorKind::NotApplied, message).with_hint(hint)
+fn versions_differ() -> StoreError {
+    let message = "the nodes have not agreed on the schema; no further changes were made";
+    StoreError::new(StoreErrorKind::NotApplied, message).with_hint(
+        "retry when `nodetool describecluster` shows a single schema version; during a rolling \
+         upgrade, wait until the last node is upgraded",
+    )
+}
+
+fn tables_differ() -> StoreError {
+    StoreError::new(StoreErrorKind::NotApplied, "the nodes have not agreed on the tables yet")
+        .with_hint("retry when `nodetool describecluster` shows a single schema version")
 }
 
 /// Collects the views of all responding nodes.
-async fn views(
+async fn read_views(
     executor: &Arc<Executor>,
     scope: Scope,
     deadline: Instant,
 ) -> Result<Vec<View>, StoreError> {
     let cluster = executor.session.get_cluster_state();
-    let mut requests = Vec::new();
     let nodes = cluster.get_nodes_info();
-    // A request to a disconnected node fails at once, with the reason why it is disconnected.
+
+    // Disconnected nodes are asked only if there are no others. Such a request fails at once, with
+    // the reason why the node is disconnected.
     let none_connected = !nodes.iter().any(|node| node.is_connected());
+    let mut requests = Vec::new();
     for node in nodes.iter().filter(|node| none_connected || node.is_connected()) {
         let query = Query::new(executor, deadline).on_node(node);
-        requests.push(view(query, scope, &executor.tables));
+        requests.push(read_view(query, scope, &executor.tables));
     }
+
     let mut views = Vec::new();
     let mut failure =
         StoreError::new(StoreErrorKind::NotApplied, format!("{QUERY_LABEL}: no node is connected"));
@@ -128,7 +135,7 @@ async fn views(
     if views.is_empty() { Err(failure) } else { Ok(views) }
 }
 
-async fn view(query: Query, scope: Scope, tables: &Tables) -> Result<View, StoreError> {
+async fn read_view(query: Query, scope: Scope, tables: &Tables) -> Result<View, StoreError> {
     let version = match scope {
         Scope::Sequences | Scope::Leases | Scope::Tables => None,
         Scope::Schema => {
@@ -136,49 +143,57 @@ async fn view(query: Query, scope: Scope, tables: &Tables) -> Result<View, Store
             query.rows::<(Uuid,)>(local).await?.first().map(|(version,)| *version)
         }
     };
-    Ok(View { version, layout: layout(&query, scope, tables).await? })
+    Ok(View { version, layout: read_layout(&query, scope, tables).await? })
 }
 
 /// Reads the keyspace and the tables in `scope` from the system tables.
-async fn layout(query: &Query, scope: Scope, tables: &Tables) -> Result<Layout, StoreError> {
-    type Described = Vec<(String, Option<Uuid>, Option<i32>, Option<Vec<String>>)>;
+async fn read_layout(query: &Query, scope: Scope, tables: &Tables) -> Result<Layout, StoreError> {
     let keyspace = &tables.keyspace;
-    let keyspaces: Vec<(BTreeMap<String, String>, Option<bool>)> = query
-        .rows(&format!(
-            "SELECT replication, durable_writes FROM system_schema.keyspaces \
-             WHERE keyspace_name = '{keyspace}'"
-        ))
-        .await?;
-    let Some((replication, durable_writes)) = keyspaces.into_iter().next() else {
+    let cql = format!(
+        "SELECT replication, durable_writes FROM system_schema.keyspaces \
+         WHERE keyspace_name = '{keyspace}'"
+    );
+    let rows: Vec<(BTreeMap<String, String>, Option<bool>)> = query.rows(&cql).await?;
+    let Some((replication, durable_writes)) = rows.into_iter().next() else {
         return Ok(Layout::default());
     };
-    let ours: Vec<_> =
+
+    let keyspace = Keyspace { replication, durable_writes: durable_writes.unwrap_or(true) };
+    let tables = read_tables(query, scope, tables).await?;
+    Ok(Layout { keyspace: Some(keyspace), tables })
+}
+
+/// Reads the options and columns of those tables in `scope` that exist.
+async fn read_tables(
+    query: &Query,
+    scope: Scope,
+    tables: &Tables,
+) -> Result<BTreeMap<String, Table>, StoreError> {
+    type TableRow = (String, Option<Uuid>, Option<i32>, Option<Vec<String>>);
+    type ColumnRow = (String, String, String, String);
+
+    let keyspace = &tables.keyspace;
+    let names: Vec<_> =
         scope.tables().into_iter().map(|table| format!("'{}'", tables.name(table))).collect();
-    let ours = ours.join(", ");
-    let ours = format!("WHERE keyspace_name = '{keyspace}' AND table_name IN ({ours})");
-    let described: Described = query
-        .rows(&format!(
-            "SELECT table_name, id, default_time_to_live, flags FROM system_schema.tables {ours}"
-        ))
-        .await?;
-    let columns: Vec<(String, String, String, String)> = query
-        .rows(&format!(
-            "SELECT table_name, column_name, kind, type FROM system_schema.columns {ours}"
-        ))
-        .await?;
-    let described = described.into_iter().map(|(name, id, ttl, flags)| {
-        let of_table = columns.iter().filter(|(table, ..)| *table == name);
-        let columns = of_table
-            .map(|(_, column, kind, column_type)| {
-                (column.clone(), (kind.clone(), column_type.clone()))
-            })
-            .collect();
-        let (default_ttl, flags) = (ttl.unwrap_or(0), flags.unwrap_or_default());
-        (name, Table { id, default_ttl, flags, columns })
-    });
-    let durable_writes = durable_writes.unwrap_or(true);
-    Ok(Layout {
-        tables: described.collect(),
-        keyspace: Some(Keyspace { replication, durable_writes }),
-    })
+    let names = names.join(", ");
+    let filter = format!("WHERE keyspace_name = '{keyspace}' AND table_name IN ({names})");
+
+    let mut found = BTreeMap::new();
+    let cql = format!(
+        "SELECT table_name, id, default_time_to_live, flags FROM system_schema.tables {filter}"
+    );
+    for (name, id, ttl, flags) in query.rows::<TableRow>(&cql).await? {
+        let default_ttl = ttl.unwrap_or(0);
+        let flags = flags.unwrap_or_default();
+        found.insert(name, Table { id, default_ttl, flags, columns: BTreeMap::new() });
+    }
+
+    let cql =
+        format!("SELECT table_name, column_name, kind, type FROM system_schema.columns {filter}");
+    for (table_name, column, kind, column_type) in query.rows::<ColumnRow>(&cql).await? {
+        if let Some(table) = found.get_mut(&table_name) {
+            table.columns.insert(column, (kind, column_type));
+        }
+    }
+    Ok(found)
 }

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
-use super::layout::SEQUENCE_TABLES;
+use super::layout::COUNTERS;
 use crate::error::{Error, invalid};
 use crate::store::cql::tables::{Tables, quoted};
 
 const TABLES: &str = include_str!("../../../../cql/tables.cql");
+const MAX_REPLICATION_FACTOR: u32 = 99;
 
 /// The replication factor for a new keyspace.
 ///
@@ -36,11 +37,13 @@ impl FromStr for Replication {
         if !text.contains('=') {
             return factor(text, text).map(Self::Everywhere);
         }
+
         let mut datacenters = BTreeMap::new();
         for pair in text.split(',') {
             let (name, replicas) = pair.split_once('=').unwrap_or((pair, ""));
             let replicas = factor(replicas, text)?;
-            if name.is_empty() || datacenters.insert(name.to_owned(), replicas).is_some() {
+            let is_repeated = datacenters.insert(name.to_owned(), replicas).is_some();
+            if name.is_empty() || is_repeated {
                 return Err(malformed(text));
             }
         }
@@ -49,8 +52,10 @@ impl FromStr for Replication {
 }
 
 fn factor(number: &str, whole: &str) -> Result<u32, Error> {
-    let parsed = number.parse().ok();
-    parsed.filter(|replicas| (1..=99).contains(replicas)).ok_or_else(|| malformed(whole))
+    match number.parse() {
+        Ok(replicas @ 1..=MAX_REPLICATION_FACTOR) => Ok(replicas),
+        _ => Err(malformed(whole)),
+    }
 }
 
 fn malformed(text: &str) -> Error {
@@ -66,7 +71,7 @@ impl fmt::Display for Replication {
         match self {
             Self::Everywhere(replicas) => write!(f, "{replicas}"),
             Self::PerDatacenter(datacenters) => {
-                let pairs = datacenters.iter().map(|(name, n)| format!("{name}={n}"));
+                let pairs = datacenters.iter().map(|(name, count)| format!("{name}={count}"));
                 f.write_str(&pairs.collect::<Vec<_>>().join(","))
             }
         }
@@ -80,11 +85,13 @@ pub(super) fn keyspace(
     without_tablets: bool,
 ) -> String {
     let replicas = replicas.iter();
-    let replicas = replicas.map(|(name, n)| format!(", '{}': {n}", name.replace('\'', "''")));
+    let replicas =
+        replicas.map(|(name, count)| format!(", '{}': {count}", name.replace('\'', "''")));
     let replicas = replicas.collect::<String>();
     let name = quoted(&tables.keyspace);
     // ScyllaDB supports lightweight transactions on tablets only since 2025.4.
     let option = if without_tablets { "\n    AND tablets = {'enabled': false}" } else { "" };
+
     format!(
         "CREATE KEYSPACE IF NOT EXISTS {name}\n    \
          WITH replication = {{'class': 'NetworkTopologyStrategy'{replicas}}}\n    \
@@ -102,10 +109,14 @@ pub(super) fn table(tables: &Tables, table: &str, options: &[String]) -> Option<
 
 /// Returns the statement that adds the missing columns to an adopted table.
 pub(super) fn adopt(tables: &Tables, missing: &[&str]) -> String {
-    let columns = SEQUENCE_TABLES[0].columns.iter();
-    let columns = columns.filter(|(name, _)| missing.contains(name));
-    let columns = columns.map(|(name, t)| format!("    {name} {t}"));
-    let columns = columns.collect::<Vec<_>>().join(",\n");
+    let mut lines = Vec::new();
+    for (name, column_type) in COUNTERS.columns {
+        if missing.contains(name) {
+            lines.push(format!("    {name} {column_type}"));
+        }
+    }
+
+    let columns = lines.join(",\n");
     let table = tables.cql(Tables::COUNTERS);
     format!("ALTER TABLE {table} ADD (\n{columns}\n)")
 }
@@ -114,13 +125,13 @@ pub(super) fn adopt(tables: &Tables, missing: &[&str]) -> String {
 fn statements(file: &str) -> impl Iterator<Item = String> {
     let lines = file.lines().filter(|line| !line.starts_with("--"));
     let text = lines.collect::<Vec<_>>().join("\n");
-    let statements: Vec<_> = text.split(';').map(|s| s.trim().to_owned()).collect();
+    let statements: Vec<_> = text.split(';').map(|part| part.trim().to_owned()).collect();
     statements.into_iter().filter(|statement| !statement.is_empty())
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::layout::all;
+    use super::super::layout::{SEQUENCE_TABLES, all};
     use super::*;
     use crate::store::cql::statements::Action;
 

@@ -41,6 +41,12 @@ pub(super) enum TableStatus {
     },
 }
 
+impl TableStatus {
+    fn invalid(message: String, hint: &str) -> Self {
+        Self::Invalid { message, hint: hint.to_owned() }
+    }
+}
+
 /// An expected table. The first column is the primary key, and the first `required` columns must
 /// exist. A table with no required columns is informational and is not validated.
 pub(super) struct ExpectedTable {
@@ -50,34 +56,36 @@ pub(super) struct ExpectedTable {
 }
 
 /// The tables that sequences require.
-pub(super) static SEQUENCE_TABLES: [ExpectedTable; 3] = [
-    ExpectedTable {
-        table: Tables::COUNTERS,
-        columns: &[
-            ("name", "text"),
-            ("node", "uuid"),
-            ("value", "bigint"),
-            ("created", "uuid"),
-            ("start_value", "bigint"),
-            ("increment_by", "bigint"),
-            ("min_value", "bigint"),
-            ("max_value", "bigint"),
-            ("strict", "boolean"),
-            ("retired", "boolean"),
-        ],
-        required: 3,
-    },
-    ExpectedTable {
-        table: Tables::SEQUENCES,
-        columns: &[("name", "text"), ("created", "uuid"), ("created_at", "timestamp")],
-        required: 3,
-    },
-    ExpectedTable {
-        table: Tables::META,
-        columns: &[("key", "text"), ("value", "text")],
-        required: 2,
-    },
-];
+pub(super) static SEQUENCE_TABLES: [ExpectedTable; 3] = [COUNTERS, SEQUENCES, META];
+
+pub(super) const COUNTERS: ExpectedTable = ExpectedTable {
+    table: Tables::COUNTERS,
+    columns: &[
+        ("name", "text"),
+        ("node", "uuid"),
+        ("value", "bigint"),
+        ("created", "uuid"),
+        ("start_value", "bigint"),
+        ("increment_by", "bigint"),
+        ("min_value", "bigint"),
+        ("max_value", "bigint"),
+        ("strict", "boolean"),
+        ("retired", "boolean"),
+    ],
+    required: 3,
+};
+
+const SEQUENCES: ExpectedTable = ExpectedTable {
+    table: Tables::SEQUENCES,
+    columns: &[("name", "text"), ("created", "uuid"), ("created_at", "timestamp")],
+    required: 3,
+};
+
+pub(super) const META: ExpectedTable = ExpectedTable {
+    table: Tables::META,
+    columns: &[("key", "text"), ("value", "text")],
+    required: 2,
+};
 
 /// Validated on first use, so installations without leases do not need this table.
 pub(super) static LEASES: ExpectedTable = ExpectedTable {
@@ -118,47 +126,55 @@ impl ExpectedTable {
         if self.required == 0 {
             return TableStatus::Valid;
         }
-        let invalid = |message: String, hint: &str| {
-            let hint = hint.to_owned();
-            TableStatus::Invalid { message, hint }
-        };
+
         if table.flags.iter().any(|flag| flag == "counter") {
             let message =
                 format!("table {cql} has counter columns, which do not support conditional writes");
-            return invalid(message, "drop the table, or use another keyspace or prefix");
+            return TableStatus::invalid(
+                message,
+                "drop the table, or use another keyspace or prefix",
+            );
         }
         if table.default_ttl != 0 {
             let message = format!("rows of table {cql} expire after {} s", table.default_ttl);
             let alter = format!("ALTER TABLE {cql} WITH default_time_to_live = 0");
-            return invalid(
-                message,
-                &format!("run `{alter}`, then rewrite the rows that were written with a TTL"),
-            );
+            let hint = format!("run `{alter}`, then rewrite the rows that were written with a TTL");
+            return TableStatus::invalid(message, &hint);
         }
+
+        self.validate_columns(table, &cql)
+    }
+
+    /// Checks the columns and the primary key of `table`, whose name in CQL is `cql`.
+    fn validate_columns(&self, table: &Table, cql: &str) -> TableStatus {
         let mut missing = Vec::new();
-        for (at, (column, column_type)) in self.columns.iter().enumerate() {
-            let kind = if at == 0 { "partition_key" } else { "regular" };
-            match table.columns.get(*column) {
-                Some((k, t)) if k == kind && t == column_type => {}
-                Some((k, t)) => {
-                    let message = format!(
-                        "column {column} of table {cql} is {t} ({k}), not {column_type} ({kind})"
-                    );
-                    return invalid(message, FOREIGN_TABLE_HINT);
-                }
-                None if at < self.required => {
+        for (index, (column, column_type)) in self.columns.iter().enumerate() {
+            let Some((found_kind, found_type)) = table.columns.get(*column) else {
+                if index < self.required {
                     let message = format!("table {cql} has no column {column}");
-                    return invalid(message, FOREIGN_TABLE_HINT);
+                    return TableStatus::invalid(message, FOREIGN_TABLE_HINT);
                 }
-                None => missing.push(*column),
+                missing.push(*column);
+                continue;
+            };
+
+            let kind = if index == 0 { "partition_key" } else { "regular" };
+            if found_kind != kind || found_type != column_type {
+                let message = format!(
+                    "column {column} of table {cql} is {found_type} ({found_kind}), not \
+                     {column_type} ({kind})"
+                );
+                return TableStatus::invalid(message, FOREIGN_TABLE_HINT);
             }
         }
+
         let is_key = |kind: &str| matches!(kind, "partition_key" | "clustering");
         let keys = table.columns.values().filter(|(kind, _)| is_key(kind)).count();
         if keys != 1 {
             let message = format!("the primary key of table {cql} has {keys} columns, not 1");
-            return invalid(message, FOREIGN_TABLE_HINT);
+            return TableStatus::invalid(message, FOREIGN_TABLE_HINT);
         }
+
         if missing.is_empty() { TableStatus::Valid } else { TableStatus::MissingColumns(missing) }
     }
 }

@@ -18,7 +18,7 @@ use tokio::time::Instant;
 
 use self::agreement::{Scope, await_agreement};
 pub use self::ddl::Replication;
-use self::layout::{Layout, SEQUENCE_TABLES, TableStatus, all};
+use self::layout::{COUNTERS, Layout, META, TableStatus, all};
 use self::query::Query;
 use self::retry::retry;
 use super::CqlStore;
@@ -33,6 +33,9 @@ use crate::server::settings::DETERMINISTIC_TABLE_IDS;
 use crate::server::{Server, repair_instruction};
 use crate::store::pages::Pages;
 use crate::store::{StoreError, StoreErrorKind, Swapped};
+
+/// How many rows are listed at a time while creation records are written.
+const PAGE_SIZE: u32 = 1000;
 
 /// A snapshot of a [`CqlStore`]'s schema, used to plan and create the missing parts.
 ///
@@ -66,13 +69,14 @@ pub struct Schema {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[must_use]
 pub struct SchemaPlan {
-    steps: Vec<Step>,
+    operations: Vec<Operation>,
     warnings: Vec<String>,
     notes: Vec<String>,
 }
 
+/// A part of a plan, with the text of its statement.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Step {
+enum Operation {
     /// Creates a keyspace or table, unless it exists.
     Create(String),
     /// Adds the missing columns to an adopted table.
@@ -84,7 +88,7 @@ enum Step {
     RestoreCreations(String),
 }
 
-impl Step {
+impl Operation {
     fn text(&self) -> &str {
         match self {
             Self::Create(text)
@@ -99,7 +103,7 @@ impl Step {
 impl SchemaPlan {
     /// Returns the CQL statements without semicolons. Empty if the schema is complete.
     pub fn statements(&self) -> impl Iterator<Item = &str> {
-        self.steps.iter().map(Step::text)
+        self.operations.iter().map(Operation::text)
     }
 
     /// Returns warnings about unsafe cluster settings. They do not prevent applying the plan.
@@ -122,7 +126,9 @@ impl Schema {
     /// [`Error::Refused`] if the system tables cannot be read, the server is unsupported or a
     /// table runs on Accord.
     pub async fn inspect(store: &CqlStore, timeout: Duration) -> Result<Self, Error> {
-        let (started, deadline) = (Instant::now(), end_of(timeout)?);
+        let started = Instant::now();
+        let deadline = end_of(timeout)?;
+
         let schema = retry(deadline, || Self::read(store, deadline)).await;
         schema.map_err(|error| {
             Error::from_read_error(store.location.clone(), started.elapsed(), error)
@@ -135,18 +141,23 @@ impl Schema {
         if layout.keyspace.is_some() {
             accord::require_paxos(executor, &server, deadline).await?;
         }
-        let meta = SEQUENCE_TABLES[2].validate(&layout, &executor.tables);
-        let format = match meta {
+
+        let format = match META.validate(&layout, &executor.tables) {
             TableStatus::Valid => check::format(executor, deadline).await?,
             _ => None,
         };
+        let datacenters = count_nodes(&Query::new(executor, deadline)).await?;
+        // Tablets are turned off only where they lack transactions. Otherwise the choice is left to
+        // the cluster, which may enforce them.
+        let without_tablets =
+            server.has_tablets() && !tablets::supports_lwt(executor, deadline).await;
+        let settings = warnings::settings(executor, &server, deadline).await;
+
         Ok(Self {
             store: store.clone(),
-            datacenters: datacenters(&Query::new(executor, deadline)).await?,
-            // Otherwise the choice is left to the cluster, which may enforce tablets.
-            without_tablets: server.has_tablets()
-                && !tablets::supports_lwt(executor, deadline).await,
-            settings: warnings::settings(executor, &server, deadline).await.into(),
+            datacenters,
+            without_tablets,
+            settings: settings.into(),
             server,
             layout: Arc::new(layout),
             format,
@@ -175,6 +186,25 @@ impl Schema {
         adopt: bool,
     ) -> Result<SchemaPlan, Error> {
         let mut plan = SchemaPlan::default();
+        self.plan_keyspace(&mut plan, replication)?;
+        plan.warnings.extend(warnings::for_server(&self.server));
+        plan.warnings.extend(warnings::for_settings(&self.settings));
+
+        for expected in all() {
+            let status = expected.validate(&self.layout, self.tables());
+            plan.operations.extend(self.plan_table(expected.table, status, adopt)?);
+        }
+
+        self.plan_rows(&mut plan, adopt)?;
+        Ok(plan)
+    }
+
+    /// Starts a plan with the warnings about the keyspace and, if it is missing, its creation.
+    fn plan_keyspace(
+        &self,
+        plan: &mut SchemaPlan,
+        replication: Option<&Replication>,
+    ) -> Result<(), Error> {
         let tables = self.tables();
         if let Some(keyspace) = &self.layout.keyspace {
             let repair = repair_instruction(&tables.keyspace, self.store.executor.distribution());
@@ -189,36 +219,29 @@ impl Schema {
             let replicas = self.replicas(replication)?;
             plan.warnings = warnings::for_replicas(&replicas, "use `--rf 3`");
             let statement = ddl::keyspace(tables, &replicas, self.without_tablets);
-            plan.steps.push(Step::Create(statement));
+            plan.operations.push(Operation::Create(statement));
         }
-        plan.warnings.extend(warnings::for_server(&self.server));
-        plan.warnings.extend(warnings::for_settings(&self.settings));
-        for expected in all() {
-            let status = expected.validate(&self.layout, tables);
-            plan.steps.extend(self.plan_table(expected.table, status, adopt)?);
-        }
-        self.plan_rows(&mut plan, adopt)?;
-        Ok(plan)
+        Ok(())
     }
 
     fn tables(&self) -> &Tables {
         &self.store.executor.tables
     }
 
-    /// Returns the step that creates or adopts `table`, if one is needed.
+    /// Returns the operation that creates or adopts `table`, if one is needed.
     fn plan_table(
         &self,
         table: &str,
         status: TableStatus,
         adopt: bool,
-    ) -> Result<Option<Step>, Error> {
+    ) -> Result<Option<Operation>, Error> {
         let tables = self.tables();
         Ok(match status {
             TableStatus::Missing => {
-                ddl::table(tables, table, &self.table_options(table)?).map(Step::Create)
+                ddl::table(tables, table, &self.table_options(table)?).map(Operation::Create)
             }
             TableStatus::MissingColumns(columns) if adopt => {
-                Some(Step::AddColumns(ddl::adopt(tables, &columns)))
+                Some(Operation::AddColumns(ddl::adopt(tables, &columns)))
             }
             status => {
                 let require_valid = check::require_valid(tables, table, status);
@@ -247,30 +270,35 @@ impl Schema {
 
     /// Returns whether a recreated cluster would assign the same table IDs.
     fn repeats_table_ids(&self) -> bool {
-        let mut nodes = self.settings.iter().flat_map(|(_, settings)| settings);
-        self.server.has_sequential_table_ids()
-            || nodes.any(|node| node.get(DETERMINISTIC_TABLE_IDS).is_some_and(|is| is == "true"))
+        if self.server.has_sequential_table_ids() {
+            return true;
+        }
+
+        let mut readable = self.settings.iter().filter_map(|(_, settings)| settings.as_ref().ok());
+        readable.any(|node| node.get(DETERMINISTIC_TABLE_IDS).is_some_and(|value| value == "true"))
     }
 
-    /// Adds the steps that write the format version and the creation records.
+    /// Adds the operations that write the format version and the creation records.
     fn plan_rows(&self, plan: &mut SchemaPlan, adopt: bool) -> Result<(), Error> {
         match self.format.as_deref() {
             None => {
                 let text = Action::WriteFormat.text(self.tables());
-                plan.steps.push(Step::WriteFormat(text));
+                plan.operations.push(Operation::WriteFormat(text));
             }
-            some => {
-                let require_supported = check::require_supported(&self.store.executor, some);
-                require_supported.map_err(|error| self.store.error(error, Instant::now()))?;
+            Some(format) => {
+                check::require_supported(&self.store.executor, Some(format))
+                    .map_err(|error| self.store.error(error, Instant::now()))?;
             }
         }
-        let counters = SEQUENCE_TABLES[0].validate(&self.layout, self.tables());
+
+        let counters = COUNTERS.validate(&self.layout, self.tables());
         if adopt && counters == TableStatus::Valid {
-            plan.steps.push(Step::RestoreCreations(Action::RestoreCreation.text(self.tables())));
+            let text = Action::RestoreCreation.text(self.tables());
+            plan.operations.push(Operation::RestoreCreations(text));
         }
         if adopt && counters != TableStatus::Missing {
             let text = Action::WriteCreation.text(self.tables());
-            plan.steps.push(Step::WriteCreations(text));
+            plan.operations.push(Operation::WriteCreations(text));
             plan.notes.extend(warnings::for_adoption(self.tables()));
         }
         Ok(())
@@ -278,15 +306,15 @@ impl Schema {
 
     /// Resolves and validates the replication factor of each datacenter.
     fn replicas(&self, replication: Option<&Replication>) -> Result<BTreeMap<String, u32>, Error> {
-        let known = &self.datacenters;
-        let list: Vec<_> = known.iter().map(|(name, n)| format!("{name} ({n} nodes)")).collect();
-        let list = list.join(", ").replace("(1 nodes)", "(1 node)");
-        let replicas = match replication {
+        let list = self.describe_datacenters();
+        let is_single_node = self.datacenters.values().sum::<u32>() == 1;
+        let everywhere =
+            |count| self.datacenters.keys().map(|name| (name.clone(), count)).collect();
+
+        let replicas: BTreeMap<String, u32> = match replication {
             Some(Replication::PerDatacenter(replicas)) => replicas.clone(),
-            Some(Replication::Everywhere(n)) => known.keys().map(|dc| (dc.clone(), *n)).collect(),
-            None if known.values().sum::<u32>() == 1 => {
-                known.keys().map(|dc| (dc.clone(), 1)).collect()
-            }
+            Some(Replication::Everywhere(count)) => everywhere(*count),
+            None if is_single_node => everywhere(1),
             None => {
                 return Err(invalid(format!(
                     "keyspace {} needs a replication factor: the cluster has {list}; pass `--rf N` \
@@ -295,24 +323,31 @@ impl Schema {
                 )));
             }
         };
-        for (datacenter, replicas) in &replicas {
-            match known.get(datacenter) {
-                None => {
-                    return Err(invalid(format!(
-                        "there is no datacenter `{}`: the cluster has {list}",
-                        datacenter.escape_debug()
-                    )));
-                }
-                Some(nodes) if nodes < replicas => {
-                    return Err(invalid(format!(
-                        "datacenter {datacenter} cannot hold {replicas} replicas: the cluster has \
-                         {list}"
-                    )));
-                }
-                Some(_) => {}
+
+        for (datacenter, count) in &replicas {
+            let Some(nodes) = self.datacenters.get(datacenter) else {
+                return Err(invalid(format!(
+                    "there is no datacenter `{}`: the cluster has {list}",
+                    datacenter.escape_debug()
+                )));
+            };
+            if nodes < count {
+                return Err(invalid(format!(
+                    "datacenter {datacenter} cannot hold {count} replicas: the cluster has {list}"
+                )));
             }
         }
         Ok(replicas)
+    }
+
+    /// Returns a list such as `dc1 (3 nodes), dc2 (1 node)`.
+    fn describe_datacenters(&self) -> String {
+        let mut list = Vec::new();
+        for (name, count) in &self.datacenters {
+            let noun = if *count == 1 { "node" } else { "nodes" };
+            list.push(format!("{name} ({count} {noun})"));
+        }
+        list.join(", ")
     }
 
     /// Executes a plan, calling `before` once with each statement before it is sent. Returns the
@@ -338,13 +373,16 @@ impl Schema {
         timeout: Duration,
         mut before: impl FnMut(&str),
     ) -> Result<u64, Error> {
-        let (started, deadline) = (Instant::now(), end_of(timeout)?);
+        let started = Instant::now();
+        let deadline = end_of(timeout)?;
+
         let mut records = 0;
-        for step in &plan.steps {
-            before(step.text());
-            let done = self.execute(step, deadline).await;
+        for operation in &plan.operations {
+            before(operation.text());
+            let done = self.execute(operation, deadline).await;
             records += done.map_err(|error| self.store.error(error, started))?;
         }
+
         if self.server.has_lwt_on_tablets() {
             let created = tablets::create_paxos_tables(&self.store.executor, deadline).await;
             created.map_err(|error| self.store.error(error, started))?;
@@ -352,34 +390,44 @@ impl Schema {
         Ok(records)
     }
 
-    async fn execute(&self, step: &Step, deadline: Instant) -> Result<u64, StoreError> {
-        match step {
-            Step::Create(_) | Step::AddColumns(_) => {
-                retry(deadline, || self.change_schema(step, deadline)).await?;
+    /// Returns the number of creation records that the operation has written.
+    async fn execute(&self, operation: &Operation, deadline: Instant) -> Result<u64, StoreError> {
+        match operation {
+            Operation::Create(_) | Operation::AddColumns(_) => {
+                retry(deadline, || self.change_schema(operation, deadline)).await?;
                 let agreement = || await_agreement(&self.store.executor, Scope::Schema, deadline);
-                retry(deadline, agreement).await.map(|_| 0)
+                retry(deadline, agreement).await?;
+                Ok(0)
             }
-            Step::WriteFormat(_) => {
-                retry(deadline, || self.write_format(deadline)).await.map(|()| 0)
+            Operation::WriteFormat(_) => {
+                retry(deadline, || self.write_format(deadline)).await?;
+                Ok(0)
             }
-            Step::WriteCreations(_) => self.write_creations(Action::WriteCreation, deadline).await,
-            Step::RestoreCreations(_) => {
+            Operation::WriteCreations(_) => {
+                self.write_creations(Action::WriteCreation, deadline).await
+            }
+            Operation::RestoreCreations(_) => {
                 self.write_creations(Action::RestoreCreation, deadline).await
             }
         }
     }
 
     /// Sends a DDL statement once the nodes agree, so that they all know of an earlier attempt.
-    async fn change_schema(&self, step: &Step, deadline: Instant) -> Result<(), StoreError> {
+    async fn change_schema(
+        &self,
+        operation: &Operation,
+        deadline: Instant,
+    ) -> Result<(), StoreError> {
         let executor = &self.store.executor;
         let layout = await_agreement(executor, Scope::Schema, deadline).await?;
+
         // `ALTER TABLE ... ADD` fails if the columns exist.
-        if matches!(step, Step::AddColumns(_))
-            && SEQUENCE_TABLES[0].validate(&layout, self.tables()) == TableStatus::Valid
+        if matches!(operation, Operation::AddColumns(_))
+            && COUNTERS.validate(&layout, self.tables()) == TableStatus::Valid
         {
             return Ok(());
         }
-        executor.execute_ddl(step.text(), deadline).await
+        executor.execute_ddl(operation.text(), deadline).await
     }
 
     async fn write_format(&self, deadline: Instant) -> Result<(), StoreError> {
@@ -387,40 +435,52 @@ impl Schema {
         if executor.write(Action::WriteFormat, None, (), deadline).await? == Swapped::Applied {
             return Ok(());
         }
+
         // An earlier attempt or a concurrent `init` wrote the format first.
         let format = check::format(executor, deadline).await?;
         check::require_supported(executor, format.as_deref())
     }
 
-    /// Writes a creation record for each row that lacks one and that `action` applies to (S6).
+    /// Writes the missing creation records, without which a lost row would go unnoticed (S6).
+    /// Returns their number.
+    ///
+    /// [`Action::WriteCreation`] gives each adopted row a record with a new identity.
+    /// [`Action::RestoreCreation`] copies the identity of each other row.
     async fn write_creations(&self, action: Action, deadline: Instant) -> Result<u64, StoreError> {
         let executor = &self.store.executor;
         let no_entropy =
             |error: Error| StoreError::new(StoreErrorKind::NotApplied, error.to_string());
         let rng = ClientRng::draw(Arc::new(OsEntropy)).map_err(no_entropy)?;
-        let mut written = 0;
+
         let read = |after: Option<_>| async move {
-            retry(deadline, || list::<Counter>(executor, after.as_ref(), 1000, deadline)).await
+            retry(deadline, || list::<Counter>(executor, after.as_ref(), PAGE_SIZE, deadline)).await
         };
         let mut pages = Pages::new(read, |listed| &listed.name);
+
+        let mut written = 0;
         while let Some(rows) = pages.next().await? {
             // S21: keys have no creation records.
             for listed in rows.iter().filter(|listed| !listed.is_key()) {
-                let created = match (action, listed.row.as_ref().map(|row| row.created)) {
-                    (Action::WriteCreation, Ok(None)) => rng.creation().map_err(no_entropy)?,
-                    (Action::RestoreCreation, Ok(Some(created))) => created,
+                let Ok(row) = &listed.row else { continue };
+                let created = match (action, row.created) {
+                    (Action::WriteCreation, None) => rng.creation().map_err(no_entropy)?,
+                    (Action::RestoreCreation, Some(created)) => created,
                     _ => continue,
                 };
-                let (name, values) = (&listed.name, (listed.name.as_str(), created));
-                let write = || executor.write(action, Some(name), values, deadline);
-                written += u64::from(retry(deadline, write).await? == Swapped::Applied);
+
+                let values = (listed.name.as_str(), created);
+                let write = || executor.write(action, Some(&listed.name), values, deadline);
+                if retry(deadline, write).await? == Swapped::Applied {
+                    written += 1;
+                }
             }
         }
         Ok(written)
     }
 }
 
-async fn datacenters(query: &Query) -> Result<BTreeMap<String, u32>, StoreError> {
+/// Returns the number of nodes in each datacenter.
+async fn count_nodes(query: &Query) -> Result<BTreeMap<String, u32>, StoreError> {
     let mut found = BTreeMap::new();
     for table in ["local", "peers"] {
         let rows: Vec<(Option<String>,)> =

@@ -82,24 +82,25 @@ impl Query {
         apply_safe_defaults(&mut statement);
         statement.set_consistency(self.consistency);
         statement.set_request_timeout(Some(self.timeout));
-        let any = Route::new(suspects.clone(), None);
-        statement.set_load_balancing_policy(Some(match &self.node {
+
+        let route = Route::new(suspects.clone(), None);
+        let policy = match &self.node {
             Some(node) => {
-                let node = NodeIdentifier::Node(node.clone());
-                SingleTargetLoadBalancingPolicy::new(node, None)
+                SingleTargetLoadBalancingPolicy::new(NodeIdentifier::Node(node.clone()), None)
             }
-            None => any.clone(),
-        }));
+            None => route.clone(),
+        };
+        statement.set_load_balancing_policy(Some(policy));
+
         liveness.probe();
         let response = session.query_unpaged(statement, values).await;
         response.map_err(|error| {
-            // S13: later requests avoid a node that timed out here.
-            match (&error, &self.node) {
-                (ExecutionError::RequestTimeout(_), Some(node)) => {
-                    suspects.count_timeout(node.host_id, self.timeout);
+            // Later requests avoid a node that timed out here (S13).
+            if matches!(error, ExecutionError::RequestTimeout(_)) {
+                match &self.node {
+                    Some(node) => suspects.count_timeout(node.host_id, self.timeout),
+                    None => route.count_timeout(self.timeout),
                 }
-                (ExecutionError::RequestTimeout(_), None) => any.count_timeout(self.timeout),
-                _ => {}
             }
             liveness.explain(self.describe(&error))
         })
@@ -147,5 +148,7 @@ where
         let message = format!("{QUERY_LABEL}: no node is known");
         return Err(StoreError::new(StoreErrorKind::NotApplied, message));
     }
-    Ok(select_ok(requests).await?.0)
+
+    let (response, _pending) = select_ok(requests).await?;
+    Ok(response)
 }

@@ -18,12 +18,14 @@ where
 {
     let is_unknown = |error: &StoreError| error.kind() == StoreErrorKind::Unknown;
     let mut earlier = None;
+
     loop {
         let error = match step().await {
             Err(error) if error.is_transient() => error,
             result => return result,
         };
         tracing::debug!(%error, "a schema step failed");
+
         let failure = match earlier {
             Some(earlier) if is_unknown(&earlier) || !is_unknown(&error) => earlier,
             _ => error,

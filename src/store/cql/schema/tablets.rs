@@ -32,6 +32,7 @@ pub(super) async fn supports_lwt(executor: &Arc<Executor>, deadline: Instant) ->
     for node in cluster.get_nodes_info().iter().filter(|node| node.is_connected()) {
         requests.push(identify::node(Query::new(executor, deadline).on_node(node)));
     }
+
     let nodes = join_all(requests).await;
     nodes.iter().all(|node| node.as_ref().is_ok_and(Server::has_lwt_on_tablets))
 }
@@ -50,11 +51,12 @@ pub(super) async fn create_paxos_tables(
             let query = Query::new(executor, deadline).consistency(Consistency::Serial);
             query.rows::<(String,)>(&cql).await
         };
+
         match retry(deadline, read).await {
             Ok(_) => {}
             Err(error) if error.is_transient() => {
-                let (kind, context) = (error.kind(), format!("the first transaction on {table}"));
-                return Err(error.context(kind, &context));
+                let kind = error.kind();
+                return Err(error.context(kind, &format!("the first transaction on {table}")));
             }
             // A role needs no privileges on a table that it does not use, such as `leases`.
             Err(error) => tracing::debug!(%error, table, "the first transaction was refused"),

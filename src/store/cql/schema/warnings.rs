@@ -17,6 +17,9 @@ use crate::store::cql::executor::Executor;
 use crate::store::cql::tables::{Tables, quoted};
 use crate::store::{StoreError, refused};
 
+/// The fewest replicas that still have a majority when one of them is down.
+const MIN_REPLICAS: u32 = 3;
+
 /// A node's name, and its settings or the error from reading them.
 pub(super) type NodeSettings = (String, Result<Settings, StoreError>);
 
@@ -29,11 +32,14 @@ pub(super) async fn settings(
     if server.product != Product::Cassandra || server.settings_table().is_none() {
         return Vec::new();
     }
+
     let mut requests = Vec::new();
     for node in executor.session.get_cluster_state().get_nodes_info() {
-        let (name, query) = (CqlStore::name_of(node), Query::new(executor, deadline).on_node(node));
+        let name = CqlStore::name_of(node);
+        let query = Query::new(executor, deadline).on_node(node);
         requests.push(async move { (name, settings_of(&query).await) });
     }
+
     let mut nodes = join_all(requests).await;
     nodes.sort_by(|(one, _), (other, _)| one.cmp(other));
     nodes
@@ -46,6 +52,7 @@ async fn settings_of(node: &Query) -> Result<Settings, StoreError> {
          WHERE name IN ('{COMMIT_LOG}', '{PAXOS}', '{DETERMINISTIC_TABLE_IDS}')"
     );
     let rows: Vec<(String, Option<String>)> = node.rows(&cql).await?;
+
     let settings: Settings =
         rows.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
     if !settings.contains_key(COMMIT_LOG) {
@@ -67,6 +74,7 @@ pub(super) fn for_server(server: &Server) -> Vec<String> {
     if server.settings_table().is_some() {
         return Vec::new();
     }
+
     let edit = settings::batch_commit_log(server);
     let commit_log = format!(
         "this version of Cassandra does not report `commitlog_sync`, and with the default, \
@@ -115,11 +123,11 @@ pub(super) fn for_settings(nodes: &[NodeSettings]) -> Vec<String> {
             warnings.push(format!("on {}, {problem}", affected.join(", ")));
         }
     }
-    let unreadable =
-        nodes.iter().filter_map(|(name, settings)| Some((name, settings.as_ref().err()?)));
-    let (unreadable, errors): (Vec<_>, Vec<_>) =
-        unreadable.map(|(name, why)| (name.as_str(), why)).unzip();
-    if let Some(error) = errors.first() {
+
+    let unreadable = nodes.iter().filter(|(_, settings)| settings.is_err());
+    let unreadable: Vec<_> = unreadable.map(|(name, _)| name.as_str()).collect();
+    let first_error = nodes.iter().find_map(|(_, settings)| settings.as_ref().err());
+    if let Some(error) = first_error {
         let why = error.source().map_or_else(|| error.to_string(), ToString::to_string);
         warnings.push(format!(
             "the settings of {} were not checked because they cannot be read ({why}); run {} \
@@ -134,7 +142,7 @@ pub(super) fn for_settings(nodes: &[NodeSettings]) -> Vec<String> {
 
 /// Returns a warning, ending in `fix`, for each datacenter with fewer than three replicas.
 pub(super) fn for_replicas(replicas: &BTreeMap<String, u32>, fix: &str) -> Vec<String> {
-    let few = replicas.iter().filter(|(_, replicas)| **replicas < 3);
+    let few = replicas.iter().filter(|(_, replicas)| **replicas < MIN_REPLICAS);
     few.map(|(datacenter, replicas)| {
         let plural = if *replicas == 1 { "" } else { "s" };
         format!(
@@ -157,6 +165,7 @@ pub(super) fn for_keyspace(
     let fix = format!(
         "stop all clients, and change it with `ALTER KEYSPACE` between two runs of {repair}"
     );
+
     let class = keyspace.replication.get("class").map_or("", String::as_str);
     let is_simple = class.ends_with("SimpleStrategy");
     if is_simple {
@@ -165,12 +174,15 @@ pub(super) fn for_keyspace(
              NetworkTopologyStrategy: {fix}"
         ));
     }
+
     let mut replicas = BTreeMap::new();
     for (option, value) in keyspace.replication.iter().filter(|(option, _)| *option != "class") {
-        let datacenter = if is_simple { datacenters.keys().next() } else { Some(option) };
+        // SimpleStrategy names no datacenter, so its factor is reported for the first one.
+        let datacenter =
+            if is_simple { datacenters.keys().next().unwrap_or(option) } else { option };
         match settings::replication_factor(value) {
             Some(number) => {
-                replicas.insert(datacenter.unwrap_or(option).clone(), number);
+                replicas.insert(datacenter.clone(), number);
             }
             None => warnings.push(format!(
                 "the replication of keyspace {name} was not checked: `{option}` is `{value}`; make \
@@ -179,6 +191,7 @@ pub(super) fn for_keyspace(
         }
     }
     warnings.extend(for_replicas(&replicas, &fix));
+
     if !keyspace.durable_writes {
         warnings.push(format!(
             "keyspace {name} has durable_writes = false, so a crash would roll back its sequences \
