@@ -27,7 +27,13 @@ pub(crate) fn key_scope(scope: &str, instance: Uuid, parent: &SequenceName) -> S
 pub(crate) fn parent_scope(scope: &str) -> Option<&str> {
     let (instance, rest) = scope.strip_prefix(PREFIX)?.split_once('/')?;
     Uuid::try_parse(instance).ok()?;
-    Some(rest.split_once(':')?.1)
+    let (_parent, parent_scope) = rest.split_once(':')?;
+    Some(parent_scope)
+}
+
+/// Returns whether `scope` is a [`key_scope`].
+pub(in crate::store) fn is_key_scope(scope: &str) -> bool {
+    parent_scope(scope).is_some()
 }
 
 /// Returns which of 256 partitions holds the watermark of a key.
@@ -64,7 +70,9 @@ pub(crate) fn list_keys<'a>(
         let read = |after: Option<_>| async move {
             location.scan_watermarks(scope, after.as_ref(), deadline).await
         };
-        let (mut pages, mut names) = (Pages::new(read, |(name, _)| name), Vec::new());
+        let mut pages = Pages::new(read, |(name, _)| name);
+
+        let mut names = Vec::new();
         while let Some(page) = pages.next().await? {
             names.extend(page.into_iter().map(|(name, _)| name));
         }

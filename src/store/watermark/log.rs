@@ -31,7 +31,13 @@ pub(super) fn encode_line(name: &SequenceName, watermark: &DurableWatermark) -> 
 
 /// Encodes a whole file.
 pub(super) fn encode(contents: &Contents) -> String {
-    contents.iter().flat_map(|(name, all)| all.iter().map(|one| encode_line(name, one))).collect()
+    let mut file = String::new();
+    for (name, watermarks) in contents {
+        for watermark in watermarks {
+            file.push_str(&encode_line(name, watermark));
+        }
+    }
+    file
 }
 
 /// Decodes a file, keeping the furthest watermarks.
@@ -41,14 +47,16 @@ pub(super) fn encode(contents: &Contents) -> String {
 pub(super) fn decode(file: &[u8]) -> Result<Contents, StoreError> {
     let mut contents = Contents::new();
     for line in String::from_utf8_lossy(file).lines() {
-        let Some((_, body)) = line.split_once('\t').filter(|(sum, body)| *sum == checksum(body))
-        else {
+        let Some((stored_checksum, body)) = line.split_once('\t') else { continue };
+        if stored_checksum != checksum(body) {
             continue;
-        };
+        }
+
         let (name, watermark) = body.split_once('\t').unwrap_or((body, ""));
         let name = SequenceName::new(name)
             .map_err(|error| StoreError::new(StoreErrorKind::Corrupt, error.to_string()))?;
-        watermark.parse::<DurableWatermark>()?.merge_into(contents.entry(name).or_default());
+        let watermark: DurableWatermark = watermark.parse()?;
+        watermark.merge_into(contents.entry(name).or_default());
     }
     Ok(contents)
 }

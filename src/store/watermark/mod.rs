@@ -144,8 +144,9 @@ pub trait WatermarkStore: Send + Sync {
         None
     }
 
-    /// Returns everything in the URL that selects the server and the table, in a normal form, unless
-    /// the [location](Self::watermark_location) already identifies them. Stores record its checksum.
+    /// Returns everything in the URL that selects the server and the table, in a normal form,
+    /// unless the [location](Self::watermark_location) already identifies them. Stores record its
+    /// checksum.
     #[doc(hidden)]
     fn watermark_address(&self) -> Option<&str> {
         None

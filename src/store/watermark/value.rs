@@ -37,11 +37,16 @@ impl DurableWatermark {
     /// without a gap.
     pub fn contradicts(&self, row: Option<&Row>) -> bool {
         let Some(row) = row else { return true };
-        let (seen, found) = (self.row.timestamp, row.timestamp);
+        let seen = self.row.timestamp;
+        let found = row.timestamp;
         let is_behind = self.row.definition().is_beyond(seen.value, found.value);
-        if self.row.created == row.created && !row.is_key() && !row.is_per_key() {
-            return is_behind || (seen.value == found.value && seen.node != found.node);
+
+        let compares_nodes = self.row.created == row.created && !row.is_key() && !row.is_per_key();
+        if compares_nodes {
+            let is_from_another_attempt = seen.value == found.value && seen.node != found.node;
+            return is_behind || is_from_another_attempt;
         }
+
         // A recreated sequence may keep its value under a new node. One that runs in the opposite
         // direction could never pass the watermark.
         is_behind && is_ascending(&self.row) == is_ascending(row)
@@ -93,9 +98,12 @@ impl fmt::Display for DurableWatermark {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let created = self.row.created.map_or_else(|| "-".to_owned(), |id| id.to_string());
         write!(f, "v1 {} {} {created}", self.row.timestamp, self.instance)?;
+
         let Some(definition) = self.row.definition else { return Ok(()) };
-        let (start, increment) = (definition.start_value(), definition.increment_by());
-        let (min, max) = (definition.min_value(), definition.max_value());
+        let start = definition.start_value();
+        let increment = definition.increment_by();
+        let min = definition.min_value();
+        let max = definition.max_value();
         write!(f, " {start} {increment} {min} {max} {}", definition.is_strict())
     }
 }
@@ -115,6 +123,7 @@ impl FromStr for DurableWatermark {
 fn parse(text: &str) -> Option<DurableWatermark> {
     let fields: Vec<_> = text.split(' ').collect();
     let ["v1", timestamp, instance, created, definition @ ..] = &fields[..] else { return None };
+
     let definition = match definition {
         [] => None,
         [start, increment, min, max, strict] => {
@@ -128,6 +137,7 @@ fn parse(text: &str) -> Option<DurableWatermark> {
         }
         _ => return None,
     };
+
     let created = if *created == "-" { None } else { Some(created.parse().ok()?) };
     let timestamp = timestamp.parse().ok()?;
     let row = Row { timestamp, created, definition, retired: false, written: None };

@@ -19,8 +19,10 @@ pub(super) fn blocking<T: Send + 'static>(
     work: impl FnOnce(&Path, time::Instant) -> io::Result<T> + Send + 'static,
 ) -> StoreFuture<'static, T> {
     Box::pin(async move {
-        let (used, until) = (path.clone(), system_deadline(deadline));
-        response(&path, deadline, spawn_blocking(move || work(&used, until))).await
+        let until = system_deadline(deadline);
+        let thread_path = path.clone();
+        let task = spawn_blocking(move || work(&thread_path, until));
+        response(&path, deadline, task).await
     })
 }
 
@@ -30,12 +32,11 @@ pub(super) async fn response<T, E>(
     deadline: Instant,
     pending: impl Future<Output = Result<io::Result<T>, E>>,
 ) -> Result<T, StoreError> {
-    let error = match timeout_at(deadline, pending).await {
-        Ok(Ok(Ok(output))) => return Ok(output),
-        Ok(Ok(Err(error))) => error,
-        Ok(Err(_)) | Err(_) => ErrorKind::TimedOut.into(),
+    // A thread that ends without a result leaves the outcome unknown, as a timeout does.
+    let Ok(Ok(result)) = timeout_at(deadline, pending).await else {
+        return Err(classify(path, &ErrorKind::TimedOut.into()));
     };
-    Err(classify(path, &error))
+    result.map_err(|error| classify(path, &error))
 }
 
 fn classify(path: &Path, error: &io::Error) -> StoreError {
@@ -67,6 +68,7 @@ fn classify(path: &Path, error: &io::Error) -> StoreError {
             "check that the directory's volume is mounted, is writable and has free space",
         ),
     };
+
     let message = format!("{}: {error}", path.display());
     StoreError::new(kind, message).with_hint(hint).in_directory()
 }
@@ -86,6 +88,7 @@ pub(super) fn retry<T>(
             Err(error) if error.kind() == ErrorKind::WouldBlock => {}
             result => return result,
         }
+
         if time::Instant::now() >= until {
             return Err(ErrorKind::TimedOut.into());
         }

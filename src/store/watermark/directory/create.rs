@@ -13,8 +13,12 @@ pub(super) fn directories(path: &Path) -> io::Result<()> {
     if path.is_dir() {
         return Ok(());
     }
-    path.parent().map_or(Ok(()), directories)?;
+    if let Some(parent) = path.parent() {
+        directories(parent)?;
+    }
+
     match system::directory(path) {
+        // Another process has created it meanwhile.
         Err(_) if path.is_dir() => Ok(()),
         result => result,
     }
@@ -64,7 +68,7 @@ pub(super) fn sync_directory(path: &Path) -> io::Result<()> {
 #[cfg(unix)]
 mod system {
     use std::ffi::OsStr;
-    use std::fs::{File, Permissions};
+    use std::fs::{File, Metadata, Permissions};
     use std::io::{self, ErrorKind};
     use std::os::unix::fs::{MetadataExt, PermissionsExt, fchown};
     use std::path::Path;
@@ -107,33 +111,46 @@ mod system {
     /// Gives a new entry to the owner of its parent. Where that is not possible, or the parent is
     /// shared, gives it the parent's group and write permissions.
     fn inherit(entry: &File, parent: &File) -> io::Result<()> {
-        let (created, parent) = (entry.metadata()?, parent.metadata()?);
-        let mut shared = parent.mode() & (GROUP_WRITE | OTHER_WRITE);
+        let created = entry.metadata()?;
+        let parent = parent.metadata()?;
+        let write_bits = parent.mode() & (GROUP_WRITE | OTHER_WRITE);
+        let is_shared = write_bits != 0;
+
         match (created.uid(), parent.uid()) {
             // In a directory such as `/tmp`, entries are meant to be private.
             (user, owner) if user == owner && parent.mode() & STICKY != 0 => return Ok(()),
             (ROOT, ROOT) => {}
-            // The owner can write anything.
+            // Root owns the parent, and can write the entry in any case.
             (_, ROOT) => return Ok(()),
-            (ROOT, owner) => match fchown(entry, Some(owner), Some(parent.gid())) {
-                Err(error) if shared == 0 => {
+            (ROOT, owner) => {
+                let given = fchown(entry, Some(owner), Some(parent.gid()));
+                if !is_shared && let Err(error) = given {
                     let message = format!("cannot give a new file to user {owner}: {error}");
                     return Err(io::Error::new(error.kind(), message));
                 }
-                _ => {}
-            },
+            }
             _ => {}
         }
-        if shared == GROUP_WRITE && fchown(entry, None, Some(parent.gid())).is_err() {
-            shared = 0;
+
+        // The permissions of the parent's group must not be granted to any other group.
+        if write_bits == GROUP_WRITE && fchown(entry, None, Some(parent.gid())).is_err() {
+            return Ok(());
         }
-        // Each write bit lies between the read and execute bits of its class.
-        let granted = shared << 1 | shared | if created.is_dir() { shared >> 1 } else { 0 };
-        if granted & !created.mode() != 0 {
-            // Some file systems have fixed permissions.
-            _ = entry.set_permissions(Permissions::from_mode(created.mode() | granted));
-        }
+        grant_access(entry, &created, write_bits);
         Ok(())
+    }
+
+    /// Lets the classes of users in `write_bits` read and write an entry, and enter a directory.
+    fn grant_access(entry: &File, metadata: &Metadata, write_bits: u32) {
+        // Each write bit lies between the read and execute bits of its class.
+        let read_bits = write_bits << 1;
+        let execute_bits = if metadata.is_dir() { write_bits >> 1 } else { 0 };
+
+        let mode = metadata.mode() | read_bits | write_bits | execute_bits;
+        if mode != metadata.mode() {
+            // Some file systems have fixed permissions.
+            _ = entry.set_permissions(Permissions::from_mode(mode));
+        }
     }
 }
 

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::{self, Write};
-use std::path::Path;
+use std::ops::RangeInclusive;
+use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use super::call::if_exists;
@@ -17,6 +18,16 @@ use crate::values::SequenceName;
 /// The file that names the keys that were raised last, one on each line.
 const RECENT: &str = "recent";
 
+/// How many logs a scan lists at a time. This is more than a page, because a log may be empty.
+const LOGS_PER_LISTING: usize = 2 * SCAN_PAGE;
+
+/// A log file. Logs are scanned in the order of these fields.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct KeyLog {
+    rank: i64,
+    path: PathBuf,
+}
+
 /// Appends to the log of a key, and notes the key as recent if its watermark moved.
 pub(super) fn append(
     path: &Path,
@@ -26,8 +37,10 @@ pub(super) fn append(
 ) -> io::Result<()> {
     let mut stored = log_file::read(path)?.remove(name).unwrap_or_default();
     log_file::append(path, &log::encode_line(name, &watermark), until)?;
+
+    let has_moved = watermark.merge_into(&mut stored);
     match path.parent() {
-        Some(directory) if watermark.merge_into(&mut stored) => write_recent(directory, name),
+        Some(directory) if has_moved => write_recent(directory, name),
         _ => Ok(()),
     }
 }
@@ -40,11 +53,13 @@ fn write_recent(directory: &Path, name: &SequenceName) -> io::Result<()> {
     if lock.try_lock().is_err() {
         return Ok(());
     }
+
     let mut names = recent(directory)?;
     if names.first() == Some(name) {
         return Ok(());
     }
     push_recent(&mut names, name);
+
     let lines: Vec<_> = names.iter().map(SequenceName::as_str).collect();
     let temporary = path.with_extension("tmp");
     create::replace(&temporary)?.write_all(lines.join("\n").as_bytes())?;
@@ -59,41 +74,59 @@ pub(super) fn recent(directory: &Path) -> io::Result<Vec<SequenceName>> {
 /// Returns the watermarks of at least a page of the keys that follow `after`, or of all of them
 /// up to the rank `end`.
 pub(super) fn scan(directory: &Path, after: Option<&SequenceName>, end: i64) -> io::Result<Page> {
-    let after = after.map(|name| (rank(name), name));
-    let ranks = after.map_or(i64::MIN, |(rank, _)| rank)..=end;
-    let (mut page, mut keys, mut last) = (Page::new(), 0, None);
+    let start = after.map_or(i64::MIN, rank);
+    let mut page = Page::new();
+    let mut keys = 0;
+    let mut previous: Option<KeyLog> = None;
+
     loop {
-        let mut logs = BTreeSet::new();
-        for path in log_file::list(directory)? {
-            let path = path?;
-            let Some(checksum) = log_file::checksum(&path) else { continue };
-            let log = (checksum.cast_signed(), path);
-            if ranks.contains(&log.0) && Some(&log) > last.as_ref() {
-                logs.insert(log);
-            }
-            // More than a page, because a log may be empty.
-            if logs.len() > 2 * SCAN_PAGE {
-                logs.pop_last();
-            }
-        }
-        let is_complete = logs.len() < 2 * SCAN_PAGE;
-        for (rank, path) in logs {
-            // Keys with the same checksum are not read in order, so they stay together.
-            if keys >= SCAN_PAGE && last.as_ref().is_some_and(|(last, _)| *last != rank) {
+        let logs = next_logs(directory, start..=end, previous.as_ref())?;
+        let is_last_listing = logs.len() < LOGS_PER_LISTING;
+
+        for log in logs {
+            // Keys with the same rank are not read in order, so a page must not end among them.
+            let starts_new_rank = previous.is_some_and(|previous| previous.rank != log.rank);
+            if keys >= SCAN_PAGE && starts_new_rank {
                 return Ok(page);
             }
-            for (name, watermarks) in log_file::read(&path)? {
-                if Some((rank, &name)) > after {
+
+            for (name, watermarks) in log_file::read(&log.path)? {
+                let is_on_earlier_page =
+                    log.rank == start && after.is_some_and(|after| name <= *after);
+                if !is_on_earlier_page {
                     keys += 1;
                     page.extend(watermarks.into_iter().map(|found| (name.clone(), found)));
                 }
             }
-            last = Some((rank, path));
+            previous = Some(log);
         }
-        if is_complete {
+
+        if is_last_listing {
             return Ok(page);
         }
     }
+}
+
+/// Lists the first [`LOGS_PER_LISTING`] logs that have one of `ranks` and follow `previous`.
+fn next_logs(
+    directory: &Path,
+    ranks: RangeInclusive<i64>,
+    previous: Option<&KeyLog>,
+) -> io::Result<BTreeSet<KeyLog>> {
+    let mut logs = BTreeSet::new();
+    for path in log_file::list(directory)? {
+        let path = path?;
+        let Some(checksum) = log_file::checksum(&path) else { continue };
+        let log = KeyLog { rank: checksum.cast_signed(), path };
+
+        if ranks.contains(&log.rank) && previous.is_none_or(|previous| log > *previous) {
+            logs.insert(log);
+        }
+        if logs.len() > LOGS_PER_LISTING {
+            logs.pop_last();
+        }
+    }
+    Ok(logs)
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ use std::path::PathBuf;
 use tokio::time::Instant;
 
 use self::call::{blocking, if_exists};
-use super::key_scope::{list_keys, parent_scope};
+use super::key_scope::{is_key_scope, list_keys, parent_scope};
 use super::log;
 use crate::store::{DurableWatermark, StoreFuture, WatermarkStore};
 use crate::values::SequenceName;
@@ -31,7 +31,8 @@ const KEY_DATABASE: &str = "keys.db";
 /// creates in another user's directory belongs to that user.
 ///
 /// The watermarks of keys share one SQLite database if the `sqlite` feature is enabled. Without it,
-/// each key needs two files, and a database that `lseq` has written is not read, which is logged once.
+/// each key needs two files, and a database that `lseq` has written is not read, which is logged
+/// once.
 #[derive(Clone, Debug)]
 pub struct WatermarkDirectory {
     root: PathBuf,
@@ -56,6 +57,25 @@ impl WatermarkDirectory {
 
     fn log_path(&self, scope: &str, name: &SequenceName) -> PathBuf {
         log_file::path(&self.directory(scope), name)
+    }
+
+    /// Reads the watermarks of `name` from its log, which need not exist.
+    fn read_log(
+        &self,
+        scope: &str,
+        name: &SequenceName,
+        deadline: Instant,
+    ) -> StoreFuture<'static, Vec<DurableWatermark>> {
+        #[cfg(not(feature = "sqlite"))]
+        let database = parent_scope(scope).map(|parent| self.directory(parent).join(KEY_DATABASE));
+
+        let path = self.log_path(scope, name);
+        let name = name.clone();
+        blocking(path, deadline, move |path, _| {
+            #[cfg(not(feature = "sqlite"))]
+            warn_if_unread(database.as_deref());
+            Ok(log_file::read(path)?.remove(&name).unwrap_or_default())
+        })
     }
 
     /// Returns the database for `scope` if that scope holds keys.
@@ -91,25 +111,18 @@ impl WatermarkStore for WatermarkDirectory {
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<DurableWatermark>> {
         Box::pin(async move {
-            let (path, logged) = (self.log_path(scope, name), name.clone());
             let mut found = Vec::new();
+
             #[cfg(feature = "sqlite")]
             if let Some(database) = self.database(scope) {
-                let (stored, has_log) = database.read(scope, name, path.clone(), deadline).await?;
-                found.extend(stored);
-                if !has_log {
+                let key = database.read(scope, name, self.log_path(scope, name), deadline).await?;
+                found.extend(key.watermark);
+                if !key.may_have_log {
                     return Ok(found);
                 }
             }
-            #[cfg(not(feature = "sqlite"))]
-            let database =
-                parent_scope(scope).map(|parent| self.directory(parent).join(KEY_DATABASE));
-            let read = blocking(path, deadline, move |path, _| {
-                #[cfg(not(feature = "sqlite"))]
-                warn_if_unread(database.as_deref());
-                Ok(log_file::read(path)?.remove(&logged).unwrap_or_default())
-            });
-            for watermark in read.await? {
+
+            for watermark in self.read_log(scope, name, deadline).await? {
                 watermark.merge_into(&mut found);
             }
             Ok(found)
@@ -125,17 +138,21 @@ impl WatermarkStore for WatermarkDirectory {
     ) -> StoreFuture<'a, ()> {
         Box::pin(async move {
             #[cfg(feature = "sqlite")]
-            if let Some(database) = self.database(scope)
-                && database.raise(scope, name, watermark, deadline).await?.is_some()
-            {
-                return Ok(());
+            if let Some(database) = self.database(scope) {
+                let outcome = database.raise(scope, name, watermark, deadline).await?;
+                if outcome == database::RaiseOutcome::Committed {
+                    return Ok(());
+                }
             }
-            let (is_key, raised) = (parent_scope(scope).is_some(), name.clone());
-            let append = blocking(self.log_path(scope, name), deadline, move |path, until| {
+
+            let is_key = is_key_scope(scope);
+            let path = self.log_path(scope, name);
+            let name = name.clone();
+            let append = blocking(path, deadline, move |path, until| {
                 if is_key {
-                    key_logs::append(path, &raised, watermark, until)
+                    key_logs::append(path, &name, watermark, until)
                 } else {
-                    log_file::append(path, &log::encode_line(&raised, &watermark), until)
+                    log_file::append(path, &log::encode_line(&name, &watermark), until)
                 }
             });
             append.await
@@ -147,9 +164,10 @@ impl WatermarkStore for WatermarkDirectory {
         scope: &'a str,
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<SequenceName>> {
-        if parent_scope(scope).is_some() {
+        if is_key_scope(scope) {
             return list_keys(self, scope, deadline);
         }
+
         blocking(self.directory(scope), deadline, |directory, _| {
             let mut names = Vec::new();
             for path in log_file::list(directory)? {
@@ -172,7 +190,9 @@ impl WatermarkStore for WatermarkDirectory {
                 Some(database) => database.scan(scope, after, deadline).await?,
                 None => stored,
             };
-            let (after, end) = (after.cloned(), page::end(&stored));
+
+            let after = after.cloned();
+            let end = page::end(&stored);
             let logged = blocking(self.directory(scope), deadline, move |directory, _| {
                 key_logs::scan(directory, after.as_ref(), end)
             });
@@ -191,6 +211,7 @@ impl WatermarkStore for WatermarkDirectory {
             if let Some(database) = self.database(scope) {
                 names = database.recent(scope, deadline).await?;
             }
+
             let logged = blocking(self.directory(scope), deadline, |directory, _| {
                 key_logs::recent(directory)
             });

@@ -25,6 +25,10 @@ pub(super) fn first(found: impl Iterator<Item = (SequenceName, DurableWatermark)
     for (name, watermark) in found {
         watermark.merge_into(merged.entry((rank(&name), name)).or_default());
     }
-    let keys = merged.into_iter().take(SCAN_PAGE);
-    keys.flat_map(|((_, name), all)| all.into_iter().map(move |one| (name.clone(), one))).collect()
+
+    let mut page = Page::new();
+    for ((_rank, name), watermarks) in merged.into_iter().take(SCAN_PAGE) {
+        page.extend(watermarks.into_iter().map(|watermark| (name.clone(), watermark)));
+    }
+    page
 }

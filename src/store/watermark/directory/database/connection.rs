@@ -26,6 +26,8 @@ impl Open {
             tables::check_format(&connection)?;
             Ok(Self { connection, files })
         });
+
+        // If the files have changed meanwhile, the result means nothing, and the caller retries.
         if Files::at(path)? == files { opened } else { Err(ErrorKind::WouldBlock.into()) }
     }
 }
@@ -36,6 +38,7 @@ pub(super) fn connect(path: &Path, access: OpenFlags, parameters: &str) -> io::R
     if fs::symlink_metadata(path)?.len() <= 1 {
         return Err(io::Error::new(ErrorKind::InvalidData, "the file is empty"));
     }
+
     let connection = open(path, access, parameters)?;
     // A reader could not create these files again, so they are kept when the last writer closes.
     connection.file_control(None::<&str>, FileControl::PersistWal(&mut 1)).map_err(io_error)?;
@@ -50,6 +53,7 @@ pub(super) fn open(path: &Path, access: OpenFlags, parameters: &str) -> io::Resu
     for byte in fs::canonicalize(directory)?.join(name).as_os_str().as_bytes() {
         _ = write!(uri, "%{byte:02x}");
     }
+
     let flags = OpenFlags::SQLITE_OPEN_URI
         | OpenFlags::SQLITE_OPEN_NOFOLLOW
         | OpenFlags::SQLITE_OPEN_NO_MUTEX;
@@ -66,6 +70,7 @@ pub(super) fn io_error(error: Error) -> io::Error {
         Error::SqliteFailure(error, _) | Error::SqlInputError { error, .. } => Some(error.code),
         _ => None,
     };
+
     let kind = match code {
         Some(
             ErrorCode::DatabaseBusy

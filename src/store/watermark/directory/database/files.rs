@@ -24,19 +24,27 @@ pub(super) fn exclude_opening() -> MutexGuard<'static, ()> {
     lock(&OPENING)
 }
 
-/// The device and inode of each file that exists.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct FileId {
+    device: u64,
+    inode: u64,
+}
+
+/// The identity of each file that exists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Files {
-    pub(super) main: Option<(u64, u64)>,
-    pub(super) wal: Option<(u64, u64)>,
-    pub(super) index: Option<(u64, u64)>,
+    pub(super) main: Option<FileId>,
+    pub(super) wal: Option<FileId>,
+    pub(super) index: Option<FileId>,
 }
 
 impl Files {
     pub(super) fn at(path: &Path) -> io::Result<Self> {
         let identify = |path: &Path| -> io::Result<_> {
-            Ok(if_exists(fs::symlink_metadata(path))?.map(|found| (found.dev(), found.ino())))
+            let metadata = if_exists(fs::symlink_metadata(path))?;
+            Ok(metadata.map(|found| FileId { device: found.dev(), inode: found.ino() }))
         };
+
         let [wal, index] = wal_paths(path);
         Ok(Self { main: identify(path)?, wal: identify(&wal)?, index: identify(&index)? })
     }
@@ -47,11 +55,17 @@ impl Files {
     /// Fails if only some files have changed, because SQLite would combine two databases.
     pub(super) fn are_at(&self, path: &Path) -> io::Result<bool> {
         let found = Self::at(path)?;
-        let is_other =
-            found.main != self.main && found.wal != self.wal && found.index != self.index;
-        if found == *self || found.main.is_none() || is_other {
-            return Ok(found == *self);
+        if found == *self {
+            return Ok(true);
         }
+
+        let is_removed = found.main.is_none();
+        let is_replaced =
+            found.main != self.main && found.wal != self.wal && found.index != self.index;
+        if is_removed || is_replaced {
+            return Ok(false);
+        }
+
         let message = "the database or its -wal or -shm file was removed or replaced while in use";
         Err(io::Error::new(ErrorKind::StaleNetworkFileHandle, message))
     }

@@ -47,13 +47,28 @@ impl fmt::Debug for Databases {
     }
 }
 
+/// What a read has found out about one key.
+pub(super) struct StoredKey {
+    pub(super) watermark: Option<DurableWatermark>,
+    pub(super) may_have_log: bool,
+}
+
+/// The outcome of a raise that did not fail.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum RaiseOutcome {
+    Committed,
+    /// The database stayed locked, or would be on a file system where SQLite's locking is unsafe.
+    /// The caller must use the key's log instead.
+    NeedsLog,
+}
+
 type Read = Box<dyn FnOnce(&mut Reader) + Send>;
-type Raised = oneshot::Sender<io::Result<Option<()>>>;
+type RaiseReply = oneshot::Sender<io::Result<RaiseOutcome>>;
 
 pub(super) struct KeyDatabase {
     path: PathBuf,
     reads: Arc<Queue<Read>>,
-    raises: Arc<Queue<(Raise, Raised)>>,
+    raises: Arc<Queue<(Raise, RaiseReply)>>,
     // The reader closes first, because only the last connection empties the write-ahead log.
     reader: Mutex<Reader>,
     writer: Mutex<Writer>,
@@ -78,11 +93,14 @@ impl KeyDatabase {
         name: &SequenceName,
         log: PathBuf,
         deadline: Instant,
-    ) -> Result<(Option<DurableWatermark>, bool), StoreError> {
-        let (scope, name, until) = (scope.to_owned(), name.clone(), system_deadline(deadline));
+    ) -> Result<StoredKey, StoreError> {
+        let scope = scope.to_owned();
+        let name = name.clone();
+        let until = system_deadline(deadline);
+
         let read = self.with_reader(deadline, move |reader| {
-            let stored = reader.read(until, |db| tables::read(db, &scope, &name))?;
-            Ok((stored, log.try_exists().unwrap_or(true)))
+            let watermark = reader.read(until, |db| tables::read(db, &scope, &name))?;
+            Ok(StoredKey { watermark, may_have_log: log.try_exists().unwrap_or(true) })
         });
         read.await
     }
@@ -93,7 +111,8 @@ impl KeyDatabase {
         after: Option<&SequenceName>,
         deadline: Instant,
     ) -> Result<Page, StoreError> {
-        let (scope, after) = (scope.to_owned(), after.cloned());
+        let scope = scope.to_owned();
+        let after = after.cloned();
         self.query(deadline, move |db| tables::scan(db, &scope, after.as_ref())).await
     }
 
@@ -106,30 +125,43 @@ impl KeyDatabase {
         self.query(deadline, move |db| tables::recent(db, &scope)).await
     }
 
-    /// Raises the watermark of a key. Returns `None` if the caller must use the key's log instead.
+    /// Raises the watermark of a key, in one transaction with the other raises that are waiting.
     pub(super) async fn raise(
         self: &Arc<Self>,
         scope: &str,
         name: &SequenceName,
         watermark: DurableWatermark,
         deadline: Instant,
-    ) -> Result<Option<()>, StoreError> {
+    ) -> Result<RaiseOutcome, StoreError> {
         let raise = Raise { scope: scope.to_owned(), name: name.clone(), watermark };
-        let ((sender, receiver), database) = (oneshot::channel(), self.clone());
+        let (sender, receiver) = oneshot::channel();
+
+        let database = self.clone();
         self.raises.push((raise, sender), system_deadline(deadline), move |batch, until| {
-            let (raises, senders): (Vec<_>, Vec<_>) = batch.into_iter().unzip();
-            let result = lock(&database.writer).write(&raises, until);
-            if result.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::PermissionDenied) {
-                // The connections of a process share their access to the WAL index. A reader that
-                // could not write it would keep the writer from doing so after a `chmod`.
-                lock(&database.reader).close();
-            }
-            for sender in senders {
-                let copy = |error: &io::Error| io::Error::new(error.kind(), error.to_string());
-                drop(sender.send(result.as_ref().copied().map_err(copy)));
-            }
+            database.write_batch(batch, until);
         });
         response(&self.path, deadline, receiver).await
+    }
+
+    /// Commits a batch of raises, and sends the result to each caller.
+    fn write_batch(&self, batch: Vec<(Raise, RaiseReply)>, until: std::time::Instant) {
+        let (raises, replies): (Vec<_>, Vec<_>) = batch.into_iter().unzip();
+        let result = lock(&self.writer).write(&raises, until);
+
+        if result.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::PermissionDenied) {
+            // The connections of a process share their access to the WAL index. A reader that
+            // could not write it would keep the writer from doing so after a `chmod`.
+            lock(&self.reader).close();
+        }
+
+        for reply in replies {
+            let copy = match &result {
+                Ok(outcome) => Ok(*outcome),
+                Err(error) => Err(io::Error::new(error.kind(), error.to_string())),
+            };
+            // The caller may have given up.
+            drop(reply.send(copy));
+        }
     }
 
     async fn query<T: Default + Send + 'static>(
@@ -146,8 +178,10 @@ impl KeyDatabase {
         deadline: Instant,
         work: impl FnOnce(&mut Reader) -> io::Result<T> + Send + 'static,
     ) -> Result<T, StoreError> {
-        let ((sender, receiver), database) = (oneshot::channel(), self.clone());
+        let (sender, receiver) = oneshot::channel();
         let read: Read = Box::new(move |reader| drop(sender.send(work(reader))));
+
+        let database = self.clone();
         self.reads.push(read, system_deadline(deadline), move |batch, _| {
             let mut reader = lock(&database.reader);
             for read in batch {

@@ -39,10 +39,13 @@ impl<J: Send + 'static> Queue<J> {
             state.jobs.retain(|(_, until)| *until > now);
         }
         state.jobs.push_back((job, until));
-        if std::mem::replace(&mut state.is_running, true) {
+
+        if state.is_running {
             return;
         }
+        state.is_running = true;
         drop(state);
+
         let mut worker = Worker(Some(self.clone()));
         spawn_blocking(move || {
             while let Some((batch, until)) = worker.next_batch() {
@@ -56,14 +59,26 @@ impl<J: Send + 'static> Queue<J> {
 struct Worker<J>(Option<Arc<Queue<J>>>);
 
 impl<J> Worker<J> {
+    /// Returns the next jobs whose callers still wait, and their earliest deadline. If there are
+    /// none, gives up the right to run jobs.
     fn next_batch(&mut self) -> Option<(Vec<J>, Instant)> {
         let queue = self.0.take()?;
-        let (mut state, now) = (lock(&queue.0), Instant::now());
-        let waiting = std::iter::from_fn(|| state.jobs.pop_front());
-        let (batch, deadlines): (Vec<_>, Vec<_>) =
-            waiting.filter(|(_, until)| *until > now).take(MAX_BATCH).unzip();
+        let mut state = lock(&queue.0);
+        let now = Instant::now();
+
+        let mut batch = Vec::new();
+        let mut deadlines = Vec::new();
+        while batch.len() < MAX_BATCH
+            && let Some((job, until)) = state.jobs.pop_front()
+        {
+            if until > now {
+                batch.push(job);
+                deadlines.push(until);
+            }
+        }
         state.is_running = !batch.is_empty();
         drop(state);
+
         let until = deadlines.into_iter().min()?;
         self.0 = Some(queue);
         Some((batch, until))

@@ -36,25 +36,35 @@ impl Reader {
             tables::check_format(connection)?;
             query(connection).map_err(io_error)
         };
-        retry(until, || {
-            if let Some(open) = &self.open
-                && open.files.are_at(&self.path)?
-            {
-                return query(&open.connection);
-            }
-            self.close();
-            let opening = exclude_opening();
-            let files = Files::at(&self.path)?;
-            if files.main.is_none() {
-                return Ok(T::default());
-            }
-            if files.wal.is_none() || files.index.is_none() {
-                return self.read_copy(files, query);
-            }
-            drop(opening);
-            let open = Open::new(&self.path, files, OpenFlags::SQLITE_OPEN_READ_ONLY)?;
-            query(&self.open.insert(open).connection)
-        })
+        retry(until, || self.attempt(query))
+    }
+
+    /// Runs `query` once, after opening the database again if its files have changed.
+    fn attempt<T: Default>(
+        &mut self,
+        query: impl Fn(&Connection) -> io::Result<T>,
+    ) -> io::Result<T> {
+        if let Some(open) = &self.open
+            && open.files.are_at(&self.path)?
+        {
+            return query(&open.connection);
+        }
+        self.close();
+
+        // Reading a copy bypasses SQLite's locking, so this process must not open it meanwhile.
+        let opening = exclude_opening();
+        let files = Files::at(&self.path)?;
+        if files.main.is_none() {
+            return Ok(T::default());
+        }
+        if files.wal.is_none() || files.index.is_none() {
+            return self.read_copy(files, query);
+        }
+        drop(opening);
+
+        let open = Open::new(&self.path, files, OpenFlags::SQLITE_OPEN_READ_ONLY)?;
+        let open = self.open.insert(open);
+        query(&open.connection)
     }
 
     /// Reads a database that lacks the files for locking, as a copy may. A writer would create
@@ -64,6 +74,7 @@ impl Reader {
         files: Files,
         query: impl Fn(&Connection) -> io::Result<T>,
     ) -> io::Result<T> {
+        // Both parameters turn off locking, but `immutable` would also ignore the write-ahead log.
         let parameters = if files.wal.is_some() { "vfs=unix-none" } else { "immutable=1" };
         let connection = connect(&self.path, OpenFlags::SQLITE_OPEN_READ_ONLY, parameters)?;
         connection
@@ -71,6 +82,7 @@ impl Reader {
             .map_err(io_error)?;
         // In this mode, SQLite keeps the index of the write-ahead log in memory.
         connection.pragma_update(None, "locking_mode", "EXCLUSIVE").map_err(io_error)?;
+
         let result = query(&connection);
         if Files::at(&self.path)? == files { result } else { Err(ErrorKind::WouldBlock.into()) }
     }

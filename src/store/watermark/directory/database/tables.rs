@@ -56,6 +56,13 @@ pub(super) struct Raise {
     pub(super) watermark: DurableWatermark,
 }
 
+/// A row of `scopes`.
+struct ScopeRow {
+    id: i64,
+    /// The keys that were raised last.
+    recent: Vec<SequenceName>,
+}
+
 /// Fills an empty file, which the caller syncs.
 pub(super) fn create(db: &Connection) -> Result<()> {
     db.execute_batch(&format!(
@@ -67,10 +74,13 @@ pub(super) fn create(db: &Connection) -> Result<()> {
 
 pub(super) fn check_format(db: &Connection) -> io::Result<()> {
     let number = |sql| {
-        let read = db.prepare_cached(sql).and_then(|mut all| all.query_row([], |row| row.get(0)));
-        read.map_err(io_error)
+        let mut statement = db.prepare_cached(sql).map_err(io_error)?;
+        statement.query_row([], |row| row.get::<_, i32>(0)).map_err(io_error)
     };
-    let message = match (number("PRAGMA application_id")?, number("PRAGMA user_version")?) {
+    let application = number("PRAGMA application_id")?;
+    let version = number("PRAGMA user_version")?;
+
+    let message = match (application, version) {
         (APPLICATION_ID, VERSION) => return Ok(()),
         (APPLICATION_ID, other) => {
             format!("the file has format {other}, but this version supports only {VERSION}")
@@ -97,43 +107,50 @@ pub(super) fn scan(db: &Connection, scope: &str, after: Option<&SequenceName>) -
 }
 
 pub(super) fn recent(db: &Connection, scope: &str) -> Result<Vec<SequenceName>> {
-    Ok(read_scope(db, scope)?.map(|(_, recent)| recent).unwrap_or_default())
+    Ok(read_scope(db, scope)?.map(|row| row.recent).unwrap_or_default())
 }
 
 /// Applies `raises` in order. Requires a write transaction.
 pub(super) fn raise(db: &Connection, raises: &[Raise]) -> Result<()> {
-    let (mut scopes, mut statement) = (BTreeMap::new(), db.prepare_cached(RAISE)?);
+    let mut statement = db.prepare_cached(RAISE)?;
+    let mut scopes = BTreeMap::new();
     for Raise { scope, name, watermark } in raises {
-        let (id, recent) = match scopes.entry(scope) {
+        let ScopeRow { id, recent } = match scopes.entry(scope) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(new) => new.insert(read_or_add_scope(db, scope)?),
         };
-        let (position, text) = (watermark.position(), watermark.to_string());
-        if statement.execute(params![*id, rank(name), name.as_str(), position, text])? > 0 {
+
+        let values =
+            params![*id, rank(name), name.as_str(), watermark.position(), watermark.to_string()];
+        let has_moved = statement.execute(values)? > 0;
+        if has_moved {
             push_recent(recent, name);
         }
     }
+
     let sql = "UPDATE scopes SET recent = ?2 WHERE id = ?1 AND recent != ?2";
-    for (id, recent) in scopes.into_values() {
+    for ScopeRow { id, recent } in scopes.into_values() {
         let lines: Vec<_> = recent.iter().map(SequenceName::as_str).collect();
         db.prepare_cached(sql)?.execute((id, lines.join("\n")))?;
     }
     Ok(())
 }
 
-/// Returns the ID and the recent keys of a scope.
-fn read_scope(db: &Connection, scope: &str) -> Result<Option<(i64, Vec<SequenceName>)>> {
+fn read_scope(db: &Connection, scope: &str) -> Result<Option<ScopeRow>> {
     let mut statement = db.prepare_cached("SELECT id, recent FROM scopes WHERE scope = ?1")?;
     let found = statement.query_row([scope], |row| <(i64, String)>::try_from(row)).optional()?;
-    Ok(found.map(|(id, recent)| (id, recent.lines().flat_map(SequenceName::new).collect())))
+    let Some((id, lines)) = found else { return Ok(None) };
+
+    let recent = lines.lines().flat_map(SequenceName::new).collect();
+    Ok(Some(ScopeRow { id, recent }))
 }
 
-fn read_or_add_scope(db: &Connection, scope: &str) -> Result<(i64, Vec<SequenceName>)> {
+fn read_or_add_scope(db: &Connection, scope: &str) -> Result<ScopeRow> {
     if let Some(found) = read_scope(db, scope)? {
         return Ok(found);
     }
     db.execute("INSERT INTO scopes (scope, recent) VALUES (?1, '')", [scope])?;
-    Ok((db.last_insert_rowid(), Vec::new()))
+    Ok(ScopeRow { id: db.last_insert_rowid(), recent: Vec::new() })
 }
 
 fn parsed<T>(row: &Row<'_>, column: usize) -> Result<T>

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use rusqlite::{Connection, OpenFlags, Transaction, TransactionBehavior};
 
+use super::RaiseOutcome;
 use super::connection::{self, Open, io_error};
 use super::files::{Files, exclude_opening, wal_paths};
 use super::tables::{self, Raise};
@@ -41,20 +42,21 @@ impl Writer {
         Self { path, open: None, has_timed_out: false }
     }
 
-    /// Commits `raises` with one sync. Returns `None` if the database stays locked, or if it would
-    /// be on a file system where SQLite's locking is unsafe.
-    pub(super) fn write(&mut self, raises: &[Raise], until: Instant) -> io::Result<Option<()>> {
+    /// Commits `raises` with one sync.
+    pub(super) fn write(&mut self, raises: &[Raise], until: Instant) -> io::Result<RaiseOutcome> {
         let now = Instant::now();
         let timeout = if self.has_timed_out { REPEATED_LOCK_TIMEOUT } else { LOCK_TIMEOUT };
         // Leave time for the callers to use the logs.
         let until = now + timeout.min(until.saturating_duration_since(now) / 2);
+
         let result = retry(until, || self.attempt(raises, until));
         self.has_timed_out =
             result.as_ref().is_err_and(|error| error.kind() == ErrorKind::TimedOut);
-        if self.has_timed_out { Ok(None) } else { result }
+        if self.has_timed_out { Ok(RaiseOutcome::NeedsLog) } else { result }
     }
 
-    fn attempt(&mut self, raises: &[Raise], until: Instant) -> io::Result<Option<()>> {
+    /// Opens the database, unless the files that are open are still those at the path.
+    fn reopen_if_needed(&mut self) -> io::Result<()> {
         if let Some((open, _)) = &self.open
             && !open.files.are_at(&self.path)?
         {
@@ -65,20 +67,29 @@ impl Writer {
             );
             self.open = None;
         }
+
         if self.open.is_none() {
             self.open = open(&self.path)?;
         }
-        let Some((open, turn)) = &self.open else { return Ok(None) };
+        Ok(())
+    }
+
+    /// Tries to commit once. [`ErrorKind::WouldBlock`] asks for another attempt.
+    fn attempt(&mut self, raises: &[Raise], until: Instant) -> io::Result<RaiseOutcome> {
+        self.reopen_if_needed()?;
+        let Some((open, turn)) = &self.open else { return Ok(RaiseOutcome::NeedsLog) };
+
         let result = commit(&open.connection, turn, raises, until);
         // A commit to files that are no longer at the path protects nothing.
         if !open.files.are_at(&self.path)? {
             return Err(ErrorKind::WouldBlock.into());
         }
+
         if result.as_ref().is_err_and(|error| error.kind() == ErrorKind::PermissionDenied) {
             // SQLite keeps a file read-only once it has opened it that way.
             self.open = None;
         }
-        result.map(Some)
+        result.map(|()| RaiseOutcome::Committed)
     }
 }
 
@@ -89,31 +100,38 @@ fn commit(db: &Connection, turn: &File, raises: &[Raise], until: Instant) -> io:
     let transaction = retry(until, begin);
     turn.unlock()?;
     let transaction = transaction?;
+
     tables::check_format(db)?;
-    tables::raise(db, raises).and_then(|()| transaction.commit()).map_err(io_error)
+    tables::raise(db, raises).map_err(io_error)?;
+    transaction.commit().map_err(io_error)
 }
 
-/// Opens the database and its lock file, creating them if necessary.
+/// Opens the database and its lock file, creating them if necessary. Returns `None` on a file
+/// system where SQLite's locking is unsafe.
 fn open(path: &Path) -> io::Result<Option<(Open, File)>> {
     let directory = path.parent().ok_or(ErrorKind::InvalidInput)?;
     create::directories(directory)?;
     if !is_on_local_disk(directory) {
         return Ok(None);
     }
+
     let lock = create::open(&path.with_extension("lock"))?;
     if Files::at(path)?.main.is_none() {
         lock.try_lock()?;
+        // Another process may have created the database before this one got the lock.
         if Files::at(path)?.main.is_none() {
             create_database(path)?;
         }
         lock.unlock()?;
     }
+
     let opening = exclude_opening();
     // SQLite would not give these files the group of a shared directory.
     wal_paths(path).iter().try_for_each(|path| create::if_missing(path))?;
     drop(opening);
     // The process that created the files may have died before it made their names durable.
     sync_directory(directory)?;
+
     let open = Open::new(path, Files::at(path)?, OpenFlags::SQLITE_OPEN_READ_WRITE)?;
     open.connection.execute_batch(SETTINGS).map_err(io_error)?;
     Ok(Some((open, lock)))
@@ -129,6 +147,7 @@ fn create_database(path: &Path) -> io::Result<()> {
     connection.close().map_err(|(_, error)| io_error(error))?;
     file.sync_all()?;
     drop(file);
+
     // SQLite would apply the log of a removed database to the new one.
     for stale in wal_paths(path) {
         if_exists(fs::remove_file(stale))?;
