@@ -47,6 +47,7 @@ pub(super) fn is_auth_unavailable(error: &DbError, reason: &str) -> bool {
         "operation timed out",
         "operation failed",
     ];
+
     let reason = reason.rsplit("Exception: ").next().unwrap_or(reason).to_ascii_lowercase();
     matches!(error, DbError::Unauthorized | DbError::AuthenticationError)
         && PREFIXES.iter().any(|prefix| reason.starts_with(prefix))

@@ -52,6 +52,7 @@ pub(super) struct Executor {
 #[derive(Default)]
 struct Prepared {
     statements: HashMap<Action, PreparedStatement>,
+    /// Until this time, a statement that is not in `statements` is sent unprepared.
     unprepared_until: Option<Instant>,
 }
 
@@ -109,6 +110,7 @@ impl Executor {
         deadline: Instant,
     ) -> Result<Swapped, StoreError> {
         let response = self.send(action, key, &values, None, deadline).await?;
+
         // S3: an undecodable response leaves the outcome unknown.
         let unknown_outcome =
             |error: String| failure::unreadable(action.label(), StoreErrorKind::Unknown, error);
@@ -133,20 +135,17 @@ impl Executor {
         deadline: Instant,
     ) -> Result<QueryResult, StoreError> {
         self.liveness.probe();
-        let prepared =
-            self.prepared(action, deadline).await.map_err(|it| self.liveness.explain(it))?;
-        let left = deadline.saturating_duration_since(Instant::now());
-        if left.is_zero() {
-            return Err(failure::deadline_passed(action.label()));
-        }
-        // The caller's deadline caps the timeout (S13), which overrides the session's default (S8).
-        let timeout = left.min(self.request_timeout);
+        let prepared = self.prepared(action, deadline).await;
+        let prepared = prepared.map_err(|error| self.liveness.explain(error))?;
+        let timeout = self.timeout_for(action, deadline)?;
+
         let partition = match prepared {
             // The driver computes the token of a prepared statement.
             Some(_) => None,
             None => key.map(|key| self.partition(action, key)),
         };
         let route = Route::new(self.suspects.clone(), partition);
+
         let response = if let Some(mut statement) = prepared {
             statement.set_timestamp(timestamp);
             statement.set_request_timeout(Some(timeout));
@@ -159,18 +158,38 @@ impl Executor {
             statement.set_load_balancing_policy(Some(route.clone()));
             self.session.query_unpaged(statement, values).await
         };
-        response.map_err(|error| {
-            match &error {
-                ExecutionError::RequestTimeout(_) => route.count_timeout(timeout),
-                // A server upgrade changed the statement ID, so prepare it again next time.
-                ExecutionError::LastAttemptError(RequestAttemptError::RepreparedIdChanged {
-                    ..
-                }) => self.forget(action),
-                _ => {}
-            }
-            self.liveness
-                .explain(add_hint(action, failure::failed(action.label(), &error, timeout)))
-        })
+
+        response.map_err(|error| self.handle_failure(action, &error, &route, timeout))
+    }
+
+    /// Returns the timeout of one request, or fails if the caller's deadline has passed (S13).
+    fn timeout_for(&self, action: Action, deadline: Instant) -> Result<Duration, StoreError> {
+        let time_left = deadline.saturating_duration_since(Instant::now());
+        if time_left.is_zero() {
+            return Err(failure::deadline_passed(action.label()));
+        }
+        Ok(time_left.min(self.request_timeout))
+    }
+
+    /// Keeps later requests from failing in the same way, and converts the driver's error.
+    fn handle_failure(
+        &self,
+        action: Action,
+        error: &ExecutionError,
+        route: &Route,
+        timeout: Duration,
+    ) -> StoreError {
+        match error {
+            ExecutionError::RequestTimeout(_) => route.count_timeout(timeout),
+            // A server upgrade changed the statement ID, so prepare it again next time.
+            ExecutionError::LastAttemptError(RequestAttemptError::RepreparedIdChanged {
+                ..
+            }) => self.forget(action),
+            _ => {}
+        }
+
+        let error = failure::failed(action.label(), error, timeout);
+        self.liveness.explain(add_hint(action, error))
     }
 
     /// Returns the prepared statement, or `None` if the caller should send it unprepared.
@@ -188,37 +207,48 @@ impl Executor {
             if let Some(statement) = prepared.statements.get(&action) {
                 return Ok(Some(statement.clone()));
             }
-            if prepared.unprepared_until > Some(Instant::now()) {
+            if prepared.unprepared_until.is_some_and(|until| Instant::now() < until) {
                 return Ok(None);
             }
         }
-        let left = deadline.saturating_duration_since(Instant::now());
-        if left.is_zero() {
-            return Err(failure::deadline_passed(action.label()));
-        }
-        let timeout = left.min(self.request_timeout) / 3;
+
+        // Most of the time must remain for the statement itself.
+        let timeout = self.timeout_for(action, deadline)? / 3;
         // Spawned, so that a caller's timeout does not cancel preparation for later callers.
         let preparing = spawn(self.clone().prepare(action));
-        match tokio::time::timeout(timeout, preparing).await {
-            Ok(Ok(Ok(statement))) => Ok(Some(statement)),
+        let result = match tokio::time::timeout(timeout, preparing).await {
+            Ok(Ok(result)) => result,
+            Ok(Err(_task_failed)) => return Ok(None),
+            Err(_timed_out) => {
+                self.suspend_preparation();
+                return Ok(None);
+            }
+        };
+
+        match result {
+            Ok(statement) => Ok(Some(statement)),
             // During a rolling upgrade, nodes can assign different IDs to one statement if the
             // session has a keyspace.
-            Err(_) | Ok(Ok(Err(PrepareError::PreparedStatementIdsMismatch))) => {
-                self.prepared_mut().unprepared_until = Some(Instant::now() + UNPREPARED_PERIOD);
+            Err(PrepareError::PreparedStatementIdsMismatch) => {
+                self.suspend_preparation();
                 Ok(None)
             }
-            Ok(Ok(Err(error))) => Err(failure::prepare_failed(action.label(), &error)),
-            Ok(Err(_)) => Ok(None),
+            Err(error) => Err(failure::prepare_failed(action.label(), &error)),
         }
     }
 
     async fn prepare(self: Arc<Self>, action: Action) -> Result<PreparedStatement, PrepareError> {
         let statement = action.statement(&self.tables);
         let statement = self.session.prepare(statement).await?;
+
         let mut prepared = self.prepared_mut();
         prepared.statements.insert(action, statement.clone());
         prepared.unprepared_until = None;
         Ok(statement)
+    }
+
+    fn suspend_preparation(&self) {
+        self.prepared_mut().unprepared_until = Some(Instant::now() + UNPREPARED_PERIOD);
     }
 
     fn forget(&self, action: Action) {
@@ -234,10 +264,12 @@ impl Executor {
     pub(super) async fn execute_ddl(&self, cql: &str, deadline: Instant) -> Result<(), StoreError> {
         let label = "changing the schema";
         let timeout = deadline.saturating_duration_since(Instant::now());
+
         let mut statement = Statement::new(cql);
         apply_safe_defaults(&mut statement);
         statement.set_request_timeout(Some(timeout));
         statement.set_load_balancing_policy(Some(Route::new(self.suspects.clone(), None)));
+
         let sent = self.session.query_unpaged(statement, &() as Values<'_>);
         // The statement timeout does not cover the driver's wait for schema agreement.
         let response = tokio::time::timeout_at(deadline, sent).await;
@@ -265,7 +297,7 @@ fn add_hint(action: Action, error: StoreError) -> StoreError {
 }
 
 pub(super) fn decoded<T: OwnedRow>(response: QueryResult) -> Result<Vec<T>, String> {
-    let rows: QueryRowsResult = response.into_rows_result().map_err(|e| e.to_string())?;
-    let rows = rows.rows::<T>().map_err(|e| e.to_string())?;
-    rows.collect::<Result<_, _>>().map_err(|e| e.to_string())
+    let rows: QueryRowsResult = response.into_rows_result().map_err(|error| error.to_string())?;
+    let rows = rows.rows::<T>().map_err(|error| error.to_string())?;
+    rows.collect::<Result<_, _>>().map_err(|error| error.to_string())
 }

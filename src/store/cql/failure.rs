@@ -204,35 +204,40 @@ fn attempt_failed(label: &str, kind: StoreErrorKind, error: &RequestAttemptError
         (RequestAttemptError::BrokenConnectionError(_), _) => "the connection was lost",
         _ => "the driver failed",
     };
-    let mut failure =
-        StoreError::new(kind, format!("{label}: {what}")).with_source(Cause::of(error));
-    if let RequestAttemptError::DbError(error, reason) = error {
-        failure = failure.with_source(Cause::from_server(error, reason));
-        if let Some(hint) = hint_for(error, reason) {
-            failure = failure.with_hint(hint);
-        }
+    let failure = StoreError::new(kind, format!("{label}: {what}"));
+
+    let RequestAttemptError::DbError(server_error, reason) = error else {
+        return failure.with_source(Cause::of(error));
+    };
+    let failure = failure.with_source(Cause::from_server(server_error, reason));
+    match hint_for(server_error, reason) {
+        Some(hint) => failure.with_hint(hint),
+        None => failure,
     }
-    failure
 }
 
 /// Returns whether a lowercase refusal names a permission that cql/grants.cql does not grant.
 fn is_for_administrators(reason: &str) -> bool {
     let lacks = |permission| reason.contains(&format!("no {permission} permission"));
-    lacks("create") || lacks("alter") || lacks("modify") && reason.contains("lseq_meta>")
+    let cannot_write_format = lacks("modify") && reason.contains("lseq_meta>");
+    lacks("create") || lacks("alter") || cannot_write_format
 }
 
 fn hint_for(error: &DbError, reason: &str) -> Option<&'static str> {
     static MISSING_TABLE_HINT: LazyLock<String> = LazyLock::new(|| {
         format!(
-            "{} creates the tables and, with the clients' settings, restores their sequences from a \
-             declared watermark store. If the tables held sequences and there is no such store, \
+            "{} creates the tables and, with the clients' settings, restores their sequences from \
+             a declared watermark store. If the tables held sequences and there is no such store, \
              follow docs/guides/recovery.md instead, or IDs will be reissued",
             Suggestion::Init
         )
     });
+
     if is_auth_unavailable(error, reason) {
         return Some(AUTH_UNAVAILABLE_HINT);
     }
+
+    // ScyllaDB's restrictions on keyspaces have no error codes of their own.
     let reason = reason.to_ascii_lowercase();
     if reason.contains("lwt") && reason.contains("tablets") {
         return Some(
@@ -253,6 +258,7 @@ fn hint_for(error: &DbError, reason: &str) -> Option<&'static str> {
              nodes over three racks, or set the replication factor to the number of racks",
         );
     }
+
     match error {
         DbError::Unprepared { .. } => Some(
             "the node discarded the statement right after preparing it; check its log and, on \

@@ -18,7 +18,10 @@ use crate::store::{StoreError, StoreErrorKind, refused};
 
 /// Checks the host names before connecting, since TLS or login errors would hide the real problem.
 pub(super) fn check_hosts(options: &CqlOptions) -> Result<(), StoreError> {
-    options.hosts.iter().find_map(|host| Product::from_host(&host.name)).map_or(Ok(()), admit)
+    match options.hosts.iter().find_map(|host| Product::from_host(&host.name)) {
+        Some(product) => admit(product),
+        None => Ok(()),
+    }
 }
 
 /// Checks a new connection. Sends a request only if the cluster has the name of a managed service.
@@ -59,6 +62,8 @@ pub(super) async fn cluster(
     deadline: Instant,
 ) -> Result<Server, StoreError> {
     let server = first_response(executor, deadline, node).await?;
+
+    // Remembering the product keeps the warning about an untested one from being repeated.
     let mut admitted = lock(&executor.product);
     if *admitted != Some(server.product) {
         admit(server.product)?;
@@ -75,6 +80,7 @@ pub(super) async fn node(query: Query) -> Result<Server, StoreError> {
     Ok(Server::identify(local))
 }
 
+/// Fails if the product is unsupported, and warns if it is untested.
 fn admit(product: Product) -> Result<(), StoreError> {
     const HINT: &str = "use Apache Cassandra or ScyllaDB; see docs/reference/compatibility.md";
     match product.support() {

@@ -53,8 +53,7 @@ impl CqlStore {
 
     /// Returns the node's address as shown in messages.
     pub fn name_of(node: &Node) -> String {
-        let (name, port) = (node.address.ip().to_string(), node.address.port());
-        Host { name, port }.to_string()
+        Host { name: node.address.ip().to_string(), port: node.address.port() }.to_string()
     }
 
     /// Identifies the first node that responds. Fails if its product is unsupported.

@@ -21,8 +21,10 @@ const NAMES_PER_ROUND: u32 = 200;
 pub(super) trait Listable: OwnedRow {
     /// The item returned to the caller.
     type Entry;
-    /// The statements for the first page and for later pages.
-    const PAGES: (Action, Action);
+    /// The statement that selects the first page.
+    const FIRST_PAGE: Action;
+    /// The statement that selects the page after a name.
+    const NEXT_PAGE: Action;
 
     fn name(&self) -> Option<&str>;
     fn entry(&self, name: SequenceName) -> Option<Self::Entry>;
@@ -30,7 +32,8 @@ pub(super) trait Listable: OwnedRow {
 
 impl Listable for Counter {
     type Entry = Listed;
-    const PAGES: (Action, Action) = (Action::ListFirst, Action::ListAfter);
+    const FIRST_PAGE: Action = Action::ListFirst;
+    const NEXT_PAGE: Action = Action::ListAfter;
 
     fn name(&self) -> Option<&str> {
         self.name.as_deref()
@@ -43,7 +46,8 @@ impl Listable for Counter {
 
 impl Listable for Creation {
     type Entry = SequenceName;
-    const PAGES: (Action, Action) = (Action::ListFirstCreations, Action::ListCreationsAfter);
+    const FIRST_PAGE: Action = Action::ListFirstCreations;
+    const NEXT_PAGE: Action = Action::ListCreationsAfter;
 
     fn name(&self) -> Option<&str> {
         self.name.as_deref()
@@ -56,7 +60,8 @@ impl Listable for Creation {
 
 impl Listable for Lease {
     type Entry = ListedLease;
-    const PAGES: (Action, Action) = (Action::ListFirstLeases, Action::ListLeasesAfter);
+    const FIRST_PAGE: Action = Action::ListFirstLeases;
+    const NEXT_PAGE: Action = Action::ListLeasesAfter;
 
     fn name(&self) -> Option<&str> {
         self.name.as_deref()
@@ -80,13 +85,15 @@ pub(super) async fn list<T: Listable>(
     let limit = usize::try_from(limit).unwrap_or(usize::MAX);
     let mut listed = Vec::new();
     let mut last = after.map(|name| name.as_str().to_owned());
+
     while listed.len() < limit {
         let wanted = i32::try_from(limit - listed.len()).unwrap_or(i32::MAX).min(PAGE_SIZE);
-        let rows: Vec<T> = page(executor, last.as_deref(), wanted, deadline).await?;
-        let full = i32::try_from(rows.len()).is_ok_and(|found| found == wanted);
-        last = rows.last().and_then(|row| row.name().map(str::to_owned));
+        let rows: Vec<T> = read_page(executor, last.as_deref(), wanted, deadline).await?;
         listed.extend(rows.iter().filter_map(entry));
-        if !full {
+        last = rows.last().and_then(|row| row.name().map(str::to_owned));
+
+        let is_full_page = i32::try_from(rows.len()) == Ok(wanted);
+        if !is_full_page {
             break;
         }
     }
@@ -100,43 +107,48 @@ pub(super) async fn list_created(
     limit: u32,
     deadline: Instant,
 ) -> Result<Vec<Listed>, StoreError> {
-    let (mut listed, mut after) = (Vec::new(), after.cloned());
+    let mut listed = Vec::new();
+    let mut after = after.cloned();
+
     while listed.len() < limit as usize {
         let wanted = limit.min(NAMES_PER_ROUND);
         let names = list::<Creation>(executor, after.as_ref(), wanted, deadline).await?;
         let Some(last) = names.last() else { break };
         after = Some(last.clone());
-        let reads = names.chunks(NAMES_PER_QUERY).map(|names| named(executor, names, deadline));
+
+        let reads =
+            names.chunks(NAMES_PER_QUERY).map(|names| read_named(executor, names, deadline));
         let rows = try_join_all(reads).await?.into_iter().flatten();
         // An earlier release can leave a creation record under a key's name.
         listed.extend(rows.filter(|row| !row.is_key()));
     }
+
     listed.truncate(limit as usize);
     Ok(listed)
 }
 
 /// Reads the existing rows among `names`, in that order.
-async fn named(
+async fn read_named(
     executor: &Arc<Executor>,
     names: &[SequenceName],
     deadline: Instant,
 ) -> Result<Vec<Listed>, StoreError> {
     let names: Vec<_> = names.iter().map(SequenceName::as_str).collect();
     let rows: Vec<Counter> = executor.read(Action::ListNamed, None, (&names,), deadline).await?;
+
     let find = |name| rows.iter().find(|row| row.name() == Some(name));
     Ok(names.into_iter().filter_map(find).filter_map(entry).collect())
 }
 
-async fn page<T: Listable>(
+async fn read_page<T: Listable>(
     executor: &Arc<Executor>,
     after: Option<&str>,
     wanted: i32,
     deadline: Instant,
 ) -> Result<Vec<T>, StoreError> {
-    let (first, next) = T::PAGES;
     match after {
-        None => executor.read(first, None, (wanted,), deadline).await,
-        Some(name) => executor.read(next, None, (name, wanted), deadline).await,
+        None => executor.read(T::FIRST_PAGE, None, (wanted,), deadline).await,
+        Some(name) => executor.read(T::NEXT_PAGE, None, (name, wanted), deadline).await,
     }
 }
 

@@ -48,9 +48,11 @@ impl Liveness {
 
     /// Replaces the failure of a request with its real cause, if the runtime has stalled.
     pub(super) fn explain(&self, error: StoreError) -> StoreError {
-        if !error.is_transient() || lock(&self.pending).is_none_or(|at| at.elapsed() < MAX_DELAY) {
+        let has_stalled = || lock(&self.pending).is_some_and(|sent| sent.elapsed() >= MAX_DELAY);
+        if !error.is_transient() || !has_stalled() {
             return error;
         }
+
         let hint = "do not block that runtime, and keep it running while you need IDs; \
                     `Client::connect` uses a thread of its own instead";
         let message = "the runtime that created the session is blocked or has ended";

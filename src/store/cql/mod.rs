@@ -194,7 +194,8 @@ impl CqlStore {
         &self.executor.tables.keyspace
     }
 
-    async fn row<T: OwnedRow>(
+    /// Runs a query whose only bind value is `name`, and returns its row if there is one.
+    async fn select_row<T: OwnedRow>(
         &self,
         action: Action,
         name: &SequenceName,
@@ -204,25 +205,27 @@ impl CqlStore {
         Ok(rows.into_iter().next())
     }
 
-    async fn counter(
+    async fn select_counter(
         &self,
         action: Action,
         name: &SequenceName,
         deadline: Instant,
     ) -> Result<Option<Row>, StoreError> {
-        let found: Option<Counter> = self.row(action, name, deadline).await?;
-        let row = found.as_ref().map(Counter::row).transpose();
-        row.map_err(|error| StoreError::new(StoreErrorKind::Corrupt, error))
+        let found: Option<Counter> = self.select_row(action, name, deadline).await?;
+        let Some(counter) = found else { return Ok(None) };
+        counter.row().map(Some).map_err(|problem| StoreError::new(StoreErrorKind::Corrupt, problem))
     }
 
-    async fn lease(
+    async fn select_lease(
         &self,
         action: Action,
         name: &SequenceName,
         deadline: Instant,
     ) -> Result<Option<LeaseRow>, StoreError> {
         schema::check::check_leases(&self.executor, deadline).await?;
-        let Some(lease) = self.row::<Lease>(action, name, deadline).await? else { return Ok(None) };
+
+        let found: Option<Lease> = self.select_row(action, name, deadline).await?;
+        let Some(lease) = found else { return Ok(None) };
         lease.row().map_err(|problem| corrupt(name, &problem))
     }
 
@@ -233,13 +236,16 @@ impl CqlStore {
         tables: Tables,
         timeout: Duration,
     ) -> Self {
+        const MAX_HOSTS_SHOWN: usize = 3;
+
         let cluster = session.get_cluster_state();
         let mut hosts: Vec<_> =
             cluster.get_nodes_info().iter().map(|node| Self::name_of(node)).collect();
         hosts.sort_unstable();
-        hosts.truncate(3);
+        hosts.truncate(MAX_HOSTS_SHOWN);
         let location =
             options::location("cassandra", &hosts.join(","), &tables.keyspace, &tables.prefix);
+
         let executor = Arc::new(Executor::new(session, liveness, tables, timeout));
         let discovery = Discovery::new(executor.clone());
         Self { location: location.into(), executor, discovery, login: None }
@@ -260,7 +266,7 @@ impl Store for CqlStore {
         name: &'a SequenceName,
         deadline: Instant,
     ) -> StoreFuture<'a, Option<Row>> {
-        Box::pin(self.counter(Action::Read, name, deadline))
+        Box::pin(self.select_counter(Action::Read, name, deadline))
     }
 
     fn read_quorum<'a>(
@@ -268,7 +274,7 @@ impl Store for CqlStore {
         name: &'a SequenceName,
         deadline: Instant,
     ) -> StoreFuture<'a, Option<Row>> {
-        Box::pin(self.counter(Action::ReadQuorum, name, deadline))
+        Box::pin(self.select_counter(Action::ReadQuorum, name, deadline))
     }
 
     fn peek<'a>(
@@ -277,7 +283,7 @@ impl Store for CqlStore {
         deadline: Instant,
     ) -> Option<StoreFuture<'a, Option<LamportTimestamp>>> {
         Some(Box::pin(async move {
-            let found: Option<Counter> = self.row(Action::Peek, name, deadline).await?;
+            let found: Option<Counter> = self.select_row(Action::Peek, name, deadline).await?;
             Ok(found.as_ref().and_then(Counter::timestamp))
         }))
     }
@@ -288,11 +294,14 @@ impl Store for CqlStore {
         deadline: Instant,
     ) -> StoreFuture<'a, Option<Uuid>> {
         Box::pin(async move {
-            let found: Option<Creation> = self.row(Action::ReadCreation, name, deadline).await?;
+            let found: Option<Creation> =
+                self.select_row(Action::ReadCreation, name, deadline).await?;
             let Some(record) = found else { return Ok(None) };
-            let corrupt =
-                || StoreError::new(StoreErrorKind::Corrupt, "its creation record has no identity");
-            record.created.map(Some).ok_or_else(corrupt)
+            let Some(created) = record.created else {
+                let message = "its creation record has no identity";
+                return Err(StoreError::new(StoreErrorKind::Corrupt, message));
+            };
+            Ok(Some(created))
         })
     }
 
@@ -302,8 +311,9 @@ impl Store for CqlStore {
         deadline: Instant,
     ) -> StoreFuture<'a, bool> {
         Box::pin(async move {
+            // Both statements select only the name, so one row type serves both tables.
             for action in [Action::ConfirmNoCreation, Action::ConfirmNoRow] {
-                if self.row::<Creation>(action, name, deadline).await?.is_some() {
+                if self.select_row::<Creation>(action, name, deadline).await?.is_some() {
                     return Ok(false);
                 }
             }
@@ -410,7 +420,7 @@ impl Store for CqlStore {
         name: &'a SequenceName,
         deadline: Instant,
     ) -> StoreFuture<'a, Option<LeaseRow>> {
-        Box::pin(self.lease(Action::ReadLease, name, deadline))
+        Box::pin(self.select_lease(Action::ReadLease, name, deadline))
     }
 
     fn peek_lease<'a>(
@@ -418,7 +428,7 @@ impl Store for CqlStore {
         name: &'a SequenceName,
         deadline: Instant,
     ) -> StoreFuture<'a, Option<LeaseRow>> {
-        Box::pin(self.lease(Action::PeekLease, name, deadline))
+        Box::pin(self.select_lease(Action::PeekLease, name, deadline))
     }
 
     fn swap_lease<'a>(

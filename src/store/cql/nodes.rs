@@ -17,6 +17,8 @@ const STATUS: &str = "SELECT host_id, gossip_generation, toUnixTimestamp(now()) 
     FROM system.local WHERE key = 'local'";
 
 impl CqlStore {
+    /// Asks every node that can hold a row for its status. If the result cannot show restarts, its
+    /// `refusal` says why.
     pub(super) async fn read_nodes(&self, previous: &Nodes, deadline: Instant) -> Nodes {
         let topology = match self.discovery.topology(deadline).await {
             Ok(topology) => topology,
@@ -43,14 +45,16 @@ impl CqlStore {
         // Beside a node that reports its status, one that refuses only counts as silent.
         if nodes.all.values().all(Option::is_none) {
             let mut errors = responses.into_iter().filter_map(Result::err);
-            nodes.refusal = errors.find(|error| !error.is_transient()).map(|it| unwatchable(&it));
+            let permanent = errors.find(|error| !error.is_transient());
+            nodes.refusal = permanent.as_ref().map(unwatchable);
         }
 
         // Silent nodes are soon presumed to be down, which is wrong if they were never asked.
-        let is_silent = |id: &&Uuid| nodes.all.get(id).is_some_and(Option::is_none);
+        let is_silent = |id: &&Uuid| matches!(nodes.all.get(id), Some(None));
         let unasked = topology.unknown.iter().filter(is_silent).count();
-        let tolerated = usize::from(nodes.replicas > 1);
-        if unasked > tolerated {
+        let has_second_replica = nodes.replicas > 1;
+        let is_tolerable = unasked == 0 || (unasked == 1 && has_second_replica);
+        if !is_tolerable {
             nodes.refusal.get_or_insert_with(|| unknown_to_driver(unasked));
         }
         nodes
@@ -64,6 +68,8 @@ async fn read_node(
     previous: &Nodes,
 ) -> Result<(Uuid, NodeStatus), StoreError> {
     let (id, mut status) = decode_status(&query().rows(STATUS).await?)?;
+
+    // The settings are read only once after each start of the node.
     if let Some(Some(known)) = previous.all.get(&id)
         && known.started == status.started
     {
@@ -106,6 +112,7 @@ fn unwatchable(cause: &StoreError) -> StoreError {
     )
 }
 
+/// Replaces the default periods in `status`. After an error, it keeps what was learned until then.
 async fn read_sync_periods(
     query: impl Fn() -> Query,
     status: &mut NodeStatus,
@@ -116,22 +123,32 @@ async fn read_sync_periods(
     if syncs_transactions {
         status.sync_period = Duration::ZERO;
     }
+
     let Some(table) = server.settings_table() else { return Ok(()) };
-    let names = format!(
-        "'{COMMIT_LOG}', '{SYNC_PERIOD}', '{SYNC_PERIOD}_in_ms', '{SYNC_LAG}', '{SYNC_LAG}_in_ms'"
-    );
-    let cql = format!("SELECT name, value FROM {table} WHERE name IN ({names})");
-    let rows: Vec<(String, Option<String>)> = query().rows(&cql).await?;
-    // ScyllaDB shows its settings as JSON.
-    let unquote =
-        |(name, value): (_, Option<String>)| Some((name, value?.trim_matches('"').into()));
-    let found: Settings = rows.into_iter().filter_map(unquote).collect();
+    let found = read_commit_log_settings(query(), table).await?;
+
     let syncs_all = found.contains_key(COMMIT_LOG) && !settings::has_periodic_commit_log(&found);
     status.plain_sync_period = if syncs_all { Duration::ZERO } else { longest_period(&found) };
     if !syncs_transactions {
         status.sync_period = status.plain_sync_period;
     }
     Ok(())
+}
+
+async fn read_commit_log_settings(query: Query, table: &str) -> Result<Settings, StoreError> {
+    let names = format!(
+        "'{COMMIT_LOG}', '{SYNC_PERIOD}', '{SYNC_PERIOD}_in_ms', '{SYNC_LAG}', '{SYNC_LAG}_in_ms'"
+    );
+    let cql = format!("SELECT name, value FROM {table} WHERE name IN ({names})");
+    let rows: Vec<(String, Option<String>)> = query.rows(&cql).await?;
+
+    let mut found = Settings::new();
+    for (name, value) in rows {
+        let Some(value) = value else { continue };
+        // ScyllaDB shows its settings as JSON.
+        found.insert(name, value.trim_matches('"').to_owned());
+    }
+    Ok(found)
 }
 
 /// Returns the period of a periodic commit log, lengthened so that 1.5 periods cover its lag.

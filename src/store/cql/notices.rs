@@ -39,7 +39,11 @@ impl CqlStore {
     ) -> Result<(), StoreError> {
         let previous = self.read_notice(kind, name, deadline).await?;
         let now = i64::try_from(OsClock.time_of_day().as_micros()).unwrap_or_default();
-        let timestamp = previous.map_or(now, |(_, written)| now.max(written.saturating_add(1)));
+        let timestamp = match previous {
+            Some((_, written)) => now.max(written.saturating_add(1)),
+            None => now,
+        };
+
         let values = (id, kind, name);
         let sent =
             self.executor.send(Action::WriteNotice, None, &values, Some(timestamp), deadline).await;
@@ -75,7 +79,9 @@ impl Notices for CqlStore {
                         deadline,
                     )
                 };
-                for (name, id) in Pages::new(read, |(name, _)| name).all().await? {
+
+                let rows = Pages::new(read, |(name, _)| name).all().await?;
+                for (name, id) in rows {
                     notices.extend(Notice::from_columns(kind, &name, id));
                 }
             }

@@ -48,11 +48,14 @@ impl CqlStore {
         let cql = "SELECT default_time_to_live FROM system_schema.tables \
                     WHERE keyspace_name = ? AND table_name = ?";
         let names = (tables.keyspace.as_str(), tables.name(Tables::RESERVATIONS));
-        let ttl: Vec<(Option<i32>,)> =
+        let rows: Vec<(Option<i32>,)> =
             Query::new(&self.executor, deadline).rows_with(cql, names).await?;
-        Ok(match ttl.first().and_then(|(seconds,)| u64::try_from((*seconds)?).ok()) {
-            Some(0) => Duration::MAX,
-            seconds => seconds.map_or(RECORD_RETENTION, Duration::from_secs),
+
+        let seconds = rows.first().and_then(|(seconds,)| *seconds);
+        Ok(match seconds.map(u64::try_from) {
+            Some(Ok(0)) => Duration::MAX,
+            Some(Ok(seconds)) => Duration::from_secs(seconds),
+            _ => RECORD_RETENTION,
         })
     }
 
@@ -62,12 +65,16 @@ impl CqlStore {
         deadline: Instant,
     ) -> Result<u32, StoreError> {
         let ttl = self.record_ttl(deadline).await?;
+
         let sequences = self.executor.tables.cql(Tables::SEQUENCES);
         let cql = format!("SELECT created_at FROM {sequences} WHERE name = ?");
-        let created_at: Vec<(Option<CqlTimestamp>,)> =
+        let rows: Vec<(Option<CqlTimestamp>,)> =
             Query::new(&self.executor, deadline).rows_with(&cql, (name.as_str(),)).await?;
-        let created_at =
-            created_at.first().and_then(|(at,)| *at).map_or(Duration::ZERO, |at| time(at.0));
+        let created_at = match rows.first() {
+            Some((Some(timestamp),)) => time(timestamp.0),
+            _ => Duration::ZERO,
+        };
+
         Ok(first_day(created_at, ttl, OsClock.time_of_day()))
     }
 
@@ -82,6 +89,7 @@ impl CqlStore {
         let values = (name.as_str(), date(day), from, i32::try_from(limit).unwrap_or(i32::MAX));
         let rows: Vec<Reservation> =
             self.executor.read(action, None, values, deadline).await.map_err(add_hint)?;
+
         // Skip incomplete rows, such as manually written ones.
         Ok(rows.into_iter().filter_map(Reservation::record).collect())
     }
@@ -101,9 +109,12 @@ impl CqlStore {
             Err(error) if is_tombstone_limit(&error) => error,
             result => return result,
         };
-        if page.day > last_expiring_day(self.record_ttl(deadline).await?, OsClock.time_of_day()) {
+
+        let ttl = self.record_ttl(deadline).await?;
+        if page.day > last_expiring_day(ttl, OsClock.time_of_day()) {
             return Err(error);
         }
+
         // Less than a page may precede the tombstones. Recovery needs only the first record.
         match self.read_page(name, RecordPage { limit: 1, ..page }, deadline).await {
             Err(error) if is_tombstone_limit(&error) => Ok(Vec::new()),
@@ -133,6 +144,7 @@ impl Records for CqlStore {
             client,
             CqlTimestamp(millis(*at)),
         );
+
         Box::pin(async move {
             let sent = self.executor.send(Action::WriteRecord, None, &values, None, deadline).await;
             sent.map(drop).map_err(add_hint)

@@ -27,14 +27,15 @@ pub(super) struct Suspects(Mutex<HashMap<Uuid, Instant>>);
 /// How long a node is avoided after an error. This is short because a failed request costs little.
 const FAILURE_PENALTY: Duration = Duration::from_secs(5);
 
-/// After a timeout, a node is avoided for ten times the time waited, within these bounds.
-const TIMEOUT_PENALTY_BOUNDS: (Duration, Duration) =
-    (Duration::from_secs(1), Duration::from_secs(30));
+/// After a timeout, a node is avoided for this multiple of the time waited.
+const TIMEOUT_PENALTY_FACTOR: u32 = 10;
+const MIN_TIMEOUT_PENALTY: Duration = Duration::from_secs(1);
+const MAX_TIMEOUT_PENALTY: Duration = Duration::from_secs(30);
 
 impl Suspects {
     pub(super) fn count_timeout(&self, node: Uuid, waited: Duration) {
-        let (min, max) = TIMEOUT_PENALTY_BOUNDS;
-        self.avoid(node, waited.saturating_mul(10).clamp(min, max));
+        let penalty = waited.saturating_mul(TIMEOUT_PENALTY_FACTOR);
+        self.avoid(node, penalty.clamp(MIN_TIMEOUT_PENALTY, MAX_TIMEOUT_PENALTY));
     }
 
     fn avoid(&self, node: Uuid, time: Duration) {
@@ -93,36 +94,19 @@ impl Route {
         cluster: &'a ClusterState,
     ) -> Vec<Target<'a>> {
         let preferred = request.node_location_preference.datacenter();
-        let mut found: Vec<Target<'a>> = Vec::new();
-        let mut add = |targets: Vec<Target<'a>>| {
-            for (node, shard) in targets {
-                if node.is_enabled() && !found.iter().any(|(known, _)| *known == node) {
-                    found.push((node, shard));
-                }
-            }
+        let partition = match (request.table, request.token) {
+            (Some(table), Some(token)) => Some((table, token)),
+            _ => self.partition.as_ref().map(|(table, token)| (table, *token)),
         };
-        let partition = self.partition.as_ref().map(|(table, token)| (table, *token));
-        let partition = request.table.zip(request.token).or(partition);
-        if let Some((table, token)) = partition
-            && let Some(keyspace) = cluster.get_keyspace(table.ks_name())
-        {
-            let locator = cluster.replica_locator();
-            let replicas = |datacenter| {
-                let replicas = locator
-                    .replicas_for_token(token, &keyspace.strategy, datacenter, table)
-                    .into_replicas_ordered();
-                let mut replicas: Vec<_> =
-                    replicas.into_iter().map(|(node, shard)| (node, Some(shard))).collect();
-                if keyspace.tablet_based {
-                    rank(&mut replicas, token);
-                }
-                replicas
-            };
+
+        let mut candidates = Vec::new();
+        if let Some((table, token)) = partition {
             if preferred.is_some() {
-                add(replicas(preferred));
+                add_candidates(&mut candidates, replicas(cluster, table, token, preferred));
             }
-            add(replicas(None));
+            add_candidates(&mut candidates, replicas(cluster, table, token, None));
         }
+
         let mut nodes: Vec<_> = cluster.get_nodes_info().iter().map(|node| (node, None)).collect();
         if let Some((_, token)) = partition {
             rank(&mut nodes, token);
@@ -130,9 +114,40 @@ impl Route {
         if preferred.is_some() {
             nodes.sort_by_key(|(node, _)| node.datacenter.as_deref() != preferred);
         }
-        add(nodes);
-        found
+        add_candidates(&mut candidates, nodes);
+
+        candidates
     }
+}
+
+/// Appends the targets whose node is enabled and is not yet a candidate.
+fn add_candidates<'a>(candidates: &mut Vec<Target<'a>>, targets: Vec<Target<'a>>) {
+    for (node, shard) in targets {
+        if node.is_enabled() && !candidates.iter().any(|(known, _)| *known == node) {
+            candidates.push((node, shard));
+        }
+    }
+}
+
+/// Returns the known replicas of `token` in one datacenter, or in all of them for `None`.
+fn replicas<'a>(
+    cluster: &'a ClusterState,
+    table: &TableSpec<'_>,
+    token: Token,
+    datacenter: Option<&'a str>,
+) -> Vec<Target<'a>> {
+    let Some(keyspace) = cluster.get_keyspace(table.ks_name()) else { return Vec::new() };
+    let ordered = cluster
+        .replica_locator()
+        .replicas_for_token(token, &keyspace.strategy, datacenter, table)
+        .into_replicas_ordered();
+
+    let mut replicas: Vec<_> =
+        ordered.into_iter().map(|(node, shard)| (node, Some(shard))).collect();
+    if keyspace.tablet_based {
+        rank(&mut replicas, token);
+    }
+    replicas
 }
 
 /// Sorts nodes in an order that depends only on the token, and so is the same in every process.
@@ -160,6 +175,7 @@ impl LoadBalancingPolicy for Route {
         let mut order = self.candidates(request, cluster);
         // The sort is stable, so clients agree on the order of the healthy nodes.
         order.sort_by_cached_key(|(node, _)| self.suspects.rank(node));
+
         let remember = |(node, _): &Target<'a>| *lock(&self.tried) = Some(node.host_id);
         Box::new(order.into_iter().inspect(remember))
     }

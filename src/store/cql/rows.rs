@@ -43,7 +43,8 @@ macro_rules! row {
                 let mut row = Self::default();
                 for column in columns {
                     let column = column?;
-                    let (typ, cell) = (column.spec.typ(), column.slice);
+                    let typ = column.spec.typ();
+                    let cell = column.slice;
                     match column.spec.name() {
                         $(stringify!($column) => row.$column = Option::deserialize(typ, cell)?,)*
                         _ => {}
@@ -66,15 +67,16 @@ pub(super) struct LwtResult {
 impl LwtResult {
     /// Returns `None` if the `[applied]` column is missing or null.
     pub(super) fn outcome(self) -> Option<Swapped> {
-        // ScyllaDB also sends the old row with `applied = true`. That row must be ignored.
-        let found = timestamp(self.value, self.node);
-        let not_applied = Swapped::NotApplied { found };
-        self.applied.map(|applied| if applied { Swapped::Applied } else { not_applied })
+        if self.applied? {
+            // ScyllaDB also sends the old row with `applied = true`. That row must be ignored.
+            return Some(Swapped::Applied);
+        }
+        Some(Swapped::NotApplied { found: timestamp(self.value, self.node) })
     }
 }
 
 fn timestamp(value: Option<i64>, node: Option<Uuid>) -> Option<LamportTimestamp> {
-    value.zip(node).map(|(value, node)| LamportTimestamp::new(value, node))
+    Some(LamportTimestamp::new(value?, node?))
 }
 
 row! {
@@ -105,13 +107,13 @@ impl Counter {
         if self.created.is_some() && self.node.is_none() {
             return Err("its node is null".to_owned());
         }
-        let (value_us, node_us) = (self.value_written, self.node_written);
+
         Ok(Row {
             timestamp: LamportTimestamp::new(value, self.node.unwrap_or_default()),
             created: self.created,
             definition: self.definition()?,
             retired: self.retired.unwrap_or(false),
-            written: Some(WriteTimes { value_us, node_us }),
+            written: Some(WriteTimes { value_us: self.value_written, node_us: self.node_written }),
         })
     }
 
@@ -120,10 +122,10 @@ impl Counter {
         timestamp(self.value, self.node)
     }
 
-    /// S9: the definition columns must be all set, or all null in an adopted row.
+    /// Decodes the definition, whose columns must be all set, or all null in an adopted row (S9).
     fn definition(&self) -> Result<Option<Definition>, String> {
         let Self { created, start_value, increment_by, min_value, max_value, strict, .. } = self;
-        let present = [
+        let columns = [
             ("created", created.is_some()),
             ("start_value", start_value.is_some()),
             ("increment_by", increment_by.is_some()),
@@ -131,12 +133,14 @@ impl Counter {
             ("max_value", max_value.is_some()),
             ("strict", strict.is_some()),
         ];
-        if present.iter().all(|(_, present)| !present) {
+
+        if columns.iter().all(|(_, is_set)| !is_set) {
             return Ok(None);
         }
-        if let Some((missing, _)) = present.iter().find(|(_, present)| !present) {
+        if let Some((missing, _)) = columns.iter().find(|(_, is_set)| !is_set) {
             return Err(format!("its definition is incomplete: {missing} is null"));
         }
+
         let builder = Definition::builder()
             .start_value(start_value.unwrap_or_default())
             .increment_by(increment_by.unwrap_or_default())
@@ -175,6 +179,7 @@ impl Lease {
         let Some(fencing_token) = self.fencing_token else { return Ok(None) };
         let null = |column: &str| format!("its {column} is null");
         let ttl_ms = self.ttl_ms.ok_or_else(|| null("ttl_ms"))?;
+
         Ok(Some(LeaseRow {
             fencing_token,
             node: self.node.ok_or_else(|| null("node"))?,
@@ -228,8 +233,8 @@ impl<'frame, 'metadata> DeserializeRow<'frame, 'metadata> for LwtResult {
         let mut result = Self::default();
         for column in columns {
             let column = column?;
-            let (spec, cell) = (column.spec, column.slice);
-            match (spec.name(), spec.typ()) {
+            let cell = column.slice;
+            match (column.spec.name(), column.spec.typ()) {
                 ("[applied]", column_type) => {
                     result.applied = Option::deserialize(column_type, cell)?;
                 }

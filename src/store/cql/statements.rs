@@ -23,31 +23,72 @@ pub(super) enum RowOrigin {
     AdoptedWithoutNode,
 }
 
+impl RowOrigin {
+    fn of(row: &Row) -> Self {
+        match row.created {
+            Some(_) => Self::Created,
+            None if row.timestamp.node.is_nil() => Self::AdoptedWithoutNode,
+            None => Self::Adopted,
+        }
+    }
+
+    /// Returns the condition under which a row is unchanged since the client saw it.
+    ///
+    /// It compares the node too, because another attempt may have written the same value (S4). The
+    /// bound value is never null, so a missing row never matches (S9).
+    fn condition(self) -> &'static str {
+        match self {
+            Self::Created => "value = ? AND node = ? AND created = ?",
+            Self::Adopted => "value = ? AND node = ? AND created = null",
+            Self::AdoptedWithoutNode => "value = ? AND created = null",
+        }
+    }
+
+    /// Returns the bind values of the [condition](Self::condition).
+    fn condition_values(self, expected: &Row) -> Vec<CqlValue> {
+        let mut values = vec![CqlValue::BigInt(expected.timestamp.value)];
+        if self != Self::AdoptedWithoutNode {
+            values.push(CqlValue::Uuid(expected.timestamp.node));
+        }
+        if let Some(created) = expected.created {
+            values.push(CqlValue::Uuid(created));
+        }
+        values
+    }
+}
+
 /// Identifies a statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Action {
+    /// Reads a sequence's row linearizably.
     Read,
     ReadQuorum,
+    /// Reads a row's timestamp from one replica.
     Peek,
     ConfirmNoRow,
+    /// The compare-and-set of a reservation or an advance.
     Move(RowOrigin),
     Widen,
     Retire(RowOrigin),
     Revive(RowOrigin),
     Insert,
+
     ReadCreation,
     ConfirmNoCreation,
     WriteCreation,
     RestoreCreation,
     ReplaceCreation,
+
     ListFirst,
     ListAfter,
     ListNamed,
     ListFirstCreations,
     ListCreationsAfter,
+
     ReadFormat,
     ReadFormatQuorum,
     WriteFormat,
+
     ReadLease,
     PeekLease,
     /// Grants a lease that has no row.
@@ -57,15 +98,18 @@ pub(super) enum Action {
     Free,
     ListFirstLeases,
     ListLeasesAfter,
+
     ReadWatermark,
     ReadKeyWatermark,
     ScanKeyWatermarks,
     RaiseWatermark,
     ListFirstWatermarks,
     ListWatermarksAfter,
+
     ReadNotice,
     WriteNotice,
     ListNotices,
+
     WriteRecord,
     RecordsAscending,
     RecordsDescending,
@@ -150,13 +194,6 @@ impl Action {
     #[expect(clippy::too_many_lines, reason = "one arm per statement")]
     pub(super) fn text(self, tables: &Tables) -> String {
         let table = tables.cql(self.table());
-        // S4: compare the node too, since another attempt may have written the same value. S9: the
-        // bound value is never null, so a missing row never matches.
-        let if_unchanged = |origin| match origin {
-            RowOrigin::Created => "value = ? AND node = ? AND created = ?",
-            RowOrigin::Adopted => "value = ? AND node = ? AND created = null",
-            RowOrigin::AdoptedWithoutNode => "value = ? AND created = null",
-        };
         match self {
             Self::Read | Self::ReadQuorum => {
                 format!("SELECT {COLUMNS} FROM {table} WHERE name = ?")
@@ -167,9 +204,9 @@ impl Action {
             }
             Self::Move(origin) => format!(
                 "UPDATE {table} SET node = ?, value = ? WHERE name = ? IF {}",
-                if_unchanged(origin)
+                origin.condition()
             ),
-            // S4: touches neither value nor node.
+            // Value and node stay as they are, so running clients see no conflict (S4).
             Self::Widen => format!(
                 "UPDATE {table} SET min_value = ?, max_value = ? WHERE name = ? \
                  IF created = ? AND min_value = ? AND max_value = ?"
@@ -177,20 +214,21 @@ impl Action {
             Self::Retire(origin) => {
                 format!(
                     "UPDATE {table} SET retired = true WHERE name = ? IF {}",
-                    if_unchanged(origin)
+                    origin.condition()
                 )
             }
             Self::Revive(origin) => format!(
                 "UPDATE {table} SET node = ?, value = ?, created = ?, start_value = ?, \
                  increment_by = ?, min_value = ?, max_value = ?, strict = ?, retired = false \
                  WHERE name = ? IF {}",
-                if_unchanged(origin)
+                origin.condition()
             ),
             Self::Insert => format!(
                 "INSERT INTO {table} (name, node, value, created, start_value, increment_by, \
                  min_value, max_value, strict, retired) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?) \
                  IF NOT EXISTS"
             ),
+
             Self::ReadCreation => format!("SELECT created FROM {table} WHERE name = ?"),
             Self::WriteCreation => format!(
                 "INSERT INTO {table} (name, created, created_at) \
@@ -203,6 +241,7 @@ impl Action {
             Self::ReplaceCreation => {
                 format!("UPDATE {table} SET created = ? WHERE name = ? IF created = ?")
             }
+
             Self::ListFirst => format!("SELECT name, {COLUMNS} FROM {table} LIMIT ?"),
             Self::ListAfter => {
                 format!("SELECT name, {COLUMNS} FROM {table} WHERE token(name) > token(?) LIMIT ?")
@@ -212,12 +251,14 @@ impl Action {
             Self::ListCreationsAfter => {
                 format!("SELECT name FROM {table} WHERE token(name) > token(?) LIMIT ?")
             }
+
             Self::ReadFormat | Self::ReadFormatQuorum => {
                 format!("SELECT value FROM {table} WHERE key = '{FORMAT_KEY}'")
             }
             Self::WriteFormat => format!(
                 "INSERT INTO {table} (key, value) VALUES ('{FORMAT_KEY}', '{FORMAT}') IF NOT EXISTS"
             ),
+
             Self::ReadLease | Self::PeekLease => {
                 format!("SELECT {LEASE} FROM {table} WHERE name = ?")
             }
@@ -226,12 +267,12 @@ impl Action {
             Self::GrantFirst => {
                 format!("UPDATE {table} SET {SET_LEASE} WHERE name = ? IF fencing_token = null")
             }
-            // L5: the condition includes the observed renewal.
+            // The grant must fail if the holder has renewed the lease since it was observed (L5).
             Self::GrantNext => format!(
                 "UPDATE {table} SET {SET_LEASE} WHERE name = ? \
                  IF fencing_token = ? AND node = ? AND renewal = ?"
             ),
-            // L7: writes only the renewal.
+            // The holder keeps its fencing token, so only the renewal is written (L7).
             Self::Renew => format!(
                 "UPDATE {table} SET renewal = ? WHERE name = ? IF fencing_token = ? AND node = ?"
             ),
@@ -244,6 +285,7 @@ impl Action {
             Self::ListLeasesAfter => {
                 format!("SELECT name, {LEASE} FROM {table} WHERE token(name) > token(?) LIMIT ?")
             }
+
             Self::ReadWatermark => format!(
                 "SELECT lineage, watermark FROM {table} \
                  WHERE scope = ? AND name = ? AND lineage > ? LIMIT 1"
@@ -271,6 +313,7 @@ impl Action {
                 "SELECT DISTINCT scope, name FROM {table} \
                  WHERE token(scope, name) > token(?, ?) LIMIT ?"
             ),
+
             Self::ReadNotice => {
                 format!("SELECT id, WRITETIME(id) FROM {table} WHERE kind = ? AND name = ?")
             }
@@ -280,7 +323,8 @@ impl Action {
             Self::ListNotices => {
                 format!("SELECT name, id FROM {table} WHERE kind = ? AND name > ? LIMIT ?")
             }
-            // Records are informational, so S9 does not require a condition.
+
+            // Records are informational, so this write needs no condition (S9).
             Self::WriteRecord => format!(
                 "INSERT INTO {table} (name, day, {RECORD}) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
             ),
@@ -304,7 +348,7 @@ impl Action {
             Self::Read | Self::ReadCreation | Self::ReadFormat | Self::ReadLease => {
                 Consistency::Serial
             }
-            // S4: a hint, from one replica.
+            // The result is only a hint for a conditional write, so it may be stale (S4).
             Self::Peek | Self::PeekLease => Consistency::One,
             // S6: the only replica that has the row may be outside the majority.
             Self::ConfirmNoRow | Self::ConfirmNoCreation => Consistency::All,
@@ -340,43 +384,35 @@ pub(super) fn swap(
     expected: &Row,
     change: Change,
 ) -> Result<BoundStatement, StoreError> {
-    let node = Some(expected.timestamp.node).filter(|node| !node.is_nil());
-    let origin = match (expected.created, node) {
-        (Some(_), _) => RowOrigin::Created,
-        (None, Some(_)) => RowOrigin::Adopted,
-        (None, None) => RowOrigin::AdoptedWithoutNode,
-    };
+    let origin = RowOrigin::of(expected);
     let key = CqlValue::Text(name.as_str().to_owned());
-    let condition = || {
-        let value = CqlValue::BigInt(expected.timestamp.value);
-        // S9: the nulls of an adopted row are literals in the statement text.
-        let node =
-            Some(expected.timestamp.node).filter(|_| origin != RowOrigin::AdoptedWithoutNode);
-        [Some(value), node.map(CqlValue::Uuid), expected.created.map(CqlValue::Uuid)]
-    };
+
+    // The values follow the order of the statement's clauses: SET, WHERE and IF.
     let (action, mut values) = match change {
         Change::Move { to } => {
-            let target = vec![CqlValue::Uuid(to.node), CqlValue::BigInt(to.value)];
-            (Action::Move(origin), target)
+            let assigned = vec![CqlValue::Uuid(to.node), CqlValue::BigInt(to.value)];
+            (Action::Move(origin), assigned)
         }
         Change::Widen { definition } => return widen(key, expected, &definition),
         Change::Retire => (Action::Retire(origin), Vec::new()),
         Change::Revive { to, created } => {
-            let mut target = vec![CqlValue::Uuid(to.node), CqlValue::BigInt(to.value)];
-            target.extend(definition_values(created, &expected.definition()));
-            (Action::Revive(origin), target)
+            let mut assigned = vec![CqlValue::Uuid(to.node), CqlValue::BigInt(to.value)];
+            assigned.extend(definition_values(created, &expected.definition()));
+            (Action::Revive(origin), assigned)
         }
     };
     values.push(key);
-    values.extend(condition().into_iter().flatten());
+    values.extend(origin.condition_values(expected));
+
     Ok((action, values))
 }
 
 fn widen(key: CqlValue, expected: &Row, wider: &Definition) -> Result<BoundStatement, StoreError> {
-    let (Some(created), Some(narrow)) = (expected.created, expected.definition) else {
+    let Row { created: Some(created), definition: Some(narrow), .. } = *expected else {
         let message = "cannot widen an adopted sequence: it already spans the whole bigint range";
         return Err(StoreError::new(StoreErrorKind::Refused, message));
     };
+
     let values = vec![
         CqlValue::BigInt(wider.min_value()),
         CqlValue::BigInt(wider.max_value()),
@@ -394,6 +430,7 @@ pub(super) fn insert(name: &SequenceName, row: &Row) -> Result<BoundStatement, S
         let message = "cannot insert a row without a `created` UUID";
         return Err(StoreError::new(StoreErrorKind::Refused, message));
     };
+
     let mut values = vec![
         CqlValue::Text(name.as_str().to_owned()),
         CqlValue::Uuid(row.timestamp.node),
@@ -422,7 +459,9 @@ pub(super) fn swap_lease(
     change: &LeaseChange,
 ) -> Result<BoundStatement, StoreError> {
     let key = CqlValue::Text(name.as_str().to_owned());
-    let granted = |token, node| [CqlValue::BigInt(token), CqlValue::Uuid(node)];
+    let grant_condition = |token, node| [CqlValue::BigInt(token), CqlValue::Uuid(node)];
+
+    // The values follow the order of the statement's clauses: SET, WHERE and IF.
     Ok(match change {
         LeaseChange::Grant { seen: None, row } => {
             let mut values = lease_values(row)?;
@@ -432,19 +471,19 @@ pub(super) fn swap_lease(
         LeaseChange::Grant { seen: Some(seen), row } => {
             let mut values = lease_values(row)?;
             values.push(key);
-            values.extend(granted(seen.fencing_token, seen.node));
+            values.extend(grant_condition(seen.fencing_token, seen.node));
             values.push(CqlValue::Uuid(seen.renewal));
             (Action::GrantNext, values)
         }
         LeaseChange::Renew { fencing_token, node, renewal } => {
             let mut values = vec![CqlValue::Uuid(*renewal), key];
-            values.extend(granted(*fencing_token, *node));
+            values.extend(grant_condition(*fencing_token, *node));
             (Action::Renew, values)
         }
         LeaseChange::Free { fencing_token, node, row } => {
             let mut values = lease_values(row)?;
             values.push(key);
-            values.extend(granted(*fencing_token, *node));
+            values.extend(grant_condition(*fencing_token, *node));
             (Action::Free, values)
         }
     })

@@ -23,8 +23,7 @@ impl Tables {
     pub(super) const NOTICES: &str = "notices";
 
     pub(super) fn new(keyspace: impl Into<String>, prefix: impl Into<String>) -> Self {
-        let (keyspace, prefix) = (keyspace.into(), prefix.into());
-        Self { keyspace, prefix }
+        Self { keyspace: keyspace.into(), prefix: prefix.into() }
     }
 
     /// Returns the unquoted table name, including the prefix.

@@ -18,7 +18,7 @@ use super::tables::Tables;
 use super::{CqlStore, identify, schema};
 use crate::runtime::concurrent::try_join_all;
 use crate::runtime::lock;
-use crate::store::watermark::key_scope::{bucket, list_keys, parent_scope, stored_name};
+use crate::store::watermark::key_scope::{bucket, is_key_scope, list_keys, stored_name};
 use crate::store::{
     DurableWatermark, Store, StoreError, StoreErrorKind, StoreFuture, StoreIdentity, Upkeep,
     WatermarkStore, refused,
@@ -53,6 +53,9 @@ impl CqlStore {
         deadline: Instant,
     ) -> Result<StoreIdentity, StoreError> {
         let executor = &self.executor;
+
+        // The first call can use the ID from the schema check. By a later one, the table may have
+        // been recreated.
         let known = if executor.is_identified.load(Ordering::Relaxed) {
             self.read_table_id(Tables::COUNTERS, deadline).await?
         } else {
@@ -82,8 +85,50 @@ impl CqlStore {
              WHERE keyspace_name = '{keyspace}' AND table_name = '{}'",
             self.executor.tables.name(table)
         );
+
         let rows: Vec<(Option<Uuid>,)> = Query::new(&self.executor, deadline).rows(&cql).await?;
         Ok(rows.first().and_then(|(id,)| *id))
+    }
+
+    /// Reads the watermark of a key, which has at most one in its scope.
+    async fn read_key_watermark(
+        &self,
+        scope: &str,
+        name: &SequenceName,
+        deadline: Instant,
+    ) -> Result<Vec<DurableWatermark>, StoreError> {
+        let values = (scope, bucket_name(bucket(name)), name.as_str());
+        let read = self.executor.read(Action::ReadKeyWatermark, None, values, deadline);
+        let rows: Vec<(String,)> = read.await.map_err(add_hint)?;
+        rows.iter().map(|(watermark,)| watermark.parse()).collect()
+    }
+
+    /// Reads the furthest watermark of each lineage.
+    async fn read_lineages(
+        &self,
+        scope: &str,
+        name: &SequenceName,
+        deadline: Instant,
+    ) -> Result<Vec<DurableWatermark>, StoreError> {
+        let mut watermarks = Vec::new();
+        let mut previous_lineage = String::new();
+
+        // Seek to the first row of each lineage, so that deleted rows are never scanned.
+        loop {
+            let values = (scope, name.as_str(), &previous_lineage);
+            let read = self.executor.read(Action::ReadWatermark, None, values, deadline);
+            let mut rows: Vec<(String, String)> = read.await.map_err(add_hint)?;
+            let Some((lineage, text)) = rows.pop() else { return Ok(watermarks) };
+
+            let watermark: DurableWatermark = text.parse()?;
+            watermarks.push(watermark);
+
+            // An entry of the journal belongs to no instance, and has no other lineage.
+            if scope.starts_with("journal/") && watermark.instance.is_nil() {
+                return Ok(watermarks);
+            }
+            previous_lineage = lineage;
+        }
     }
 
     /// Reads the names and watermarks that follow `after` in one bucket.
@@ -108,21 +153,30 @@ impl CqlStore {
         after: Option<&SequenceName>,
         deadline: Instant,
     ) -> Result<Vec<(String, String)>, StoreError> {
-        let (first, limit) = (after.map_or(0, bucket), usize::from(BUCKET_PAGE));
-        let (mut buckets, mut page, mut read) = (first..=u8::MAX, Vec::new(), 0);
+        let limit = usize::from(BUCKET_PAGE);
+        let first_bucket = after.map_or(0, bucket);
+        let mut buckets = first_bucket..=u8::MAX;
+        let mut buckets_read = 0;
+        let mut page = Vec::new();
+
         // Doubling the number of buckets passes an empty scope quickly, and wastes few rows of a
         // full one.
         while page.len() < limit && !buckets.is_empty() {
-            let reads = buckets.by_ref().take(read.clamp(1, CONCURRENT_BUCKETS)).map(|bucket| {
-                let after = after.filter(|_| bucket == first).map_or("", SequenceName::as_str);
-                self.read_bucket(scope, bucket, after, deadline)
+            let concurrency = buckets_read.clamp(1, CONCURRENT_BUCKETS);
+            let reads = buckets.by_ref().take(concurrency).map(|bucket| {
+                let start = match after {
+                    Some(name) if bucket == first_bucket => name.as_str(),
+                    _ => "",
+                };
+                self.read_bucket(scope, bucket, start, deadline)
             });
+
             for rows in try_join_all(reads).await? {
                 // A bucket that may have more rows fills the page, so none of them are skipped.
                 if page.len() < limit {
                     page.extend(rows);
                 }
-                read += 1;
+                buckets_read += 1;
             }
         }
         Ok(page)
@@ -140,29 +194,11 @@ impl WatermarkStore for CqlStore {
         name: &'a SequenceName,
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<DurableWatermark>> {
-        Box::pin(async move {
-            if parent_scope(scope).is_some() {
-                let values = (scope, bucket_name(bucket(name)), name.as_str());
-                let read = self.executor.read(Action::ReadKeyWatermark, None, values, deadline);
-                let rows: Vec<(String,)> = read.await.map_err(add_hint)?;
-                return rows.iter().map(|(watermark,)| watermark.parse()).collect();
-            }
-            let (mut watermarks, mut after) = (Vec::new(), String::new());
-            // Seek to the first row of each lineage, so that deleted rows are never scanned.
-            loop {
-                let values = (scope, name.as_str(), &after);
-                let read = self.executor.read(Action::ReadWatermark, None, values, deadline);
-                let mut rows: Vec<(String, String)> = read.await.map_err(add_hint)?;
-                let Some((lineage, watermark)) = rows.pop() else { return Ok(watermarks) };
-                let watermark: DurableWatermark = watermark.parse()?;
-                watermarks.push(watermark);
-                // An entry of the journal belongs to no instance, and has no other lineage.
-                if scope.starts_with("journal/") && watermark.instance.is_nil() {
-                    return Ok(watermarks);
-                }
-                after = lineage;
-            }
-        })
+        if is_key_scope(scope) {
+            Box::pin(self.read_key_watermark(scope, name, deadline))
+        } else {
+            Box::pin(self.read_lineages(scope, name, deadline))
+        }
     }
 
     fn raise_watermark<'a>(
@@ -173,12 +209,16 @@ impl WatermarkStore for CqlStore {
         deadline: Instant,
     ) -> StoreFuture<'a, ()> {
         Box::pin(async move {
-            let (name, lineage) = &match parent_scope(scope) {
-                Some(_) => (bucket_name(bucket(name)), name.to_string()),
-                None => (name.to_string(), watermark.lineage()),
-            };
-            let (position, text) = (watermark.position(), watermark.to_string());
-            let values = (scope, name, lineage, position, text, scope, name, lineage, position);
+            // Keys share partitions, so they use these two columns differently.
+            let is_key = is_key_scope(scope);
+            let partition = &if is_key { bucket_name(bucket(name)) } else { name.to_string() };
+            let lineage = &if is_key { name.to_string() } else { watermark.lineage() };
+            let position = watermark.position();
+            let text = watermark.to_string();
+
+            // The first five values insert the watermark, and the others delete those behind it.
+            let values =
+                (scope, partition, lineage, position, text, scope, partition, lineage, position);
             let sent =
                 self.executor.send(Action::RaiseWatermark, None, &values, None, deadline).await;
             sent.map(drop).map_err(add_hint)
@@ -190,16 +230,21 @@ impl WatermarkStore for CqlStore {
         scope: &'a str,
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<SequenceName>> {
-        if parent_scope(scope).is_some() {
+        if is_key_scope(scope) {
             return list_keys(self, scope, deadline);
         }
+
+        // The scope is only a part of the partition key, so this lists every partition.
         Box::pin(async move {
-            let (executor, mut names) = (&self.executor, Vec::new());
+            let executor = &self.executor;
             let first = executor.read(Action::ListFirstWatermarks, None, (PAGE_SIZE,), deadline);
             let mut page: Vec<(String, String)> = first.await.map_err(add_hint)?;
+
+            let mut names = Vec::new();
             while let Some((last_scope, last_name)) = page.last().cloned() {
                 let in_scope = page.into_iter().filter(|(found, _)| found == scope);
                 names.extend(in_scope.flat_map(|(_, name)| SequenceName::new(name)));
+
                 let values = (last_scope, last_name, PAGE_SIZE);
                 page = executor.read(Action::ListWatermarksAfter, None, values, deadline).await?;
             }
@@ -214,11 +259,12 @@ impl WatermarkStore for CqlStore {
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<(SequenceName, DurableWatermark)>> {
         Box::pin(async move {
-            if parent_scope(scope).is_none() {
+            if !is_key_scope(scope) {
                 let message = format!("cannot scan the scope `{scope}`: it does not hold keys");
                 let hint = "use `list_watermarks` for the watermarks of sequences";
                 return Err(refused(message).with_hint(hint));
             }
+
             let mut rows = self.read_buckets(scope, after, deadline).await?;
             // A delayed raise leaves a row behind the first one of its key.
             rows.dedup_by(|(name, _), (previous, _)| name == previous);
@@ -227,9 +273,10 @@ impl WatermarkStore for CqlStore {
     }
 
     fn exists(&self, deadline: Instant) -> StoreFuture<'_, bool> {
-        Box::pin(
-            async move { Ok(self.read_table_id(Tables::WATERMARKS, deadline).await?.is_some()) },
-        )
+        Box::pin(async move {
+            let id = self.read_table_id(Tables::WATERMARKS, deadline).await?;
+            Ok(id.is_some())
+        })
     }
 
     fn upkeep(&self) -> Upkeep {

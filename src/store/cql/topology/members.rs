@@ -57,10 +57,16 @@ impl Members {
         .await?;
         let (own_id, partitioner) = local.into_iter().next().ok_or_else(no_local_row)?;
 
-        // A node that was removed can leave a partial row behind.
-        let peers = peers.into_iter().filter_map(|(id, address)| address.and(id));
+        let mut ids = BTreeSet::from([own_id]);
+        for peer in peers {
+            // A node that was removed can leave a partial row behind.
+            if let (Some(id), Some(_address)) = peer {
+                ids.insert(id);
+            }
+        }
+
         Ok(Self {
-            ids: peers.chain([own_id]).collect(),
+            ids,
             strategy: keyspaces.pop().and_then(|(options,)| strategy(options)),
             uses_murmur3: partitioner.is_some_and(|name| name.ends_with("Murmur3Partitioner")),
         })

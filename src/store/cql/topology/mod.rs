@@ -89,6 +89,7 @@ impl Discovery {
         }
     }
 
+    /// Returns the latest topology, or reads a new one if it may have changed.
     pub(super) async fn topology(
         self: &Arc<Self>,
         deadline: Instant,
@@ -103,12 +104,13 @@ impl Discovery {
 
         let members = Members::read(self.executor(), deadline).await?;
         if !members.unknown_to(&driver).is_empty() {
-            // Leave the caller half of its time. If the task takes longer, a later call profits.
-            let end = deadline - deadline.saturating_duration_since(Instant::now()) / 2;
+            // Leave the caller half of its time. A slower search continues, for a later call.
+            let time_left = deadline.saturating_duration_since(Instant::now());
             let search = self.clone().find_missing_nodes(members.ids.len());
-            drop(timeout_at(end, self.main.liveness.spawn(search)).await);
+            drop(timeout_at(deadline - time_left / 2, self.main.liveness.spawn(search)).await);
         }
 
+        // The search may have refreshed the metadata, or opened another session.
         let executor = self.executor().clone();
         let driver = executor.session.get_cluster_state();
         let holders = placement::holders(&members, &driver, &executor.tables);

@@ -22,6 +22,7 @@ pub(super) fn holders(members: &Members, driver: &ClusterState, tables: &Tables)
     })
 }
 
+/// Finds the holders in the driver's token ring. Returns `None` if the ring cannot be relied on.
 fn from_ring(members: &Members, driver: &ClusterState, tables: &Tables) -> Option<Nodes> {
     let keyspace = driver.get_keyspace(&tables.keyspace)?;
     let known: BTreeSet<_> = driver.get_nodes_info().iter().map(|node| node.host_id).collect();
@@ -46,6 +47,9 @@ fn from_ring(members: &Members, driver: &ClusterState, tables: &Tables) -> Optio
         }
     }
 
+    if neighbors.is_empty() {
+        return None;
+    }
     let holders = Nodes::silent(neighbors.keys().copied());
-    (!neighbors.is_empty()).then(|| Nodes { replicas, neighbors: Arc::new(neighbors), ..holders })
+    Some(Nodes { replicas, neighbors: Arc::new(neighbors), ..holders })
 }
