@@ -1,9 +1,9 @@
 //! One connection to a SQL watermark store.
 
 #[cfg(feature = "mysql")]
-use sqlx::mysql::{MySqlConnectOptions, MySqlConnection};
+use sqlx::mysql::MySqlConnection;
 #[cfg(feature = "postgres")]
-use sqlx::postgres::{PgConnectOptions, PgConnection};
+use sqlx::postgres::PgConnection;
 use sqlx::{AssertSqlSafe, ColumnIndex, ConnectOptions as _, Connection as _, Decode, raw_sql};
 #[cfg(feature = "postgres")]
 use tracing::{Dispatch, instrument::WithSubscriber as _};
@@ -15,8 +15,14 @@ use super::server_url::ServerUrl;
 use super::warning::Warning;
 use crate::store::StoreError;
 
-/// The first and the last column of a result: a name, and a watermark or other text.
-pub(super) type Row = (Vec<u8>, String);
+/// The first and the last column of a result.
+#[derive(Clone)]
+pub(super) struct Row {
+    /// A sequence's name, the label of a read, or the identity of the server. Empty for null.
+    pub(super) label: Vec<u8>,
+    /// A watermark, the state of the server, or other text.
+    pub(super) text: String,
+}
 
 pub(super) enum Connection {
     #[cfg(feature = "postgres")]
@@ -36,8 +42,10 @@ impl Connection {
         match url.dialect {
             #[cfg(feature = "postgres")]
             Dialect::Postgres => {
-                let options = url.postgres().map_err(failure::unusable_url)?;
-                let options = password.into_iter().fold(options, PgConnectOptions::password);
+                let mut options = url.postgres().map_err(failure::unusable_url)?;
+                if let Some(password) = password {
+                    options = options.password(password);
+                }
                 let options = options.application_name("lseq").disable_statement_logging();
 
                 let connection = options.connect().await.map_err(failed)?;
@@ -45,14 +53,18 @@ impl Connection {
             }
             #[cfg(feature = "mysql")]
             Dialect::MySql => {
-                let options = url.mysql().map_err(failure::unusable_url)?;
-                let options = password.into_iter().fold(options, MySqlConnectOptions::password);
+                let mut options = url.mysql().map_err(failure::unusable_url)?;
+                if let Some(password) = password {
+                    options = options.password(password);
+                }
                 let options = options.disable_statement_logging();
 
                 let mut connection = Self::MySql(options.connect().await.map_err(failed)?);
-                let has_one_primary =
-                    connection.run(super::dialect::MYSQL_SESSION).await?.is_empty();
-                has_one_primary.then_some(connection).ok_or_else(failure::several_primaries)
+                let multi_primary_settings = connection.run(super::dialect::MYSQL_SESSION).await?;
+                if !multi_primary_settings.is_empty() {
+                    return Err(failure::several_primaries());
+                }
+                Ok(connection)
             }
             #[cfg(not(feature = "postgres"))]
             Dialect::Postgres => Err(failure::no_driver()),
@@ -98,8 +110,9 @@ where
     for<'r> String: Decode<'r, R::Database>,
 {
     let decode = |row: R| {
-        let name: Option<Vec<u8>> = row.try_get_unchecked(0)?;
-        Ok((name.unwrap_or_default(), row.try_get_unchecked(row.len() - 1)?))
+        let label: Option<Vec<u8>> = row.try_get_unchecked(0)?;
+        let text = row.try_get_unchecked(row.len() - 1)?;
+        Ok(Row { label: label.unwrap_or_default(), text })
     };
     rows.into_iter().map(decode).collect()
 }

@@ -128,7 +128,7 @@ impl Dialect {
     }
 
     /// Commits a claim and then runs its reads. The result has the server's state, the row `stored`
-    /// if the claim was stored, and the watermarks, with the index of their read as the name.
+    /// if the claim was stored, and the watermarks, each with the [label](Self::label) of its read.
     pub(super) fn claim(self, claim: &Claim<'_>, expects_rows: bool, timeout: Duration) -> String {
         let upsert = self.upsert(
             claim.scope,
@@ -145,6 +145,9 @@ impl Dialect {
         if claim.reads.is_empty() {
             return write;
         }
+
+        // The reads must begin after other clients can see the claim, so they need a transaction
+        // of their own.
         let reads = self.select_each(claim.reads.iter().map(|(scope, name)| (&**scope, *name)));
         format!("{write}; {}", self.transaction(&reads, timeout))
     }
@@ -160,13 +163,15 @@ impl Dialect {
         selects.collect::<Vec<_>>().join(" UNION ALL ")
     }
 
+    /// Returns the first column of the rows that answer the read at `index` in a request.
     pub(super) fn label(index: usize) -> [u8; size_of::<usize>()] {
         index.to_be_bytes()
     }
 
     /// Selects `label` and each watermark of `scope` whose name compares to `name` with `operator`.
     fn select(self, label: &str, scope: &str, operator: char, name: &str) -> String {
-        let (hash, name) = (self.bytes(Sha256::digest(scope)), self.bytes(name));
+        let hash = self.scope_hash(scope);
+        let name = self.bytes(name);
         format!(
             "SELECT {label}, watermark FROM lseq_watermarks \
              WHERE scope_hash = {hash} AND name {operator} {name}"
@@ -178,7 +183,7 @@ impl Dialect {
         let names: Vec<_> = names.iter().map(|name| self.bytes(name.as_str())).collect();
         format!(
             "SELECT name, watermark FROM lseq_watermarks WHERE scope_hash = {} AND name IN ({})",
-            self.bytes(Sha256::digest(scope)),
+            self.scope_hash(scope),
             names.join(", ")
         )
     }
@@ -212,18 +217,23 @@ impl Dialect {
     ) -> Option<String> {
         const INSERT: &str =
             "INSERT INTO lseq_watermarks (scope_hash, scope, name, lineage, watermark, position)";
+
         // Two requests that lock their rows in the same order do not deadlock.
         let mut sorted: Vec<_> = watermarks.iter().collect();
         sorted.sort_by_key(|(name, _)| name);
         let (first_name, first) = sorted.first()?;
+
         let values = |prefix: &str| {
             let rows = sorted.iter().map(|(name, watermark)| {
-                let (name, lineage) = (self.bytes(name.as_str()), watermark.lineage());
+                let name = self.bytes(name.as_str());
+                let lineage = watermark.lineage();
                 format!("({prefix}{name}, '{lineage}', '{watermark}', {})", watermark.position())
             });
             rows.collect::<Vec<_>>().join(", ")
         };
-        let (hash, literal) = (self.bytes(Sha256::digest(scope)), self.bytes(scope));
+        let hash = self.scope_hash(scope);
+        let literal = self.bytes(scope);
+
         Some(match self {
             Self::Postgres => format!(
                 "{INSERT} SELECT {hash}, {literal}, * FROM (VALUES {}) AS batch \
@@ -246,6 +256,9 @@ impl Dialect {
     }
 
     /// Like [`raise`](Self::raise), but keeps a watermark that has passed the position `from`.
+    ///
+    /// The server tests this while it holds the row's lock, so if two clients claim overlapping
+    /// ranges, at most one of them writes.
     fn upsert(
         self,
         scope: &str,
@@ -254,37 +267,55 @@ impl Dialect {
         from: i64,
         expects_rows: bool,
     ) -> String {
-        let (hash, name) = (self.bytes(Sha256::digest(scope)), self.bytes(name));
+        let hash = self.scope_hash(scope);
+        let name = self.bytes(name);
         // The lineage and the watermark consist of numbers, UUIDs and fixed words.
-        let (lineage, position) = (watermark.lineage(), watermark.position());
-        let moves = format!("lseq_watermarks.position < {}", position.min(from.saturating_add(1)));
-        let rest = match self {
+        let lineage = watermark.lineage();
+        let position = watermark.position();
+
+        let mut scope = self.bytes(scope);
+        let mut check = "";
+        if self == Self::MySql && expects_rows {
+            // An empty table makes the scope null, which its column rejects. A subquery in the
+            // `INSERT` would lock the row that it reads.
+            check = "SELECT COUNT(*) INTO @lseq_rows \
+                     FROM (SELECT 1 FROM lseq_watermarks LIMIT 1) AS t; ";
+            scope = format!("IF(@lseq_rows, {scope}, NULL)");
+        }
+
+        let insert = |position: &str| {
+            format!(
+                "{check}INSERT INTO lseq_watermarks \
+                 (scope_hash, name, lineage, scope, watermark, position) \
+                 VALUES ({hash}, {name}, '{lineage}', {scope}, '{watermark}', {position})"
+            )
+        };
+
+        // The stored watermark moves only if it is behind the new one and has not passed `from`.
+        let limit = position.min(from.saturating_add(1));
+        let moves = format!("lseq_watermarks.position < {limit}");
+
+        match self {
             Self::Postgres => format!(
-                "{position}) ON CONFLICT (scope_hash, name, lineage) DO UPDATE \
-                 SET watermark = '{watermark}', position = {position} WHERE {moves}"
+                "{} ON CONFLICT (scope_hash, name, lineage) DO UPDATE \
+                 SET watermark = '{watermark}', position = {position} WHERE {moves}",
+                insert(&position.to_string())
             ),
             // The row count is the same for an inserted and an unchanged row, so `LAST_INSERT_ID`
             // records whether the row was written. Assignments take effect from left to right, so
             // `position` must be the last.
             Self::MySql => format!(
-                "IF(LAST_INSERT_ID(1), {position}, NULL)) ON DUPLICATE KEY UPDATE \
+                "{} ON DUPLICATE KEY UPDATE \
                  watermark = IF(LAST_INSERT_ID({moves}), '{watermark}', watermark), \
-                 position = IF({moves}, {position}, position)"
+                 position = IF({moves}, {position}, position)",
+                insert(&format!("IF(LAST_INSERT_ID(1), {position}, NULL)"))
             ),
-        };
-        let (check, scope) = match (self, self.bytes(scope)) {
-            // The column rejects null. A subquery in the `INSERT` would lock the row that it reads.
-            (Self::MySql, scope) if expects_rows => (
-                "SELECT COUNT(*) INTO @lseq_rows FROM (SELECT 1 FROM lseq_watermarks LIMIT 1) AS t; ",
-                format!("IF(@lseq_rows, {scope}, NULL)"),
-            ),
-            (_, scope) => ("", scope),
-        };
-        format!(
-            "{check}INSERT INTO lseq_watermarks \
-             (scope_hash, name, lineage, scope, watermark, position) \
-             VALUES ({hash}, {name}, '{lineage}', {scope}, '{watermark}', {rest}"
-        )
+        }
+    }
+
+    /// Returns the literal that stands for `scope` in the primary key.
+    fn scope_hash(self, scope: &str) -> String {
+        self.bytes(Sha256::digest(scope))
     }
 
     /// Returns a binary literal.
@@ -294,6 +325,7 @@ impl Dialect {
             // Writing to a `String` cannot fail.
             let _ = write!(hex, "{byte:02x}");
         }
+
         match self {
             Self::Postgres => format!("decode('{hex}', 'hex')"),
             Self::MySql => format!("X'{hex}'"),

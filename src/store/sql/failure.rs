@@ -13,10 +13,27 @@ use crate::text;
 
 const TLS_HINT: &str = "check that the server has TLS enabled, and that the URL names the host in \
     its certificate and the PEM file of the CA that signed it";
-const PASSWORD_HINT: &str = "check that its URL names the right user, and set LSEQ_WATERMARK_PASSWORD \
-    or LSEQ_WATERMARK_PASSWORD_FILE to that user's password";
+const PASSWORD_HINT: &str = "check that its URL names the right user, and set \
+    LSEQ_WATERMARK_PASSWORD or LSEQ_WATERMARK_PASSWORD_FILE to that user's password";
+
 /// MySQL's error number for a wrong password.
 const ACCESS_DENIED: u16 = 1045;
+/// MySQL's error number for null in a `NOT NULL` column.
+const NULL_REJECTED: u16 = 1048;
+/// MySQL's error numbers for a server that is read-only or offline, or whose replication group has
+/// lost it or is switching to another primary.
+const NOT_PRIMARY_NUMBERS: [u16; 5] = [1290, 1836, 3032, 3100, 4094];
+/// MySQL's error numbers for conflicts, full disks, connection limits, locks and timeouts. Most
+/// of these are not in the [`TRANSIENT_CLASSES`].
+const TRANSIENT_NUMBERS: [u16; 9] = [1020, 1021, 1040, 1114, 1203, 1205, 1226, 3024, 4031];
+
+/// The SQLSTATE codes for a missing table, in PostgreSQL and in MySQL.
+const MISSING_TABLE_CODES: [&str; 2] = ["42P01", "42S02"];
+/// The SQLSTATE code for a write in a read-only transaction.
+const READ_ONLY_CODE: &str = "25006";
+/// The SQLSTATE classes of connection failures, deadlocks, lack of resources and interruptions.
+const TRANSIENT_CLASSES: [&str; 6] = ["08", "40", "53", "55P03", "57", "70"];
+
 /// Precedes the name of a subscription in the state of a server.
 const SUBSCRIPTION: &str = "subscription ";
 
@@ -50,7 +67,8 @@ pub(super) fn check_state(state: &str) -> Result<(), StoreError> {
         ),
         "unsynced" => (
             "the watermark store does not sync its files, so a power loss could lose watermarks",
-            "set fsync = on on that server, or use another server if its provider does not allow that",
+            "set fsync = on on that server, or use another server if its provider does not allow \
+             that",
         ),
         _ => ("the watermark store sent an unexpected response", "check its URL"),
     };
@@ -167,48 +185,59 @@ pub(super) fn of_driver(error: sqlx::Error) -> StoreError {
     if let Some(why) = login::unsupported(&error) {
         return unsupported(why);
     }
-    let error = match error {
-        sqlx::Error::Database(error) => error,
+
+    match error {
+        sqlx::Error::Database(error) => of_server(&*error),
         // rustls reports a failed handshake as invalid data.
         sqlx::Error::Io(error) if error.kind() == std::io::ErrorKind::InvalidData => {
-            return unavailable(error).with_hint(TLS_HINT);
+            unavailable(error).with_hint(TLS_HINT)
         }
-        sqlx::Error::Io(error) => return unavailable(error),
-        sqlx::Error::Tls(_) => return unavailable(error).with_hint(TLS_HINT),
-        sqlx::Error::Protocol(_) => return unavailable(error),
-        error => return refused(format!("cannot use the watermark store: {error}")),
-    };
-    let number = mysql_number(&*error);
+        sqlx::Error::Io(error) => unavailable(error),
+        sqlx::Error::Tls(_) => unavailable(error).with_hint(TLS_HINT),
+        sqlx::Error::Protocol(_) => unavailable(error),
+        error => refused(format!("cannot use the watermark store: {error}")),
+    }
+}
+
+/// Converts an error that the server has sent.
+fn of_server(error: &(dyn DatabaseError + 'static)) -> StoreError {
     let code = error.code().unwrap_or_default();
     let message = error.message();
+    let number = mysql_number(error);
+    let has_number_in = |numbers: &[u16]| number.is_some_and(|number| numbers.contains(&number));
 
-    // The SQLSTATE classes of connection failures, deadlocks, lack of resources and interruptions.
-    let is_transient = ["08", "40", "53", "55P03", "57", "70"].iter().any(|c| code.starts_with(c));
-    match (&*code, number) {
-        ("42P01" | "42S02", _) => missing(),
-        _ if number == Some(ACCESS_DENIED) || login::is_wrong_password(&*error) => {
-            let hint = number.is_none().then(pgpass::problem).flatten();
-            refused(format!("the watermark store rejected the password: {message}"))
-                .with_hint(hint.as_deref().unwrap_or(PASSWORD_HINT))
-        }
-        // The server is read-only or offline, or its replication group has lost it or is switching
-        // to another primary.
-        ("25006", _) | (_, Some(1290 | 1836 | 3032 | 3100 | 4094)) => not_primary(message),
-        // See `Dialect::raise`.
-        (_, Some(1048)) => unavailable("its table is empty").with_hint(format!(
+    if MISSING_TABLE_CODES.contains(&&*code) {
+        return missing();
+    }
+
+    if number == Some(ACCESS_DENIED) || login::is_wrong_password(error) {
+        let is_postgres = number.is_none();
+        let hint = if is_postgres { pgpass::problem() } else { None };
+        return refused(format!("the watermark store rejected the password: {message}"))
+            .with_hint(hint.as_deref().unwrap_or(PASSWORD_HINT));
+    }
+
+    if code == READ_ONLY_CODE || has_number_in(&NOT_PRIMARY_NUMBERS) {
+        return not_primary(message);
+    }
+
+    // `Dialect::raise` causes this error on purpose if the table is unexpectedly empty.
+    if number == Some(NULL_REJECTED) {
+        return unavailable("its table is empty").with_hint(format!(
             "if a dump is being loaded, wait for it; otherwise run {}",
             Suggestion::Init
-        )),
-        // MySQL has no such class for conflicts, full disks, connection limits, locks and timeouts.
-        (_, Some(1020 | 1021 | 1040 | 1114 | 1203 | 1205 | 1226 | 3024 | 4031)) => {
-            unavailable(message)
-        }
-        _ if is_transient => unavailable(message),
-        _ => refused(format!("the watermark store rejected the request: {message}")).with_hint(
-            "check that its URL names an existing database on the primary server. The user needs \
-             SELECT, INSERT and UPDATE on `lseq_watermarks`, and CREATE to create it",
-        ),
+        ));
     }
+
+    let has_transient_class = TRANSIENT_CLASSES.iter().any(|class| code.starts_with(class));
+    if has_transient_class || has_number_in(&TRANSIENT_NUMBERS) {
+        return unavailable(message);
+    }
+
+    refused(format!("the watermark store rejected the request: {message}")).with_hint(
+        "check that its URL names an existing database on the primary server. The user needs \
+         SELECT, INSERT and UPDATE on `lseq_watermarks`, and CREATE to create it",
+    )
 }
 
 #[cfg(test)]

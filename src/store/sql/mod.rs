@@ -62,6 +62,13 @@ pub struct SqlWatermarks {
     expects_rows: AtomicBool,
 }
 
+/// The response to a request.
+struct Response {
+    /// The state of the server, which determines whether `rows` can be trusted.
+    state: String,
+    rows: Vec<Row>,
+}
+
 impl SqlWatermarks {
     /// Parses a `postgres://`, `mysql://` or `mariadb://` URL without a password. Connections are
     /// opened on demand.
@@ -117,20 +124,24 @@ impl SqlWatermarks {
     /// Fails if the server is unavailable, if it or the table could lose a watermark, or if the
     /// user could not log in after a restart of the server.
     pub async fn has_table(&self, deadline: Instant) -> Result<bool, StoreError> {
-        let (state, _) = self.request(NO_OPERATION, deadline).await?;
-        if self.dialect == Dialect::MySql
-            && let Ok((_, login)) = self.request(MYSQL_LOGIN, deadline).await
-            && let [(_, cipher), (_, client), (_, user)] = &login[..]
-            && cipher.is_empty()
-            && client == "localhost"
-            && user.contains("'caching_sha2_password' AS")
-        {
+        let response = self.request(NO_OPERATION, deadline).await?;
+        if self.dialect == Dialect::MySql && self.login_relies_on_cache(deadline).await {
             return Err(failure::unsupported(login::SOCKET_NEEDS_TLS));
         }
-        match state.as_str() {
+
+        match response.state.as_str() {
             "missing" => Ok(false),
             state => failure::check_state(state).map(|()| true),
         }
+    }
+
+    /// Returns whether this user can log in to MySQL only while the server has the password cached.
+    async fn login_relies_on_cache(&self, deadline: Instant) -> bool {
+        let Ok(login) = self.request(MYSQL_LOGIN, deadline).await else { return false };
+        let [cipher, client, user] = &login.rows[..] else { return false };
+
+        let is_unencrypted_socket = cipher.text.is_empty() && client.text == "localhost";
+        is_unencrypted_socket && user.text.contains("'caching_sha2_password' AS")
     }
 
     /// Creates the table unless it exists.
@@ -141,45 +152,47 @@ impl SqlWatermarks {
     pub async fn create_table(&self, deadline: Instant) -> Result<(), StoreError> {
         self.expects_rows.store(false, Relaxed);
         let created = self.request(self.create_statement(), deadline).await;
+
         // In PostgreSQL, one of two concurrent statements fails despite `IF NOT EXISTS`.
-        if self.has_table(deadline).await? { Ok(()) } else { created.and(Err(failure::missing())) }
+        if self.has_table(deadline).await? {
+            return Ok(());
+        }
+        created?;
+        Err(failure::missing())
     }
 
     /// Runs a statement, and returns the state of the server and the statement's rows.
-    async fn request(
-        &self,
-        sql: &str,
-        deadline: Instant,
-    ) -> Result<(String, Vec<Row>), StoreError> {
+    async fn request(&self, sql: &str, deadline: Instant) -> Result<Response, StoreError> {
         let timeout = deadline.saturating_duration_since(Instant::now());
         self.send(&self.dialect.checked(sql, timeout), deadline).await
     }
 
     /// Sends SQL whose first row holds the state of the server.
-    async fn send(&self, sql: &str, deadline: Instant) -> Result<(String, Vec<Row>), StoreError> {
+    async fn send(&self, sql: &str, deadline: Instant) -> Result<Response, StoreError> {
         Ok(self.split_state(self.pool.run(sql, deadline).await?))
     }
 
     /// Separates the state of the server from the other rows of a response.
-    fn split_state(&self, rows: Vec<Row>) -> (String, Vec<Row>) {
+    fn split_state(&self, rows: Vec<Row>) -> Response {
         let mut rows = rows.into_iter();
-        let state = rows.next().map(|(_, state)| state).unwrap_or_default();
+        let state = rows.next().map(|row| row.text).unwrap_or_default();
         if failure::is_replica(&state) {
             // After a failover, a new connection may reach the new primary.
             self.pool.reconnect();
         }
-        (state, rows.collect())
+        Response { state, rows: rows.collect() }
     }
 
     /// Runs a statement, and fails unless its result can be trusted.
     async fn run(&self, sql: &str, deadline: Instant) -> Result<Vec<Row>, StoreError> {
-        self.check(self.request(sql, deadline).await?)
+        self.trusted_rows(self.request(sql, deadline).await?)
     }
 
     /// Returns the rows of a response if they can be trusted.
-    fn check(&self, (state, rows): (String, Vec<Row>)) -> Result<Vec<Row>, StoreError> {
-        self.expects_rows.fetch_or(!rows.is_empty(), Relaxed);
-        failure::check_state(&state).map(|()| rows)
+    fn trusted_rows(&self, response: Response) -> Result<Vec<Row>, StoreError> {
+        self.expects_rows.fetch_or(!response.rows.is_empty(), Relaxed);
+        failure::check_state(&response.state)?;
+        Ok(response.rows)
     }
 }
 
@@ -204,8 +217,8 @@ impl WatermarkStore for SqlWatermarks {
     ) -> StoreFuture<'a, Vec<DurableWatermark>> {
         Box::pin(async move {
             let response = self.reads.read(&self.pool, scope, name, deadline).await?;
-            let rows = self.check(self.split_state(response))?;
-            rows.iter().map(|(_, watermark)| watermark.parse()).collect()
+            let rows = self.trusted_rows(self.split_state(response))?;
+            rows.iter().map(|row| row.text.parse()).collect()
         })
     }
 
@@ -232,11 +245,13 @@ impl WatermarkStore for SqlWatermarks {
                 let sql = self.dialect.page(scope, names.last());
                 let page = self.run(&sql, deadline).await?;
                 if page.is_empty() {
+                    // A name has one row for each lineage.
                     names.dedup();
                     return Ok(names);
                 }
-                for (name, _) in page {
-                    names.push(stored_name(&name)?);
+
+                for row in page {
+                    names.push(stored_name(&row.label)?);
                 }
             }
         })
@@ -250,7 +265,7 @@ impl WatermarkStore for SqlWatermarks {
     ) -> StoreFuture<'a, Vec<(SequenceName, DurableWatermark)>> {
         Box::pin(async move {
             let page = self.run(&self.dialect.select_many(scope, names), deadline).await?;
-            page.iter().map(|(name, text)| Ok((stored_name(name)?, text.parse()?))).collect()
+            page.iter().map(named_watermark).collect()
         })
     }
 
@@ -279,7 +294,7 @@ impl WatermarkStore for SqlWatermarks {
     ) -> StoreFuture<'a, Vec<(SequenceName, DurableWatermark)>> {
         Box::pin(async move {
             let page = self.run(&self.dialect.page(scope, after), deadline).await?;
-            page.iter().map(|(name, text)| Ok((stored_name(name)?, text.parse()?))).collect()
+            page.iter().map(named_watermark).collect()
         })
     }
 
@@ -301,17 +316,22 @@ impl Claims for SqlWatermarks {
         Box::pin(async move {
             let timeout = deadline.saturating_duration_since(Instant::now());
             let sql = self.dialect.claim(claim, self.expects_rows.load(Relaxed), timeout);
-            // If the pool repeats a claim that was stored, the result is `None`, which is safe.
-            let (state, rows) = self.send(&sql, deadline).await?;
+            let Response { state, rows } = self.send(&sql, deadline).await?;
             failure::check_state(&state)?;
-            if !rows.first().is_some_and(|(label, text)| label.is_empty() && text == "stored") {
+
+            // If the pool repeats a claim that was stored, the repetition stores nothing. The
+            // caller then does not use the range, which is safe.
+            let is_stored =
+                rows.first().is_some_and(|row| row.label.is_empty() && row.text == "stored");
+            if !is_stored {
                 return Ok(None);
             }
-            let read = |index: usize| {
-                let found = rows.iter().filter(|(label, _)| *label == Dialect::label(index));
-                found.map(|(_, watermark)| watermark.parse()).collect()
-            };
-            (0..claim.reads.len()).map(read).collect::<Result<_, _>>().map(Some)
+
+            let mut results = Vec::new();
+            for index in 0..claim.reads.len() {
+                results.push(watermarks_of_read(&rows, index)?);
+            }
+            Ok(Some(results))
         })
     }
 }
@@ -323,6 +343,16 @@ impl fmt::Debug for SqlWatermarks {
             .field("location", &self.pool.url.location)
             .finish_non_exhaustive()
     }
+}
+
+/// Parses the rows that answer the read at `index` in a claim.
+fn watermarks_of_read(rows: &[Row], index: usize) -> Result<Vec<DurableWatermark>, StoreError> {
+    let label = Dialect::label(index);
+    rows.iter().filter(|row| row.label == label).map(|row| row.text.parse()).collect()
+}
+
+fn named_watermark(row: &Row) -> Result<(SequenceName, DurableWatermark), StoreError> {
+    Ok((stored_name(&row.label)?, row.text.parse()?))
 }
 
 /// Validates a name in the table. A scan must not skip its watermark.

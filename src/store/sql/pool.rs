@@ -1,13 +1,12 @@
 //! A small pool of connections.
 //!
-//! The driver's pool tests each connection with an extra round trip, hides the cause of a failure to
-//! connect, and keeps a connection whose request was abandoned.
+//! The driver's pool tests each connection with an extra round trip, hides the cause of a failure
+//! to connect, and keeps a connection whose request was abandoned.
 //!
 //! Closing a connection does not end a session that waits for a standby, a lock or a disk. To leave
 //! the server's connections to its applications, an abandoned request keeps its place in the pool
 //! until the server lists it as stalled, and no connection is added while many requests are.
 
-use std::mem::replace;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
@@ -51,8 +50,8 @@ pub(super) struct Pool {
 
 #[derive(Default)]
 struct State {
-    /// Unused connections, and when each was last used.
-    idle: Vec<(Connection, Instant)>,
+    /// Unused connections. The one that was used last is at the end.
+    idle: Vec<Idle>,
     /// A connection is not reused if this has changed during its request.
     generation: u64,
     /// The server that has responded last.
@@ -67,8 +66,17 @@ struct State {
     active: Arc<()>,
 }
 
+struct Idle {
+    connection: Connection,
+    since: Instant,
+}
+
 /// A request's place in the pool.
-type Place = Arc<(OwnedSemaphorePermit, Arc<()>)>;
+struct Place {
+    permit: OwnedSemaphorePermit,
+    /// Counts the request in [`State::active`].
+    _active: Arc<()>,
+}
 
 impl State {
     fn reconnect(&mut self) {
@@ -78,9 +86,15 @@ impl State {
 
     /// Notes which server has sent `rows`, and keeps no connection to another (S35).
     fn observe(&mut self, rows: &[Row]) {
-        let Some((identity, _)) = rows.first().filter(|(it, _)| !it.is_empty()) else { return };
+        let Some(Row { label: identity, .. }) = rows.first() else { return };
+        // A server reports no identity while its table is missing.
+        if identity.is_empty() {
+            return;
+        }
+
         let server = crc(&identity.escape_ascii().to_string());
-        if self.server.replace(server).is_some_and(|previous| previous != server) {
+        let previous = self.server.replace(server);
+        if previous.is_some_and(|previous| previous != server) {
             self.epoch += 1;
             self.reconnect();
         }
@@ -104,51 +118,66 @@ impl Pool {
     /// A connection is closed if its request fails.
     #[boxed]
     pub(super) async fn run(&self, sql: &str, deadline: Instant) -> Result<Vec<Row>, StoreError> {
-        let request = async {
-            loop {
-                let permit = Arc::clone(&self.permits).acquire_owned().await;
-                let active = Arc::clone(&lock(&self.state).active);
-                let place = Arc::new((permit.map_err(failure::unavailable)?, active));
-                if let Some(connection) = self.take_idle() {
-                    self.resolve_if_due();
-                    match self.run_on(connection, Arc::clone(&place), sql, deadline).await {
-                        // The server may have restarted since the connection was last used.
-                        Err(error) if error.kind() == StoreErrorKind::Unknown => {
-                            if Instant::now() < deadline {
-                                lock(&self.state).epoch += 1;
-                            }
-                        }
-                        result => return result,
-                    }
-                }
-                match self.open(deadline).await {
-                    Ok(connection) => {
-                        return self
-                            .run_on(self.admit(connection).await?, place, sql, deadline)
-                            .await;
-                    }
-                    Err(error) => self.shrink(place, error)?,
-                }
-            }
-        };
+        let request = self.run_on_any(sql, deadline);
         // A connection must not depend on the runtime of the caller that happened to open it.
         let result = timeout_at(deadline, runtime::in_background(Box::pin(request))).await;
         let result = result.unwrap_or_else(|_| Err(failure::timed_out()));
+
+        // After a timeout, the other connections may lead to a dead server too.
         if result.is_err() && Instant::now() >= deadline {
             self.reconnect();
         }
         result
     }
 
+    /// Runs `sql` on an idle connection. If there is none, or it has failed, opens a new one.
+    async fn run_on_any(&self, sql: &str, deadline: Instant) -> Result<Vec<Row>, StoreError> {
+        loop {
+            let place = self.wait_for_place().await?;
+
+            if let Some(connection) = self.take_idle() {
+                self.resolve_if_due();
+                match self.run_on(connection, Arc::clone(&place), sql, deadline).await {
+                    // The server may have restarted since the connection was last used.
+                    Err(error) if error.kind() == StoreErrorKind::Unknown => {
+                        if Instant::now() < deadline {
+                            lock(&self.state).epoch += 1;
+                        }
+                    }
+                    result => return result,
+                }
+            }
+
+            match self.open(deadline).await {
+                Ok(connection) => {
+                    let connection = self.admit(connection).await?;
+                    return self.run_on(connection, place, sql, deadline).await;
+                }
+                // If the pool has another connection, try again with that one.
+                Err(error) => self.shrink(place, error)?,
+            }
+        }
+    }
+
+    async fn wait_for_place(&self) -> Result<Arc<Place>, StoreError> {
+        let permit =
+            Arc::clone(&self.permits).acquire_owned().await.map_err(failure::unavailable)?;
+        let active = Arc::clone(&lock(&self.state).active);
+        Ok(Arc::new(Place { permit, _active: active }))
+    }
+
     /// Handles a failure to connect, as at the server's connection limit. If the pool has another
     /// connection, takes `place` out of use for a while, so that requests wait for that one.
-    fn shrink(&self, place: Place, error: StoreError) -> Result<(), StoreError> {
-        let permit = Arc::into_inner(place).map(|(permit, _)| permit);
+    fn shrink(&self, place: Arc<Place>, error: StoreError) -> Result<(), StoreError> {
+        // Keep only the permit, so that this request no longer counts as active.
+        let permit = Arc::into_inner(place).map(|place| place.permit);
+
         let state = lock(&self.state);
         let has_another = !state.idle.is_empty() || Arc::strong_count(&state.active) > 1;
         if !has_another || !error.is_transient() {
             return Err(error);
         }
+
         runtime::spawn(async move {
             sleep(SHRINK_FOR).await;
             drop(permit);
@@ -171,12 +200,16 @@ impl Pool {
 
     /// Checks where the URL leads, in a task for which no request waits.
     fn resolve_if_due(&self) {
-        let (mut state, now) = (lock(&self.state), Instant::now());
-        if now < *state.resolved.get_or_insert(now) + RESOLVE_INTERVAL {
+        let mut state = lock(&self.state);
+        let now = Instant::now();
+        let last_resolved = *state.resolved.get_or_insert(now);
+        if now < last_resolved + RESOLVE_INTERVAL {
             return;
         }
         state.resolved = Some(now);
-        let (pool, deadline) = (self.clone(), now + RESOLVE_INTERVAL);
+
+        let pool = self.clone();
+        let deadline = now + RESOLVE_INTERVAL;
         // A failure, as at the server's connection limit, says nothing about the open connections.
         runtime::spawn(async move { drop(timeout_at(deadline, pool.resolve(deadline)).await) });
     }
@@ -189,32 +222,38 @@ impl Pool {
     }
 
     fn take_idle(&self) -> Option<Connection> {
-        let idle = &mut lock(&self.state).idle;
-        idle.retain(|(_, since)| since.elapsed() < MAX_IDLE);
-        idle.pop().map(|(connection, _)| connection)
+        let mut state = lock(&self.state);
+        state.idle.retain(|idle| idle.since.elapsed() < MAX_IDLE);
+        state.idle.pop().map(|idle| idle.connection)
     }
 
     /// Runs `sql` in a task, which keeps `place` even if the caller gives up.
     async fn run_on(
         &self,
         mut connection: Connection,
-        place: Place,
+        place: Arc<Place>,
         sql: &str,
         deadline: Instant,
     ) -> Result<Vec<Row>, StoreError> {
-        let (sql, shared) = (sql.to_owned(), Arc::clone(&self.state));
+        let sql = sql.to_owned();
+        let shared = Arc::clone(&self.state);
         let generation = lock(&shared).generation;
+
         let task = spawn(async move {
+            // Hold the place until the request ends, or the server is sure to list it as stalled.
             let _place = place;
             let end = deadline.max(Instant::now() + STALLED_AFTER);
             let rows = timeout_at(end, connection.run(&sql)).await;
             let rows = rows.map_err(|_| failure::timed_out())??;
+
             let mut state = lock(&shared);
             state.observe(&rows);
+            // If the pool has reconnected meanwhile, this connection may lead to an old primary.
             if state.generation == generation {
-                state.idle.push((connection, Instant::now()));
+                state.idle.push(Idle { connection, since: Instant::now() });
             }
-            if state.idle.len() > 1 && !replace(&mut state.is_trimming, true) {
+            if state.idle.len() > 1 && !state.is_trimming {
+                state.is_trimming = true;
                 runtime::spawn(trim(Arc::downgrade(&shared)));
             }
             Ok(rows)
@@ -243,29 +282,36 @@ impl Pool {
     async fn read_password(&self, deadline: Instant) -> Option<String> {
         let file = self.password_file.clone()?;
         let timeout = deadline.saturating_duration_since(Instant::now()) / 2;
+
         // A pipe that has already supplied the password would block a thread forever.
         let may_be_pipe = self.password.is_none();
         let read = move || {
-            (may_be_pipe || file.is_file()).then(|| text::read(&file, MAX_PASSWORD_FILE, timeout))
+            if !may_be_pipe && !file.is_file() {
+                return None;
+            }
+            text::read(&file, MAX_PASSWORD_FILE, timeout).ok()
         };
-        let contents = spawn_blocking(read).await.ok()??.ok()?;
+
+        let Ok(Some(contents)) = spawn_blocking(read).await else { return None };
         text::password(&contents).ok().map(str::to_owned)
     }
 }
 
 /// Closes unused connections until at most one is idle, or the pool is dropped.
 async fn trim(pool: Weak<Mutex<State>>) {
-    let mut is_trimming = true;
-    while is_trimming {
+    loop {
         sleep(SURPLUS_AFTER / 2).await;
         let Some(pool) = pool.upgrade() else { return };
         let mut state = lock(&pool);
-        // The connection that was used last is at the end.
-        while state.idle.len() > 1 && state.idle[0].1.elapsed() >= SURPLUS_AFTER {
-            let (connection, _) = state.idle.remove(0);
+
+        while state.idle.len() > 1 && state.idle[0].since.elapsed() >= SURPLUS_AFTER {
+            let connection = state.idle.remove(0).connection;
             runtime::spawn(async move { drop(timeout(SURPLUS_AFTER, connection.close()).await) });
         }
-        is_trimming = state.idle.len() > 1;
-        state.is_trimming = is_trimming;
+
+        if state.idle.len() <= 1 {
+            state.is_trimming = false;
+            return;
+        }
     }
 }

@@ -3,7 +3,6 @@
 //! A request is built after its reads were queued, so each read reflects every earlier raise.
 
 use std::collections::VecDeque;
-use std::mem::replace;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -56,15 +55,18 @@ impl Reads {
         let (reply, rows) = oneshot::channel();
         let read = Read { scope: scope.to_owned(), name: name.clone(), deadline, reply };
         lock(&self.0).reads.push_back(read);
+
         // This lets the other reads of the caller's task join the request.
         yield_now().await;
         let start = async {
             let mut queue = lock(&self.0);
-            if !queue.reads.is_empty() && !replace(&mut queue.has_task, true) {
+            if !queue.reads.is_empty() && !queue.has_task {
+                queue.has_task = true;
                 runtime::spawn(self.clone().send_all(pool.clone()));
             }
         };
         runtime::in_background(Box::pin(start)).await;
+
         let rows = timeout_at(deadline, rows).await.map_err(|_| failure::timed_out())?;
         rows.map_err(failure::unavailable)?
     }
@@ -77,10 +79,15 @@ impl Reads {
 
     /// Returns the reads of the next request, or `None` if the task must end.
     fn take(&self) -> Option<Vec<Read>> {
-        let Queue { reads, has_task } = &mut *lock(&self.0);
-        reads.retain(|read| !read.reply.is_closed());
-        *has_task = !reads.is_empty();
-        has_task.then(|| reads.drain(..reads.len().min(MAX_READS)).collect())
+        let mut queue = lock(&self.0);
+        queue.reads.retain(|read| !read.reply.is_closed());
+        if queue.reads.is_empty() {
+            queue.has_task = false;
+            return None;
+        }
+
+        let count = queue.reads.len().min(MAX_READS);
+        Some(queue.reads.drain(..count).collect())
     }
 }
 
@@ -90,12 +97,22 @@ async fn send(pool: Pool, reads: Vec<Read>) {
     let select = pool.dialect.select_each(reads.iter().map(|read| (&*read.scope, &read.name)));
     let sql = pool.dialect.checked(&select, deadline.saturating_duration_since(Instant::now()));
     let result = pool.run(&sql, deadline).await;
+
     for (index, read) in reads.into_iter().enumerate() {
-        let rows = result.as_ref().map_err(StoreError::clone).map(|rows| {
-            let own = rows.iter().skip(1).filter(|(label, _)| *label == Dialect::label(index));
-            rows.first().into_iter().chain(own).cloned().collect()
-        });
+        let rows = match &result {
+            Ok(rows) => Ok(rows_of_read(rows, index)),
+            Err(error) => Err(error.clone()),
+        };
         // The caller may have given up.
         drop(read.reply.send(rows));
     }
+}
+
+/// Returns the state of the server, followed by the rows that answer the read at `index`.
+fn rows_of_read(response: &[Row], index: usize) -> Vec<Row> {
+    let Some((state, watermarks)) = response.split_first() else { return Vec::new() };
+
+    let mut rows = vec![state.clone()];
+    rows.extend(watermarks.iter().filter(|row| row.label == Dialect::label(index)).cloned());
+    rows
 }

@@ -1,8 +1,8 @@
 //! Captures PostgreSQL's warnings, which the driver reports only as log events.
 //!
-//! If someone cancels a commit's wait for a synchronous standby, the commit succeeds with a warning,
-//! and a failover can lose it. The text depends on the server's language, so every warning of a
-//! commit counts. Each transaction turns off the warnings of its other statements.
+//! If someone cancels a commit's wait for a synchronous standby, the commit succeeds with a
+//! warning, and a failover can lose it. The text depends on the server's language, so every warning
+//! of a commit counts. Each transaction turns off the warnings of its other statements.
 
 use std::fmt::Debug;
 use std::sync::OnceLock;

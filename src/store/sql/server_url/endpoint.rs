@@ -35,17 +35,12 @@ impl Endpoint {
             parameters.get(name).map(str::to_owned).or_else(|| environment(variable))
         };
 
-        let host_address = setting("hostaddr", "PGHOSTADDR").map(|it| it.parse::<IpAddr>());
+        let host_address = setting("hostaddr", "PGHOSTADDR").map(|text| text.parse::<IpAddr>());
         let host_address =
             host_address.transpose().map_err(|_| invalid("`hostaddr` must be one IP address"))?;
-        let host = match (parameters.get("socket"), setting("host", "PGHOST"), host_address) {
-            (Some(socket), ..) => {
-                std::path::absolute(socket).map_err(invalid)?.display().to_string()
-            }
-            (_, Some(host), _) if host_address.is_none() || !host.starts_with('/') => host,
-            (.., Some(address)) => address.to_string(),
-            _ if dialect == Dialect::MySql => "localhost".to_owned(),
-            _ => String::new(),
+        let host = match parameters.get("socket") {
+            Some(socket) => std::path::absolute(socket).map_err(invalid)?.display().to_string(),
+            None => choose_host(dialect, setting("host", "PGHOST"), host_address),
         };
         check_host(&host)?;
 
@@ -67,6 +62,7 @@ impl Endpoint {
         if !self.host.starts_with('/') {
             return None;
         }
+
         // Symbolic links are kept: like a DNS name, one may lead to a new primary tomorrow.
         let mut path: PathBuf = Path::new(&self.host).components().collect();
         if self.dialect == Dialect::Postgres {
@@ -80,8 +76,10 @@ impl Endpoint {
         let [scheme, _] = self.schemes();
         let server =
             self.socket().unwrap_or_else(|| format!("{}:{}", self.normal_host(), self.port));
-        let host_address = self.host_address.filter(|it| Some(*it) != ip_address(&self.host));
-        let host_address = host_address.map(|it| it.to_string()).unwrap_or_default();
+        let host_address = match self.host_address {
+            Some(address) if Some(address) != ip_address(&self.host) => address.to_string(),
+            _ => String::new(),
+        };
 
         // MySQL's proxies can route by any user's name.
         let is_routed = self.dialect == Dialect::MySql || self.user.contains(TENANT_SEPARATORS);
@@ -105,7 +103,11 @@ impl Endpoint {
         forms.sort();
         forms.dedup();
 
-        forms.iter().flat_map(|form| self.schemes().map(|it| format!("{it}://{form}"))).collect()
+        let mut spellings = Vec::new();
+        for form in forms {
+            spellings.extend(self.schemes().map(|scheme| format!("{scheme}://{form}")));
+        }
+        spellings
     }
 
     fn schemes(&self) -> [&'static str; 2] {
@@ -141,6 +143,18 @@ fn check_is_complete(
         ));
     }
     Ok(())
+}
+
+/// Chooses between the settings `host` and `hostaddr`. An address replaces the path of a socket,
+/// but not a name.
+fn choose_host(dialect: Dialect, host: Option<String>, address: Option<IpAddr>) -> String {
+    match (host, address) {
+        (Some(host), None) => host,
+        (Some(name), Some(_)) if !name.starts_with('/') => name,
+        (_, Some(address)) => address.to_string(),
+        (None, None) if dialect == Dialect::MySql => "localhost".to_owned(),
+        (None, None) => String::new(),
+    }
 }
 
 fn check_host(host: &str) -> Result<(), InvalidUrl> {
@@ -181,6 +195,7 @@ fn default_user(dialect: Dialect) -> String {
 
 /// Returns the [`ROUTING_OPTIONS`] that the driver sends, each as `name=value`.
 fn routing_options(parameters: &Parameters, environment: Environment<'_>) -> Vec<String> {
+    // A URL can have both `options=-c name=value` and `options[name]=value`.
     let in_url = parameters.for_driver().filter_map(|(name, value)| {
         match name.strip_prefix("options")?.trim_matches(['[', ']']) {
             "" => Some(value.clone()),
@@ -191,11 +206,15 @@ fn routing_options(parameters: &Parameters, environment: Environment<'_>) -> Vec
     // An escaped space does not end a setting.
     let all = all.join(" ").replace("\\ ", "");
 
-    let routing = all.split_whitespace().filter_map(|word| {
-        let (name, value) =
-            word.trim_start_matches("-c").trim_start_matches('-').split_once('=')?;
+    let mut routing = Vec::new();
+    for word in all.split_whitespace() {
+        let setting = word.trim_start_matches("-c").trim_start_matches('-');
+        let Some((name, value)) = setting.split_once('=') else { continue };
+
         let name = name.replace('-', "_").to_ascii_lowercase();
-        ROUTING_OPTIONS.contains(&name.as_str()).then(|| format!("{name}={value}"))
-    });
-    routing.collect()
+        if ROUTING_OPTIONS.contains(&name.as_str()) {
+            routing.push(format!("{name}={value}"));
+        }
+    }
+    routing
 }

@@ -92,7 +92,7 @@ impl Parameters {
     }
 
     pub(super) fn values(&self, name: &'static str) -> impl Iterator<Item = &str> {
-        self.applied.iter().filter(move |(it, _)| it == name).map(|(_, value)| value.as_str())
+        self.applied.iter().filter(move |(key, _)| key == name).map(|(_, value)| value.as_str())
     }
 
     /// Returns the parameters that the driver can take as they are.

@@ -1,4 +1,5 @@
-//! Splits a URL by the grammar of libpq: `//[USER[:PASSWORD]@][HOST][:PORT][/DATABASE][?NAME=VALUE&...]`.
+//! Splits a URL by the grammar of libpq:
+//! `//[USER[:PASSWORD]@][HOST][:PORT][/DATABASE][?NAME=VALUE&...]`.
 //!
 //! Unlike in the URLs of the web, every part is optional, the host can be an encoded path, and `+`
 //! is not a space.
@@ -72,7 +73,8 @@ fn split_parameter(parameter: &str) -> Result<(String, String), InvalidUrl> {
     let value = if name == "options" { decode(&value.replace('+', " ")) } else { decode(value) }?;
 
     let is_name = name.chars().all(|c| c.is_ascii_alphanumeric() || "_-.[]".contains(c));
-    let mut embedded = value.split(['?', ';']).skip(1).filter_map(|it| it.split_once('='));
+    // After a wrong separator, as in `a=1;sslmode=require`, a parameter is hidden in the value.
+    let mut embedded = value.split(['?', ';']).skip(1).filter_map(|part| part.split_once('='));
     if !is_name || embedded.any(|(name, value)| parameters::is_essential(name, value)) {
         return Err(invalid(MISPLACED));
     }

@@ -12,11 +12,19 @@ const TLS_WORDS: [&str; 8] =
 /// Values with which a parameter demands nothing.
 const OPTIONAL: [&str; 10] =
     ["0", "false", "no", "off", "none", "disable", "disabled", "allow", "prefer", "preferred"];
-/// Each file's parameter, its environment variable, and its name in messages.
-const FILES: [(&str, &str, &str); 3] = [
-    ("ssl-ca", "PGSSLROOTCERT", "CA file"),
-    ("sslcert", "PGSSLCERT", "client certificate"),
-    ("sslkey", "PGSSLKEY", "client key"),
+
+/// A file that a TLS connection can read.
+struct FileSetting {
+    parameter: &'static str,
+    variable: &'static str,
+    /// The name of the file in messages.
+    description: &'static str,
+}
+
+const FILES: [FileSetting; 3] = [
+    FileSetting { parameter: "ssl-ca", variable: "PGSSLROOTCERT", description: "CA file" },
+    FileSetting { parameter: "sslcert", variable: "PGSSLCERT", description: "client certificate" },
+    FileSetting { parameter: "sslkey", variable: "PGSSLKEY", description: "client key" },
 ];
 
 /// What a connection guarantees, from the weakest to the strongest.
@@ -78,12 +86,8 @@ impl Tls {
         let ca = setting("ssl-ca", "PGSSLROOTCERT");
         let trusts_only_system = !url.is_mysql() && ca.as_deref() == Some("system");
 
-        let stated = parameters.values("sslmode").last().map(|text| Mode::parse(url, text));
-        let default = environment("PGSSLMODE").map(|text| Mode::parse(url, &text));
-        let mut mode = match stated {
-            Some(Ok(Mode::Disabled)) => Mode::Disabled,
-            _ => stated.or(default).unwrap_or(Ok(Mode::Preferred))?.max(implied(url, parameters)),
-        };
+        // As in libpq, naming the trusted certificates turns on verification.
+        let mut mode = requested(url, parameters, environment)?;
         if trusts_only_system {
             mode = Mode::VerifyFull;
         } else if mode == Mode::Required && ca.is_some() {
@@ -92,11 +96,15 @@ impl Tls {
         check_demands(url, parameters, mode)?;
 
         let mut files = Vec::new();
-        for (name, variable, description) in FILES {
-            let is_read = mode >= Mode::Required && !(name == "ssl-ca" && trusts_only_system);
-            // A variable may hold the file's contents.
-            let path = setting(name, variable).filter(|it| is_read && !it.contains("-----BEGIN"));
-            files.extend(path.map(|path| (description, path)));
+        for FileSetting { parameter, variable, description } in FILES {
+            let Some(value) = setting(parameter, variable) else { continue };
+
+            // Instead of a path, a setting may hold the word `system` or the file's contents.
+            let is_system = parameter == "ssl-ca" && trusts_only_system;
+            let is_path = !is_system && !value.contains("-----BEGIN");
+            if is_path && mode >= Mode::Required {
+                files.push((description, value));
+            }
         }
 
         Ok(Self {
@@ -127,6 +135,26 @@ fn check_readable(path: &str) -> io::Result<()> {
     }
 }
 
+/// Returns the mode in the URL, or else that in the environment. Unless the URL itself disables
+/// TLS, the result is at least the [`implied`] mode.
+fn requested(
+    url: SqlUrl<'_>,
+    parameters: &Parameters,
+    environment: Environment<'_>,
+) -> Result<Mode, InvalidUrl> {
+    let in_url = parameters.values("sslmode").last();
+    let mode = match (in_url, environment("PGSSLMODE")) {
+        (Some(text), _) => Mode::parse(url, text)?,
+        (None, Some(text)) => Mode::parse(url, &text)?,
+        (None, None) => Mode::Preferred,
+    };
+
+    if in_url.is_some() && mode == Mode::Disabled {
+        return Ok(Mode::Disabled);
+    }
+    Ok(mode.max(implied(url, parameters)))
+}
+
 /// Returns the weakest mode that uses the URL's certificates and obeys PostgreSQL's `ssl=true`.
 fn implied(url: SqlUrl<'_>, parameters: &Parameters) -> Mode {
     let has = |name| parameters.get(name).is_some();
@@ -146,12 +174,14 @@ fn implied(url: SqlUrl<'_>, parameters: &Parameters) -> Mode {
 
 /// Fails if an unknown or overridden parameter asks for more than `mode`.
 fn check_demands(url: SqlUrl<'_>, parameters: &Parameters, mode: Mode) -> Result<(), InvalidUrl> {
-    let unknown = parameters.unknown.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-    let known = |name: &'static str| parameters.values(name).map(move |value| (name, value));
-    let known = ["sslmode", "ssl", "tls-sni-servername"].into_iter().flat_map(known);
+    let mut all = Vec::new();
+    for name in ["sslmode", "ssl", "tls-sni-servername"] {
+        all.extend(parameters.values(name).map(|value| (name, value)));
+    }
+    for (name, value) in &parameters.unknown {
+        all.push((name.as_str(), value.as_str()));
+    }
 
-    let mut all: Vec<(&str, &str)> = known.collect();
-    all.extend(unknown);
     let Some((name, _)) = all.iter().find(|(name, value)| demand(name, value) > mode) else {
         return Ok(());
     };
