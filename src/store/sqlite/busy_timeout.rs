@@ -33,11 +33,13 @@ impl BusyTimeout {
         mut work: impl FnMut() -> Result<T, Failure>,
     ) -> Result<T, Failure> {
         loop {
-            let done = work();
+            let result = work();
+            let is_busy = result.as_ref().is_err_and(Failure::is_busy);
             let left = self.until.saturating_duration_since(Instant::now());
-            if !matches!(&done, Err(failure) if failure.is_busy()) || left.is_zero() {
-                return done;
+            if !is_busy || left.is_zero() {
+                return result;
             }
+
             thread::sleep(MAX_RETRY_DELAY.mul_f64(jitter()).min(left));
         }
     }

@@ -25,6 +25,13 @@ pub(super) struct Database {
     checkpoint_timeout: Duration,
 }
 
+/// How much of the WAL a checkpoint has copied into the main file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Checkpoint {
+    Complete,
+    Incomplete,
+}
+
 impl Database {
     /// Opens the database, creating the file and its tables if `create` is set.
     ///
@@ -43,25 +50,31 @@ impl Database {
                 Suggestion::Init
             )));
         }
+
         location.check_orphaned_wal()?;
         if !location.exists {
             location.check_new()?;
         }
-        let opened = busy_timeout.retry(|| {
-            let connection = connect(location, create)?;
-            let files = OpenFiles::capture(location)?;
-            // S16: later checks rely on the recorded files being the ones that SQLite opened.
-            let mut moved = 0;
-            connection.file_control(None::<&str>, FileControl::HasMoved(&mut moved))?;
-            if moved != 0 {
-                let message =
-                    format!("{} was replaced while it was being opened", location.path.display());
-                return Err(StoreError::new(StoreErrorKind::Gone, message).into());
-            }
-            let location = location.clone();
-            Ok(Self { connection, location, files, checkpoint_timeout: CHECKPOINT_TIMEOUT })
-        });
+
+        let opened = busy_timeout.retry(|| Self::try_open(location, create));
         opened.map_err(|failure| failure.into_store_error(&location.path))
+    }
+
+    fn try_open(location: &DatabasePath, create: bool) -> Result<Self, Failure> {
+        let connection = connect(location, create)?;
+        let files = OpenFiles::capture(location)?;
+
+        // Later checks rely on the recorded files being the ones that SQLite opened (S16).
+        let mut moved = 0;
+        connection.file_control(None::<&str>, FileControl::HasMoved(&mut moved))?;
+        if moved != 0 {
+            let message =
+                format!("{} was replaced while it was being opened", location.path.display());
+            return Err(StoreError::new(StoreErrorKind::Gone, message).into());
+        }
+
+        let location = location.clone();
+        Ok(Self { connection, location, files, checkpoint_timeout: CHECKPOINT_TIMEOUT })
     }
 
     /// Runs `work` in a read transaction.
@@ -92,21 +105,24 @@ impl Database {
     /// only in the WAL until the next write.
     fn checkpoint_with_retry(&self) {
         let until = Instant::now() + self.checkpoint_timeout;
-        while !self.checkpoint().unwrap_or(true) && Instant::now() < until {
+        // An error ends the attempts without failing the write, which is already committed.
+        while matches!(self.checkpoint(), Ok(Checkpoint::Incomplete)) && Instant::now() < until {
             thread::sleep(CHECKPOINT_RETRY_DELAY);
         }
     }
 
-    /// Runs a checkpoint and returns whether it copied the whole WAL.
+    /// Copies as much of the WAL into the main file as other connections allow.
     ///
     /// The WAL is then truncated unless it is in use, because its content would be replayed into
     /// any file that replaced the database.
-    fn checkpoint(&self) -> rusqlite::Result<bool> {
+    fn checkpoint(&self) -> rusqlite::Result<Checkpoint> {
         let mut statement = self.connection.prepare_cached("PRAGMA wal_checkpoint(TRUNCATE)")?;
         statement.query_row([], |row| {
-            let (logged, copied): (i64, i64) = (row.get("log")?, row.get("checkpointed")?);
+            let logged: i64 = row.get("log")?;
+            let copied: i64 = row.get("checkpointed")?;
             // Both are -1 while another connection runs a checkpoint.
-            Ok(logged >= 0 && copied >= logged)
+            let is_complete = logged >= 0 && copied >= logged;
+            Ok(if is_complete { Checkpoint::Complete } else { Checkpoint::Incomplete })
         })
     }
 
@@ -116,15 +132,16 @@ impl Database {
         busy_timeout: BusyTimeout,
         work: impl Fn(&Connection) -> Result<T, Failure>,
     ) -> Result<T, StoreError> {
-        let done = busy_timeout.retry(|| self.attempt(behavior, &work));
-        done.map_err(|failure| {
-            // A removed or replaced file causes assorted SQLite errors. Report the root cause.
-            let gone = match &failure {
-                Failure::BeforeCommit(_) if !failure.is_busy() => self.files.check().err(),
-                _ => None,
-            };
-            gone.unwrap_or_else(|| failure.into_store_error(&self.location.path))
-        })
+        let failure = match busy_timeout.retry(|| self.attempt(behavior, &work)) {
+            Ok(output) => return Ok(output),
+            Err(failure) => failure,
+        };
+
+        // A removed or replaced file causes assorted SQLite errors. Report the root cause.
+        if matches!(failure, Failure::BeforeCommit(_)) && !failure.is_busy() {
+            self.files.check()?;
+        }
+        Err(failure.into_store_error(&self.location.path))
     }
 
     fn attempt<T>(
@@ -136,6 +153,7 @@ impl Database {
             // An earlier transaction failed, and so did its ROLLBACK.
             self.connection.execute_batch("ROLLBACK")?;
         }
+
         let transaction = self.connection.transaction_with_behavior(behavior)?;
         self.files.check()?;
         let result = work(&transaction)?;
@@ -144,7 +162,7 @@ impl Database {
     }
 }
 
-/// Opens and validates the database, and applies the settings required by S16.
+/// Opens and validates the database, and makes its commits durable (S16).
 fn connect(location: &DatabasePath, create: bool) -> Result<Connection, Failure> {
     let mut flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
     // The path was canonical, so a symbolic link now means that the file is being replaced.
@@ -152,14 +170,31 @@ fn connect(location: &DatabasePath, create: bool) -> Result<Connection, Failure>
     flags.set(OpenFlags::SQLITE_OPEN_CREATE, create);
     let mut connection = Connection::open_with_flags(&location.path, flags)?;
     connection.busy_timeout(Duration::ZERO)?;
-    // Closing may run a checkpoint, which must not modify another application's database.
+
+    // Closing may run a checkpoint, which must not modify another application's database. It is
+    // allowed again once the file is known to be ours.
     connection.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true)?;
+    let content = check_usable(&mut connection, location, create)?;
+    configure_durability(&connection, location)?;
+    create_missing_tables(&mut connection, content)?;
+    connection.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, false)?;
+
+    Ok(connection)
+}
+
+/// Fails unless the database is writable, and either holds sequences or may get new tables.
+fn check_usable(
+    connection: &mut Connection,
+    location: &DatabasePath,
+    create: bool,
+) -> Result<Content, Failure> {
     if connection.is_readonly("main")? {
         let message = format!("{} cannot be written", location.path.display());
         return Err(refused(message)
             .with_hint("this user needs write permission on the file and its directory")
             .into());
     }
+
     let content = {
         let transaction = connection.transaction()?;
         tables::inspect(&transaction)?
@@ -173,20 +208,23 @@ fn connect(location: &DatabasePath, create: bool) -> Result<Connection, Failure>
             ))
             .into());
     }
-    configure_durability(&connection, location)?;
-    // Inspect again, since another process may have created the tables meanwhile. The read also
-    // opens the WAL, which changing the journal mode does not.
+    Ok(content)
+}
+
+/// Creates the tables if the database is still empty. `content` is what an earlier read found.
+fn create_missing_tables(connection: &mut Connection, content: Content) -> Result<(), Failure> {
     let behavior = match content {
         Content::Empty => TransactionBehavior::Immediate,
         Content::Sequences => TransactionBehavior::Deferred,
     };
     let transaction = connection.transaction_with_behavior(behavior)?;
+
+    // Inspect again, since another process may have created the tables meanwhile. The read also
+    // opens the WAL, which changing the journal mode does not.
     if tables::inspect(&transaction)? == Content::Empty {
         tables::create(&transaction)?;
     }
-    transaction.commit().map_err(Failure::Commit)?;
-    connection.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, false)?;
-    Ok(connection)
+    transaction.commit().map_err(Failure::Commit)
 }
 
 /// Syncs the WAL before each commit is acknowledged (S16).
@@ -195,6 +233,7 @@ fn configure_durability(connection: &Connection, location: &DatabasePath) -> Res
     // On macOS, a plain fsync leaves data in the disk's cache.
     connection.pragma_update(None, "fullfsync", true)?;
     connection.pragma_update(None, "checkpoint_fullfsync", true)?;
+
     let mode: String =
         connection.pragma_update_and_check(None, "journal_mode", "WAL", |row| row.get(0))?;
     if mode != "wal" {
@@ -312,10 +351,10 @@ mod tests {
             assert!(!copies.is_finished(), "the checkpoint did not wait for the reader");
             thread::sleep(CHECKPOINT_RETRY_DELAY);
         }
-        assert!(!database.checkpoint().unwrap());
+        assert_eq!(database.checkpoint().unwrap(), Checkpoint::Incomplete);
         reader.execute_batch("COMMIT").unwrap();
         assert_eq!(copies.join().unwrap(), 0);
-        assert!(database.checkpoint().unwrap());
+        assert_eq!(database.checkpoint().unwrap(), Checkpoint::Complete);
     }
 
     #[test]

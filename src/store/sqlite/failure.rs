@@ -42,13 +42,13 @@ impl Failure {
             Self::Commit(error) if !busy => {
                 // S3: the WAL may contain the whole transaction, which the next process would
                 // recover.
-                let (_, what, hint) = classify(&error, path);
+                let Diagnosis { what, hint, .. } = classify(&error, path);
                 let message =
                     format!("{} {what} while a transaction was being committed", path.display());
                 StoreError::new(StoreErrorKind::Unknown, message).with_hint(hint).with_source(error)
             }
             Self::BeforeCommit(error) | Self::Commit(error) => {
-                let (kind, what, hint) = classify(&error, path);
+                let Diagnosis { kind, what, hint } = classify(&error, path);
                 StoreError::new(kind, format!("{} {what}", path.display()))
                     .with_hint(hint)
                     .with_source(error)
@@ -64,46 +64,69 @@ fn code(error: &Error) -> Option<ErrorCode> {
     }
 }
 
-/// Returns the kind, message and hint for an error before COMMIT. The message follows the file's
-/// path.
-fn classify(error: &Error, path: &Path) -> (StoreErrorKind, &'static str, &'static str) {
+/// The meaning of a SQLite error.
+struct Diagnosis {
+    /// The outcome, if the error occurred before COMMIT.
+    kind: StoreErrorKind,
+    /// The message, which follows the file's path.
+    what: &'static str,
+    hint: &'static str,
+}
+
+fn classify(error: &Error, path: &Path) -> Diagnosis {
     use StoreErrorKind::{Corrupt, Gone, NotApplied, Refused};
-    if error.sqlite_extended_error_code() == Some(ffi::SQLITE_READONLY_DBMOVED) {
-        return (
-            Gone,
-            "was moved or replaced after it was opened",
-            "never move the file while clients run",
-        );
+
+    let extended_code = error.sqlite_extended_error_code();
+    if extended_code == Some(ffi::SQLITE_READONLY_DBMOVED) {
+        return Diagnosis {
+            kind: Gone,
+            what: "was moved or replaced after it was opened",
+            hint: "never move the file while clients run",
+        };
     }
+
     match code(error) {
-        Some(ErrorCode::DatabaseBusy | ErrorCode::DatabaseLocked) => {
-            (NotApplied, "is locked by another process", "find the process with `fuser -v FILE`")
-        }
-        Some(ErrorCode::DiskFull) => {
-            (Refused, "cannot grow", "the disk is full or a quota is exhausted; free some space")
-        }
+        Some(ErrorCode::DatabaseBusy | ErrorCode::DatabaseLocked) => Diagnosis {
+            kind: NotApplied,
+            what: "is locked by another process",
+            hint: "find the process with `fuser -v FILE`",
+        },
+        Some(ErrorCode::DiskFull) => Diagnosis {
+            kind: Refused,
+            what: "cannot grow",
+            hint: "the disk is full or a quota is exhausted; free some space",
+        },
         Some(ErrorCode::ReadOnly | ErrorCode::PermissionDenied) => {
-            (Refused, "cannot be written", PERMISSION_HINT)
+            Diagnosis { kind: Refused, what: "cannot be written", hint: PERMISSION_HINT }
         }
         // SQLite returns the same code when file descriptors run out, which is transient.
         Some(ErrorCode::CannotOpen)
-            if error.sqlite_extended_error_code() == Some(ffi::SQLITE_CANTOPEN)
-                && has_permissions(path) =>
+            if extended_code == Some(ffi::SQLITE_CANTOPEN) && has_permissions(path) =>
         {
-            (NotApplied, "cannot be opened now", FILE_LIMIT_HINT)
+            Diagnosis { kind: NotApplied, what: "cannot be opened now", hint: FILE_LIMIT_HINT }
         }
-        Some(ErrorCode::CannotOpen) => (Refused, "cannot be opened", PERMISSION_HINT),
-        Some(ErrorCode::NotADatabase) => {
-            (Corrupt, "is not a SQLite database", &NOT_A_DATABASE_HINT)
+        Some(ErrorCode::CannotOpen) => {
+            Diagnosis { kind: Refused, what: "cannot be opened", hint: PERMISSION_HINT }
         }
-        Some(ErrorCode::DatabaseCorrupt) => (Corrupt, "is damaged", &RESTORE_HINT),
+        Some(ErrorCode::NotADatabase) => Diagnosis {
+            kind: Corrupt,
+            what: "is not a SQLite database",
+            hint: &NOT_A_DATABASE_HINT,
+        },
+        Some(ErrorCode::DatabaseCorrupt) => {
+            Diagnosis { kind: Corrupt, what: "is damaged", hint: &RESTORE_HINT }
+        }
         // A known-good statement failed to compile, so its table was dropped or altered.
-        Some(ErrorCode::Unknown) => (Corrupt, "no longer has the expected tables", &RESTORE_HINT),
-        _ => (
-            NotApplied,
-            "cannot be read or written",
-            "check the free disk space, and the system log for disk errors",
-        ),
+        Some(ErrorCode::Unknown) => Diagnosis {
+            kind: Corrupt,
+            what: "no longer has the expected tables",
+            hint: &RESTORE_HINT,
+        },
+        _ => Diagnosis {
+            kind: NotApplied,
+            what: "cannot be read or written",
+            hint: "check the free disk space, and the system log for disk errors",
+        },
     }
 }
 

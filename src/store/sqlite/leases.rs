@@ -34,6 +34,7 @@ pub(super) fn read(
     if !has_table(connection, "leases")? {
         return Ok(None);
     }
+
     let sql = format!("SELECT {COLUMNS} FROM leases WHERE name = ?1");
     let found = connection
         .prepare_cached(&sql)?
@@ -49,9 +50,11 @@ pub(super) fn swap(
     change: &LeaseChange,
 ) -> Result<Swapped, Failure> {
     connection.execute_batch(TABLE)?;
-    let Some(row) = change.of(read(connection, name)?.as_ref()) else {
+    let current = read(connection, name)?;
+    let Some(row) = change.of(current.as_ref()) else {
         return Ok(Swapped::NotApplied { found: None });
     };
+
     let now = OsClock.time_of_day();
     let sql = format!(
         "INSERT OR REPLACE INTO leases (name, {COLUMNS}, freed_at) VALUES (?1, ?2, ?3, ?4, ?5, ?6, \
@@ -66,11 +69,12 @@ pub(super) fn swap(
         row.holder,
         row.is_free().then(|| millis(now)),
     ])?;
+
+    // SQLite has no TTL, so freeing a lease also deletes the rows that have expired.
     if row.is_free() {
+        let oldest_kept = millis(now.saturating_sub(FREE_LEASE_RETENTION));
         let sql = "DELETE FROM leases WHERE freed_at < ?1";
-        connection
-            .prepare_cached(sql)?
-            .execute([millis(now.saturating_sub(FREE_LEASE_RETENTION))])?;
+        connection.prepare_cached(sql)?.execute([oldest_kept])?;
     }
     Ok(Swapped::Applied)
 }

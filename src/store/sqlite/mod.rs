@@ -158,8 +158,10 @@ impl SqliteStore {
         if Instant::now() >= deadline {
             return Err(late("was not accessed: the deadline has passed"));
         }
+
         let guard = timeout_at(deadline, self.database.clone().lock_owned()).await;
         let mut database = guard.map_err(|_| late("is busy with other calls from this process"))?;
+
         let busy_timeout = BusyTimeout::until(deadline);
         blocking(deadline, &self.path, move || transact(&mut database, busy_timeout, work)).await
     }
@@ -169,7 +171,8 @@ impl SqliteStore {
         deadline: Instant,
         work: impl Fn(&Connection) -> Result<T, Failure> + Send + 'static,
     ) -> StoreFuture<'_, T> {
-        restore(self.call(deadline, Database::read, Box::new(move |db| work(db).map(Erased::new))))
+        let work: Work = Box::new(move |db| work(db).map(Erased::new));
+        restore(self.call(deadline, Database::read, work))
     }
 
     fn write_transaction<T: Send + 'static>(
@@ -177,10 +180,12 @@ impl SqliteStore {
         deadline: Instant,
         work: impl Fn(&Connection) -> Result<T, Failure> + Send + 'static,
     ) -> StoreFuture<'_, T> {
-        restore(self.call(deadline, Database::write, Box::new(move |db| work(db).map(Erased::new))))
+        let work: Work = Box::new(move |db| work(db).map(Erased::new));
+        restore(self.call(deadline, Database::write, work))
     }
 }
 
+/// Restores the type of a transaction's result, which is erased so that `call` is compiled once.
 fn restore<T: 'static>(output: StoreFuture<'_, Erased>) -> StoreFuture<'_, T> {
     Box::pin(async { output.await.map(Erased::restore) })
 }
@@ -206,6 +211,7 @@ impl SqliteStoreBuilder {
             return Err(refused("the timeout is too long")
                 .with_hint("use a shorter timeout, such as one minute"));
         };
+
         let busy_timeout = BusyTimeout::until(deadline);
         let requested = path.clone();
         blocking(deadline, &requested, move || {
@@ -231,6 +237,7 @@ async fn blocking<T: Send + 'static>(
     let unknown =
         |what: &str| StoreError::new(StoreErrorKind::Unknown, format!("{} {what}", path.display()));
     let give_up_at = deadline.checked_add(GRACE).unwrap_or(deadline);
+
     match timeout_at(give_up_at, spawn_blocking(work)).await {
         Ok(Ok(result)) => result,
         // S3: the transaction may still reach the disk.
@@ -310,11 +317,13 @@ impl Store for SqliteStore {
         row: &'a Row,
         deadline: Instant,
     ) -> StoreFuture<'a, Swapped> {
-        let (name, row) = (name.clone(), *row);
+        let name = name.clone();
+        let row = *row;
         self.write_transaction(deadline, move |db| {
             if let Some(existing) = tables::read(db, &name)? {
                 return Ok(Swapped::NotApplied { found: Some(existing.timestamp) });
             }
+
             tables::write(db, &name, &row)?;
             watermarks::raise_key(db, &name, &row)?;
             Ok(Swapped::Applied)
@@ -327,14 +336,17 @@ impl Store for SqliteStore {
         row: &'a Row,
         deadline: Instant,
     ) -> Option<StoreFuture<'a, Swapped>> {
-        let (name, row) = (name.clone(), *row);
+        let name = name.clone();
+        let row = *row;
         let created = row.created?;
+
         Some(self.write_transaction(deadline, move |db| {
             let existing = tables::read(db, &name)?;
             if existing.is_some() || tables::read_creation(db, &name)?.is_some() {
                 let found = existing.map(|existing| existing.timestamp);
                 return Ok(Swapped::NotApplied { found });
             }
+
             tables::write_creation(db, &name, created)?;
             tables::write(db, &name, &row)?;
             Ok(Swapped::Applied)
@@ -358,7 +370,8 @@ impl Store for SqliteStore {
         change: Change,
         deadline: Instant,
     ) -> StoreFuture<'a, Swapped> {
-        let (name, expected) = (name.clone(), *expected);
+        let name = name.clone();
+        let expected = *expected;
         self.write_transaction(deadline, move |db| {
             watermarks::swap_and_raise(db, &name, &expected, change)
         })
@@ -423,7 +436,8 @@ impl Store for SqliteStore {
         change: &'a LeaseChange,
         deadline: Instant,
     ) -> StoreFuture<'a, Swapped> {
-        let (name, change) = (name.clone(), change.clone());
+        let name = name.clone();
+        let change = change.clone();
         self.write_transaction(deadline, move |db| leases::swap(db, &name, &change))
     }
 

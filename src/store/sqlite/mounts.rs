@@ -14,6 +14,7 @@ pub(super) fn refuse_network(path: &Path) -> Result<(), StoreError> {
         refused(format!("cannot determine the file system of {}", path.display()))
             .with_source(error)
     })?;
+
     // The field's width depends on the architecture, but magic numbers have 32 bits.
     let [a, b, c, d, ..] = found.f_type.to_le_bytes();
     match shared_file_system(u32::from_le_bytes([a, b, c, d])) {
@@ -36,6 +37,7 @@ pub(super) fn refuse_network(path: &Path) -> Result<(), StoreError> {
 #[cfg(any(target_os = "linux", target_os = "android"))]
 pub(super) fn refuse_mounted_file(path: &Path, directory: &Path) -> Result<(), StoreError> {
     use rustix::fs::{AtFlags, CWD, StatxFlags, statx};
+
     let mount = |path| {
         let found = statx(CWD, path, AtFlags::empty(), StatxFlags::MNT_ID).ok()?;
         // Kernels before 5.8 do not report the mount ID.
@@ -45,6 +47,7 @@ pub(super) fn refuse_mounted_file(path: &Path, directory: &Path) -> Result<(), S
     if mount(path) == mount(directory) {
         return Ok(());
     }
+
     Err(refused(format!(
         "{} is mounted as a single file, so its write-ahead log would not be shared",
         path.display()

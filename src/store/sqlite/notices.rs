@@ -21,7 +21,8 @@ const TABLE: &str = "
 const POST: &str = "REPLACE INTO notices (kind, name, id) VALUES (?1, ?2, ?3), (?4, '', ?3)";
 
 fn decode(row: &rusqlite::Row<'_>) -> Option<Notice> {
-    let (kind, name): (String, String) = (column(row, 0).ok()?, column(row, 1).ok()?);
+    let kind: String = column(row, 0).ok()?;
+    let name: String = column(row, 1).ok()?;
     Notice::from_columns(&kind, &name, uuid(row, 2).ok()?)
 }
 
@@ -43,6 +44,7 @@ impl Notices for SqliteStore {
             if !has_table(db, "notices")? {
                 return Ok(None);
             }
+
             let mut select = db.prepare_cached("SELECT id FROM notices WHERE kind = ?1")?;
             let token = select.query_row([NoticeKind::TOKEN], |row| Ok(uuid(row, 0).ok()));
             Ok(token.optional()?.flatten())
@@ -54,6 +56,7 @@ impl Notices for SqliteStore {
             if !has_table(db, "notices")? {
                 return Ok(Vec::new());
             }
+
             let mut select = db.prepare_cached("SELECT kind, name, id FROM notices")?;
             let rows = select.query_map([], |row| Ok(decode(row)))?;
             Ok(rows.filter_map(Result::transpose).collect::<Result<_, _>>()?)

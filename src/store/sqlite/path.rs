@@ -31,18 +31,22 @@ impl DatabasePath {
                 .with_hint("name a file, as in `sqlite:/var/lib/shop/ids.db`")
                 .with_source(error)
         })?;
-        let (path, exists) = match fs::canonicalize(&requested) {
-            Ok(path) => (path, true),
+
+        let location = match fs::canonicalize(&requested) {
+            Ok(path) => Self { requested, path, exists: true },
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                (resolve_new_file(&requested)?, false)
+                let path = resolve_new_file(&requested)?;
+                Self { requested, path, exists: false }
             }
             Err(error) => return Err(inaccessible(&requested, error)),
         };
-        let location = Self { requested, path, exists };
-        if exists {
-            location.check_kind()?;
+
+        if location.exists {
+            location.check_existing()?;
+            mounts::refuse_network(&location.path)?;
+        } else {
+            mounts::refuse_network(location.directory())?;
         }
-        mounts::refuse_network(if exists { &location.path } else { location.directory() })?;
         Ok(location)
     }
 
@@ -58,7 +62,9 @@ impl DatabasePath {
         if !log.exists() || fs::metadata(&self.path).is_ok_and(|found| found.len() > 0) {
             return Ok(());
         }
-        let (path, log) = (self.path.display(), log.display());
+
+        let path = self.path.display();
+        let log = log.display();
         let what = if self.path.exists() { "empty" } else { "missing" };
         let message = format!("{path} is {what}, but {log} still exists; nothing was changed");
         let hint = format!(
@@ -74,6 +80,7 @@ impl DatabasePath {
         if !text::is_deceptive(&name) {
             return Ok(());
         }
+
         let message = format!(
             "cannot create `{}`: the name has leading or trailing whitespace or an invisible \
              character",
@@ -82,9 +89,11 @@ impl DatabasePath {
         Err(refused(message).with_hint("remove that character from the configured path"))
     }
 
-    fn check_kind(&self) -> Result<(), StoreError> {
+    /// Fails unless the path is the only name of a regular file that SQLite can open safely.
+    fn check_existing(&self) -> Result<(), StoreError> {
         let found = fs::metadata(&self.path).map_err(|error| inaccessible(&self.path, error))?;
         let path = self.path.display();
+
         if found.is_dir() {
             let hint =
                 format!("name a file in it, as in `sqlite:{}`", self.path.join("ids.db").display());
@@ -94,12 +103,14 @@ impl DatabasePath {
             return Err(refused(format!("{path} is not a file"))
                 .with_hint("specify a regular file or a path that does not exist yet"));
         }
+
         // SQLite treats a one-byte file as empty and would overwrite it.
         if found.len() == 1 {
             return Err(
                 refused(format!("{path} is not a SQLite database")).with_hint("check the path")
             );
         }
+
         if found.nlink() != 1 {
             return Err(refused(hard_link_message(&self.path, &found)).with_hint(HARD_LINK_HINT));
         }
@@ -111,23 +122,21 @@ impl DatabasePath {
 /// Resolves a nonexistent file by canonicalizing its directory.
 fn resolve_new_file(requested: &Path) -> Result<PathBuf, StoreError> {
     let path = requested.display();
-    // Another process may have created the file since it was found missing.
+    // Only a link is rejected, because another process may have created the file meanwhile.
     if requested.is_symlink() {
         return Err(refused(format!("{path} is a dangling symbolic link"))
             .with_hint("fix or remove the link"));
     }
-    let (Some(directory), Some(file)) = (requested.parent(), requested.file_name()) else {
+    let Some((directory, file)) = requested.parent().zip(requested.file_name()) else {
         return Err(refused(format!("{path} is not a file path")).with_hint("name a file"));
     };
+
     match fs::canonicalize(directory) {
         Ok(directory) => Ok(directory.join(file)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            Err(refused(format!("the directory {} does not exist", directory.display())).with_hint(
-                format!(
-                    "create it with `mkdir -p {}`",
-                    text::shell_word(&directory.display().to_string())
-                ),
-            ))
+            let directory = directory.display().to_string();
+            let hint = format!("create it with `mkdir -p {}`", text::shell_word(&directory));
+            Err(refused(format!("the directory {directory} does not exist")).with_hint(hint))
         }
         Err(error) => Err(inaccessible(directory, error)),
     }
@@ -179,9 +188,10 @@ impl OpenFiles {
     pub(super) fn capture(location: &DatabasePath) -> Result<Self, StoreError> {
         let identify = |suffix| {
             let path = with_suffix(&location.path, suffix);
-            let id = stat(&path)?;
-            Ok::<_, StoreError>((path, FileId::of(&id)))
+            let id = FileId::of(&stat(&path)?);
+            Ok::<_, StoreError>((path, id))
         };
+
         let main = FileId::of(&stat(&location.path)?);
         let wal_files = [identify("-wal")?, identify("-shm")?];
         Ok(Self { location: location.clone(), main, wal_files })
@@ -197,9 +207,12 @@ impl OpenFiles {
                 gone(hard_link_message(&self.location.path, &found)).with_hint(HARD_LINK_HINT)
             );
         }
+
         for (path, id) in &self.wal_files {
             check_same_file(path, *id, &stat(path)?)?;
         }
+
+        // A symbolic link in the caller's path may now lead new clients to another file.
         if self.location.requested != self.location.path {
             let path = &self.location.requested;
             let found = fs::metadata(path).map_err(|error| stat_error(path, error))?;

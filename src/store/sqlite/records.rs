@@ -34,6 +34,7 @@ const COLUMNS: &str = "last, attempt, kind, first, before_value, before_attempt,
 /// Writes a record and deletes the sequence's expired records.
 fn write(connection: &Connection, name: &SequenceName, record: &Record) -> Result<(), Failure> {
     connection.prepare_cached(TABLE)?.execute([])?;
+
     let sql = format!(
         "INSERT OR REPLACE INTO reservations (name, day, {COLUMNS}) \
          VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11)"
@@ -52,10 +53,10 @@ fn write(connection: &Connection, name: &SequenceName, record: &Record) -> Resul
         record.client,
         millis(record.at),
     ])?;
+
+    let oldest_kept = today.saturating_sub(day(RECORD_RETENTION));
     let sql = "DELETE FROM reservations WHERE name = ?1 AND day < ?2";
-    connection
-        .prepare_cached(sql)?
-        .execute(params![name.as_str(), today.saturating_sub(day(RECORD_RETENTION))])?;
+    connection.prepare_cached(sql)?.execute(params![name.as_str(), oldest_kept])?;
     Ok(())
 }
 
@@ -92,13 +93,16 @@ fn read(
     if !has_table(connection, "reservations")? {
         return Ok(Vec::new());
     }
-    let (beyond, order) = if page.is_rising { (">=", "ASC") } else { ("<=", "DESC") };
+
+    let beyond = if page.is_rising { ">=" } else { "<=" };
+    let order = if page.is_rising { "ASC" } else { "DESC" };
     let sql = format!(
         "SELECT {COLUMNS} FROM reservations WHERE name = ?1 AND day = ?2 AND last {beyond} ?3 \
          ORDER BY last {order} LIMIT ?4"
     );
     let mut statement = connection.prepare_cached(&sql)?;
     let values = params![name.as_str(), page.day, page.from, page.limit];
+
     // Skip undecodable rows, such as manually written ones.
     let found = statement.query_map(values, |row| Ok(decode(row).ok()))?;
     Ok(found.filter_map(Result::transpose).collect::<Result<_, _>>()?)
@@ -125,7 +129,8 @@ impl Records for SqliteStore {
         record: &'a Record,
         deadline: Instant,
     ) -> StoreFuture<'a, ()> {
-        let (name, record) = (name.clone(), record.clone());
+        let name = name.clone();
+        let record = record.clone();
         self.write_transaction(deadline, move |db| write(db, &name, &record))
     }
 
@@ -136,8 +141,11 @@ impl Records for SqliteStore {
         record: &'a Record,
         deadline: Instant,
     ) -> Option<StoreFuture<'a, Swapped>> {
-        let (name, expected, record) = (name.clone(), *expected, record.clone());
+        let name = name.clone();
+        let expected = *expected;
+        let record = record.clone();
         let change = Change::Move { to: LamportTimestamp::new(record.last, record.attempt) };
+
         Some(self.write_transaction(deadline, move |db| {
             let swapped = watermarks::swap_and_raise(db, &name, &expected, change)?;
             if swapped == Swapped::Applied {

@@ -60,6 +60,7 @@ pub(super) fn inspect(connection: &Connection) -> Result<Content, Failure> {
     let application = number("PRAGMA application_id")?;
     let format = number("PRAGMA user_version")?;
     let objects = number("SELECT count(*) FROM sqlite_schema")?;
+
     let path = connection.path().unwrap_or_default();
     match (application, format, objects) {
         (APPLICATION_ID, FORMAT, _) => Ok(Content::Sequences),
@@ -104,6 +105,7 @@ pub(super) fn write(
         "INSERT OR REPLACE INTO counters (name, {COLUMNS}) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, \
          ?9, ?10)"
     );
+
     let definition = row.definition.as_ref();
     connection.prepare_cached(&sql)?.execute(params![
         name.as_str(),
@@ -127,16 +129,18 @@ pub(super) fn swap(
     expected: &Row,
     change: Change,
 ) -> Result<Swapped, Failure> {
-    match read(connection, name)? {
-        Some(row) if row.admits(change, expected) => {
-            // As on a cluster, a revival writes the definition that the caller expects.
-            let given = expected.definition.filter(|_| matches!(change, Change::Revive { .. }));
-            let row = Row { definition: row.definition.or(given), ..row };
-            write(connection, name, &row.changed(change))?;
-            Ok(Swapped::Applied)
-        }
-        row => Ok(Swapped::NotApplied { found: row.map(|row| row.timestamp) }),
+    let mut row = match read(connection, name)? {
+        Some(row) if row.admits(change, expected) => row,
+        other => return Ok(Swapped::NotApplied { found: other.map(|row| row.timestamp) }),
+    };
+
+    // As on a cluster, reviving an adopted row writes the definition that the caller expects.
+    if matches!(change, Change::Revive { .. }) && row.definition.is_none() {
+        row.definition = expected.definition;
     }
+
+    write(connection, name, &row.changed(change))?;
+    Ok(Swapped::Applied)
 }
 
 /// Reads the identity in the creation record.
@@ -199,11 +203,13 @@ pub(super) fn list_table<T>(
     columns: &str,
     after: Option<&SequenceName>,
     limit: u32,
-    line: impl Fn(SequenceName, &rusqlite::Row<'_>) -> T,
+    convert: impl Fn(SequenceName, &rusqlite::Row<'_>) -> T,
 ) -> Result<Vec<T>, Failure> {
     let sql = format!("SELECT {columns}, name FROM {table} WHERE name > ?1 ORDER BY name");
     let mut statement = connection.prepare_cached(&sql)?;
     let mut rows = statement.query([after.map_or("", SequenceName::as_str)])?;
+
+    // The statement has no `LIMIT`, because skipped rows must not count toward it.
     let limit = usize::try_from(limit).unwrap_or(usize::MAX);
     let mut listed = Vec::new();
     while listed.len() < limit
@@ -211,7 +217,7 @@ pub(super) fn list_table<T>(
     {
         let name: String = row.get("name")?;
         match SequenceName::new(name.as_str()) {
-            Ok(name) => listed.push(line(name, row)),
+            Ok(name) => listed.push(convert(name, row)),
             Err(reason) => tracing::warn!(
                 "skipping a row of `{table}` with the invalid name {name:?}: {reason}"
             ),
@@ -250,19 +256,31 @@ fn decode(row: &rusqlite::Row<'_>) -> Result<Row, String> {
         Some(_) => Some(uuid(row, 2)?),
         None => None,
     };
-    let numbers: [Option<i64>; 4] =
-        [column(row, 3)?, column(row, 4)?, column(row, 5)?, column(row, 6)?];
-    let definition = match (numbers, column::<Option<bool>>(row, 7)?) {
-        ([None, None, None, None], None) => None,
-        ([Some(start), Some(increment), Some(min), Some(max)], Some(strict)) => {
-            let definition = Definition::builder().start_value(start).increment_by(increment);
-            let definition = definition.min_value(min).max_value(max).strict(strict).build();
-            Some(definition.map_err(|reason| reason.to_string())?)
-        }
-        _ => return Err("some columns of its definition are null, and some are not".to_owned()),
-    };
+    let definition = decode_definition(row)?;
     let retired = column(row, 8)?;
     Ok(Row { timestamp, created, definition, retired, written: None })
+}
+
+fn decode_definition(row: &rusqlite::Row<'_>) -> Result<Option<Definition>, String> {
+    let start: Option<i64> = column(row, 3)?;
+    let increment: Option<i64> = column(row, 4)?;
+    let min: Option<i64> = column(row, 5)?;
+    let max: Option<i64> = column(row, 6)?;
+    let strict: Option<bool> = column(row, 7)?;
+
+    match (start, increment, min, max, strict) {
+        (None, None, None, None, None) => Ok(None),
+        (Some(start), Some(increment), Some(min), Some(max), Some(strict)) => {
+            let builder = Definition::builder()
+                .start_value(start)
+                .increment_by(increment)
+                .min_value(min)
+                .max_value(max)
+                .strict(strict);
+            builder.build().map(Some).map_err(|reason| reason.to_string())
+        }
+        _ => Err("some columns of its definition are null, and some are not".to_owned()),
+    }
 }
 
 pub(super) fn column<T: FromSql>(row: &rusqlite::Row<'_>, index: usize) -> Result<T, String> {

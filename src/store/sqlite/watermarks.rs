@@ -40,6 +40,7 @@ pub(super) fn swap_and_raise(
     change: Change,
 ) -> Result<Swapped, Failure> {
     let swapped = tables::swap(connection, name, expected, change)?;
+
     if swapped == Swapped::Applied && matches!(change, Change::Move { .. }) {
         let row = expected.changed(change);
         // A move of a parent row reserves nothing: it marks the sequence as stopped (S23).
@@ -57,10 +58,12 @@ pub(super) fn raise_key(
     name: &SequenceName,
     row: &Row,
 ) -> Result<(), Failure> {
-    let parent = Key::split(name.as_str()).filter(|_| row.is_key());
-    let Some(Ok(parent)) = parent.map(|(parent, _)| SequenceName::new(parent)) else {
+    if !row.is_key() {
         return Ok(());
-    };
+    }
+    let Some((parent, _)) = Key::split(name.as_str()) else { return Ok(()) };
+    let Ok(parent) = SequenceName::new(parent) else { return Ok(()) };
+
     let scope = key_scope(OWN_SCOPE, Uuid::nil(), &parent);
     raise(connection, &scope, name, &DurableWatermark::new(*row, Uuid::nil()))
 }
@@ -72,7 +75,9 @@ fn raise(
     watermark: &DurableWatermark,
 ) -> Result<(), Failure> {
     connection.prepare_cached(TABLE)?.execute([])?;
-    let (lineage, position) = (watermark.lineage(), watermark.position());
+
+    let lineage = watermark.lineage();
+    let position = watermark.position();
     let values = params![scope, name.as_str(), lineage, position, watermark.to_string()];
     connection.prepare_cached(RAISE)?.execute(values)?;
     Ok(())
@@ -93,7 +98,8 @@ fn read(
     name: &SequenceName,
 ) -> Result<Vec<DurableWatermark>, Failure> {
     let sql = "SELECT watermark FROM watermarks WHERE scope = ?1 AND name = ?2";
-    select(connection, sql, (scope, name.as_str()))?.iter().map(|text| Ok(text.parse()?)).collect()
+    let texts = select(connection, sql, (scope, name.as_str()))?;
+    texts.iter().map(|text| Ok(text.parse()?)).collect()
 }
 
 fn scan(
@@ -104,14 +110,17 @@ fn scan(
     if !has_table(connection, "watermarks")? {
         return Ok(Vec::new());
     }
+
     let sql = "SELECT name, watermark FROM watermarks WHERE scope = ?1 AND name > ?2 ORDER BY name";
     let mut statement = connection.prepare_cached(sql)?;
     let rows = statement.query_map((scope, after), |row| <(String, String)>::try_from(row))?;
-    let page = rows.take(SCAN_PAGE).map(|row| {
+
+    let mut page = Vec::new();
+    for row in rows.take(SCAN_PAGE) {
         let (name, watermark) = row?;
-        Ok((stored_name(&name)?, watermark.parse()?))
-    });
-    page.collect()
+        page.push((stored_name(&name)?, watermark.parse()?));
+    }
+    Ok(page)
 }
 
 impl WatermarkStore for SqliteStore {
@@ -125,7 +134,8 @@ impl WatermarkStore for SqliteStore {
         name: &'a SequenceName,
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<DurableWatermark>> {
-        let (scope, name) = (scope.to_owned(), name.clone());
+        let scope = scope.to_owned();
+        let name = name.clone();
         self.read_transaction(deadline, move |db| read(db, &scope, &name))
     }
 
@@ -136,7 +146,8 @@ impl WatermarkStore for SqliteStore {
         watermark: DurableWatermark,
         deadline: Instant,
     ) -> StoreFuture<'a, ()> {
-        let (scope, name) = (scope.to_owned(), name.clone());
+        let scope = scope.to_owned();
+        let name = name.clone();
         self.write_transaction(deadline, move |db| raise(db, &scope, &name, &watermark))
     }
 
@@ -151,7 +162,9 @@ impl WatermarkStore for SqliteStore {
         self.read_transaction(deadline, move |db| {
             let mut page = Vec::new();
             for name in &names {
-                page.extend(read(db, &scope, name)?.into_iter().map(|it| (name.clone(), it)));
+                for watermark in read(db, &scope, name)? {
+                    page.push((name.clone(), watermark));
+                }
             }
             Ok(page)
         })
@@ -164,7 +177,8 @@ impl WatermarkStore for SqliteStore {
         deadline: Instant,
     ) -> StoreFuture<'a, ()> {
         let scope = scope.to_owned();
-        let all: Vec<_> = watermarks.iter().map(|&(name, it)| (name.clone(), it)).collect();
+        let all: Vec<_> =
+            watermarks.iter().map(|&(name, watermark)| (name.clone(), watermark)).collect();
         self.write_transaction(deadline, move |db| {
             all.iter().try_for_each(|(name, watermark)| raise(db, &scope, name, watermark))
         })
@@ -208,7 +222,8 @@ impl WatermarkStore for SqliteStore {
         after: Option<&'a SequenceName>,
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<(SequenceName, DurableWatermark)>> {
-        let (scope, after) = (scope.to_owned(), after.map(ToString::to_string).unwrap_or_default());
+        let scope = scope.to_owned();
+        let after = after.map(ToString::to_string).unwrap_or_default();
         self.read_transaction(deadline, move |db| scan(db, &scope, &after))
     }
 
@@ -220,9 +235,11 @@ impl WatermarkStore for SqliteStore {
 impl Claims for SqliteStore {
     fn claim<'a>(&'a self, claim: &'a Claim<'a>, deadline: Instant) -> StoreFuture<'a, Claimed> {
         let &Claim { scope, name, from, watermark, ref reads } = claim;
-        let (scope, name) = (scope.to_owned(), name.clone());
+        let scope = scope.to_owned();
+        let name = name.clone();
         let reads: Vec<_> =
             reads.iter().map(|(scope, name)| (scope.clone(), (*name).clone())).collect();
+
         // SQLite has one writer at a time, so the reads need not wait for the commit.
         self.write_transaction(deadline, move |db| {
             let has_passed = |old: &DurableWatermark| {
@@ -232,7 +249,12 @@ impl Claims for SqliteStore {
                 return Ok(None);
             }
             raise(db, &scope, &name, &watermark)?;
-            reads.iter().map(|(scope, name)| read(db, scope, name).map(Some)).collect()
+
+            let mut results = Vec::new();
+            for (scope, name) in &reads {
+                results.push(read(db, scope, name)?);
+            }
+            Ok(Some(results))
         })
     }
 }
