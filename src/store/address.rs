@@ -1,5 +1,6 @@
 //! Normalization of store URLs from arguments, environment variables and configuration files.
 
+use std::ffi::OsStr;
 use std::path::Path;
 
 use crate::error::{Error, invalid};
@@ -20,11 +21,14 @@ pub fn address(input: &str) -> Result<String, Error> {
         reject_lookalike(file)?;
         return Ok(input.to_owned());
     }
+
     let url = text::value(input).map_err(|why| invalid(format!("the store URL {why}")))?;
     let Some((scheme, rest)) = url.split_once(':') else {
         return Ok(url.to_owned());
     };
-    let (scheme, rest) = (scheme.to_ascii_lowercase(), rest.trim_ascii_start());
+
+    let scheme = scheme.to_ascii_lowercase();
+    let rest = rest.trim_ascii_start();
     if scheme == "sqlite" {
         check_file(rest)?;
     }
@@ -38,6 +42,7 @@ fn reject_lookalike(file: &str) -> Result<(), Error> {
     if visible == file || !Path::new(visible).exists() {
         return Ok(());
     }
+
     let hidden = text::visible_name(file);
     Err(invalid(format!(
         "the store URL names the file {hidden}, but {visible} also exists; move one of them away, \
@@ -63,14 +68,18 @@ fn check_file(file: &str) -> Result<(), Error> {
         return Err(invalid(message));
     }
     reject_double_slash(file)?;
+
     let path = Path::new(file);
     if path.exists() {
         return Ok(());
     }
+
     // The name of an existing directory needs no check.
-    let directory = path.parent().filter(|directory| directory.is_dir());
-    let new = directory.and_then(|_| path.file_name()?.to_str()).unwrap_or(file);
-    match ambiguity(new) {
+    let new_part = match path.file_name().and_then(OsStr::to_str) {
+        Some(name) if path.parent().is_some_and(Path::is_dir) => name,
+        _ => file,
+    };
+    match ambiguity(new_part) {
         Some(ambiguity) => Err(invalid(format!(
             "{file} does not exist and was not created: {ambiguity}; use sqlite:FILE with a plain \
              path"
@@ -86,6 +95,7 @@ fn ambiguity(name: &str) -> Option<&'static str> {
     };
     let is_variable =
         |after: &str| after.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_');
+
     if name.starts_with("file:") {
         Some("`file:` URIs are not supported")
     } else if name.contains('?') {

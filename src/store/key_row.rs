@@ -45,6 +45,7 @@ impl Row {
     pub(crate) fn parent(definition: Definition, random: Uuid) -> Self {
         let mut identity = random.into_bytes();
         identity[..PARENT_TAG.len()].copy_from_slice(PARENT_TAG);
+
         let end = definition.furthest(i64::MIN, i64::MAX);
         let unused = Self::unused(definition.to_strict(), Uuid::from_bytes(identity));
         Self { timestamp: LamportTimestamp::from(end), ..unused }

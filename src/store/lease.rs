@@ -38,13 +38,14 @@ impl LeaseRow {
 
     /// Returns whether both rows have the same fencing token and attempt.
     pub fn is_same_grant(&self, other: &Self) -> bool {
-        (self.fencing_token, self.node) == (other.fencing_token, other.node)
+        self.fencing_token == other.fencing_token && self.node == other.node
     }
 
     /// Returns the Unix time of the last write, according to the writer's clock.
     pub fn renewed(&self) -> Duration {
-        let (unix_ms, ..) = self.renewal.as_u64_pair();
-        Duration::from_millis(unix_ms >> 16)
+        // The first 48 bits of a UUIDv7 are its time in milliseconds.
+        let (high_bits, _) = self.renewal.as_u64_pair();
+        Duration::from_millis(high_bits >> 16)
     }
 }
 
@@ -85,19 +86,23 @@ impl LeaseChange {
     /// Returns the result of applying this change to `row`, or `None` if its condition fails. A
     /// store that reads and writes whole rows needs no other logic.
     pub fn of(&self, row: Option<&LeaseRow>) -> Option<LeaseRow> {
-        let is_granted = |token: i64, node: Uuid| {
+        let granted_row = |token: i64, node: Uuid| {
             row.filter(|row| row.fencing_token == token && row.node == node).cloned()
         };
+
         match self {
             Self::Grant { seen: None, row: new } => row.is_none().then(|| new.clone()),
-            Self::Grant { seen: Some(seen), row: new } => is_granted(seen.fencing_token, seen.node)
-                .filter(|row| row.renewal == seen.renewal)
-                .map(|_| new.clone()),
+            Self::Grant { seen: Some(seen), row: new } => {
+                let current = granted_row(seen.fencing_token, seen.node)?;
+                let was_renewed = current.renewal != seen.renewal;
+                if was_renewed { None } else { Some(new.clone()) }
+            }
             Self::Renew { fencing_token, node, renewal } => {
-                is_granted(*fencing_token, *node).map(|row| LeaseRow { renewal: *renewal, ..row })
+                let current = granted_row(*fencing_token, *node)?;
+                Some(LeaseRow { renewal: *renewal, ..current })
             }
             Self::Free { fencing_token, node, row: new } => {
-                is_granted(*fencing_token, *node).map(|_| new.clone())
+                granted_row(*fencing_token, *node).map(|_| new.clone())
             }
         }
     }

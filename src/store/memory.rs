@@ -297,7 +297,9 @@ impl WatermarkStore for MemoryStore {
     ) -> StoreFuture<'a, ()> {
         self.with_tables(move |tables| {
             let scope = tables.watermarks.entry(scope.to_owned()).or_default();
-            if watermark.merge_into(scope.watermarks.entry(name.clone()).or_default()) {
+            let stored = scope.watermarks.entry(name.clone()).or_default();
+            let has_moved = watermark.merge_into(stored);
+            if has_moved {
                 push_recent(&mut scope.recent, name);
             }
         })
@@ -318,8 +320,11 @@ impl WatermarkStore for MemoryStore {
         _: Instant,
     ) -> StoreFuture<'a, Vec<(SequenceName, DurableWatermark)>> {
         self.read_scope(scope, move |scope| {
-            let keys = page(&scope.watermarks, after, u32::MAX).take(SCAN_PAGE);
-            keys.flat_map(|(name, all)| all.iter().map(|one| (name.clone(), *one))).collect()
+            let mut found = Vec::new();
+            for (name, watermarks) in page(&scope.watermarks, after, u32::MAX).take(SCAN_PAGE) {
+                found.extend(watermarks.iter().map(|watermark| (name.clone(), *watermark)));
+            }
+            found
         })
     }
 
@@ -357,12 +362,14 @@ impl Records for MemoryStore {
     ) -> StoreFuture<'a, Vec<Record>> {
         let RecordPage { day: wanted, from, is_rising, limit } = page;
         self.with_tables(move |tables| {
-            let is_beyond = |id| if is_rising { id >= from } else { id <= from };
-            let matching =
-                tables.records.iter().filter(|(owner, _)| owner == name).map(|(_, record)| record);
-            let matching =
-                matching.filter(|record| day(record.at) == wanted && is_beyond(record.last));
-            let mut found: Vec<_> = matching.cloned().collect();
+            let mut found = Vec::new();
+            for (owner, record) in &tables.records {
+                let is_in_range = if is_rising { record.last >= from } else { record.last <= from };
+                if owner == name && day(record.at) == wanted && is_in_range {
+                    found.push(record.clone());
+                }
+            }
+
             found.sort_by_key(|record| record.last);
             if !is_rising {
                 found.reverse();

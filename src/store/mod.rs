@@ -207,13 +207,15 @@ pub trait Store: Any + Send + Sync {
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<Listed>> {
         Box::pin(async move {
-            let (mut listed, mut after) = (Vec::new(), after.cloned());
+            let mut listed = Vec::new();
+            let mut after = after.cloned();
             while listed.len() < limit as usize {
                 let page = self.list(after.as_ref(), limit, deadline).await?;
                 let Some(last) = page.last() else { break };
                 after = Some(last.name.clone());
                 listed.extend(page.into_iter().filter(|entry| !entry.is_key()));
             }
+
             listed.truncate(limit as usize);
             Ok(listed)
         })
@@ -399,11 +401,14 @@ impl Row {
 
     /// Returns whether this row matches the definition that a caller expects (S10).
     pub(crate) fn satisfies(&self, definition: &Definition) -> bool {
+        if let Some(stored) = self.definition {
+            return stored == *definition;
+        }
+
         // An adopted row is unbounded, increments by one and is not strict (S15).
-        let plain = definition.increment_by() == 1
+        definition.increment_by() == 1
             && definition.max_value() == i64::MAX
-            && !definition.is_strict();
-        self.definition.map_or(plain, |found| found == *definition)
+            && !definition.is_strict()
     }
 
     /// Returns the result of applying `change`, for stores that write whole rows.

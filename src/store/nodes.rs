@@ -36,7 +36,7 @@ impl Nodes {
     /// Returns whether a node has fallen silent, returned or restarted since the `previous` view.
     pub(crate) fn differ_from(&self, previous: &Self) -> bool {
         self.all.iter().any(|(id, new)| match previous.all.get(id) {
-            Some(old) => old.map(|it| it.started) != new.map(|it| it.started),
+            Some(old) => old.map(|status| status.started) != new.map(|status| status.started),
             None => new.is_none(),
         })
     }

@@ -36,8 +36,10 @@ impl<'a, T, E, C: Clone> Pages<'a, T, E, C> {
         if self.is_done {
             return Ok(None);
         }
+
         let page = (self.read)(self.after.clone()).await?;
         self.is_done = page.len() < self.full_size;
+
         let Some(last) = page.last() else { return Ok(None) };
         self.after = Some((self.cursor_of)(last).clone());
         Ok(Some(page))
