@@ -4,7 +4,7 @@ use tokio::time::Instant;
 
 use super::{Catalog, to_name};
 use crate::error::Error;
-use crate::lease::{self, CorruptLease, LeaseInfo};
+use crate::lease::{self, CorruptLease, LeaseInfo, Release};
 use crate::runtime::{self, ClientRng};
 use crate::store::LeaseRow;
 use crate::values::{InvalidName, SequenceName};
@@ -64,13 +64,17 @@ impl Catalog {
 async fn break_lease(catalog: &Catalog, name: SequenceName) -> Result<Option<LeaseInfo>, Error> {
     let (found, rng, deadline) = read_lease(catalog, &name).await?;
     let Some(held) = found.filter(|row| !row.is_free()) else { return Ok(None) };
-    let (store, location) = (catalog.store.clone(), catalog.store.location_arc());
+
+    let store = catalog.store.clone();
+    let location = catalog.store.location_arc();
     let breaking = async move {
         // The holder may keep working until its lease would have expired.
         let worked_until = held.renewed() + held.ttl();
         let freeing = lease::free(&store, &rng, &name, &held, worked_until, deadline);
-        let broken = freeing.await?;
-        Ok(broken.then(|| LeaseInfo::new(name, held)))
+        match freeing.await? {
+            Release::Freed => Ok(Some(LeaseInfo::new(name, held))),
+            Release::NotHeld => Ok(None),
+        }
     };
     runtime::detached(location, deadline, breaking).await
 }

@@ -58,6 +58,7 @@ impl Contender {
         let start = self.rng.below(count);
         let mut is_warned = false;
         self.wait_for_cooldown(&candidates[start].target.name, policy).await;
+
         for tried in 0.. {
             let at = (start + tried) % count;
             let Candidate { target, liveness } = &mut candidates[at];
@@ -65,23 +66,28 @@ impl Contender {
                 Ok(Acquisition::Granted(lease)) => return Ok((at, lease)),
                 Ok(Acquisition::Held(holder)) => holder,
                 Err(error) if policy.tolerates(&error) => {
-                    if !std::mem::replace(&mut is_warned, true) {
+                    if !is_warned {
+                        is_warned = true;
                         tracing::warn!(lease = %target.name, "retrying acquisition: {error}");
                     }
                     continue;
                 }
                 Err(error) => return Err(error),
             };
-            let refuses =
+
+            // A caller that does not wait gives up once every candidate has a live holder.
+            let rules_out_lease =
                 matches!(policy, WaitPolicy::UnlessAlive) && liveness.is_alive(self, &holder);
-            if refuses && !holder.is_linearizable {
+            if rules_out_lease && !holder.is_linearizable {
                 // Confirm with a linearizable read, so a lagging replica cannot cause a refusal.
                 target.is_linearizable = true;
                 continue;
             }
+
             let lease = target.name.clone();
             let is_refused =
-                refuses && candidates.iter().all(|candidate| candidate.liveness.is_proven);
+                rules_out_lease && candidates.iter().all(|candidate| candidate.liveness.is_proven);
+
             // Poll every lease once before the first sleep.
             if !is_refused && tried + 1 >= count {
                 self.wait(&holder, count, policy).await;
@@ -129,9 +135,15 @@ impl Candidate {
 /// Tracks whether a holder is alive, for `no_wait` callers.
 #[derive(Default)]
 struct Liveness {
-    /// The renewal seen by the first poll, and the time at which the caller stops waiting.
-    first: Option<(Uuid, Duration)>,
+    first_poll: Option<FirstPoll>,
     is_proven: bool,
+}
+
+#[derive(Clone, Copy)]
+struct FirstPoll {
+    renewal: Uuid,
+    /// When the caller stops waiting.
+    give_up_at: Duration,
 }
 
 impl Liveness {
@@ -142,13 +154,17 @@ impl Liveness {
     /// become available before the caller stops waiting.
     fn is_alive(&mut self, contender: &Contender, holder: &Holder) -> bool {
         let row = &holder.row;
-        let (first, give_up_at) = *self.first.get_or_insert_with(|| {
+        let first = *self.first_poll.get_or_insert_with(|| {
             let now = contender.store.clock().time_of_day();
             self.is_proven = now.abs_diff(row.renewed()) < row.ttl() / 2;
-            let own = Duration::from_millis(contender.ttl_ms.into());
-            (row.renewal, contender.now() + timing::takeover_delay(row.ttl().max(own)))
+
+            let own_ttl = Duration::from_millis(contender.ttl_ms.into());
+            let give_up_at = contender.now() + timing::takeover_delay(row.ttl().max(own_ttl));
+            FirstPoll { renewal: row.renewal, give_up_at }
         });
-        self.is_proven |= first != row.renewal || holder.until > give_up_at;
+
+        let has_renewed = first.renewal != row.renewal;
+        self.is_proven |= has_renewed || holder.until > first.give_up_at;
         self.is_proven
     }
 }

@@ -56,17 +56,20 @@ impl Options {
             let message = "holder description exceeds 255 bytes or contains control characters";
             return Err(invalid(message));
         }
+
         let policy = match wait {
             Wait::Forever => WaitPolicy::Forever,
             Wait::UnlessAlive => WaitPolicy::UnlessAlive,
             Wait::For(time) => WaitPolicy::Until(end_of(time)?),
         };
+
         let rng = ClientRng::draw(entropy)?;
         while let Err(error) = store.check(&rng, policy.deadline()).await {
             if !policy.tolerates(&error) {
                 return Err(error);
             }
         }
+
         let ttl_ms = u32::try_from(ttl.as_millis()).unwrap_or(u32::MAX);
         let waits_for_wall_clock = false;
         Ok((Contender { store, rng, ttl_ms, holder, waits_for_wall_clock }, policy))

@@ -79,7 +79,8 @@ impl Contender {
         target: &mut Target,
         deadline: Instant,
     ) -> Result<Acquisition, Error> {
-        let (began, mut backoff) = (Instant::now(), Backoff::default());
+        let began = Instant::now();
+        let mut backoff = Backoff::default();
         loop {
             let seen = self.poll_row(target, deadline).await?;
             let seen = match seen.map(|seen| self.check_available(target, seen)) {
@@ -87,9 +88,11 @@ impl Contender {
                 Some(Ok(row)) => Some(row),
                 None => None,
             };
+
             let last_error = match self.take(target, seen, deadline).await? {
-                Ok(lease) => return Ok(Acquisition::Granted(lease)),
-                Err(last_error) => last_error,
+                Attempt::Granted(lease) => return Ok(Acquisition::Granted(lease)),
+                Attempt::NotApplied(last_error) => last_error,
+                Attempt::InDoubt(_) => None,
             };
             if !backoff.wait(&self.rng, deadline).await {
                 return Err(self.timeout_error(target, last_error, began.elapsed()));
@@ -103,7 +106,8 @@ impl Contender {
         target: &mut Target,
         deadline: Instant,
     ) -> Result<Option<LeaseObservation>, Error> {
-        let (store, watch) = (self.store.store(), self.store.watch(&target.name));
+        let store = self.store.store();
+        let watch = self.store.watch(&target.name);
         loop {
             let poll_row = || {
                 if target.is_linearizable {
@@ -129,12 +133,14 @@ impl Contender {
         let LeaseObservation { row, since } = seen;
         let is_linearizable = std::mem::take(&mut target.is_linearizable);
         let is_own = target.in_doubt.iter().any(|(node, _)| *node == row.node);
-        let mut holder = Holder { row, until: Duration::ZERO, is_linearizable };
-        // L4: wait for the holder's full TTL as stored in the row, not this client's TTL.
-        holder.until = since + timing::takeover_delay(holder.row.ttl());
+
+        // Wait for the holder's full TTL as stored in the row, not this client's TTL (L4).
+        let until = since + timing::takeover_delay(row.ttl());
+        let mut holder = Holder { row, until, is_linearizable };
         if !holder.row.is_free() && !is_own && holder.until > self.now() {
             return Err(holder);
         }
+
         if self.waits_for_wall_clock
             && let Some(ahead) = self.clock_ahead(&holder)
         {
@@ -152,27 +158,25 @@ impl Contender {
         worked_until.checked_sub(self.store.clock().time_of_day()).filter(|time| !time.is_zero())
     }
 
-    /// Takes the lease if its row still equals `seen`. The inner error means "not acquired", and
-    /// holds the store's transient error, if any.
+    /// Takes the lease if its row still equals `seen`. Remembers an unknown outcome in `target`.
     async fn take(
         &self,
         target: &mut Target,
         seen: Option<LeaseRow>,
         deadline: Instant,
-    ) -> Result<Result<Lease, Option<StoreError>>, Error> {
+    ) -> Result<Attempt, Error> {
         let node = self.rng.attempt()?;
         // S11: run detached. If the caller is canceled, the lease is dropped and thus released.
         let attempt = self.clone().attempt(target.name.clone(), seen, node);
         let outcome = runtime::detached(self.store.location_arc(), deadline, attempt).await;
         target.is_linearizable = true;
+
         match outcome {
-            Ok(Attempt::Granted(lease)) => Ok(Ok(lease)),
-            Ok(Attempt::NotApplied(last_error)) => Ok(Err(last_error)),
             Ok(Attempt::InDoubt(doubt)) | Err(Error::Unknown { source: doubt, .. }) => {
-                target.in_doubt.push((node, doubt));
-                Ok(Err(None))
+                target.in_doubt.push((node, doubt.clone()));
+                Ok(Attempt::InDoubt(doubt))
             }
-            Err(error) => Err(error),
+            outcome => outcome,
         }
     }
 
@@ -202,6 +206,7 @@ impl Contender {
         let row = self.granted(seen.as_ref(), node)?;
         let change = LeaseChange::Grant { seen, row: row.clone() };
         let ttl = row.ttl();
+
         // L2: the TTL starts when the write is sent.
         let sent = self.now();
         let until = Instant::now() + timing::renewal_interval(ttl).min(TIMEOUT);
@@ -212,9 +217,21 @@ impl Contender {
             Err(error) if error.is_transient() => return Ok(Attempt::NotApplied(Some(error))),
             Err(source) => return Err(self.store.refused(source)),
         };
-        // S3, S7: only reading the row proves that this client holds the lease.
-        let until =
-            Instant::now() + ttl.saturating_sub(self.now().saturating_sub(sent)).min(TIMEOUT);
+
+        self.confirm(name, row, sent, doubt).await
+    }
+
+    /// Reads the grant `row` back, because only that proves that this client holds the lease (S3,
+    /// S7). `doubt` is the error of the write, if its outcome is unknown.
+    async fn confirm(
+        self,
+        name: SequenceName,
+        row: LeaseRow,
+        sent: Duration,
+        doubt: Option<StoreError>,
+    ) -> Result<Attempt, Error> {
+        let time_left = row.ttl().saturating_sub(self.now().saturating_sub(sent));
+        let until = Instant::now() + time_left.min(TIMEOUT);
         let read = || self.store.store().read_lease(&name, until);
         let found = match (self.store.retry_read(&self.rng, until, read).await, doubt) {
             (Ok(found), None) => found,
@@ -226,9 +243,12 @@ impl Contender {
                 return Ok(Attempt::InDoubt(doubt.unwrap_or(unconfirmed)));
             }
         };
+
         match found {
             Some(found) if found.is_same_grant(&row) => {
-                drop(self.store.watch(&name).observe(Some(found), self.now(), true));
+                let is_linearizable = true;
+                drop(self.store.watch(&name).observe(Some(found), self.now(), is_linearizable));
+
                 let lease = Lease::begin(Grant::new(self.store, name, self.rng, row, sent));
                 // The lease may have expired before the response arrived.
                 let is_over = lease.remaining().is_zero();
@@ -251,6 +271,7 @@ impl Contender {
             let hint = "clients never write this token; find out what did, then delete the row";
             self.store.refused(StoreError::new(StoreErrorKind::Corrupt, message).with_hint(hint))
         };
+
         Ok(LeaseRow {
             fencing_token: token.ok_or_else(exhausted)?,
             node,

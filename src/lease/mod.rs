@@ -18,7 +18,7 @@
 //! | L1 | Every grant increases the token in the same write | `contender.rs` |
 //! | L2 | The holder's TTL starts when it sends the write | `contender.rs`, `renewal.rs` |
 //! | L3 | An unacknowledged renewal does not extend the lease | `renewal.rs` |
-//! | L4 | A contender waits a full TTL from the response to its first read | `contender.rs`, `store/lease_watch.rs` |
+//! | L4 | A contender waits a full TTL from the response to its first read | `contender.rs`, `handle/lease_watch.rs` |
 //! | L5 | A takeover is conditional on the observed renewal | `store/lease.rs`, `store/cql/` |
 //! | L6 | Every renewal has a new UUID | `runtime/rng.rs` |
 //! | L7 | A renewal writes only `renewal`; a release increases the token | `store/lease.rs`, `release.rs` |
@@ -51,7 +51,7 @@ pub use self::builder::LeaseBuilder;
 pub use self::fence::{Fence, FenceGuard, Fenced};
 pub(crate) use self::info::listed;
 pub use self::info::{CorruptLease, LeaseInfo};
-pub(crate) use self::release::free;
+pub(crate) use self::release::{Release, free};
 use self::renewal::Grant;
 pub use self::worker::{WorkerId, WorkerIdBuilder};
 use crate::error::Error;
@@ -138,13 +138,15 @@ impl Lease {
     /// [`Error::LeaseLost`] if the lease was lost before `work` finished.
     pub async fn run<T>(self, work: impl Future<Output = T>) -> Result<T, Error> {
         let done = {
-            let (mut lost, mut work) = (pin!(self.lost()), pin!(work));
+            let mut lost = pin!(self.lost());
+            let mut work = pin!(work);
             poll_fn(|context| match lost.as_mut().poll(context) {
                 Poll::Ready(()) => Poll::Ready(None),
                 Poll::Pending => work.as_mut().poll(context).map(Some),
             })
             .await
         };
+
         let released = self.release().await;
         match (done, released) {
             (Some(result), _) => Ok(result),

@@ -12,7 +12,14 @@ use crate::runtime::{Backoff, ClientRng, boxed};
 use crate::store::{LeaseChange, LeaseRow, Swapped};
 use crate::values::SequenceName;
 
-/// Frees the lease if its row still shows the grant `held`. Returns `false` if it does not.
+/// The outcome of freeing a lease.
+pub(crate) enum Release {
+    Freed,
+    /// The row no longer shows the grant.
+    NotHeld,
+}
+
+/// Frees the lease if its row still shows the grant `held`.
 ///
 /// `worked_until` is the latest Unix time at which the holder may be working, by its own clock.
 #[boxed]
@@ -23,27 +30,38 @@ pub(crate) async fn free(
     held: &LeaseRow,
     worked_until: Duration,
     deadline: Instant,
-) -> Result<bool, Error> {
-    let (mut backoff, mut last_error) = (Backoff::default(), None);
+) -> Result<Release, Error> {
+    let mut backoff = Backoff::default();
+    let mut last_error = None;
+
     loop {
         let row = freed(store, rng, held, worked_until)?;
         // Conditional on the grant, so a delayed release cannot free the next holder's lease.
-        let (fencing_token, node) = (held.fencing_token, held.node);
+        let LeaseRow { fencing_token, node, .. } = *held;
         let change = LeaseChange::Free { fencing_token, node, row: row.clone() };
+
         match send(store, name, &change, deadline, deadline).await {
             Ok(Swapped::Applied) => {
-                drop(store.watch(name).observe(Some(row), store.clock().elapsed(), true));
-                return Ok(true);
+                let is_linearizable = true;
+                drop(store.watch(name).observe(
+                    Some(row),
+                    store.clock().elapsed(),
+                    is_linearizable,
+                ));
+                return Ok(Release::Freed);
             }
             // An earlier attempt with an unknown outcome may already have freed the lease.
-            Ok(Swapped::NotApplied { .. }) => return Ok(last_error.is_some()),
+            Ok(Swapped::NotApplied { .. }) if last_error.is_some() => return Ok(Release::Freed),
+            Ok(Swapped::NotApplied { .. }) => return Ok(Release::NotHeld),
             Err(source) if source.is_transient() => last_error = Some(source),
             Err(source) => return Err(store.refused(source)),
         }
+
         if !backoff.wait(rng, deadline).await
             && let Some(source) = last_error
         {
-            let (lease, location) = (name.clone(), store.location_arc().clone());
+            let lease = name.clone();
+            let location = store.location_arc().clone();
             return Err(Error::LeaseUnknown { lease, location, source });
         }
     }

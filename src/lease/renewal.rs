@@ -124,19 +124,19 @@ impl Grant {
         let renewal = self.rng.renewal(self.worked_until()).map_err(failed)?;
         let LeaseRow { fencing_token, node, .. } = self.row;
         let change = LeaseChange::Renew { fencing_token, node, renewal };
+
         let timeout = timing::request_timeout(self.ttl);
         let deadline = Instant::now() + timeout;
         // S13: let the store time out first, so it learns which replica is unresponsive.
         send(&self.store, &self.name, &change, deadline, deadline + timeout / 4).await
     }
 
-    /// Logs an error if the row was deleted or rolled back, which indicates data loss.
+    /// Logs an error if the row was deleted or has lost writes.
     async fn log_data_loss(&self) {
-        let reading = self
-            .store
-            .store()
-            .read_lease(&self.name, Instant::now() + timing::request_timeout(self.ttl));
-        let Ok(found) = reading.await else { return };
+        let deadline = Instant::now() + timing::request_timeout(self.ttl);
+        let Ok(found) = self.store.store().read_lease(&self.name, deadline).await else { return };
+
+        // A takeover or a release would have increased the token.
         if found.is_none_or(|found| found.fencing_token <= self.row.fencing_token) {
             tracing::error!(
                 lease = %self.name, location = self.store.location(),
@@ -170,13 +170,18 @@ impl Grant {
         if self.is_released.swap(true, Ordering::Relaxed) {
             return None;
         }
+
         // Free a lost lease too: its holder has stopped, so other clients need not keep waiting.
         let deadline =
             Instant::now() + self.term.remaining().max(timing::request_timeout(self.ttl));
         self.term.end(End::Released);
+
+        // This handle pauses before it takes the lease again, so that other clients get a turn.
         let held = self.now().saturating_sub(self.began);
         let cooldown_end = self.now() + held.min(timing::poll_interval(self.ttl));
-        let (grant, worked_until) = (self.clone(), self.worked_until());
+
+        let grant = self.clone();
+        let worked_until = self.worked_until();
         let freeing = async move {
             let Self { store, rng, name, row, .. } = &*grant;
             store.watch(name).start_cooldown(cooldown_end);

@@ -87,6 +87,7 @@ impl Term {
             if left.is_zero() {
                 return false;
             }
+
             let wait = moment.saturating_sub(self.clock.elapsed());
             if wait.is_zero() {
                 return true;

@@ -96,8 +96,10 @@ impl WorkerIdBuilder {
         if !POOL_SIZES.contains(&self.count) {
             return Err(invalid(format!("pool size {} is not between 1 and 65,536", self.count)));
         }
+
         let name = |number| SequenceName::new(format!("{pool}/{number}"));
         let names = (0..self.count).map(name).collect::<Result<_, _>>()?;
+
         let (mut contender, policy) = self.options.contender().await?;
         contender.waits_for_wall_clock = true;
         let (at, lease) = contender.acquire(names, policy).await?;

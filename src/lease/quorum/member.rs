@@ -30,7 +30,8 @@ impl Member {
     ) -> Result<Option<LeaseObservation>, StoreError> {
         let found = self.0.store().read_lease(name, deadline).await?;
         let responded = self.0.clock().elapsed();
-        Ok(self.0.watch(name).observe(found, responded, true).unwrap_or_default())
+        let is_linearizable = true;
+        Ok(self.0.watch(name).observe(found, responded, is_linearizable).unwrap_or_default())
     }
 
     /// Applies `change` to this store. If a renewal finds that the store lacks the client's current
@@ -41,14 +42,14 @@ impl Member {
         change: &LeaseChange,
         granted: Option<LeaseRow>,
         deadline: Instant,
-    ) -> Result<bool, StoreError> {
+    ) -> Result<Swapped, StoreError> {
         match change {
             LeaseChange::Grant { row, .. } => self.take(name, row.clone(), deadline).await,
             LeaseChange::Renew { renewal, .. } => {
-                if self.write(name, change, deadline).await? {
-                    return Ok(true);
+                if self.write(name, change, deadline).await? == Swapped::Applied {
+                    return Ok(Swapped::Applied);
                 }
-                let Some(granted) = granted else { return Ok(false) };
+                let Some(granted) = granted else { return Ok(Swapped::NotApplied { found: None }) };
                 self.take(name, LeaseRow { renewal: *renewal, ..granted }, deadline).await
             }
             LeaseChange::Free { .. } => self.write(name, change, deadline).await,
@@ -61,14 +62,15 @@ impl Member {
         name: &SequenceName,
         row: LeaseRow,
         deadline: Instant,
-    ) -> Result<bool, StoreError> {
+    ) -> Result<Swapped, StoreError> {
         let seen = self.poll_row(name, deadline).await?;
         if let Some(LeaseObservation { row, since }) = &seen {
             let until = since.saturating_add(timing::takeover_delay(row.ttl()));
             if !row.is_free() && until > self.0.clock().elapsed() {
-                return Ok(false);
+                return Ok(Swapped::NotApplied { found: None });
             }
         }
+
         let change = LeaseChange::Grant { seen: seen.map(|seen| seen.row), row };
         self.write(name, &change, deadline).await
     }
@@ -78,8 +80,7 @@ impl Member {
         name: &SequenceName,
         change: &LeaseChange,
         deadline: Instant,
-    ) -> Result<bool, StoreError> {
-        let swapped = self.0.store().swap_lease(name, change, deadline).await?;
-        Ok(swapped == Swapped::Applied)
+    ) -> Result<Swapped, StoreError> {
+        self.0.store().swap_lease(name, change, deadline).await
     }
 }

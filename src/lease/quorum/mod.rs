@@ -1,4 +1,4 @@
-//! Redlock-style leases over watermark stores: the holder is the client with a majority.
+//! Redlock-style leases over unrelated stores: the holder is the client with a majority.
 //!
 //! The rest of the library sees one store, in which a write is applied once a majority has applied
 //! it. A member grants the lease only if it is free or expired there, and leftovers of a failed
@@ -71,12 +71,15 @@ impl Quorum {
         if votes.responses.len() < majority(count) {
             return Err(votes.error(count, StoreErrorKind::NotApplied));
         }
+
+        // A store that has not responded may hold any grant, so it counts for each of them.
         let missing = count - votes.responses.len();
         let rows: Vec<_> = votes.responses.into_iter().flatten().collect();
         let held = rows.iter().filter(|row| supporters(&rows, row) + missing >= majority(count));
         if let Some(row) = held.max_by_key(|row| row.renewal) {
             return Ok(Some(row.clone()));
         }
+
         // No client can hold a majority, so the lease is free.
         let highest = rows.into_iter().max_by_key(|row| (row.fencing_token, row.renewal));
         Ok(highest.map(|row| LeaseRow { ttl_ms: 0, ..row }))
@@ -88,18 +91,24 @@ impl Quorum {
         change: &LeaseChange,
         deadline: Instant,
     ) -> Result<Swapped, StoreError> {
-        let (count, granted) = (self.stores.len(), self.granted());
+        let count = self.stores.len();
+        let granted = self.granted();
         let mut votes = self.broadcast(|store| {
-            let (name, change, granted) = (name.clone(), change.clone(), granted.clone());
+            let name = name.clone();
+            let change = change.clone();
+            let granted = granted.clone();
             async move { store.swap(&name, &change, granted, deadline).await }
         });
-        let applied = |responses: &[bool]| responses.iter().filter(|applied| **applied).count();
-        let is_decided = |responses: &[bool], missing: usize| {
-            let applied = applied(responses);
-            applied >= majority(count) || applied + missing < majority(count)
+
+        let needed = majority(count);
+        let is_decided = |responses: &[Swapped], missing: usize| {
+            let applied = count_applied(responses);
+            applied >= needed || applied + missing < needed
         };
         votes.wait(deadline, is_decided).await;
-        let is_applied = applied(&votes.responses) >= majority(count);
+
+        let applied = count_applied(&votes.responses);
+        let is_applied = applied >= needed;
         match change {
             LeaseChange::Grant { row, .. } if is_applied => self.remember(Some(row.clone())),
             // A minority may have applied the grant, or may still apply it.
@@ -107,15 +116,18 @@ impl Quorum {
             LeaseChange::Free { .. } => self.remember(None),
             LeaseChange::Renew { .. } => {}
         }
-        let is_refused =
-            applied(&votes.responses) + count - votes.responses.len() < majority(count);
-        match (is_applied, is_refused, change) {
-            (true, ..) => Ok(Swapped::Applied),
-            // A grant without a majority is rolled back and never claimed.
-            (_, true, _) => Ok(Swapped::NotApplied { found: None }),
-            (_, _, LeaseChange::Grant { .. }) => {
-                Err(votes.error(count, StoreErrorKind::NotApplied))
-            }
+
+        if is_applied {
+            return Ok(Swapped::Applied);
+        }
+        let missing = count - votes.responses.len();
+        if applied + missing < needed {
+            return Ok(Swapped::NotApplied { found: None });
+        }
+
+        match change {
+            // A grant without a majority is freed again, and never used.
+            LeaseChange::Grant { .. } => Err(votes.error(count, StoreErrorKind::NotApplied)),
             _ => Err(votes.error(count, StoreErrorKind::Unknown)),
         }
     }
@@ -133,13 +145,20 @@ impl Quorum {
         let deadline = Instant::now() + row.ttl().min(TIMEOUT);
         // If the random source fails, leave the grant to expire.
         let Ok(rng) = ClientRng::draw(Arc::new(OsEntropy)) else { return };
+
         for store in self.stores.clone() {
-            let (rng, name, row) = (rng.clone(), name.clone(), row.clone());
+            let rng = rng.clone();
+            let name = name.clone();
+            let row = row.clone();
             runtime::spawn(async move {
                 drop(free(&store, &rng, &name, &row, row.renewed(), deadline).await);
             });
         }
     }
+}
+
+fn count_applied(responses: &[Swapped]) -> usize {
+    responses.iter().filter(|response| **response == Swapped::Applied).count()
 }
 
 /// Counts the stores in which the grant of `row` is held.
@@ -152,8 +171,10 @@ fn supporters(rows: &[LeaseRow], row: &LeaseRow) -> usize {
 fn is_decided(responses: &[Option<LeaseRow>], missing: usize, count: usize) -> bool {
     let rows: Vec<_> = responses.iter().flatten().cloned().collect();
     let most = rows.iter().map(|row| supporters(&rows, row)).max().unwrap_or(0);
-    most >= majority(count)
-        || responses.len() >= majority(count) && most + missing < majority(count)
+
+    let is_held = most >= majority(count);
+    let is_free = responses.len() >= majority(count) && most + missing < majority(count);
+    is_held || is_free
 }
 
 fn no_sequences<'a, T: Send + 'a>() -> StoreFuture<'a, T> {
@@ -171,13 +192,16 @@ impl Store for Quorum {
     fn check(&self, deadline: Instant) -> StoreFuture<'_, ()> {
         Box::pin(async move {
             let count = self.stores.len();
-            let same = |at: usize, store: &StoreHandle| {
+            let is_repeated = |at: usize, store: &StoreHandle| {
                 self.stores[..at].iter().any(|other| Arc::ptr_eq(other.store(), store.store()))
             };
-            if count == 0 || self.stores.iter().enumerate().any(|(at, store)| same(at, store)) {
+            if count == 0
+                || self.stores.iter().enumerate().any(|(at, store)| is_repeated(at, store))
+            {
                 let message = "a quorum lease requires a non-empty list of distinct stores";
                 return Err(StoreError::new(StoreErrorKind::Refused, message));
             }
+
             let mut votes = self.broadcast(|store| async move { store.check(deadline).await });
             votes.wait(deadline, |healthy, _| healthy.len() >= majority(count)).await;
             if votes.responses.len() < majority(count) {

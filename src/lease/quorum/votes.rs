@@ -38,7 +38,9 @@ impl<T: Send + 'static> Votes<T> {
         deadline: Instant,
         is_enough: impl Fn(&[T], usize) -> bool,
     ) {
-        let (needed, mut until) = (majority(self.pending.len()), deadline);
+        let needed = majority(self.pending.len());
+        let mut until = deadline;
+
         while self.responses.len() + self.pending.len() >= needed
             && !is_enough(&self.responses, self.pending.len())
             && let Ok(Some(response)) = timeout_at(until, self.pending.join_next()).await
@@ -55,6 +57,7 @@ impl<T: Send + 'static> Votes<T> {
                 Err(_) => {}
             }
         }
+
         self.pending.detach_all();
     }
 
