@@ -16,39 +16,55 @@ pub(super) async fn advance(
     name: &SequenceName,
     advance: Advance,
 ) -> Result<Advanced, Error> {
+    let admission =
+        if may_wait_for_disks(advance) { Some(skipping::enter(catalog).await?) } else { None };
+
     let owned = catalog.clone();
-    let must_wait = !advance.is_recovery && !advance.dry_run;
-    let entered = if must_wait { Some(skipping::enter(catalog).await?) } else { None };
-    let run = catalog.run(name, |mut operation| async move {
-        if !advance.is_recovery {
-            prepare_advance(&owned, &operation, advance).await?;
-        }
-        let advanced = if let Some(definition) = advance.recreate
-            && let Some(recreated) = operation.recreate(advance, definition).await?
-        {
-            recreated
-        } else {
-            let row = operation.existing().await?;
-            operation.check_ordinary(row.created)?;
-            operation.start_history(&row);
-            if must_wait {
-                warn_if_others_wait(&owned, operation.protocol.name(), &row, advance).await;
-            }
-            operation.advance(advance).await?
-        };
-        if !advance.dry_run {
-            let floor = (!advance.is_recovery && !advanced.recreated).then_some(advance.above);
-            owned.notify_above(&operation.protocol, floor, operation.deadline).await;
-        }
-        Ok(advanced)
-    });
-    let advanced = run.await?;
-    if let Some(entered) = entered {
+    let work = |operation| async move { apply_advance(&owned, operation, advance).await };
+    let advanced = catalog.run(name, work).await?;
+
+    if let Some(admission) = admission {
         if advance.recreate.is_some() && advanced.before.is_some() {
-            // A revival closes the entry of the drop.
-            entered.leave(vec![name.clone()]).await?;
+            // A revival closes the journal entry of the drop, which must survive a crash too.
+            admission.leave(vec![name.clone()]).await?;
         }
-        entered.cover(name).await?;
+        admission.cover(name).await?;
+    }
+    Ok(advanced)
+}
+
+fn may_wait_for_disks(advance: Advance) -> bool {
+    !advance.is_recovery && !advance.dry_run
+}
+
+/// Recreates or advances the sequence, and notifies its followers.
+async fn apply_advance(
+    catalog: &Catalog,
+    mut operation: Operation,
+    advance: Advance,
+) -> Result<Advanced, Error> {
+    if !advance.is_recovery {
+        prepare_advance(catalog, &operation, advance).await?;
+    }
+
+    let advanced = if let Some(definition) = advance.recreate
+        && let Some(recreated) = operation.recreate(advance, definition).await?
+    {
+        recreated
+    } else {
+        let row = operation.existing().await?;
+        operation.check_ordinary(row.created)?;
+        operation.start_history(&row);
+        if may_wait_for_disks(advance) {
+            warn_if_others_wait(catalog, operation.protocol.name(), &row, advance).await;
+        }
+        operation.advance(advance).await?
+    };
+
+    if !advance.dry_run {
+        let discards_all_buffers = advance.is_recovery || advanced.recreated;
+        let floor = if discards_all_buffers { None } else { Some(advance.above) };
+        catalog.notify_above(&operation.protocol, floor, operation.deadline).await;
     }
     Ok(advanced)
 }
@@ -64,8 +80,8 @@ async fn warn_if_others_wait(catalog: &Catalog, name: &SequenceName, row: &Row, 
     }
 
     let guard = catalog.store.guard();
-    let shared = guard.read_synced(name, row).await;
-    if guard.room(name, row, shared).is_some_and(|room| room.is_used_up_by(ids)) {
+    let on_disk = guard.read_synced(name, row).await;
+    if guard.room(name, row, on_disk).is_some_and(|room| room.is_used_up_by(ids)) {
         guard.warn_that_others_wait(name, ids);
     }
 }
@@ -78,17 +94,22 @@ async fn prepare_advance(
     operation: &Operation,
     advance: Advance,
 ) -> Result<(), Error> {
-    let (protocol, name) = (&operation.protocol, operation.protocol.name());
+    let protocol = &operation.protocol;
+    let name = operation.protocol.name();
     let position = if advance.dry_run {
         protocol.position(operation.deadline).await?
     } else {
         protocol.repaired_position(operation.deadline).await?
     };
     operation.check_passes_evidence(&position, advance)?;
+
     let verdict = position.evidence.verdict(position.row.as_ref());
-    if advance.recreate.is_none() || !matches!(verdict, Verdict::Dropped(_) | Verdict::DropLost) {
+    let is_dropped = matches!(verdict, Verdict::Dropped(_) | Verdict::DropLost);
+    if advance.recreate.is_none() || !is_dropped {
         return Ok(());
     }
+
+    // Reviving a sequence that has moved would let two stores issue the same IDs.
     if let Some(entry) = moves::read_move(catalog, name, &position.evidence.decisions).await? {
         return Err(blocked(name, if entry.is_open { MOVING } else { MOVED }));
     }
@@ -105,11 +126,14 @@ pub(super) async fn alter(
     max_value: Option<i64>,
 ) -> Result<Definition, Error> {
     clones::check_original(catalog).await?;
-    let entered = skipping::enter_if_declared(catalog).await?;
+    let admission = skipping::enter_if_declared(catalog).await?;
+
     let alter = |operation: Operation| async move {
         operation.protocol.repair(operation.deadline).await?;
         operation.alter(min_value, max_value).await
     };
     let definition = catalog.run(name, alter).await?;
-    entered.leave(Vec::new()).await.map(|()| definition)
+
+    admission.leave(Vec::new()).await?;
+    Ok(definition)
 }

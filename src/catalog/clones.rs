@@ -24,6 +24,7 @@ pub(crate) async fn check_original(catalog: &Catalog) -> Result<(), Error> {
     if standing(catalog).await? != Standing::PossibleClone {
         return Ok(());
     }
+
     let message = "this store may be a clone that shares the watermark store of its original, \
         so nothing was changed";
     let hint = format!(
@@ -62,7 +63,8 @@ async fn standing(catalog: &Catalog) -> Result<Standing, Error> {
     if !catalog.store.locations().claims() {
         return Ok(Standing::Original);
     }
-    let known = catalog.with_journal(|it| it.list(Kind::Original, WatermarkKind::Independent));
+    let known =
+        catalog.with_journal(|journal| journal.list(Kind::Original, WatermarkKind::Independent));
     let known = known.await?;
     let tags = moves::store_tags(catalog).await?;
 

@@ -86,7 +86,7 @@ impl Creation {
         }
 
         let waits: Vec<_> =
-            report.done.iter().map(|it| self.await_disk(catalog, &it.name)).collect();
+            report.done.iter().map(|created| self.await_disk(catalog, &created.name)).collect();
         try_join_all(waits).await?;
         Ok(report)
     }
@@ -111,7 +111,7 @@ impl Creation {
 
     #[boxed]
     async fn write(self, catalog: &Catalog, name: &SequenceName) -> Result<Created, Error> {
-        let (row, is_new) = if self.is_per_key {
+        let created = if self.is_per_key {
             per_key::create(catalog, name, self.definition).await?
         } else {
             let create = |operation: Operation| async move {
@@ -120,10 +120,10 @@ impl Creation {
             catalog.run(name, create).await?
         };
 
-        if !is_new {
-            self.check_existing(catalog, name.clone(), &row)?;
+        if !created.is_new {
+            self.check_existing(catalog, name.clone(), &created.row)?;
         }
-        Ok(Created { name: name.clone(), row, is_new })
+        Ok(created)
     }
 
     /// Fails unless the request accepts the sequence that already has its name.

@@ -16,13 +16,17 @@ use crate::store::{NodeStatus, Nodes, StoreError, StoreErrorKind};
 #[boxed]
 pub(crate) async fn await_sync(catalog: &Catalog, began: Instant) -> Result<(), Error> {
     let Some(before) = poll(catalog, &Nodes::default()).await? else { return Ok(()) };
+
+    // By default, a node lets its last sync become one and a half periods old.
     let periods = before.all.values().flatten().map(|node| node.plain_sync_period);
     let time = periods.max().unwrap_or(NodeStatus::DEFAULT_SYNC_PERIOD) * 3 / 2;
     if time.is_zero() {
         return Ok(());
     }
+
     log_wait(time);
     sleep(time).await;
+
     let elapsed = began.elapsed();
     let after = poll(catalog, &before).await?.unwrap_or_default();
     if may_have_crashed(&before, &after, elapsed) { Err(not_on_disk(catalog)) } else { Ok(()) }
@@ -45,7 +49,9 @@ pub(super) fn log_wait(time: Duration) {
 
 /// Asks the nodes until one responds. Returns `None` if the store has no nodes.
 async fn poll(catalog: &Catalog, previous: &Nodes) -> Result<Option<Nodes>, Error> {
-    let (store, end) = (catalog.store.store(), Instant::now() + catalog.timeout);
+    let store = catalog.store.store();
+    let end = Instant::now() + catalog.timeout;
+
     while let Some(request) = store.nodes(previous, Instant::now() + POLL_TIMEOUT) {
         let nodes = request.await;
         let is_final = match &nodes.refusal {
@@ -55,6 +61,7 @@ async fn poll(catalog: &Catalog, previous: &Nodes) -> Result<Option<Nodes>, Erro
         if is_final {
             return Ok(Some(nodes));
         }
+
         if Instant::now() >= end {
             let location = catalog.store.location_arc().clone();
             let unwatched = nodes.refusal.map(|source| Error::Unknown { location, source });
@@ -71,11 +78,16 @@ fn may_have_crashed(before: &Nodes, after: &Nodes, elapsed: Duration) -> bool {
     let status = |nodes: &Nodes, id: &Uuid| nodes.all.get(id).copied().flatten();
     // Both of a node's times are rounded down, and no node restarts within a second.
     let uptime = |node: NodeStatus| u64::try_from(node.seen - node.started + 1).unwrap_or(0);
-    let has_run = |id: &Uuid| status(after, id).is_some_and(|it| uptime(it) >= elapsed.as_secs());
-    let others: Vec<_> = after.all.keys().filter(|id| !has_run(id)).collect();
-    let mut gone_down =
-        others.iter().filter(|id| status(before, id).or(status(after, id)).is_some());
-    gone_down.any(|id| after.replicas < 2 || others.iter().any(|it| after.share_rows(**id, **it)))
+    let has_run_throughout =
+        |id: &Uuid| status(after, id).is_some_and(|node| uptime(node) >= elapsed.as_secs());
+    let interrupted: Vec<Uuid> =
+        after.all.keys().copied().filter(|id| !has_run_throughout(id)).collect();
+
+    interrupted.iter().any(|id| {
+        let was_seen_running = status(before, id).is_some() || status(after, id).is_some();
+        let shares_rows = |other: &Uuid| after.share_rows(*id, *other);
+        was_seen_running && (after.replicas < 2 || interrupted.iter().any(shares_rows))
+    })
 }
 
 pub(crate) fn not_on_disk(catalog: &Catalog) -> Error {

@@ -3,10 +3,10 @@
 
 use uuid::Uuid;
 
-use super::operation::Operation;
+use super::operation::{Operation, Outcome};
 use super::{Catalog, SequenceInfo, clones, moves, skipping};
 use crate::error::{Error, StopCause};
-use crate::evidence::{Kind, Verdict, refused};
+use crate::evidence::{Entry, Kind, Verdict, refused};
 use crate::protocol::{Position, Retry};
 use crate::runtime::boxed;
 use crate::store::{Change, Row};
@@ -19,19 +19,28 @@ pub(crate) const MOVED: &str = "the sequence was moved, so give its clients the 
 pub(crate) const MOVING: &str =
     "the move of the sequence is unfinished; run the same `move` command again";
 
+/// A sequence that has just been dropped.
+struct Retired {
+    info: SequenceInfo,
+    /// Whether this call recorded the drop in the journal, rather than finding it there.
+    is_first: bool,
+}
+
 pub(super) async fn drop_sequence(
     catalog: &Catalog,
     name: &SequenceName,
 ) -> Result<SequenceInfo, Error> {
     clones::check_original(catalog).await?;
+    // The final value must cover the IDs that a crash has lost, so any skip comes first (S25).
+    let admission = skipping::enter(catalog).await?;
+
     let owned = catalog.clone();
-    // S25: the final value must cover the IDs that a crash has lost.
-    let entered = skipping::enter(catalog).await?;
     let retire = |operation| async move { retire(&owned, &operation, Uuid::nil()).await };
     let dropped = catalog.run(name, retire).await;
+
     // An earlier drop may have been interrupted while it waited.
-    if dropped.as_ref().err().is_none_or(Error::is_dropped) {
-        entered.leave(Vec::new()).await?;
+    if dropped.is_ok() || dropped.as_ref().is_err_and(Error::is_dropped) {
+        admission.leave(Vec::new()).await?;
     }
     dropped
 }
@@ -43,23 +52,28 @@ pub(crate) async fn retire(
     operation: &Operation,
     target: Uuid,
 ) -> Result<SequenceInfo, Error> {
-    let (protocol, deadline) = (&operation.protocol, operation.deadline);
+    let protocol = &operation.protocol;
+    let deadline = operation.deadline;
     let result = operation.retire(target).await;
+
     // An earlier drop may have been interrupted before its notice.
     if result.is_ok() || result.as_ref().is_err_and(Error::is_dropped) {
         catalog.notify(protocol, deadline).await;
     }
-    let (info, is_first) = result?;
+    let Retired { info, is_first } = result?;
 
     // Of a drop and a move at the same time, at least one sees the other's entry.
     let decisions = protocol.read_decisions(deadline).await.map_err(Error::after_change)?;
-    if target.is_nil()
-        && decisions.target().is_some()
-        && (is_first
-            || moves::read_move(catalog, &info.name, &decisions)
-                .await?
-                .is_some_and(|it| it.is_open))
-    {
+    let is_own_move = !target.is_nil();
+    if is_own_move || decisions.target().is_none() {
+        return Ok(info);
+    }
+
+    let races_with_move = is_first
+        || moves::read_move(catalog, &info.name, &decisions)
+            .await?
+            .is_some_and(|entry| entry.is_open);
+    if races_with_move {
         // The move may have seen this drop too, so either result is possible in the new store.
         let message = format!("`{}` is being moved to another store", info.name);
         let hint = "it is dropped in this store, but the unfinished move may still put it into \
@@ -81,7 +95,9 @@ pub(crate) async fn repeat_drop(
     let catalog = Catalog { automatic: None, ..catalog.for_recovery() };
     let runner = catalog.clone();
     let repeat = runner.run(name, |operation| async move {
-        let (protocol, deadline) = (&operation.protocol, operation.deadline);
+        let protocol = &operation.protocol;
+        let deadline = operation.deadline;
+
         let Position { row, mut evidence, .. } = protocol.position(deadline).await?;
         if !has_confirmed {
             evidence.decisions = evidence.decisions.without_clones();
@@ -90,12 +106,15 @@ pub(crate) async fn repeat_drop(
             Verdict::DropLost => {}
             verdict => return Ok(matches!(verdict, Verdict::Dropped(_))),
         }
+
         protocol.publish_decisions(&evidence.decisions, deadline).await?;
         if let Some(target) = evidence.decisions.target() {
             moves::set_replaced(&catalog, Some(target)).await?;
         }
+
         let Some(row) = row else { return Ok(true) };
-        let (sequence, is_flagged) = (protocol.name(), operation.flag(row).await?.is_some());
+        let sequence = protocol.name();
+        let is_flagged = operation.flag(row).await?.is_some();
         catalog.notify(protocol, deadline).await;
         if is_flagged && !has_confirmed {
             tracing::warn!(%sequence, "dropped the sequence again, because its row lacked that");
@@ -106,55 +125,79 @@ pub(crate) async fn repeat_drop(
 }
 
 impl Operation {
-    /// Returns the dropped sequence, and whether this call has recorded the drop.
-    async fn retire(&self, target: Uuid) -> Result<(SequenceInfo, bool), Error> {
-        let (protocol, deadline, mut retry) =
-            (&self.protocol, self.deadline, Retry::until(self.deadline));
+    /// Records the drop in the journal, and then flags the row.
+    async fn retire(&self, target: Uuid) -> Result<Retired, Error> {
+        let protocol = &self.protocol;
+        let deadline = self.deadline;
+        let mut retry = Retry::until(deadline);
+
         loop {
-            let Position { row: found, evidence, stop } =
-                protocol.repaired_position(deadline).await?;
+            let before = protocol.repaired_position(deadline).await?;
             let row = self.existing().await?;
             // The watermark links the entry to the sequence after a restore into new tables.
             protocol.raise_unmoved(&row, deadline).await?;
-            let recorded = evidence.decisions.without_clones().drop();
-            let flagged = async {
-                let tag = recorded.map_or(target, |entry| entry.tag);
-                protocol.open_entry(Kind::Drop, tag, deadline).await?;
-                self.flag(row).await
-            };
-            let last = match flagged.await {
-                Ok(Some(last)) => last,
-                Ok(None) => {
-                    self.back_off(&mut retry).await?;
-                    continue;
-                }
-                // A client that may not write the row must not stop the sequence through the
-                // journal.
-                Err(error @ Error::Refused { .. }) if recorded.is_none() && target.is_nil() => {
-                    let undo = protocol.close_entry(Kind::Drop, target, deadline);
-                    return Err(undo.await.map_or_else(Error::after_change, |()| error));
-                }
-                Err(error) => return Err(error.after_change()),
+
+            let recorded = before.evidence.decisions.without_clones().drop();
+            let Some(last) = self.record_and_flag(row, recorded, target).await? else {
+                self.back_off(&mut retry).await?;
+                continue;
             };
             if last.timestamp != row.timestamp {
                 protocol.raise_watermarks(&last, deadline).await?;
             }
-            let found = found.map(|row| row.changed(Change::Retire));
-            let rollback = match stop.map(|stop| stop.cause.clone()) {
-                // S29: only watermarks that are read after the entry was written are final.
-                _ if protocol.locations.claims() => {
-                    let position =
-                        protocol.position(deadline).await.map_err(Error::after_change)?;
-                    position.evidence.verdict(Some(&last)).problem(Some(&last))
-                }
-                Some(StopCause::Retired) => {
-                    evidence.verdict(found.as_ref()).problem(found.as_ref())
-                }
-                cause => cause,
-            };
+
+            let rollback = self.find_lost_writes(before, &last).await?;
             let info =
                 SequenceInfo { rollback, ..SequenceInfo::new(protocol.name().clone(), &last) };
-            return Ok((info, recorded.is_none()));
+            return Ok(Retired { info, is_first: recorded.is_none() });
+        }
+    }
+
+    /// Opens the drop's journal entry, and [flags](Self::flag) the row. A drop that is already
+    /// `recorded` keeps its target.
+    async fn record_and_flag(
+        &self,
+        row: Row,
+        recorded: Option<Entry>,
+        target: Uuid,
+    ) -> Result<Option<Row>, Error> {
+        let tag = recorded.map_or(target, |entry| entry.tag);
+        let writes = async {
+            self.protocol.open_entry(Kind::Drop, tag, self.deadline).await?;
+            self.flag(row).await
+        };
+
+        match writes.await {
+            // A client that may not write the row must not stop the sequence through the journal.
+            Err(error @ Error::Refused { .. }) if recorded.is_none() && target.is_nil() => {
+                let undo = self.protocol.close_entry(Kind::Drop, target, self.deadline);
+                undo.await.map_err(Error::after_change)?;
+                Err(error)
+            }
+            result => result.map_err(Error::after_change),
+        }
+    }
+
+    /// Returns the evidence, if any, that IDs were issued beyond the `last` row of a dropped
+    /// sequence. `before` was read before the drop.
+    async fn find_lost_writes(
+        &self,
+        before: Position,
+        last: &Row,
+    ) -> Result<Option<StopCause>, Error> {
+        if self.protocol.locations.claims() {
+            // Only watermarks that are read after the entry was written are final (S29).
+            let after = self.protocol.position(self.deadline).await.map_err(Error::after_change)?;
+            return Ok(after.evidence.verdict(Some(last)).problem(Some(last)));
+        }
+
+        match before.stop.map(|stop| stop.cause.clone()) {
+            // The row lacked an earlier drop. Now that it has one, look for any other problem.
+            Some(StopCause::Retired) => {
+                let flagged = before.row.map(|row| row.changed(Change::Retire));
+                Ok(before.evidence.verdict(flagged.as_ref()).problem(flagged.as_ref()))
+            }
+            cause => Ok(cause),
         }
     }
 
@@ -162,7 +205,7 @@ impl Operation {
     /// `None` if the sequence has been recreated or lost.
     async fn flag(&self, mut row: Row) -> Result<Option<Row>, Error> {
         let mut retry = Retry::until(self.deadline);
-        while !row.retired && !self.try_change(&row, Change::Retire).await? {
+        while !row.retired && self.try_change(&row, Change::Retire).await? == Outcome::Conflict {
             self.back_off(&mut retry).await?;
             match self.protocol.read_and_complete(&mut retry).await? {
                 Some(found) if found.created == row.created => row = found,
@@ -180,6 +223,7 @@ impl Operation {
         self.protocol
             .publish_decisions(&evidence.decisions.without_clones(), self.deadline)
             .await?;
+
         if !evidence.decisions.was_never_dropped() {
             self.protocol
                 .close_entry(Kind::Drop, new.created.unwrap_or_default(), self.deadline)

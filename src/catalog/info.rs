@@ -27,7 +27,7 @@ pub struct SequenceInfo {
     /// Whether this is a [per-key sequence](crate::PerKeySequence). Its `timestamp` is then that of
     /// an unused key.
     pub per_key: bool,
-    /// The evidence that the sequence was rolled back, if there is any. IDs beyond `timestamp` may
+    /// The evidence that the sequence has lost writes, if there is any. IDs beyond `timestamp` may
     /// then have been issued, and clients refuse the sequence until `lseq recover` has moved it
     /// past the evidence. [`StopCause::Retired`] means that the row has lost a drop.
     pub rollback: Option<StopCause>,
@@ -120,8 +120,14 @@ impl Advance {
     ///
     /// A large jump is refused unless [`max_jump`](Self::max_jump) allows it.
     pub fn above(id: i64) -> Self {
-        let (max_jump, recreate, expected) = (None, None, None);
-        Self { above: id, max_jump, dry_run: false, recreate, is_recovery: false, expected }
+        Self {
+            above: id,
+            max_jump: None,
+            dry_run: false,
+            recreate: None,
+            is_recovery: false,
+            expected: None,
+        }
     }
 
     /// Allows the advance to skip up to `ids` IDs. Skipped IDs cannot be recovered.

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::read::inspect;
-use super::{Catalog, CorruptSequence, SequenceInfo};
+use super::{Catalog, CorruptSequence, Operation, SequenceInfo};
 use crate::error::Error;
 use crate::error::missing::KnownNames;
 use crate::protocol::{Creator, creation_grace};
@@ -24,7 +24,9 @@ pub fn sequences(
     page_size: u32,
 ) -> Pages<'_, Result<SequenceInfo, CorruptSequence>, Error> {
     let read = move |after: Option<_>| async move { catalog.list(after.as_ref(), page_size).await };
-    Pages::new(read, |listed| listed.as_ref().map_or_else(|corrupt| &corrupt.name, |it| &it.name))
+    Pages::new(read, |listed| {
+        listed.as_ref().map_or_else(|corrupt| &corrupt.name, |info| &info.name)
+    })
 }
 
 /// Lists the rows of the sequences, without comparing them.
@@ -64,6 +66,7 @@ pub(super) async fn list_missing(catalog: &Catalog) -> Result<Vec<SequenceName>,
         let (_, deadline) = catalog.begin().await?;
         tokio::time::sleep_until(creation_grace(deadline)).await;
     }
+
     // A listing is not linearizable, so confirm each candidate.
     let mut missing = Vec::new();
     for name in candidates {
@@ -84,12 +87,11 @@ pub async fn list_omitted(catalog: &Catalog) -> Result<Vec<SequenceName>, Error>
     if rows.len() < PAGE_SIZE as usize && !rows.iter().any(Listed::is_key) {
         return Ok(Vec::new());
     }
+
     let mut omitted = BTreeSet::new();
     for name in unrecorded_names(catalog).await? {
-        match catalog
-            .run(&name, |operation| async move { operation.read_and_complete().await })
-            .await
-        {
+        let read = |operation: Operation| async move { operation.read_and_complete().await };
+        match catalog.run(&name, read).await {
             Ok((Some(_), None)) => omitted.extend([name]),
             Ok(_) | Err(Error::IsKey { .. }) => {}
             Err(error) => return Err(error),
@@ -132,19 +134,27 @@ pub async fn list_lost(catalog: &Catalog) -> Result<Vec<SequenceName>, Error> {
 /// Rewrites lost creation records from the identities in their rows, and returns their number.
 /// This reads every key. On a cluster, use `Schema::plan`, which does not reset `created_at`.
 pub async fn restore_creations(catalog: &Catalog, dry_run: bool) -> Result<u64, Error> {
-    let (mut pages, mut count) = (rows_with_keys(catalog), 0);
+    let mut pages = rows_with_keys(catalog);
+    let mut count = 0;
     while let Some(page) = pages.next().await? {
         // S21: keys have no creation records.
         for Listed { name, row } in page.into_iter().filter(|listed| !listed.is_key()) {
             let Some(created) = row.ok().and_then(|row| row.created) else { continue };
+
             let restore = catalog.run(&name, |operation| async move {
-                let (protocol, deadline) = (&operation.protocol, operation.deadline);
-                Ok(protocol.read_creation(deadline).await?.is_none()
-                    && (dry_run
-                        || protocol.write_creation(created, None, deadline).await?
-                            == Creator::ThisCall))
+                let protocol = &operation.protocol;
+                let deadline = operation.deadline;
+                if protocol.read_creation(deadline).await?.is_some() {
+                    return Ok(0);
+                }
+                if dry_run {
+                    return Ok(1);
+                }
+
+                let creator = protocol.write_creation(created, None, deadline).await?;
+                Ok(u64::from(creator == Creator::ThisCall))
             });
-            count += u64::from(restore.await?);
+            count += restore.await?;
         }
     }
     Ok(count)

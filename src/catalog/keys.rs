@@ -86,9 +86,10 @@ impl KeyCatalog {
     /// # Errors
     ///
     /// [`Error::InvalidKey`], [`Error::NotAKey`], or [`Error::Stopped`] if the row is corrupt or
-    /// was rolled back.
+    /// has lost writes.
     pub async fn get(&self, key: &str) -> Result<Option<SequenceInfo>, Error> {
-        let KeyRead { operation, row, .. } = self.read(&Key::new(key)?, true).await?;
+        let is_read_only = true;
+        let KeyRead { operation, row, .. } = self.read(&Key::new(key)?, is_read_only).await?;
         let name = operation.protocol.name().clone();
         Ok((!row.is_absent_key()).then(|| SequenceInfo::new(name, &row)))
     }
@@ -98,7 +99,7 @@ impl KeyCatalog {
     ///
     /// # Errors
     ///
-    /// See [`get`](Self::get) and [`Catalog::advance`]. If the key was rolled back, the whole
+    /// See [`get`](Self::get) and [`Catalog::advance`]. If the key has lost writes, the whole
     /// sequence stops until it is recovered.
     pub async fn advance(&self, key: &str, advance: Advance) -> Result<Advanced, Error> {
         self.read(&Key::new(key)?, advance.dry_run).await?.advance(advance).await
@@ -135,23 +136,27 @@ impl KeyCatalog {
         KeyScan { keys: self.clone(), after: None }
     }
 
-    /// Reads a key and, unless the catalog is unchecked, compares it with its watermarks. A
-    /// rollback is published unless the caller `is_read_only`.
+    /// Reads a key and, unless the catalog is unchecked, compares it with its watermarks. Lost
+    /// writes are published unless the caller `is_read_only`.
     #[boxed]
     pub(crate) async fn read(&self, key: &Key, is_read_only: bool) -> Result<KeyRead, Error> {
         let protocol = Protocol::for_key(&self.parent, key)?;
         let deadline = deadline(self.catalog.timeout)?;
+
         let (row, lacks_watermark) = if !self.parent.is_checked {
             (protocol.read_key_ignoring_watermarks(deadline).await?, false)
         } else if is_read_only {
             protocol.check_stop()?;
             let Position { row, stop, .. } = protocol.position(deadline).await?;
-            stop.map_or(Ok(()), Err)?;
+            if let Some(stop) = stop {
+                return Err(stop.into());
+            }
             (protocol.state.check_read(None, row)?, false)
         } else {
             let (row, evidence) = protocol.read_key(deadline).await?;
             (row, !row.is_absent_key() && !protocol.locations.have_reached(&evidence, &row))
         };
+
         let operation = Operation { protocol, deadline, recorder: self.catalog.recorder.clone() };
         Ok(KeyRead { operation, row, lacks_watermark })
     }
@@ -189,6 +194,7 @@ pub(crate) struct KeyRead {
 impl KeyRead {
     pub(crate) async fn advance(self, advance: Advance) -> Result<Advanced, Error> {
         let Self { mut operation, row, lacks_watermark } = self;
+
         // Skipping the write path halves the cost of repeating an import.
         let planned = operation.plan_advance(&row, advance)?;
         if advance.dry_run || planned.after == row.timestamp.value {
@@ -197,8 +203,10 @@ impl KeyRead {
             }
             return Ok(planned);
         }
+
         operation.start_history(&row);
-        let (location, deadline) = (operation.protocol.state.location.clone(), operation.deadline);
+        let location = operation.protocol.state.location.clone();
+        let deadline = operation.deadline;
         runtime::detached(&location, deadline, async move { operation.advance(advance).await })
             .await
     }

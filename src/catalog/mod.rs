@@ -152,8 +152,8 @@ impl Catalog {
     ///
     /// # Errors
     ///
-    /// [`Error::NotFound`], [`Error::NotAdopted`], or [`Error::Stopped`] if the sequence was rolled
-    /// back, or was created but its row is missing or corrupt. [`evidence`](Self::evidence) reads
+    /// [`Error::NotFound`], [`Error::NotAdopted`], or [`Error::Stopped`] if the sequence has lost
+    /// writes, or was created but its row is missing or corrupt. [`evidence`](Self::evidence) reads
     /// such a sequence.
     pub async fn get<N>(&self, name: N) -> Result<SequenceInfo, Error>
     where
@@ -195,7 +195,7 @@ impl Catalog {
     ///
     /// - [`Error::JumpTooFar`] for an unconfirmed large jump, [`Error::InvalidOption`] for an
     ///   ID past the sequence's end, [`Error::NotFound`] or [`Error::Stopped`]: nothing was
-    ///   changed. A rolled-back sequence is refused unless the advance passes all its watermarks.
+    ///   changed. After lost writes, the advance must pass all of the sequence's watermarks.
     /// - [`Error::Unknown`]: the advance may take effect, now or later. Calling again is safe.
     pub async fn advance<N>(&self, name: N, advance: Advance) -> Result<Advanced, Error>
     where
@@ -230,8 +230,8 @@ impl Catalog {
     /// or a restore of the store.
     ///
     /// Generators with a [`Follower`](crate::Follower) are [notified](Self::notice_error) and stop.
-    /// All others still issue the IDs they have buffered. A rolled-back sequence is dropped too, so
-    /// check [`SequenceInfo::rollback`] before relying on the returned value.
+    /// All others still issue the IDs they have buffered. A sequence with lost writes is dropped
+    /// too, so check [`SequenceInfo::rollback`] before relying on the returned value.
     ///
     /// # Errors
     ///
@@ -310,8 +310,8 @@ impl Catalog {
     ///
     /// # Errors
     ///
-    /// [`Error::NotFound`], [`Error::NotPerKey`], or [`Error::Stopped`] if it was dropped, lost or
-    /// rolled back.
+    /// [`Error::NotFound`], [`Error::NotPerKey`], or [`Error::Stopped`] if it was dropped or has
+    /// lost writes.
     pub async fn keys<N>(&self, name: N) -> Result<KeyCatalog, Error>
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
@@ -320,7 +320,7 @@ impl Catalog {
     }
 
     /// Like [`keys`](Self::keys), but compares nothing with the watermarks, and so also works if
-    /// the sequence was dropped, lost or rolled back. To recover it, advance every key and then
+    /// the sequence was dropped or has lost writes. To recover it, advance every key and then
     /// call [`KeyCatalog::restore`].
     ///
     /// # Errors
@@ -348,7 +348,7 @@ impl Catalog {
     /// - [`Error::Refused`] if the records table is missing or unreadable, or more than 100,000
     ///   records cover the range.
     /// - [`Error::InvalidOption`] if the store does not support records, or for a per-key sequence.
-    /// - [`Error::Stopped`] for IDs beyond the row of a rolled-back sequence. Recover it first.
+    /// - [`Error::Stopped`] for IDs beyond a row that has lost writes. Recover it first.
     /// - [`Error::NotFound`] or [`Error::Unavailable`].
     pub async fn explain<N>(&self, name: N, ids: [i64; 2]) -> Result<Vec<Explained>, Error>
     where

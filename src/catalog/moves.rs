@@ -24,10 +24,12 @@ pub(crate) async fn read_move(
         result => result?,
     };
     let entry = entry.filter(|entry| !decisions.supersede_move(*entry)).or(decisions.arrival());
+    let entry = entry.filter(|entry| !entry.tag.is_nil());
+
     // A restore can bring back the entry of an earlier move, so the departure names the target.
-    let entry = entry.filter(|entry| decisions.target().is_none_or(|tag| tag == entry.tag));
-    let finished = decisions.target().map(|tag| Entry { tag, ..Entry::default() });
-    Ok(entry.filter(|entry| !entry.tag.is_nil()).or(finished))
+    let Some(target) = decisions.target() else { return Ok(entry) };
+    let finished = Entry { tag: target, ..Entry::default() };
+    Ok(Some(entry.filter(|entry| entry.tag == target).unwrap_or(finished)))
 }
 
 /// Returns the UUID by which the journal names this store.
@@ -55,13 +57,16 @@ pub(crate) async fn forget_move(catalog: &Catalog, name: &SequenceName) -> Resul
         if decisions.arrival().is_some() {
             protocol.close_entry(Kind::Arrival, Uuid::nil(), deadline).await?;
         }
+
         let has_left = decisions.target().is_some();
         if has_left {
             protocol.close_entry(Kind::Departure, Uuid::nil(), deadline).await?;
         }
         Ok(has_left)
     });
-    if forget.await? {
+    let had_departure = forget.await?;
+
+    if had_departure {
         for (name, lock) in locks(catalog).await?.iter().filter(|(_, lock)| lock.is_open) {
             catalog.set_entry(Kind::MoveLock, name, false, lock.tag).await?;
         }
@@ -80,9 +85,11 @@ pub(crate) async fn lock_name(catalog: &Catalog, run: Uuid) -> Result<SequenceNa
 #[boxed]
 pub(crate) async fn locks(catalog: &Catalog) -> Result<BTreeMap<SequenceName, Entry>, Error> {
     let tags = store_tags(catalog).await?;
-    let list = catalog.with_journal(|it| it.list(Kind::MoveLock, WatermarkKind::Independent));
+    let list =
+        catalog.with_journal(|journal| journal.list(Kind::MoveLock, WatermarkKind::Independent));
     let mut locks = list.await?;
     locks.retain(|name, _| tags.iter().any(|tag| name.as_str().starts_with(&tag.to_string())));
+
     for (name, own) in catalog.list_entries(Kind::MoveLock).await? {
         locks.entry(name).and_modify(|lock| *lock = own.max(*lock)).or_insert(own);
     }

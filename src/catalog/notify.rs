@@ -49,12 +49,16 @@ async fn post(
 
 /// Raises the sequence's floor in the journal. After a failure, followers must discard everything.
 async fn record_floor(protocol: &Protocol, floor: i64, deadline: Instant) -> Option<()> {
-    let (name, row) = (protocol.name(), protocol.state.row()?);
+    let name = protocol.name();
+    let row = protocol.state.row()?;
     let notices = protocol.store.notices()?.list_notices(deadline).await.ok()?;
+
     // The new notice replaces one that a follower may not have seen, so it must discard as much.
-    let discards_all =
-        |it: &Notice| it.kind == NoticeKind::Change && it.sequence == *name && !it.has_floor();
+    let discards_all = |notice: &Notice| {
+        notice.kind == NoticeKind::Change && notice.sequence == *name && !notice.has_floor()
+    };
     let floor = if notices.iter().any(discards_all) { row.timestamp.value } else { floor };
+
     let entry = Entry::of_floor(floor, &row);
     protocol.locations.journal(deadline).write(Kind::Floor, name, entry).await.ok()
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tokio::time::Instant;
 use uuid::Uuid;
 
+use super::creation::Created;
 use super::info::{Advance, Advanced, SequenceInfo};
 use crate::error::{Error, Stop, StopCause, invalid};
 use crate::evidence::Verdict;
@@ -22,6 +23,14 @@ pub(crate) struct Operation {
     pub(crate) recorder: MaybeRecorder,
 }
 
+/// The outcome of a conditional change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Outcome {
+    Applied,
+    /// Another client changed the sequence first.
+    Conflict,
+}
+
 impl Operation {
     /// Starts recording this operation in the history, as an incarnation that issues no IDs.
     pub(crate) fn start_history(&mut self, found: &Row) {
@@ -36,21 +45,24 @@ impl Operation {
         Ok(())
     }
 
-    /// Returns the sequence's row, and whether this call created it from `new`.
+    /// Creates the sequence with the row `new`, or returns the one that exists.
     #[boxed]
-    pub(crate) async fn create(&self, new: Row) -> Result<(Row, bool), Error> {
+    pub(crate) async fn create(&self, new: Row) -> Result<Created, Error> {
+        let name = self.protocol.name().clone();
+
         // S6: a majority can prove that a sequence exists, but proving absence needs every replica.
         if self.protocol.read_creation(self.deadline).await?.is_none()
             && let Some(row) = self.protocol.create(new, self.deadline).await?
         {
-            return Ok((row, true));
+            return Ok(Created { name, row, is_new: true });
         }
+
         let Position { evidence, .. } = self.protocol.repaired_position(self.deadline).await?;
         let row = self.existing().await?;
         if evidence.verdict(Some(&row)) == Verdict::DropLost {
             return Err(self.stopped(StopCause::Retired));
         }
-        Ok((row, false))
+        Ok(Created { name, row, is_new: false })
     }
 
     pub(crate) async fn existing(&self) -> Result<Row, Error> {
@@ -58,7 +70,7 @@ impl Operation {
     }
 
     /// Reads the row and creation record without validating them, so that operators can inspect a
-    /// stopped sequence.
+    /// stopped sequence. With a watermark store, this may complete a row that lacks its identity.
     pub(crate) async fn read_and_complete(&self) -> Result<(Option<Row>, Option<Uuid>), Error> {
         let row = self.protocol.read_and_complete(&mut Retry::until(self.deadline)).await?;
         Ok((row, self.protocol.read_creation(self.deadline).await?))
@@ -90,20 +102,27 @@ impl Operation {
         if stop.is_per_key {
             return Err(Error::KeyRequired { sequence: self.protocol.name().clone() });
         }
+
+        // Predict the row after the advance. No attempt has the highest UUID, so it stands for the
+        // new node and, if the sequence is recreated, for the new identity.
         let before = row.map_or(definition.initial_value(), |row| row.timestamp.value);
         let after = self.target(&definition, before, advance)?;
-        // No attempt has this UUID, so it stands for the new node and the new identity.
-        let mut result = Row::unused(definition, Uuid::max());
-        result.timestamp = LamportTimestamp::new(after, Uuid::max());
+        let mut predicted = Row::unused(definition, Uuid::max());
+        predicted.timestamp = LamportTimestamp::new(after, Uuid::max());
+
         let verdict = evidence.verdict(row.as_ref());
-        if let Some(row) = row.filter(|row| !row.retired && verdict != Verdict::DropLost) {
-            result.created = row.created;
-        }
-        let mut watermarks = evidence.applicable(row.as_ref()).map(|found| found.watermark);
-        if verdict == Verdict::InDoubt
-            || (verdict == Verdict::DropLost && advance.recreate.is_none())
-            || watermarks.any(|watermark| watermark.contradicts(Some(&result)))
+        if let Some(row) = row
+            && !row.retired
+            && verdict != Verdict::DropLost
         {
+            predicted.created = row.created;
+        }
+
+        let stays_dropped = verdict == Verdict::DropLost && advance.recreate.is_none();
+        let stays_behind = evidence
+            .applicable(row.as_ref())
+            .any(|found| found.watermark.contradicts(Some(&predicted)));
+        if verdict == Verdict::InDoubt || stays_dropped || stays_behind {
             return Err(stop.into());
         }
         Ok(())
@@ -116,9 +135,12 @@ impl Operation {
     #[boxed]
     pub(crate) async fn advance(&self, advance: Advance) -> Result<Advanced, Error> {
         let plan = |row: &Row| {
-            let (definition, before) = (row.definition(), row.timestamp.value);
+            let definition = row.definition();
+            let before = row.timestamp.value;
             let advanced = self.plan_advance(row, advance)?;
-            let (after, output) = (advanced.after, (advanced, *row));
+            let after = advanced.after;
+            let output = (advanced, *row);
+
             // S4: an advance that would change nothing writes nothing.
             if advance.dry_run || after == before {
                 return Ok(Plan::Keep(output));
@@ -126,11 +148,13 @@ impl Operation {
             if advance.expected.is_some_and(|expected| expected != row.timestamp) {
                 return Err(changed(self.protocol.name()));
             }
+
             // `after` lies beyond `before`, so there is an ID between them.
             let first = definition.ids_after(before, 1).map_or(after, |ids| ids.first());
             let fields = RecordFields { kind: RecordKind::Advanced, first, given: before };
             Ok(Plan::Move { value: after, output, fields })
         };
+
         let ((advanced, row), _) = self.protocol.propose(plan, self.deadline).await?;
         if !advance.dry_run {
             // S14: generators on this handle must discard buffered IDs up to the new floor.
@@ -142,7 +166,8 @@ impl Operation {
 
     /// Returns the effect that `advance` would have on `row`.
     pub(crate) fn plan_advance(&self, row: &Row, advance: Advance) -> Result<Advanced, Error> {
-        let (definition, before) = (row.definition(), row.timestamp.value);
+        let definition = row.definition();
+        let before = row.timestamp.value;
         let after = self.target(&definition, before, advance)?;
         Ok(Advanced::new((!row.is_absent_key()).then_some(before), after, &definition))
     }
@@ -150,11 +175,13 @@ impl Operation {
     /// Returns the value to advance to, which is never behind `before` (S4). Fails on an
     /// unconfirmed large jump (S12).
     fn target(&self, definition: &Definition, before: i64, advance: Advance) -> Result<i64, Error> {
-        let (above, end) = (advance.above, definition.end());
+        let above = advance.above;
+        let end = definition.end();
         if definition.is_beyond(above, end) {
             let message = format!("cannot advance beyond {above}: the sequence ends at {end}");
             return Err(invalid(message));
         }
+
         let after = definition.align(definition.furthest(before, above)).unwrap_or(before);
         let after = definition.furthest(before, after);
         let ids = definition.remaining(before).saturating_sub(definition.remaining(after));
@@ -176,15 +203,19 @@ impl Operation {
             let (row, creation) = self.read_and_complete().await?;
             // S22: only a recovery of its keys may recreate a per-key sequence.
             self.check_ordinary(creation)?;
-            if creation.is_none() && row.is_some() {
-                return Ok(None);
-            }
+
+            let awaits_adoption = creation.is_none() && row.is_some();
             let alive = row.filter(|row| !row.retired);
-            if alive.is_some_and(|row| row.created.is_none_or(|own| Some(own) == creation)) {
+            let is_intact =
+                alive.is_some_and(|row| row.created.is_none() || row.created == creation);
+            if awaits_adoption || is_intact {
                 return Ok(None);
             }
-            // A mismatch may be a concurrent recreation between its two writes, so let it finish.
-            if (alive.is_none() || Instant::now() >= grace_deadline)
+
+            // A live row with another identity than its creation record may belong to a concurrent
+            // recreation that is between its two writes, so let that finish.
+            let may_be_in_progress = alive.is_some() && Instant::now() < grace_deadline;
+            if !may_be_in_progress
                 && let Some(advanced) = self.try_recreate(advance, fallback, row, creation).await?
             {
                 return Ok(Some(advanced));
@@ -214,69 +245,86 @@ impl Operation {
         if advance.dry_run {
             return Ok(Some(advanced));
         }
+
         let new = self.new_row_at(after, definition)?;
         if creation.is_none() {
             self.end_drop(&new).await?;
             return Ok(self.protocol.create_unchecked(new, self.deadline).await?.map(|_| advanced));
         }
+
         // S30: once the drop has ended, a repair may put an older row into service. The watermark
         // store must by then cover the IDs that another system has issued in the meantime.
         if let Some(row) = row.as_mut().filter(|row| row.retired)
             && self.protocol.handle.has_independent_store()
         {
             if row.timestamp.value != after {
-                if !self.try_change(row, Change::Move { to: new.timestamp }).await? {
+                if self.try_change(row, Change::Move { to: new.timestamp }).await?
+                    == Outcome::Conflict
+                {
                     return Ok(None);
                 }
                 row.timestamp = new.timestamp;
             }
             self.protocol.raise_watermarks(row, self.deadline).await?;
         }
-        Ok(self.replace(row, creation, new).await?.then_some(advanced))
+
+        match self.replace(row, creation, new).await? {
+            Outcome::Applied => Ok(Some(advanced)),
+            Outcome::Conflict => Ok(None),
+        }
     }
 
     /// Gives the sequence the timestamp and identity of `new` if `row` and `creation` are
-    /// unchanged. Returns `false` on a conflict.
+    /// unchanged.
     #[boxed]
     pub(crate) async fn replace(
         &self,
         row: Option<Row>,
         creation: Option<Uuid>,
         new: Row,
-    ) -> Result<bool, Error> {
-        let (to, created) = (new.timestamp, new.created.unwrap_or_default());
+    ) -> Result<Outcome, Error> {
         let is_revival = row.is_none_or(|row| row.retired);
         if is_revival {
             self.end_drop(&new).await?;
         }
-        // S6: write the creation record first, so no client mistakes the new row for the old one.
-        let creator = self.protocol.write_creation(created, creation, self.deadline).await?;
-        let won = creator == Creator::ThisCall
-            && match row {
-                Some(row) => self.try_change(&row, Change::Revive { to, created }).await?,
-                None => {
-                    match self.protocol.insert(&new, self.deadline).await {
-                        Ok(()) => true,
-                        // A concurrent recreation won the race.
-                        Err(Error::Stopped(_)) => false,
-                        Err(error) => return Err(error),
-                    }
-                }
-            };
-        self.reconcile_creation_record().await?;
-        if won {
+
+        // Write the creation record first, so no client mistakes the new row for the old one (S6).
+        let created = new.created.unwrap_or_default();
+        let outcome = match self.protocol.write_creation(created, creation, self.deadline).await? {
+            Creator::ThisCall => self.replace_row(row, &new).await?,
+            Creator::Other => Outcome::Conflict,
+        };
+
+        self.match_creation_record_to_row().await?;
+        if outcome == Outcome::Applied {
             self.protocol.raise_watermarks(&new, self.deadline).await?;
         }
+
         // S30: a repair must also find the identity that replaces that of a revival.
         if is_revival || self.protocol.handle.has_independent_store() {
             self.confirm_revival().await.map_err(Error::after_change)?;
         }
-        Ok(won)
+        Ok(outcome)
+    }
+
+    /// Revives the `old` row as `new`, or inserts `new` if there is none.
+    async fn replace_row(&self, old: Option<Row>, new: &Row) -> Result<Outcome, Error> {
+        if let Some(old) = old {
+            let created = new.created.unwrap_or_default();
+            return self.try_change(&old, Change::Revive { to: new.timestamp, created }).await;
+        }
+
+        match self.protocol.insert(new, self.deadline).await {
+            Ok(()) => Ok(Outcome::Applied),
+            // A concurrent recreation won the race.
+            Err(Error::Stopped(_)) => Ok(Outcome::Conflict),
+            Err(error) => Err(error),
+        }
     }
 
     /// Updates the creation record to match the row. Concurrent recreations may each write a
     /// record, but only one writes the row.
-    async fn reconcile_creation_record(&self) -> Result<(), Error> {
+    async fn match_creation_record_to_row(&self) -> Result<(), Error> {
         let mut retry = Retry::until(self.deadline);
         loop {
             let (row, creation) = self.read_and_complete().await?;
@@ -300,21 +348,25 @@ impl Operation {
         loop {
             let row = self.existing().await?;
             let found = row.definition();
-            let bounds = (min.unwrap_or(found.min_value()), max.unwrap_or(found.max_value()));
-            let wanted = found.with_bounds(bounds.0, bounds.1)?;
+            let min = min.unwrap_or(found.min_value());
+            let max = max.unwrap_or(found.max_value());
+            let wanted = found.with_bounds(min, max)?;
             if !found.widens_to(&wanted) {
                 return Err(Error::NotWider { sequence: self.protocol.name().clone(), found });
             }
+
             if wanted != found {
                 self.recorder.alter(self.protocol.name(), &wanted);
+                let widen = Change::Widen { definition: wanted };
+                if self.try_change(&row, widen).await? == Outcome::Conflict {
+                    self.back_off(&mut retry).await?;
+                    continue;
+                }
             }
-            // An earlier call may have been interrupted before it recorded the bounds.
-            if wanted == found
-                || self.try_change(&row, Change::Widen { definition: wanted }).await?
-            {
-                return self.protocol.record_bounds(wanted, self.deadline).await.map(|()| wanted);
-            }
-            self.back_off(&mut retry).await?;
+
+            // Record even unchanged bounds, because an earlier call may have been interrupted here.
+            self.protocol.record_bounds(wanted, self.deadline).await?;
+            return Ok(wanted);
         }
     }
 
@@ -327,17 +379,23 @@ impl Operation {
     /// Applies `change` if the row still equals `row`, and returns whether it was applied. These
     /// changes are idempotent, so reading the row resolves an unknown outcome.
     #[boxed]
-    pub(crate) async fn try_change(&self, row: &Row, change: Change) -> Result<bool, Error> {
-        let (protocol, mut retry) = (&self.protocol, Retry::until(self.deadline));
-        let write =
-            protocol.write(&mut retry, |p, until| p.store.swap(p.name(), row, change, until));
-        let is_applied = write.await? == Swapped::Applied;
-        if is_applied || retry.doubt.is_none() {
-            return Ok(is_applied);
+    pub(crate) async fn try_change(&self, row: &Row, change: Change) -> Result<Outcome, Error> {
+        let mut retry = Retry::until(self.deadline);
+        let write = self.protocol.write(&mut retry, |protocol, until| {
+            protocol.store.swap(protocol.name(), row, change, until)
+        });
+        if write.await? == Swapped::Applied {
+            return Ok(Outcome::Applied);
         }
-        // S3: an earlier attempt may have been applied.
-        let (found, _) = self.read_and_complete().await?;
-        Ok(found.is_some_and(|found| shows(&found, row, change)))
+        if retry.doubt.is_none() {
+            return Ok(Outcome::Conflict);
+        }
+
+        // The write may have conflicted with an earlier attempt whose response was lost (S3).
+        match self.read_and_complete().await? {
+            (Some(found), _) if shows(&found, row, change) => Ok(Outcome::Applied),
+            _ => Ok(Outcome::Conflict),
+        }
     }
 }
 

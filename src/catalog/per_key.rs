@@ -1,6 +1,7 @@
 //! Creation and restoration of a per-key sequence's parent row.
 
-use super::operation::Operation;
+use super::creation::Created;
+use super::operation::{Operation, Outcome};
 use super::{Catalog, inventory};
 use crate::error::{Error, invalid};
 use crate::protocol::Retry;
@@ -8,13 +9,13 @@ use crate::runtime::boxed;
 use crate::store::Row;
 use crate::values::{Definition, Key, SequenceName};
 
-/// Returns the row named `name`, and whether this call created it.
+/// Creates a per-key sequence, or returns the sequence that already has its name.
 #[boxed]
 pub(super) async fn create(
     catalog: &Catalog,
     name: &SequenceName,
     definition: Definition,
-) -> Result<(Row, bool), Error> {
+) -> Result<Created, Error> {
     check_name(name)?;
     match catalog.get(name).await {
         Err(Error::NotFound { .. }) => check_prefix_is_free(catalog, name).await?,
@@ -78,9 +79,10 @@ impl Operation {
         loop {
             let (old, creation) = self.read_and_complete().await?;
             self.check_restorable(old, definition)?;
+
             let stored = old.map_or(definition, |old| old.definition());
             let new = Row::parent(stored, self.protocol.rng.creation()?);
-            if self.replace(old, creation, new).await? {
+            if self.replace(old, creation, new).await? == Outcome::Applied {
                 return Ok(());
             }
             self.back_off(&mut retry).await?;
@@ -94,7 +96,9 @@ impl Operation {
         expected: Definition,
     ) -> Result<(), Error> {
         let Some(row) = row else { return Ok(()) };
-        let (sequence, found) = (self.protocol.name().clone(), row.definition().to_strict());
+        let sequence = self.protocol.name().clone();
+        let found = row.definition().to_strict();
+
         // An earlier release may have recreated the parent as an ordinary sequence.
         if !row.is_per_key() && !row.retired {
             return Err(Error::NotPerKey { sequence });

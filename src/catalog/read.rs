@@ -19,20 +19,23 @@ pub(super) async fn get(catalog: &Catalog, name: &SequenceName) -> Result<Sequen
     catalog
         .run(name, |operation| async move {
             let mut read = operation.info().await;
-            let is_lost = matches!(
-                read,
-                Ok((_, Some(_))) | Err(Error::Stopped(_) | Error::NotAdopted { .. })
-            );
-            if is_lost && operation.protocol.repair(operation.deadline).await?.is_some() {
+            let may_have_lost_writes = match &read {
+                Ok((_, stop)) => stop.is_some(),
+                Err(error) => matches!(error, Error::Stopped(_) | Error::NotAdopted { .. }),
+            };
+            if may_have_lost_writes
+                && operation.protocol.repair(operation.deadline).await?.is_some()
+            {
                 read = operation.info().await;
             }
+
             let (info, stop) = read?;
             stop.map_or(Ok(info), |stop| Err(stop.into()))
         })
         .await
 }
 
-/// Like [`get`](Catalog::get), but reports a rollback in [`SequenceInfo::rollback`].
+/// Like [`get`](Catalog::get), but reports lost writes in [`SequenceInfo::rollback`].
 pub async fn inspect(catalog: &Catalog, name: &SequenceName) -> Result<SequenceInfo, Error> {
     catalog.run(name, |operation| async move { Ok(operation.info().await?.0) }).await
 }
@@ -49,6 +52,7 @@ pub async fn inspect_key(
             if !parent.per_key {
                 return Err(Error::NotPerKey { sequence: parent.name });
             }
+
             let unchecked = Arc::new(Parent::unchecked(operation.protocol, parent.definition));
             let position =
                 Protocol::for_key(&unchecked, &key)?.position(operation.deadline).await?;
@@ -67,6 +71,7 @@ pub(super) async fn is_per_key(catalog: &Catalog, name: &SequenceName) -> Result
     if let Some(identity) = read.await? {
         return Ok(Row::is_per_key_identity(identity));
     }
+
     let watermarks = catalog.store.read_watermarks(name, catalog.timeout).await?;
     Ok(watermarks.applicable(None).any(|found| found.watermark.row.is_per_key()))
 }
@@ -90,16 +95,22 @@ pub async fn last_known(
             (name, watermarks, Row::absent_key(row.definition()))
         }
     };
+
     let deadline = Instant::now() + OUTAGE_TIMEOUT;
     let reads = select_ok([
         catalog.store.store().read_quorum(&name, deadline),
         Box::pin(catalog.store.locations().independent_row(&watermarks, deadline)),
     ]);
-    let found = timeout_at(deadline, reads).await.ok().and_then(|read| read.ok()?.0);
+    let found = match timeout_at(deadline, reads).await {
+        Ok(Ok((row, _slower_read))) => row,
+        _ => None,
+    };
+
     let is_replaced = found.is_some_and(|row| row.retired || row.created != known.created);
     if is_replaced || state.check().is_err() {
         return None;
     }
+
     let is_further =
         |row: &Row| known.definition().is_beyond(row.timestamp.value, known.timestamp.value);
     Some(SequenceInfo::new(name.clone(), &found.filter(is_further).unwrap_or(known)))

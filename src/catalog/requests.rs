@@ -86,7 +86,7 @@ impl Catalog {
         Self { store: self.store.for_recovery(), ..self.clone() }
     }
 
-    /// S5: the sequence may have stopped on this catalog's handle.
+    /// Returns this catalog on a new handle, because a stop is permanent on the old one (S5).
     pub(crate) fn on_fresh_handle(&self) -> Self {
         Self { store: self.store.fresh(), ..self.clone() }
     }
@@ -137,7 +137,9 @@ impl Catalog {
 
     /// Closes every open entry of a kind that only the store keeps.
     pub(crate) async fn close_entries(&self, kind: Kind) -> Result<(), Error> {
-        for (name, entry) in self.list_entries(kind).await?.iter().filter(|(_, it)| it.is_open) {
+        for (name, entry) in
+            self.list_entries(kind).await?.iter().filter(|(_, entry)| entry.is_open)
+        {
             self.set_entry(kind, name, false, entry.tag).await?;
         }
         Ok(())

@@ -36,6 +36,7 @@ pub async fn await_skip_of(catalog: &Catalog, name: &SequenceName) -> Result<(),
         // This also covers the checks for reading, so the declaration is read once.
         catalog.check_settings(Access::Reserve).await?;
     }
+
     if let Admission { era: Some(_), delay, .. } = enter_for(catalog, Some(name)).await? {
         let all = async {
             while catalog.store.guard().may_skip_soon() {
@@ -58,20 +59,24 @@ pub(crate) async fn enter_for(
     catalog: &Catalog,
     name: Option<&SequenceName>,
 ) -> Result<Admission, Error> {
-    let (store, guard, began) = (&catalog.store, catalog.store.guard(), Instant::now());
+    let store = &catalog.store;
+    let guard = catalog.store.guard();
+    let began = Instant::now();
     if guard.has_nodes() {
         catalog.check_settings(Access::Read).await?;
     }
+
     let mut skip_began = None::<Instant>;
     while guard.is_declared() {
         let error = match store.active_guard(&catalog.entropy).admit(name) {
             Ok(None) => break,
             Ok(era) => {
-                let delay = skip_began.map_or(Duration::ZERO, |it| it.elapsed());
+                let delay = skip_began.map_or(Duration::ZERO, |since| since.elapsed());
                 return Ok(Admission { era, delay, ..Admission::without_era(catalog) });
             }
             Err(error) => error,
         };
+
         if skip_began.is_none() && guard.losses().is_some_and(|losses| losses.count > 0) {
             skip_began = Some(Instant::now());
             tracing::warn!(
@@ -80,7 +85,10 @@ pub(crate) async fn enter_for(
                  have skipped ahead, and that is on disk"
             );
         }
-        let limit = catalog.timeout + skip_began.map_or(Duration::ZERO, |_| 2 * guard.max_wait());
+
+        // A skip waits for the disks, so it gets time of its own.
+        let skip_time = if skip_began.is_some() { 2 * guard.max_wait() } else { Duration::ZERO };
+        let limit = catalog.timeout + skip_time;
         if !error.is_transient() || began.elapsed() >= limit {
             return Err(Error::from_read_error(store.location_arc().clone(), limit, error));
         }
@@ -122,9 +130,11 @@ impl Admission {
     /// S33: waits until a skip would find the sequence, and pass the value that it has now.
     #[boxed]
     pub(super) async fn cover(&self, name: &SequenceName) -> Result<(), Error> {
-        let (catalog, Some(era)) = (&self.catalog, self.era) else { return Ok(()) };
+        let Some(era) = self.era else { return Ok(()) };
+        let catalog = &self.catalog;
         let row = catalog.retry(&|until| catalog.store.store().read(name, until)).await;
         let row = row.map_err(Error::after_change)?.ok_or_else(|| not_on_disk(catalog))?;
+
         self.await_creation(name, row).await?;
         let guard = catalog.store.guard();
         guard.cover(era, name, &row).await.map_err(|NotOnDisk| not_on_disk(catalog))?;
@@ -134,8 +144,11 @@ impl Admission {
     /// S33: waits until the creation or revival of `row` is on disk. The wait has a task of its
     /// own, so that callers with a shorter timeout do not start it over forever.
     pub(crate) async fn await_creation(&self, name: &SequenceName, row: Row) -> Result<(), Error> {
-        let (catalog, Some(era)) = (&self.catalog, self.era) else { return Ok(()) };
-        let (owned, name) = (catalog.clone(), name.clone());
+        let Some(era) = self.era else { return Ok(()) };
+        let catalog = &self.catalog;
+
+        let owned = catalog.clone();
+        let name = name.clone();
         let deadline = Instant::now() + catalog.timeout + catalog.store.guard().max_wait();
         let wait = async move {
             let awaited = owned.store.guard().await_creation(era, &name, &row).await;
@@ -156,6 +169,7 @@ pub(crate) async fn await_disk(
     if guard.max_wait().is_zero() {
         names.clear();
     }
+
     let reads = names.into_iter().map(|name| async move {
         match catalog.retry(&|until| catalog.store.store().read(&name, until)).await {
             Err(error) if error.is_retryable() => Err(error),
@@ -165,5 +179,6 @@ pub(crate) async fn await_disk(
     });
     let rows = try_join_limited(CONCURRENT_READS, reads).await?;
     let rows: Vec<_> = rows.into_iter().flatten().collect();
+
     guard.await_disk(era, &rows).await.map_err(|NotOnDisk| not_on_disk(catalog))
 }

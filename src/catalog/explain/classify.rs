@@ -34,6 +34,13 @@ struct Claim<'a> {
     is_skipped: bool,
 }
 
+impl Claim<'_> {
+    /// Returns whether these are the IDs of a record of this kind, and not those that it skipped.
+    fn is(&self, kind: RecordKind) -> bool {
+        !self.is_skipped && self.record.kind == kind
+    }
+}
+
 /// Splits `span` into ranges that share a status. `value` is the row's current timestamp.
 pub(super) fn classify(
     records: &[Record],
@@ -45,19 +52,26 @@ pub(super) fn classify(
     let mut claims = claims(records, grid);
     claims.sort_by_key(|claim| claim.ids.from);
     let mut claims = claims.into_iter().peekable();
+
+    // Sweep through the span. The status cannot change between two edges, so the claims that cover
+    // the first ID after an edge decide it. Neighboring parts with the same status are merged.
     let mut covering: Vec<Claim<'_>> = Vec::new();
     let mut parts: Vec<(Span, IdStatus)> = Vec::new();
     let mut edges = evidence.edges(records, span).into_iter().peekable();
     while let Some(from) = edges.next() {
         let to = edges.peek().map_or(span.to, |next| next - 1);
-        covering.extend(std::iter::from_fn(|| claims.next_if(|claim| claim.ids.from <= from)));
+        while let Some(claim) = claims.next_if(|claim| claim.ids.from <= from) {
+            covering.push(claim);
+        }
         covering.retain(|claim| claim.ids.to >= from);
+
         let fate = evidence.status(from, &covering);
         match parts.last_mut() {
             Some((ids, last)) if *last == fate => ids.to = to,
             _ => parts.push((Span { from, to }, fate)),
         }
     }
+
     let explained = |(ids, fate)| Some(Explained { ids: grid.ids(ids)?, fate });
     parts.into_iter().filter_map(explained).collect()
 }
@@ -65,8 +79,10 @@ pub(super) fn classify(
 fn claims<'a>(records: &'a [Record], grid: &Grid) -> Vec<Claim<'a>> {
     let mut claims = Vec::new();
     for record in records {
-        let (from, to) = (grid.index(record.first), grid.index(record.last));
+        let from = grid.index(record.first);
+        let to = grid.index(record.last);
         claims.push(Claim { ids: Span { from, to }, record, is_skipped: false });
+
         let before = grid.index(record.before.value);
         if record.kind.is_write() && before + 1 < from {
             let ids = Span { from: before + 1, to: from - 1 };
@@ -74,6 +90,22 @@ fn claims<'a>(records: &'a [Record], grid: &Grid) -> Vec<Claim<'a>> {
         }
     }
     claims
+}
+
+/// Returns the reservations among the `claims` on one ID whose generator has not burned that ID.
+fn owners<'a>(claims: &[Claim<'a>]) -> Vec<&'a Record> {
+    let was_burned_by = |generator: Tag| {
+        claims.iter().any(|claim| {
+            claim.record.kind.is_unused() && Tag::of(claim.record.attempt) == generator
+        })
+    };
+
+    claims
+        .iter()
+        .filter(|claim| claim.is(RecordKind::Reserved))
+        .map(|claim| claim.record)
+        .filter(|record| !was_burned_by(Tag::of(record.attempt)))
+        .collect()
 }
 
 fn author(record: &Record) -> RecordAuthor {
@@ -84,22 +116,27 @@ impl<'a> Evidence<'a> {
     fn collect(records: &'a [Record], grid: &'a Grid, value: LamportTimestamp) -> Self {
         let mut given = BTreeMap::<Tag, Vec<_>>::new();
         let mut latest = BTreeMap::<Tag, &Record>::new();
-        let (mut applied, mut before) = (HashSet::from([value.node]), Vec::new());
+        let mut applied = HashSet::from([value.node]);
+        let mut before = Vec::new();
+
         for record in records {
             let tag = Tag::of(record.attempt);
             // A write with an unknown outcome is no evidence of progress.
             if record.kind != RecordKind::Doubt {
                 given.entry(tag).or_default().push((grid.index(record.given), record.at));
             }
+
             let known = latest.entry(tag).or_insert(record);
             if record.at > known.at {
                 *known = record;
             }
+
             if record.kind.is_write() {
                 applied.insert(record.before.node);
                 before.push((grid.index(record.before.value), record.before.node));
             }
         }
+
         for given in given.values_mut() {
             given.sort_unstable();
         }
@@ -109,54 +146,63 @@ impl<'a> Evidence<'a> {
 
     /// Returns the indexes at which the status may change.
     fn edges(&self, records: &[Record], span: Span) -> BTreeSet<i128> {
-        let ends = records.iter().flat_map(|record| {
-            let ends = [record.last, record.before.value, record.given];
-            let after = ends.map(|id| self.grid.index(id) + 1);
-            after.into_iter().chain([self.grid.index(record.first)])
-        });
-        let ends = ends.chain([self.grid.index(self.value.value) + 1]);
-        let inside = ends.filter(|edge| (span.from + 1..=span.to).contains(edge));
-        inside.chain([span.from]).collect()
+        let mut edges = BTreeSet::from([span.from, self.grid.index(self.value.value) + 1]);
+        for record in records {
+            edges.insert(self.grid.index(record.first));
+            for end in [record.last, record.before.value, record.given] {
+                edges.insert(self.grid.index(end) + 1);
+            }
+        }
+
+        edges.retain(|edge| (span.from..=span.to).contains(edge));
+        edges
     }
 
     /// Returns the status of the ID at `index`, given the claims that cover it.
     fn status(&self, index: i128, claims: &[Claim<'_>]) -> IdStatus {
-        let of = |kind| claims.iter().filter(move |c| !c.is_skipped && c.record.kind == kind);
-        let mut unused = claims.iter().filter(|claim| claim.record.kind.is_unused());
-        let was_burned_by = |tag| unused.clone().any(|claim| Tag::of(claim.record.attempt) == tag);
-        let owners = of(RecordKind::Reserved).map(|claim| claim.record);
-        let owners = owners.filter(|record| !was_burned_by(Tag::of(record.attempt)));
-        let mut owners: Vec<_> = owners.collect();
+        let mut owners = owners(claims);
         match owners[..] {
-            [] => {}
-            [owner] => return self.owned_status(index, owner),
+            [] => self.unowned_status(index, claims),
+            [owner] => self.owned_status(index, owner),
             _ => {
                 owners.sort_by_key(|record| record.at);
-                return IdStatus::Twice(owners.into_iter().map(author).collect());
+                IdStatus::Twice(owners.into_iter().map(author).collect())
             }
         }
-        let among: BTreeSet<_> = of(RecordKind::Among).map(|claim| author(claim.record)).collect();
+    }
+
+    /// Returns the status of an ID that no single generator is known to have kept.
+    fn unowned_status(&self, index: i128, claims: &[Claim<'_>]) -> IdStatus {
+        let shared = claims.iter().filter(|claim| claim.is(RecordKind::Among));
+        let among: BTreeSet<_> = shared.map(|claim| author(claim.record)).collect();
         if !among.is_empty() {
             return IdStatus::GivenAmong(among.into_iter().collect());
         }
-        if let Some(Claim { record, .. }) = unused.next() {
-            return IdStatus::Unused { by: author(record), why: record.kind };
+
+        if let Some(burned) = claims.iter().find(|claim| claim.record.kind.is_unused()) {
+            return IdStatus::Unused { by: author(burned.record), why: burned.record.kind };
         }
-        // S3: if the write was not applied, another client may own the IDs.
-        let was_applied = |c: &&Claim<'_>| {
-            c.record.kind != RecordKind::Doubt || self.applied.contains(&c.record.attempt)
-        };
-        if let Some(doubt) = of(RecordKind::Doubt).find(was_applied) {
+
+        // A write with an unknown outcome explains the ID only if it was applied. Otherwise,
+        // another client may own the ID (S3).
+        let applied = || claims.iter().filter(|claim| self.was_applied(claim.record));
+        if let Some(doubt) = applied().find(|claim| claim.is(RecordKind::Doubt)) {
             return IdStatus::Doubt(author(doubt.record));
         }
-        let is_skipped = |c: &&Claim<'_>| c.is_skipped || c.record.kind == RecordKind::Advanced;
-        if let Some(passed) = claims.iter().filter(was_applied).find(is_skipped) {
+        if let Some(passed) =
+            applied().find(|claim| claim.is_skipped || claim.is(RecordKind::Advanced))
+        {
             return IdStatus::Passed(author(passed.record));
         }
+
         if index > self.grid.index(self.value.value) {
             return IdStatus::NotReserved;
         }
         IdStatus::Unrecorded(self.last_writer(index))
+    }
+
+    fn was_applied(&self, record: &Record) -> bool {
+        record.kind != RecordKind::Doubt || self.applied.contains(&record.attempt)
     }
 
     /// Returns the status of an ID that exactly one generator reserved.

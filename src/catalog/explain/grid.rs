@@ -23,8 +23,10 @@ impl Grid {
         let definition = info.definition;
         let increment = definition.increment_by();
         let grid = Self { start: definition.start_value().into(), increment };
+
         let [low, high] = if ids[0] <= ids[1] { ids } else { [ids[1], ids[0]] };
         let (first, last) = if increment > 0 { (low, high) } else { (high, low) };
+
         // An adopted sequence may have issued IDs before its assumed start.
         let lowest = if info.defined { 0 } else { i128::MIN };
         // Round `first` up to the grid by rounding its predecessor down and adding one.

@@ -92,12 +92,16 @@ pub(super) async fn explain(
     if info.per_key {
         return Err(invalid(format!("`{name}` is per-key, and keys have no reservation records")));
     }
+
     let Some((grid, span)) = grid::Grid::of(&info, ids) else { return Ok(Vec::new()) };
     let is_past_row = |id: &i64| info.definition.is_beyond(*id, info.timestamp.value);
-    if let Some(cause) = info.rollback.clone().filter(|_| ids.iter().any(is_past_row)) {
+    if let Some(cause) = info.rollback.clone()
+        && ids.iter().any(is_past_row)
+    {
         // The row would show IDs that may have been issued as not reserved yet.
         return Err(catalog.store.track(&name).0.describe(cause).into());
     }
+
     let (rng, deadline) = catalog.begin().await?;
     let reader = read::Reader { records, name, grid, span, deadline };
     let found = catalog.store.retry_read(&rng, deadline, || Box::pin(reader.around())).await?;
@@ -105,6 +109,8 @@ pub(super) async fn explain(
     if !explained.iter().any(|part| matches!(part.fate, IdStatus::Unrecorded(_))) {
         return Ok(explained);
     }
+
+    // Earlier records may identify the client whose record is missing.
     let found =
         catalog.store.retry_read(&rng, deadline, || Box::pin(reader.before(&found))).await?;
     Ok(classify::classify(&found, &grid, info.timestamp, span))

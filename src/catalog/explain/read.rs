@@ -35,6 +35,7 @@ impl Reader<'_> {
         // A client's clock may be ahead.
         let days = stream::iter(first..=day(OsClock.time_of_day()).saturating_add(1));
         let mut reads = days.map(|day| self.read_day(day)).buffer_unordered(CONCURRENT_DAYS);
+
         let mut found = Vec::new();
         while let Some(records) = reads.next().await {
             found.extend(records?);
@@ -48,23 +49,28 @@ impl Reader<'_> {
     }
 
     async fn read_day(&self, day: u32) -> Result<Vec<Record>, StoreError> {
-        let (mut found, mut limit) = (Vec::new(), FIRST_PAGE_SIZE);
+        let mut found = Vec::new();
+        let mut limit = FIRST_PAGE_SIZE;
         let mut from = self.grid.id(self.span.from);
+
         loop {
             let request = RecordPage { day, from, is_rising: self.grid.is_ascending(), limit };
             let page = self.records.read_records(&self.name, request, self.deadline).await?;
-            let is_last = page.len() < limit as usize;
+
+            let is_last_page = page.len() < limit as usize;
             let is_beyond = |record: &Record| self.grid.index(record.first) > self.span.to;
-            let is_over = page.iter().all(is_beyond);
+            let is_past_span = page.iter().all(is_beyond);
             let next = page.last().map_or(from, |record| record.last);
             let has_moved = next != from;
             found.extend(page);
-            if is_last || is_over || !has_moved || found.len() > MAX_RECORDS {
+            if is_last_page || is_past_span || !has_moved || found.len() > MAX_RECORDS {
                 return Ok(found);
             }
+
             // Drop the records that the next page will repeat.
             found.retain(|record| record.last != next);
-            (from, limit) = (next, PAGE_SIZE);
+            from = next;
+            limit = PAGE_SIZE;
         }
     }
 
@@ -74,6 +80,7 @@ impl Reader<'_> {
         let is_after = |record: &&Record| self.grid.index(record.first) > self.span.to;
         let next = found.iter().filter(is_after).min_by_key(|record| self.grid.index(record.last));
         let last = next.map_or_else(|| day(OsClock.time_of_day()), |record| day(record.at));
+
         let mut all = found.to_vec();
         for day in [last, last.saturating_sub(1)] {
             let from = self.grid.id(self.span.from);
