@@ -18,7 +18,7 @@ use crate::failure::Failure;
 use crate::key_list::{CHUNK_BYTES, Chunk, Chunks, open_within};
 use crate::printer::Printer;
 use crate::progress::Progress;
-use crate::saved_list::{self, Entry};
+use crate::saved_list::{self, Entry, SavedKey};
 
 const FORMAT: u64 = 1;
 /// Enough for about 200,000 sequences.
@@ -67,6 +67,7 @@ pub(crate) fn open(path: &Path, timeout: Duration, printer: Printer) -> Result<B
     let mut progress = Progress::new(printer, "reading {msg}: {human_pos} lines");
     let file = open_within(path, timeout).map_err(unreadable);
     let on_progress = |lines| progress.update(lines, u64::MAX, path.display().to_string());
+
     file.and_then(|file| read(file, on_progress)).map_err(|problem| {
         Failure::usage(format!("{}: {problem}", path.display())).hint(
             "nothing was changed; pass an unmodified backup, or the JSON output of the `list` command",
@@ -78,6 +79,7 @@ pub(crate) fn read(mut input: impl Read, on_progress: impl FnMut(u64)) -> anyhow
     let mut start = Vec::new();
     input.by_ref().take(CHUNK_BYTES as u64).read_to_end(&mut start).map_err(unreadable)?;
     let input = start.as_slice().chain(input);
+
     if has_header(&start) { read_backup(input, on_progress) } else { read_list(input) }
 }
 
@@ -94,24 +96,28 @@ fn read_list(input: impl Read) -> anyhow::Result<Backup> {
     if bytes.len() as u64 > MAX_LIST_SIZE {
         return Err(unreadable(format_args!("it is larger than {} MiB", MAX_LIST_SIZE >> 20)));
     }
+
     let mut entries = saved_list::parse(&text::saved(&bytes).map_err(unreadable)?)?;
     let mut keys = BTreeMap::new();
-    for (name, definition, key, value) in saved_list::take_keys(&mut entries) {
-        let values = keys.entry(name).or_insert_with(|| KeyValues::new(definition));
+    for SavedKey { sequence, definition, key, value } in saved_list::take_keys(&mut entries) {
+        let values = keys.entry(sequence).or_insert_with(|| KeyValues::new(definition));
         values.as_mut().map_err(|error| error.clone())?.add(&key, value)?;
     }
+
     let keys = keys.into_iter().flat_map(|(name, values)| values.map(|values| (name, values)));
     Ok(Backup { entries, keys: keys.collect() })
 }
 
 fn read_backup(input: impl Read, mut on_progress: impl FnMut(u64)) -> anyhow::Result<Backup> {
-    let (mut chunks, mut parser) = (Chunks::new(input), Parser::default());
+    let mut chunks = Chunks::new(input);
+    let mut parser = Parser::default();
     while let Some(Chunk { text, first_line }) = chunks.read()? {
         for (number, line) in (first_line..).zip(text.lines()) {
             parser.line(line).map_err(|problem| anyhow!("line {number}: {problem}"))?;
         }
         on_progress(parser.lines);
     }
+
     ensure!(parser.has_ended, "the backup is cut short");
     Ok(parser.backup)
 }
@@ -129,9 +135,9 @@ impl Parser {
             return Ok(());
         }
         ensure!(!self.has_ended, "there is text after the end of the backup");
+
         let object: Value =
             serde_json::from_str(line).map_err(|error| anyhow!("invalid JSON: {error}"))?;
-        let Backup { entries, keys } = &mut self.backup;
         if self.lines == 0 {
             let format = &object["backup"];
             ensure!(*format == FORMAT, "this release cannot read format {format}");
@@ -140,22 +146,37 @@ impl Parser {
             ensure!(is_intact, "lines have been added to the backup or removed from it");
             self.has_ended = true;
         } else if let Some(key) = object["key"].as_str() {
-            let key = Key::new(key)?;
-            let value = object["value"].as_i64().context("`value` must be a 64-bit integer")?;
-            let owner = entries.last().map(|(name, _)| name);
-            let keys = keys.last_mut().filter(|(name, _)| Some(name) == owner);
-            let (_, values) = keys.context("a key must follow its per-key sequence")?;
-            values.add(&key, value)?;
+            self.add_key(key, &object["value"])?;
         } else {
-            let (name, saved) =
-                saved_list::entry(&object)?.context("expected a sequence or a key")?;
-            if let Some(saved) = saved.as_ref().ok().filter(|saved| saved.is_per_key) {
-                let values = KeyValues::new(saved.definition)?;
-                keys.push((name.clone(), values));
-            }
-            entries.push((name, saved));
+            self.add_sequence(&object)?;
         }
+
         self.lines += 1;
+        Ok(())
+    }
+
+    fn add_key(&mut self, key: &str, value: &Value) -> anyhow::Result<()> {
+        let key = Key::new(key)?;
+        let value = value.as_i64().context("`value` must be a 64-bit integer")?;
+
+        let latest_sequence = self.backup.entries.last().map(|(name, _)| name);
+        match self.backup.keys.last_mut() {
+            Some((owner, values)) if Some(&*owner) == latest_sequence => {
+                Ok(values.add(&key, value)?)
+            }
+            _ => Err(anyhow!("a key must follow its per-key sequence")),
+        }
+    }
+
+    fn add_sequence(&mut self, object: &Value) -> anyhow::Result<()> {
+        let (name, saved) = saved_list::entry(object)?.context("expected a sequence or a key")?;
+
+        if let Ok(saved) = &saved
+            && saved.is_per_key
+        {
+            self.backup.keys.push((name.clone(), KeyValues::new(saved.definition)?));
+        }
+        self.backup.entries.push((name, saved));
         Ok(())
     }
 }

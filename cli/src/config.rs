@@ -1,11 +1,8 @@
 //! The tables of the configuration file. The library reads its other keys.
 
-use std::borrow::Cow;
-
 use lamport_seq::__private::text::line_at;
 use lamport_seq::SequenceName;
 use lamport_seq::store::cql::scan::Column;
-use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 /// One entry of a table such as `[serve]`. The subcommand validates it.
@@ -50,8 +47,11 @@ impl Tables {
 }
 
 fn settings(text: &str, table: &DeTable<'_>) -> Result<Vec<Setting>, (usize, String)> {
-    let setting = |(key, value): (&Spanned<_>, &Spanned<DeValue<'_>>)| {
-        let (at, name): (usize, &Cow<'_, str>) = (key.span().start, key.get_ref());
+    let mut settings = Vec::new();
+    for (key, value) in table {
+        let at = key.span().start;
+        let name = key.get_ref();
+
         let values = match value.get_ref() {
             DeValue::Array(list) => list.iter().map(|one| scalar(one.get_ref())).collect(),
             one => scalar(one).map(|value| vec![value]),
@@ -59,9 +59,9 @@ fn settings(text: &str, table: &DeTable<'_>) -> Result<Vec<Setting>, (usize, Str
         let values = values.ok_or_else(|| {
             (at, format!("`{name}` must be a string, integer or boolean, or an array of those"))
         })?;
-        Ok(Setting { line: line_at(text, at), name: name.to_ascii_lowercase(), values })
-    };
-    table.iter().map(setting).collect()
+        settings.push(Setting { line: line_at(text, at), name: name.to_ascii_lowercase(), values });
+    }
+    Ok(settings)
 }
 
 /// Parses `[columns]`. Its keys are sequence names, so they are case-sensitive.
@@ -72,6 +72,7 @@ fn columns(table: &DeTable<'_>) -> Result<Vec<(SequenceName, Column)>, (usize, S
         let name =
             SequenceName::new(key.get_ref().as_ref()).map_err(|error| (at, error.to_string()))?;
         let invalid = |problem: &str| (at, format!("`{name}` in [columns]: {problem}"));
+
         let values = match value.get_ref() {
             DeValue::Table(_) => return Err(invalid("a name that contains a dot must be quoted")),
             DeValue::Array(list) if !list.is_empty() => &list[..],

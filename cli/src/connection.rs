@@ -14,10 +14,23 @@ use crate::lookup::Lookup;
 use crate::runner::Runner;
 
 /// The range of connect timeouts that the driver accepts.
-const CONNECT_TIMEOUT_RANGE: (Duration, Duration) =
-    (Duration::from_millis(100), Duration::from_secs(300));
+const MIN_CONNECT_TIMEOUT: Duration = Duration::from_millis(100);
+const MAX_CONNECT_TIMEOUT: Duration = Duration::from_secs(300);
 
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// What to do if the file of a SQLite store does not exist.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum IfMissing {
+    Create,
+    Fail,
+}
+
+impl IfMissing {
+    pub(crate) fn create_if(may_create: bool) -> Self {
+        if may_create { Self::Create } else { Self::Fail }
+    }
+}
 
 /// A store connection and its runtime.
 pub(crate) struct Connection {
@@ -27,9 +40,13 @@ pub(crate) struct Connection {
 }
 
 impl Connection {
-    /// Connects on `runner`. With `create`, a missing SQLite file is created.
-    pub(crate) fn on(runner: Runner, mut settings: Settings, create: bool) -> anyhow::Result<Self> {
-        settings.creates |= create;
+    /// Connects on `runner`.
+    pub(crate) fn on(
+        runner: Runner,
+        mut settings: Settings,
+        if_missing: IfMissing,
+    ) -> anyhow::Result<Self> {
+        settings.creates |= if_missing == IfMissing::Create;
         let store = store(&runner, &settings)?;
         Ok(Self { store, settings, runner: runner.into() })
     }
@@ -79,7 +96,8 @@ impl Connection {
 
 impl Drop for Connection {
     fn drop(&mut self) {
-        // S18, S19: the process is about to exit, possibly because of a rollback.
+        // The process is about to exit, possibly because it has found lost writes. Its pending
+        // watermarks may be the only evidence of them (S18, S19).
         self.wait(self.store.flush_watermarks(FLUSH_TIMEOUT));
     }
 }
@@ -92,14 +110,15 @@ pub(crate) fn store(runner: &Runner, settings: &Settings) -> anyhow::Result<Stor
 /// Connects to a cluster for CQL-specific operations.
 pub(crate) fn cluster(runner: &Runner, settings: &Settings) -> anyhow::Result<CqlStore> {
     let mut options = CqlOptions::from_url(&settings.url).map_err(connect_error)?;
-    options = options
-        .connect_timeout(runner.timeout.clamp(CONNECT_TIMEOUT_RANGE.0, CONNECT_TIMEOUT_RANGE.1));
+    options =
+        options.connect_timeout(runner.timeout.clamp(MIN_CONNECT_TIMEOUT, MAX_CONNECT_TIMEOUT));
     if let Some(password) = &settings.password.text {
         options = options.password(password);
     }
     if let Some(file) = &settings.password.file {
         options = options.password_file(file);
     }
+
     runner.wait(CqlStore::connect(options)).map_err(connect_error)
 }
 

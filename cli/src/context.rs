@@ -9,7 +9,7 @@ use std::time::Duration;
 use lamport_seq::__private::settings::{Config, Settings, URL_HINT, Watermarks};
 
 use crate::config::Tables;
-use crate::connection::Connection;
+use crate::connection::{Connection, IfMissing};
 use crate::countdown::Countdown;
 use crate::failure::Failure;
 use crate::lookup::Lookup;
@@ -41,12 +41,12 @@ pub(crate) struct Context {
 impl Context {
     /// Connects to the store. Creates the default store if needed, but no other.
     pub(crate) fn connect(&self) -> anyhow::Result<Connection> {
-        self.connect_or_create(false)
+        self.connect_or(IfMissing::Fail)
     }
 
-    /// Connects to the store. If `create` is set, creates the SQLite file if it is missing.
-    pub(crate) fn connect_or_create(&self, create: bool) -> anyhow::Result<Connection> {
-        let connection = self.connect_with(self.settings()?, create)?;
+    /// Like [`connect`](Self::connect), but can also create a configured SQLite file.
+    pub(crate) fn connect_or(&self, if_missing: IfMissing) -> anyhow::Result<Connection> {
+        let connection = self.connect_with(self.settings()?, if_missing)?;
         self.lookup.get_or_init(|| connection.lookup());
         Ok(connection)
     }
@@ -54,16 +54,16 @@ impl Context {
     /// Connects without creating anything, not even the default store. Otherwise a health check run
     /// from cron without `LSEQ_STORE` would pass against a new, empty file.
     pub(crate) fn connect_existing(&self) -> anyhow::Result<Connection> {
-        self.connect_with(self.existing_settings()?, false)
+        self.connect_with(self.existing_settings()?, IfMissing::Fail)
     }
 
-    /// Connects using `settings`. With `create`, a missing SQLite file is created.
+    /// Connects using `settings`.
     pub(crate) fn connect_with(
         &self,
         settings: Settings,
-        create: bool,
+        if_missing: IfMissing,
     ) -> anyhow::Result<Connection> {
-        Connection::on(self.runner(settings.timeout())?, settings, create)
+        Connection::on(self.runner(settings.timeout())?, settings, if_missing)
     }
 
     /// Starts logging and a runtime with one worker thread, which keeps the driver running while
@@ -85,12 +85,12 @@ impl Context {
 
     /// Resolves the connection settings, and prints a note if they select the default store.
     pub(crate) fn settings(&self) -> Result<Settings, Failure> {
-        self.with_watermarks(self.store_settings(true)?)
+        self.with_watermarks(self.store_settings(IfMissing::Create)?)
     }
 
     /// Resolves connection settings that never create the default store.
     pub(crate) fn existing_settings(&self) -> Result<Settings, Failure> {
-        self.with_watermarks(self.store_settings(false)?)
+        self.with_watermarks(self.store_settings(IfMissing::Fail)?)
     }
 
     /// Resolves the connection settings without printing a note, for worker processes.
@@ -106,9 +106,9 @@ impl Context {
         self.with_watermarks(Settings::of_other(url, "target", self.config()?)?)
     }
 
-    /// Like [`settings`](Self::settings), but without watermark locations. If it `creates` the
-    /// default store, that is always safe, because its path cannot be a typo.
-    pub(crate) fn store_settings(&self, creates: bool) -> Result<Settings, Failure> {
+    /// Like [`settings`](Self::settings), but without watermark locations. `if_missing` applies
+    /// only to the default store, which is safe to create because its path cannot be a typo.
+    pub(crate) fn store_settings(&self, if_missing: IfMissing) -> Result<Settings, Failure> {
         let config = self.config()?;
         if self.store.as_deref() == Some("") {
             return Err(Failure::usage("--store is empty").hint(URL_HINT));
@@ -116,6 +116,8 @@ impl Context {
         if let Some(settings) = Settings::of_store(config)? {
             return Ok(settings);
         }
+
+        let creates = if_missing == IfMissing::Create;
         let settings = Settings { creates, ..default_store::settings(config)? };
         // Printed even with `--quiet`: using the wrong store by accident issues duplicates.
         self.printer.important_note(&format!(
@@ -150,11 +152,13 @@ impl Context {
         if let Some(loaded) = self.file.get() {
             return Ok(loaded);
         }
+
         let mut config = Config::default();
         config.given_timeout = self.timeout;
         config.given.extend(self.store.clone().map(|url| ("store", url)));
         config.given.extend(self.watermarks.iter().flat_map(WatermarkFlags::values));
         config.load(self.config.as_deref())?;
+
         let tables = Tables::parse(config.file.as_ref().map_or("", |(_, text)| text));
         let tables = tables.map_err(|(at, problem)| config.problem_at(at, &problem))?;
         Ok(self.file.get_or_init(|| (config, tables)))
@@ -177,6 +181,7 @@ impl Context {
         }
         arguments
             .extend(self.watermarks.iter().flat_map(WatermarkFlags::arguments).map(Into::into));
+
         if self.printer.is_json() {
             arguments.push("--json".into());
         }

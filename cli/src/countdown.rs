@@ -43,14 +43,18 @@ impl Countdown {
         if now < *end && !delays_others {
             return;
         }
+
         *end = now + Duration::from_secs(seconds);
         clear();
         // A bar has only one line, which is too short for the message.
         self.printer.note(&format!("{message} (about {seconds} s)"));
-        let (end, mut bar) = (*end, Progress::new(self.printer, "{bar:32} {msg} s left"));
+
+        let end = *end;
+        let mut bar = Progress::new(self.printer, "{bar:32} {msg} s left");
         if !bar.is_enabled() {
             return;
         }
+
         let (stop, stopped) = mpsc::channel();
         let draw = move || {
             while stopped.recv_timeout(TICK) == Err(RecvTimeoutError::Timeout)

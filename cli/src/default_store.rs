@@ -1,4 +1,4 @@
-//! The store that the command uses if none is configured: a SQLite file in the user's data directory.
+//! The store that is used if none is configured: a SQLite file in the user's data directory.
 
 use std::env;
 use std::fs::DirBuilder;
@@ -18,6 +18,7 @@ pub(crate) fn settings(config: &Config) -> Result<Settings, Failure> {
             "no store is configured, and neither XDG_DATA_HOME nor HOME is an absolute path";
         return Err(Failure::usage(message).hint(URL_HINT));
     };
+
     let file = data.join("lseq/lseq.db");
     let Some(path) = file.to_str() else {
         let message = format!("the path {} is not UTF-8", file.display());
@@ -52,6 +53,7 @@ pub(crate) fn create_directory(settings: &Settings) -> Result<(), Failure> {
     let Some(dir) = settings.file().and_then(|file| Path::new(file).parent()) else {
         return Ok(());
     };
+
     let mut builder = DirBuilder::new();
     builder.recursive(true);
     #[cfg(unix)]

@@ -91,6 +91,7 @@ impl DefinitionArgs {
             Some(Column::Js) => builder.javascript_safe(),
             Some(Column::Bigint) | None => builder,
         };
+
         if let Some(id) = self.start {
             builder = builder.start_value(id);
         }

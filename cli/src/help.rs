@@ -36,9 +36,11 @@ fn summarize(command: Command) -> Command {
 
 /// Returns the template of the top-level page, because clap cannot group subcommands.
 fn template(cli: &Command) -> StyledStr {
-    let (header, literal) = (cli.get_styles().get_header(), cli.get_styles().get_literal());
+    let header = cli.get_styles().get_header();
+    let literal = cli.get_styles().get_literal();
     let names = cli.get_subcommands().map(Command::get_name);
     let width = names.map(str::len).max().unwrap_or_default();
+
     let mut page = StyledStr::from("{about-with-newline}\n{usage-heading} {usage}\n");
     // Writing to a string does not fail.
     for (heading, names) in GROUPS {
@@ -50,6 +52,7 @@ fn template(cli: &Command) -> StyledStr {
             let _ = writeln!(page, "  {literal}{name:width$}{literal:#}  {about}");
         }
     }
+
     let _ = write!(page, "\n{header}Options:{header:#}\n{{options}}{{after-help}}");
     page
 }

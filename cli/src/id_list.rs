@@ -12,12 +12,18 @@ pub(crate) fn parse(text: &str, range: [i64; 2]) -> Result<BTreeMap<i64, u32>, T
     let range = range[0].min(range[1])..=range[0].max(range[1]);
     let mut ids = BTreeMap::new();
     let mut id_column = None;
-    let (mut has_ids, mut below_header) = (false, false);
+    let mut has_ids = false;
+    let mut below_header = false;
+
     for row in Reader::new(separator(text)?).rows(text) {
         let row = row?;
         let mut cells = row.filled();
         let Some((column, cell)) = cells.next() else { continue };
-        below_header &= !row.follows_empty_row;
+        if row.follows_empty_row {
+            // What looked like the header was a title, so the real header may still follow.
+            below_header = false;
+        }
+
         let is_alone = cells.next().is_none() && id_column.is_none_or(|known| known == column);
         // Quotation marks remain if padding precedes them.
         let quoted = cell.strip_prefix('"').and_then(|cell| cell.strip_suffix('"'));
@@ -35,6 +41,7 @@ pub(crate) fn parse(text: &str, range: [i64; 2]) -> Result<BTreeMap<i64, u32>, T
         }
         id_column = Some(column);
     }
+
     // A failed export produces an empty list, which would make every ID look missing.
     if !has_ids {
         return Err(TableError::Table("the list contains no IDs".to_owned()));

@@ -16,7 +16,9 @@ const NOTE_INTERVAL: Duration = Duration::from_secs(10);
 /// none of them are done.
 pub(crate) fn progress_bar(printer: Printer) -> impl FnMut(u64, u64) + Send {
     let mut bar = Progress::new(printer, "{bar:32} {human_pos} of {human_len} {msg}, {eta} left");
-    let (mut noted, is_logged) = (Instant::now(), !io::stderr().is_terminal());
+    let is_logged = !io::stderr().is_terminal();
+    let mut noted = Instant::now();
+
     move |done, total| {
         bar.update(done, total, "keys");
         if is_logged && noted.elapsed() >= NOTE_INTERVAL {

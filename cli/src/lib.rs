@@ -91,6 +91,7 @@ fn parse() -> Result<Cli, clap::Error> {
         let end = arguments.iter().position(|word| word == "--").unwrap_or(arguments.len());
         arguments.insert(end, "--help".into());
     }
+
     let mut matches = command.try_get_matches_from_mut(arguments)?;
     Cli::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut command))
 }
@@ -100,6 +101,7 @@ fn run(cli: Cli) -> Exit {
     for (given, known) in variables::misspelled() {
         context.printer.warning(&format!("the variable {given} is ignored; did you mean {known}?"));
     }
+
     let has_key = cli.command.has_key();
     commands::run(cli.command, &context, help::command).unwrap_or_else(|error| {
         report::report(&lookup::explain(error, &context, has_key), &context, |exit| exit)

@@ -1,7 +1,5 @@
 //! Paginated output shared by `lseq list` and `lseq lease list`.
 
-use std::fmt::Write as _;
-
 use lamport_seq::__private::text::{visible, visible_name};
 use lamport_seq::{Catalog, Error, SequenceName};
 use serde_json::{Value, json};
@@ -62,9 +60,12 @@ pub(crate) fn print<L: Listed>(
     let is_json = context.printer.is_json();
     let mut catalog = connection.catalog();
     let mut after: Option<SequenceName> = None;
-    let (mut printed, mut problems) = (0, Problems::default());
+    let mut printed = 0;
+    let mut problems = Problems::default();
     let mut has_more_rows = true;
+
     loop {
+        // After the stored rows comes one more page, with the items that have lost theirs.
         let is_last = !has_more_rows;
         let page = if has_more_rows {
             connection.wait(L::page(&catalog, after.as_ref(), PAGE_SIZE))?
@@ -73,6 +74,7 @@ pub(crate) fn print<L: Listed>(
         };
         has_more_rows = page.len() >= PAGE_SIZE as usize;
         after = page.last().map(|(name, _)| name.clone());
+
         let mut lines = String::new();
         for (name, row) in page.iter().filter(|(name, _)| name.as_str().starts_with(prefix)) {
             if printed == limit {
@@ -81,27 +83,33 @@ pub(crate) fn print<L: Listed>(
             if printed == 0 && !is_json {
                 lines = Printer::heading(L::HEADING) + "\n";
             }
+            lines += &line(name, row, is_json);
             printed += 1;
+
             problems.corrupt += u64::from(row.is_err());
             if row.as_ref().is_ok_and(L::is_behind) {
                 problems.behind.push(name.clone());
             }
-            let shown = visible_name(name.as_str());
-            match row {
-                Ok(listed) if is_json => writeln!(lines, "{}", listed.object())?,
-                Ok(listed) => writeln!(lines, "{}  {shown}", listed.columns())?,
-                Err(problem) if is_json => {
-                    let object = json!({ (L::KIND): name.as_str(), "corrupt": problem });
-                    writeln!(lines, "{object}")?;
-                }
-                Err(problem) => writeln!(lines, "{}  {shown}: {}", L::CORRUPT, visible(problem))?,
-            }
         }
         Printer::lines(&lines)?;
+
         if is_last || printed == limit {
             return Ok(problems);
         }
         // Only the first page shares its timeout with connecting.
         catalog = catalog.timeout(connection.timeout());
+    }
+}
+
+fn line<L: Listed>(name: &SequenceName, row: &Result<L, String>, is_json: bool) -> String {
+    let shown = visible_name(name.as_str());
+    match row {
+        Ok(listed) if is_json => format!("{}\n", listed.object()),
+        Ok(listed) => format!("{}  {shown}\n", listed.columns()),
+        Err(problem) if is_json => {
+            let object = json!({ (L::KIND): name.as_str(), "corrupt": problem });
+            format!("{object}\n")
+        }
+        Err(problem) => format!("{}  {shown}: {}\n", L::CORRUPT, visible(problem)),
     }
 }

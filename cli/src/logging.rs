@@ -56,7 +56,8 @@ struct QuotedFields;
 
 impl<'w> FormatFields<'w> for QuotedFields {
     fn format_fields<R: RecordFields>(&self, writer: Writer<'w>, fields: R) -> fmt::Result {
-        let mut visitor = QuotingVisitor(DefaultVisitor::new(writer, true));
+        let is_line_empty = true;
+        let mut visitor = QuotingVisitor(DefaultVisitor::new(writer, is_line_empty));
         fields.record(&mut visitor);
         visitor.0.finish()
     }

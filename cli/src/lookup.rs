@@ -24,11 +24,9 @@ pub(crate) struct Lookup {
 /// whether the command needs a per-key sequence.
 pub(crate) fn explain(error: anyhow::Error, context: &Context, has_key: bool) -> anyhow::Error {
     let outermost = error.chain().next().and_then(|error| error.downcast_ref());
-    let (Some(Error::NotFound { sequence, .. }), Some(Lookup { store, runner })) =
-        (outermost, context.lookup.get())
-    else {
-        return error;
-    };
+    let Some(Error::NotFound { sequence, .. }) = outermost else { return error };
+    let Some(Lookup { store, runner }) = context.lookup.get() else { return error };
+
     let known = runner.wait(admin::known_names(&Catalog::new(store).timeout(READ_TIMEOUT)));
     Failure::refused(error.to_string()).hint(known.hint(sequence, has_key)).into()
 }
@@ -37,6 +35,7 @@ pub(crate) fn explain(error: anyhow::Error, context: &Context, has_key: bool) ->
 pub(crate) fn widening(error: &anyhow::Error, context: &Context) -> Option<String> {
     let Error::Exhausted { sequence, .. } = error.downcast_ref()? else { return None };
     let Lookup { store, runner } = context.lookup.get()?;
+
     let catalog = Catalog::new(store).timeout(READ_TIMEOUT);
     let target =
         runner.wait(Target { name: sequence.clone(), key: None }.resolve(&catalog)).ok()?;

@@ -41,6 +41,12 @@ impl Printer {
         Self { json, quiet, color }
     }
 
+    /// Returns a printer for errors that occur before the options have been parsed.
+    pub(crate) fn for_errors(json: bool) -> Self {
+        let quiet = false;
+        Self::new(json, quiet)
+    }
+
     pub(crate) fn is_json(self) -> bool {
         self.json
     }
@@ -106,6 +112,7 @@ impl Printer {
         if self.quiet {
             return;
         }
+
         let text = &secret::redact(text);
         if self.json {
             to_stderr(&format!("{}\n", json!({ kind: text })));
@@ -119,12 +126,15 @@ impl Printer {
     pub(crate) fn error(self, message: &str, causes: &[String], hints: &[String], exit: u8) {
         let message = secret::redact(message);
         let clean = |texts: &[String]| texts.iter().map(|text| secret::redact(text)).collect();
-        let (causes, hints): (Vec<String>, Vec<String>) = (clean(causes), clean(hints));
+        let causes: Vec<String> = clean(causes);
+        let hints: Vec<String> = clean(hints);
+
         if self.json {
             let hint = (!hints.is_empty()).then(|| hints.join("; "));
             let object = json!({ "error": message, "causes": causes, "hint": hint, "exit": exit });
             return to_stderr(&format!("{object}\n"));
         }
+
         let line =
             |color, label, text| format!("{} {}", paint(color, label, self.color), visible(text));
         let mut lines = vec![line(RED, "error:", &message)];

@@ -42,6 +42,7 @@ impl Progress {
         if !self.enabled || self.started.elapsed() < DISPLAY_DELAY {
             return;
         }
+
         let bar = self.bar.get_or_insert_with(|| {
             let style = ProgressStyle::with_template(self.template);
             let style = style.unwrap_or_else(|_| ProgressStyle::default_bar());

@@ -24,6 +24,7 @@ pub(crate) fn report(
         // A reader that exits early, such as `head`, is not an error.
         return Exit::Done;
     }
+
     let Diagnostic { exit, message, causes, hint } = Diagnostic::of(error);
     let exit = map_exit(exit);
     let hint = lookup::widening(error, context).or(hint);
@@ -58,16 +59,6 @@ impl Diagnostic {
 /// Adds this invocation's `--store`, `--config`, `--source` and watermark flags to the commands
 /// suggested in `hint`, so that they target the same databases when pasted.
 pub(crate) fn on_the_same_store(hint: &str, context: &Context) -> String {
-    let store = context.store.as_ref().map(|url| format!("--store {} ", shell_word(url)));
-    let config = context.config.as_ref().map(|file| {
-        let file = file.to_string_lossy();
-        format!("--config {} ", shell_word(&file))
-    });
-    let watermarks = context.watermarks.iter().flat_map(WatermarkFlags::arguments);
-    // Only `lseq init` accepts this value, and it would override the variable that a hint asks for.
-    let watermarks = watermarks.filter(|flag| !flag.eq_ignore_ascii_case("--watermark-store=off"));
-    let watermarks = watermarks.map(|flag| format!("{} ", shell_word(&flag)));
-    let options: String = [store, config].into_iter().flatten().chain(watermarks).collect();
     let mut hint = hint.to_owned();
     if let Some(urls) = context.source.get() {
         let sources: Vec<_> =
@@ -77,7 +68,27 @@ pub(crate) fn on_the_same_store(hint: &str, context: &Context) -> String {
             hint = hint.replace(&step, &format!("{step}{}", sources.concat()));
         }
     }
-    hint.replace("`lseq ", &format!("`lseq {options}"))
+
+    hint.replace("`lseq ", &format!("`lseq {}", store_options(context)))
+}
+
+/// Returns the flags that select the store and its watermarks, each followed by a space.
+fn store_options(context: &Context) -> String {
+    let mut options = Vec::new();
+    if let Some(url) = &context.store {
+        options.push(format!("--store {} ", shell_word(url)));
+    }
+    if let Some(file) = &context.config {
+        options.push(format!("--config {} ", shell_word(&file.to_string_lossy())));
+    }
+
+    for flag in context.watermarks.iter().flat_map(WatermarkFlags::arguments) {
+        // Only `lseq init` accepts `off`, and it would override the variable that a hint asks for.
+        if !flag.eq_ignore_ascii_case("--watermark-store=off") {
+            options.push(format!("{} ", shell_word(&flag)));
+        }
+    }
+    options.concat()
 }
 
 fn exit_of(error: &anyhow::Error) -> Exit {
@@ -92,6 +103,7 @@ fn exit_of(error: &anyhow::Error) -> Exit {
             _ => Exit::Refused,
         };
     }
+
     match error.downcast_ref::<Error>() {
         Some(error) if error.is_unknown() => Exit::Unknown,
         Some(error) if error.is_retryable() => Exit::Unavailable,
@@ -131,34 +143,9 @@ fn hint_of(error: &anyhow::Error) -> Option<String> {
     if let Some(error) = error.downcast_ref::<lamport_seq_migrate::Error>() {
         return error.hint().map(str::to_owned);
     }
-    let error = error.downcast_ref::<Error>()?;
-    let fallback = || {
-        let hint = match error {
-            Error::InvalidName(_) => {
-                "use 1 to 255 bytes of NFC-normalized UTF-8 without control characters"
-            }
-            Error::InvalidDefinition(_) => {
-                "options and defaults follow PostgreSQL's CREATE SEQUENCE; see `lseq create --help`"
-            }
-            Error::Contended { .. } => {
-                "nothing was changed; retry with fewer clients or a larger --block"
-            }
-            Error::Unknown { .. } => {
-                "retrying is safe: any IDs that were reserved are burned, never reissued"
-            }
-            Error::Unavailable { .. } => {
-                "nothing was changed; check the store's address and health, or increase --timeout"
-            }
-            Error::NotWider { .. } => {
-                "bounds can only be widened; create a new sequence for narrower bounds"
-            }
-            Error::TimedOut { .. } => "retry, or increase --timeout",
-            _ => return None,
-        };
-        Some(hint.to_owned())
-    };
-    // The library's hints for these two errors name Rust methods.
-    match error {
+
+    match error.downcast_ref::<Error>()? {
+        // The library's hints for these two errors name Rust methods.
         Error::JumpTooFar { .. } => {
             Some("this cannot be undone; pass `--yes` to confirm".to_owned())
         }
@@ -166,6 +153,33 @@ fn hint_of(error: &anyhow::Error) -> Option<String> {
             "{} shows its definition; pass `--if-not-exists` to accept an identical sequence",
             Suggestion::Status(sequence.as_str())
         )),
-        _ => error.hint().or_else(fallback),
+        error => error.hint().or_else(|| general_hint(error)),
     }
+}
+
+/// Returns a hint for an error that the library has no specific advice for.
+fn general_hint(error: &Error) -> Option<String> {
+    let hint = match error {
+        Error::InvalidName(_) => {
+            "use 1 to 255 bytes of NFC-normalized UTF-8 without control characters"
+        }
+        Error::InvalidDefinition(_) => {
+            "options and defaults follow PostgreSQL's CREATE SEQUENCE; see `lseq create --help`"
+        }
+        Error::Contended { .. } => {
+            "nothing was changed; retry with fewer clients or a larger --block"
+        }
+        Error::Unknown { .. } => {
+            "retrying is safe: any IDs that were reserved are burned, never reissued"
+        }
+        Error::Unavailable { .. } => {
+            "nothing was changed; check the store's address and health, or increase --timeout"
+        }
+        Error::NotWider { .. } => {
+            "bounds can only be widened; create a new sequence for narrower bounds"
+        }
+        Error::TimedOut { .. } => "retry, or increase --timeout",
+        _ => return None,
+    };
+    Some(hint.to_owned())
 }

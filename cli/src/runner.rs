@@ -41,7 +41,9 @@ impl Runner {
     /// Compiled once for each type of output, rather than for each future.
     fn wait_boxed<T>(&self, mut future: Pin<Box<dyn Future<Output = T> + '_>>) -> T {
         let mut output = None;
-        self.block_on(&mut |context| future.as_mut().poll(context).map(|it| output = Some(it)));
+        self.block_on(&mut |context| {
+            future.as_mut().poll(context).map(|value| output = Some(value))
+        });
         output.unwrap_or_else(|| unreachable!("the future has completed"))
     }
 

@@ -1,6 +1,7 @@
 //! Parses the saved output of `lseq --json list` or `lseq --json status`.
 
 use std::collections::BTreeMap;
+use std::str::FromStr;
 
 use anyhow::{Context as _, anyhow, bail, ensure};
 use lamport_seq::__private::text::line_at;
@@ -19,6 +20,7 @@ pub(crate) fn parse(text: &str) -> anyhow::Result<Vec<Entry>> {
     // Concatenated files keep their byte-order marks.
     let text = text.replace("\n\u{feff}", "\n");
     let mut values = Deserializer::from_str(&text).into_iter();
+
     let mut entries = Vec::new();
     while let Some(value) = values.next() {
         let objects = match value.map_err(|error| anyhow!("invalid JSON: {error}"))? {
@@ -30,28 +32,47 @@ pub(crate) fn parse(text: &str) -> anyhow::Result<Vec<Entry>> {
             entries.extend(entry(object).map_err(locate)?);
         }
     }
+
     ensure!(!entries.is_empty(), "the list contains no sequences");
     Ok(entries)
 }
 
+/// A key that a saved list shows as an ordinary sequence.
+pub(crate) struct SavedKey {
+    pub(crate) sequence: SequenceName,
+    pub(crate) definition: Definition,
+    pub(crate) key: Key,
+    pub(crate) value: i64,
+}
+
 /// Removes and returns the keys in a list from a release without per-key sequences, which shows
 /// each key as an ordinary sequence.
-pub(crate) fn take_keys(entries: &mut Vec<Entry>) -> Vec<(SequenceName, Definition, Key, i64)> {
+pub(crate) fn take_keys(entries: &mut Vec<Entry>) -> Vec<SavedKey> {
     let parents: BTreeMap<_, _> = entries
         .iter()
         .filter_map(|(name, state)| Some((name.clone(), *state.as_ref().ok()?)))
         .filter(|(_, saved)| saved.is_per_key && has_parent_value(saved))
         .collect();
-    let grid = |saved: &SavedSequence| {
+
+    let immutable_parts = |saved: &SavedSequence| {
         let definition = saved.definition;
         (definition.start_value(), definition.increment_by(), definition.is_strict())
     };
     let as_key = |(name, state): &Entry| {
         let (prefix, key) = Key::split(name.as_str())?;
         let (name, parent) = parents.get_key_value(&SequenceName::new(prefix).ok()?)?;
-        let saved = state.as_ref().ok().filter(|saved| grid(saved) == grid(parent))?;
-        Some((name.clone(), parent.definition, Key::new(key).ok()?, saved.value))
+        let saved = state.as_ref().ok()?;
+        if immutable_parts(saved) != immutable_parts(parent) {
+            return None;
+        }
+        Some(SavedKey {
+            sequence: name.clone(),
+            definition: parent.definition,
+            key: Key::new(key).ok()?,
+            value: saved.value,
+        })
     };
+
     let keys = entries.iter().filter_map(as_key).collect();
     entries.retain(|entry| as_key(entry).is_none());
     keys
@@ -67,6 +88,7 @@ pub(crate) fn entry(object: &Value) -> anyhow::Result<Option<Entry>> {
     if let Some(error) = object["error"].as_str() {
         bail!("the listing failed, so it may be incomplete: {error}");
     }
+
     let name = match object["sequence"].as_str() {
         Some(name) => SequenceName::new(name)?,
         None if object["note"].is_string() || object["warning"].is_string() => return Ok(None),
@@ -75,6 +97,7 @@ pub(crate) fn entry(object: &Value) -> anyhow::Result<Option<Entry>> {
     if !object["key"].is_null() {
         bail!("this is a key of `{name}`; pass keys as CSV with --keys");
     }
+
     if let Some(problem) = object["corrupt"].as_str() {
         return Ok(Some((name, Err(unusable(problem)))));
     }
@@ -82,6 +105,7 @@ pub(crate) fn entry(object: &Value) -> anyhow::Result<Option<Entry>> {
         // The value would pass for the last ID, although later ones were issued.
         return Ok(Some((name, Err(unusable(&format!("it has lost writes: {evidence}"))))));
     }
+
     let saved = state(object).map_err(|problem| anyhow!("sequence `{name}`: {problem}"))?;
     Ok(Some((name, Ok(saved))))
 }
@@ -97,6 +121,7 @@ fn state(object: &Value) -> anyhow::Result<SavedSequence> {
     };
     let flag =
         |key: &str| object[key].as_bool().with_context(|| format!("`{key}` must be true or false"));
+
     let definition = Definition::builder()
         .start_value(integer("start_value")?)
         .increment_by(integer("increment_by")?)
@@ -106,17 +131,11 @@ fn state(object: &Value) -> anyhow::Result<SavedSequence> {
         .build()?;
     // Clients open an adopted sequence with the default definition.
     let definition = if flag("defined")? { definition } else { Definition::default() };
+
     let mut saved = SavedSequence::new(integer("value")?, definition, flag("retired")?);
     saved.created = object["created"].as_str().and_then(|id| id.parse().ok());
-    let tag = |key: &str| match &object[key] {
-        Value::Null => Ok(None),
-        tag => tag
-            .as_str()
-            .and_then(|tag| tag.parse().ok())
-            .map(Some)
-            .with_context(|| format!("`{key}` must be a UUID")),
-    };
-    (saved.store_tag, saved.moved_to) = (tag("store_tag")?, tag("moved_to")?);
+    saved.store_tag = optional_uuid(object, "store_tag")?;
+    saved.moved_to = optional_uuid(object, "moved_to")?;
     saved.is_per_key = if object["per_key"].is_null() {
         // An ordinary sequence cannot reach this value without a writer.
         definition.is_strict() && has_parent_value(&saved) && object["node"] == NIL_NODE
@@ -124,6 +143,14 @@ fn state(object: &Value) -> anyhow::Result<SavedSequence> {
         flag("per_key")?
     };
     Ok(saved)
+}
+
+fn optional_uuid<T: FromStr>(object: &Value, key: &str) -> anyhow::Result<Option<T>> {
+    if object[key].is_null() {
+        return Ok(None);
+    }
+    let uuid = object[key].as_str().and_then(|text| text.parse().ok());
+    uuid.map(Some).with_context(|| format!("`{key}` must be a UUID"))
 }
 
 #[cfg(test)]

@@ -5,7 +5,8 @@ use lamport_seq::__private::text::{credentials, password_parameter};
 /// Redacts passwords that appear in the process arguments. Applied to every diagnostic.
 pub(crate) fn redact(text: &str) -> String {
     let arguments = std::env::args_os().skip(1);
-    arguments.fold(text.to_owned(), |text, it| redact_argument(text, &it.to_string_lossy()))
+    arguments
+        .fold(text.to_owned(), |text, argument| redact_argument(text, &argument.to_string_lossy()))
 }
 
 fn redact_argument(mut text: String, argument: &str) -> String {

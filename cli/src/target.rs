@@ -37,10 +37,12 @@ pub(crate) struct Target {
 impl Target {
     /// Splits a combined name. An existing ordinary sequence with that name takes precedence.
     pub(crate) async fn resolve(self, catalog: &Catalog) -> Result<Self, Error> {
-        let (None, Some((prefix, key))) = (&self.key, Key::split(self.name.as_str())) else {
+        if self.key.is_some() {
             return Ok(self);
-        };
+        }
+        let Some((prefix, key)) = Key::split(self.name.as_str()) else { return Ok(self) };
         let Ok(name) = SequenceName::new(prefix) else { return Ok(self) };
+
         let is_key = match catalog.get(&self.name).await {
             Err(Error::IsKey { .. }) => true,
             // Unlike `get`, this also recognizes a per-key sequence that has lost its row.

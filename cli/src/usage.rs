@@ -21,8 +21,10 @@ pub(crate) fn report(error: &clap::Error) -> Exit {
         ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => match error.print() {
             // A closed pipe, as in `lseq --help | head`, is not an error.
             Err(why) if why.kind() != io::ErrorKind::BrokenPipe => {
-                let (why, message) = ([why.to_string()], OutputError::from(why).to_string());
-                Printer::new(false, false).error(&message, &why, &[], Exit::Refused.code());
+                let causes = [why.to_string()];
+                let message = OutputError::from(why).to_string();
+                let is_json = false;
+                Printer::for_errors(is_json).error(&message, &causes, &[], Exit::Refused.code());
                 Exit::Refused
             }
             _ => Exit::Done,
@@ -32,21 +34,27 @@ pub(crate) fn report(error: &clap::Error) -> Exit {
             Exit::Usage
         }
         _ => {
-            let arguments = || std::env::args_os().skip(1);
-            let text = error.render().to_string();
-            let (message, mut hints) = split(&text);
-            let path = subcommand(arguments());
-            if let Some(hint) = alternative(error, &path) {
-                hints = vec![hint];
-            }
-            if hints.is_empty() {
-                hints.push(format!("`lseq{path} --help` shows details"));
-            }
-            let printer = Printer::new(wants_json(arguments()), false);
-            printer.error(&message, &[], &hints, Exit::Usage.code());
+            print_mistake(error);
             Exit::Usage
         }
     }
+}
+
+fn print_mistake(error: &clap::Error) {
+    let arguments = || std::env::args_os().skip(1);
+    let text = error.render().to_string();
+    let (message, mut hints) = split(&text);
+
+    let path = subcommand(arguments());
+    if let Some(hint) = alternative(error, &path) {
+        hints = vec![hint];
+    }
+    if hints.is_empty() {
+        hints.push(format!("`lseq{path} --help` shows details"));
+    }
+
+    let printer = Printer::for_errors(wants_json(arguments()));
+    printer.error(&message, &[], &hints, Exit::Usage.code());
 }
 
 /// Returns a hint for an unknown word whose intent is clear. clap only suggests similar spellings.
@@ -65,6 +73,7 @@ fn alternative(error: &clap::Error, path: &str) -> Option<String> {
                 .then(|| "`cargo install --locked --path cli` installs every subcommand".into()),
         };
     }
+
     let ContextValue::String(option) = error.get(ContextKind::InvalidArg)? else { return None };
     match (path, option.as_str()) {
         (" alloc", "-n") => Some(COUNT_HINT.into()),
@@ -99,7 +108,8 @@ fn wants_json(arguments: impl Iterator<Item = OsString>) -> bool {
 /// Returns the subcommand path with a leading space, such as `" lease run"`.
 fn subcommand(arguments: impl Iterator<Item = OsString>) -> String {
     let cli = Cli::command();
-    let (mut command, mut path) = (&cli, String::new());
+    let mut command = &cli;
+    let mut path = String::new();
     for argument in arguments {
         if let Some(child) = argument.to_str().and_then(|name| command.find_subcommand(name)) {
             command = child;
@@ -114,6 +124,7 @@ fn split(text: &str) -> (String, Vec<String>) {
     let mut paragraphs = text.split("\n\n");
     let message = one_line(paragraphs.next().unwrap_or_default());
     let message = message.strip_prefix("error: ").unwrap_or(&message).to_owned();
+
     let mut hints = Vec::new();
     for paragraph in paragraphs {
         if paragraph.trim_start().starts_with("tip: ") {

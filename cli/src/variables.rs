@@ -13,7 +13,8 @@ pub(crate) fn misspelled() -> impl Iterator<Item = (String, String)> {
     env::vars_os().filter_map(|(name, _)| {
         let given = name.into_string().ok().filter(|name| name.starts_with("LSEQ"))?;
         let known = KEYS.iter().chain(&OTHERS).map(|key| format!("LSEQ_{}", key.to_uppercase()));
-        let (distance, known) = known.map(|it| (strsim::osa_distance(&given, &it), it)).min()?;
+        let (distance, known) =
+            known.map(|name| (strsim::osa_distance(&given, &name), name)).min()?;
         (1..=2).contains(&distance).then_some((given, known))
     })
 }

@@ -4,7 +4,7 @@ use lamport_seq::__private::Suggestion;
 use lamport_seq::{Advance, Advanced, Catalog};
 use serde_json::json;
 
-use crate::connection::Connection;
+use crate::connection::{Connection, IfMissing};
 use crate::context::Context;
 use crate::definition::{self, DefinitionArgs};
 use crate::failure::Failure;
@@ -49,31 +49,15 @@ impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let target = self.target.parse()?;
         let advance = self.advance()?;
-        let connection = context.connect_or_create(self.recreate && !self.dry_run)?;
+
+        let connection =
+            context.connect_or(IfMissing::create_if(self.recreate && !self.dry_run))?;
         let target = connection.wait(target.resolve(&connection.catalog()))?;
         let catalog = connection.catalog();
         let advanced = self.apply(&connection, &catalog, &target, advance)?;
-        let has_moved = match advanced.before {
-            Some(before) => before != advanced.after,
-            None => advanced.next != Some(advanced.definition.start_value()),
-        };
-        let changed = advanced.recreated || has_moved;
-        let before = advanced.before.map_or("no row".to_owned(), |value| value.to_string());
-        let next = advanced.next.map_or("no IDs remain".to_owned(), |id| format!("next ID {id}"));
+        self.print(context, &target, &advanced)?;
+
         let definition = advanced.definition;
-        let recreated =
-            if advanced.recreated { format!(", recreated: {definition}") } else { String::new() };
-        let object = json!({
-            "before": advanced.before,
-            "after": advanced.after,
-            "next": advanced.next,
-            "changed": changed && !self.dry_run,
-            "recreated": advanced.recreated && !self.dry_run,
-            "dry_run": self.dry_run,
-        });
-        let object = definition::merge([target.object(), object, json!(definition)]);
-        let text = format!("{target}: {before} -> {}, {next}{recreated}", advanced.after);
-        super::check_output(context.printer.answer(text, &object), !self.dry_run)?;
         let ignored = self.definition.differences(&definition).join(", ");
         if !ignored.is_empty() {
             context.printer.warning(&format!(
@@ -81,21 +65,46 @@ impl Args {
                  `lseq alter` can widen the bounds"
             ));
         }
-        let note = match (changed, self.dry_run) {
-            (false, _) => "the sequence is already past that ID; nothing was changed",
-            (true, true) => "nothing was changed: this was a dry run",
-            (true, false) if target.key.is_some() => "all clients continue from the new value",
-            (true, false) if advanced.recreated => {
-                "running servers resume within 5 s; restart other clients, \
-                 which may still issue IDs of the old sequence"
-            }
-            (true, false) => {
-                "running servers discard their buffered IDs within 5 s; restart other clients, \
-                 which may still issue earlier IDs"
-            }
-        };
-        super::report_notice(context, &catalog, note);
+
+        super::report_notice(context, &catalog, self.effect_on_clients(&target, &advanced));
         Ok(())
+    }
+
+    fn print(&self, context: &Context, target: &Target, advanced: &Advanced) -> anyhow::Result<()> {
+        let definition = advanced.definition;
+        let before = advanced.before.map_or("no row".to_owned(), |value| value.to_string());
+        let next = advanced.next.map_or("no IDs remain".to_owned(), |id| format!("next ID {id}"));
+        let recreated =
+            if advanced.recreated { format!(", recreated: {definition}") } else { String::new() };
+        let text = format!("{target}: {before} -> {}, {next}{recreated}", advanced.after);
+
+        let object = json!({
+            "before": advanced.before,
+            "after": advanced.after,
+            "next": advanced.next,
+            "changed": is_change(advanced) && !self.dry_run,
+            "recreated": advanced.recreated && !self.dry_run,
+            "dry_run": self.dry_run,
+        });
+        let object = definition::merge([target.object(), object, json!(definition)]);
+
+        super::check_output(context.printer.answer(text, &object), !self.dry_run)
+    }
+
+    fn effect_on_clients(&self, target: &Target, advanced: &Advanced) -> &'static str {
+        if !is_change(advanced) {
+            "the sequence is already past that ID; nothing was changed"
+        } else if self.dry_run {
+            "nothing was changed: this was a dry run"
+        } else if target.key.is_some() {
+            "all clients continue from the new value"
+        } else if advanced.recreated {
+            "running servers resume within 5 s; restart other clients, \
+             which may still issue IDs of the old sequence"
+        } else {
+            "running servers discard their buffered IDs within 5 s; restart other clients, \
+             which may still issue earlier IDs"
+        }
     }
 
     fn apply(
@@ -111,6 +120,7 @@ impl Args {
             let hint = format!("nothing was changed; run {}", Suggestion::Recover);
             return Err(Failure::refused(message).hint(hint).into());
         }
+
         let Some(key) = key else { return Ok(connection.wait(catalog.advance(name, advance))?) };
         let keys = connection.wait(catalog.keys(name))?;
         let advanced = connection.wait(keys.advance(key.as_str(), advance))?;
@@ -125,6 +135,7 @@ impl Args {
         if self.dry_run {
             advance = advance.dry_run();
         }
+
         if self.recreate {
             advance = advance.recreate(self.definition.build()?);
         } else if self.definition.is_given() {
@@ -134,4 +145,13 @@ impl Args {
         }
         Ok(advance)
     }
+}
+
+/// Returns whether the advance changes the store, or would if it were not a dry run.
+fn is_change(advanced: &Advanced) -> bool {
+    let has_moved = match advanced.before {
+        Some(before) => before != advanced.after,
+        None => advanced.next != Some(advanced.definition.start_value()),
+    };
+    advanced.recreated || has_moved
 }

@@ -8,7 +8,7 @@ use lamport_seq::__private::{Declaration, admin, wait_for_room};
 use lamport_seq::{Definition, Error, IdRange, Key, PerKeySequence, Sequence};
 use serde_json::json;
 
-use crate::connection::Connection;
+use crate::connection::{Connection, IfMissing};
 use crate::context::Context;
 use crate::definition;
 use crate::exit::Exit;
@@ -82,14 +82,18 @@ impl Args {
             Failure::usage("--count times --workers is more IDs than any sequence has")
                 .hint("nothing was changed; use smaller numbers")
         })?;
-        if let Some(block) = self.block.filter(|block| self.count == 1 && *block > 1) {
+        if let Some(block) = self.block
+            && block > 1
+            && self.count == 1
+        {
             context.printer.warning(&format!(
                 "this allocates one ID, because --block only limits the size of each reservation; \
                  for a block of IDs, replace it with `--range --count {block}`"
             ));
         }
+
         let history = self.history.as_deref().map(History::start).transpose()?;
-        let connection = context.connect_or_create(self.create)?;
+        let connection = context.connect_or(IfMissing::create_if(self.create))?;
         if !self.create && lost_writes::check_locations(&connection).is_err() {
             context.printer.warning(
                 "the configured watermark directory was not found, so it holds no evidence of \
@@ -97,6 +101,7 @@ impl Args {
             );
         }
         connection.wait(admin::await_skip_of(&connection.catalog(), &target.name))?;
+
         let job = Job {
             args: &self,
             target: connection.wait(target.resolve(&connection.catalog()))?,
@@ -105,14 +110,11 @@ impl Args {
         };
         let sequence = job.open_or_create(context.printer)?;
         if self.range {
-            let mut left = Some(job.reserve(&sequence, total)?);
-            while let Some((range, rest)) = left.map(|left| left.split(self.count)) {
-                print_range(context, &job.target, range).map_err(burned)?;
-                left = rest;
-            }
+            job.print_ranges(context, &sequence, total)?;
         } else {
             job.stream(context, sequence)?;
         }
+
         // Records are best effort, so wait only briefly.
         job.connection.wait(job.connection.store.flush_records(RECORD_FLUSH_TIMEOUT));
         Ok(())
@@ -134,7 +136,9 @@ impl Job<'_> {
             Err(Error::NotFound { .. }) if self.args.create => {}
             opened => return opened,
         }
-        let (catalog, definition) = (connection.catalog(), Definition::default());
+
+        let catalog = connection.catalog();
+        let definition = Definition::default();
         let created = match target.key {
             None => connection.wait(catalog.create(&target.name, definition)),
             Some(_) => connection.wait(catalog.create_per_key(&target.name, definition)),
@@ -143,7 +147,10 @@ impl Job<'_> {
             Ok(_) | Err(Error::AlreadyExists { .. }) => {}
             Err(error) => return Err(error),
         }
-        if let (None, Some((prefix, key))) = (&target.key, Key::split(target.name.as_str())) {
+
+        if target.key.is_none()
+            && let Some((prefix, key)) = Key::split(target.name.as_str())
+        {
             printer.warning(&format!(
                 "created `{target}` as an ordinary sequence, not as the key `{key}` of `{prefix}`; \
                  to create a per-key sequence, use another name and pass the key with --key"
@@ -156,6 +163,7 @@ impl Job<'_> {
         if let Some(key) = &self.target.key {
             return self.connection.wait(self.open_per_key(timeout)?.key(key.as_str()));
         }
+
         let mut builder = self.connection.client().sequence(&self.target.name).timeout(timeout);
         builder = wait_for_room(builder, ROOM_WAIT).max_jump(super::max_jump(self.args.yes));
         if let Some(history) = &self.history {
@@ -176,8 +184,26 @@ impl Job<'_> {
     /// Reserves a range and, with `--history`, checks that it was recorded.
     fn reserve(&self, sequence: &Sequence, count: u64) -> anyhow::Result<IdRange> {
         let range = self.connection.wait(sequence.reserve(count))?;
-        self.history.as_ref().map_or(Ok(()), History::ensure_complete)?;
+        if let Some(history) = &self.history {
+            history.ensure_complete()?;
+        }
         Ok(range)
+    }
+
+    /// Reserves `total` IDs at once, and prints them as one range for each worker.
+    fn print_ranges(
+        &self,
+        context: &Context,
+        sequence: &Sequence,
+        total: u64,
+    ) -> anyhow::Result<()> {
+        let mut unprinted = Some(self.reserve(sequence, total)?);
+        while let Some(ids) = unprinted {
+            let (range, rest) = ids.split(self.args.count);
+            print_range(context, &self.target, range).map_err(burned)?;
+            unprinted = rest;
+        }
+        Ok(())
     }
 
     /// Alternates between reserving and printing, so that a closed pipe burns at most one block.
@@ -187,6 +213,7 @@ impl Job<'_> {
             // S12: the confirmation threshold applies to the total, not to each block.
             sequence.check_jump(wanted.min(sequence.remaining()))?;
         }
+
         let mut out = IdWriter::new(io::stdout().lock(), context.printer.is_json());
         let mut progress = Progress::of_count(context.printer);
         let block = self.args.block.unwrap_or(match self.connection.store.declaration() {
@@ -208,14 +235,16 @@ impl Job<'_> {
                     _ => return Err(self.with_issued_count(error, left)),
                 },
             };
+
             out.write(range).map_err(|error| burned(error.into()))?;
-            let first = left == wanted;
+            let is_first_block = left == wanted;
             left = left.saturating_sub(range.len());
             progress.update(wanted - left, wanted, "IDs");
             if left == 0 {
                 return Ok(());
             }
-            if first {
+
+            if is_first_block {
                 // Only the first reservation shares its timeout with connecting.
                 sequence = self
                     .open(self.connection.timeout())
@@ -237,11 +266,15 @@ impl Job<'_> {
 }
 
 fn print_range(context: &Context, target: &Target, range: IdRange) -> Result<(), OutputError> {
-    let (first, last, increment) = (range.first(), range.last(), range.increment());
+    let first = range.first();
+    let last = range.last();
+    let increment = range.increment();
+
     let text = match increment {
         1 => format!("{first} {last}"),
         _ => format!("{first} {last} {increment}"),
     };
+
     let object = json!({
         "first": first,
         "last": last,

@@ -36,6 +36,7 @@ impl Args {
         let name = super::name(&self.name)?;
         let connection = context.connect()?;
         let catalog = connection.catalog();
+
         // Only `get` repairs a lost row, and only `inspect` reads one that awaits a recovery.
         let before = match connection.wait(catalog.get(&name)) {
             Err(error) if error.stop().is_some() => {
@@ -44,8 +45,10 @@ impl Args {
             result => result,
         };
         let before = before?.definition;
+
         let (min, max) = self.bounds(&before);
         let after = connection.wait(catalog.alter(&name, min, max))?;
+
         let changed = before != after;
         let object = json!({
             "sequence": name.as_str(),
@@ -54,7 +57,7 @@ impl Args {
             "changed": changed,
         });
         let text = format!("{name}: {before} -> {after}");
-        super::check_output(context.printer.answer(text, &object), true)?;
+        super::check_output_of_change(context.printer.answer(text, &object))?;
         if !changed {
             context.printer.note("the sequence already has these bounds; nothing was changed");
         }

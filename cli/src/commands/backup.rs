@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use anyhow::Context as _;
 use lamport_seq::__private::admin;
 use lamport_seq::__private::text::atomic_write;
+use lamport_seq::SequenceInfo;
 use lamport_seq::recovery::{Action, Concern, Input as _, Recovery, RecoveryOptions};
 use lamport_seq::store::StoreErrorKind;
-use lamport_seq::{Error, SequenceInfo};
 use serde_json::json;
 
 use super::status;
@@ -34,11 +34,13 @@ pub(crate) struct Args {
 
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
-        let (file, is_piped) = (self.file.display(), self.file.as_os_str() == "-");
+        let file = self.file.display();
+        let is_piped = self.file.as_os_str() == "-";
         if !is_piped && self.file.symlink_metadata().is_ok() {
             let hint = "nothing was changed; choose another name, such as one with the date";
             return Err(Failure::refused(format!("{file} already exists")).hint(hint).into());
         }
+
         let connection = context.connect_existing()?.after_skip()?;
         let sequences = loop {
             let sequences = healthy_sequences(&connection, Console(context.printer))?;
@@ -47,13 +49,16 @@ impl Args {
                 break sequences;
             }
         };
+
         let write = |output: &mut dyn Write| write(&connection, &sequences, context, output);
         if is_piped {
             write(&mut io::stdout().lock()).context("cannot write the backup")?;
             return Ok(());
         }
+
         let keys = atomic_write::create_with(&self.file, |file| write(file))
             .with_context(|| format!("cannot write {file}"))?;
+
         let object =
             json!({ "file": file.to_string(), "sequences": sequences.len(), "keys": keys });
         let text = format!(
@@ -61,46 +66,63 @@ impl Args {
             counted(sequences.len() as u64, "sequence"),
             counted(keys, "key")
         );
-        super::check_output(context.printer.answer(text, &object), true)
+        super::check_output_of_change(context.printer.answer(text, &object))
     }
 }
 
-/// A sequence, and the tag of the store that it was moved to.
-type Saved = (SequenceInfo, Option<String>);
+/// A sequence to back up.
+struct Saved {
+    info: SequenceInfo,
+    /// The tag of the store that the sequence was moved to.
+    moved_to: Option<String>,
+}
 
 /// Returns all sequences, unless the evidence shows one of them or one of their keys to be behind.
 fn healthy_sequences(connection: &Connection, console: Console) -> anyhow::Result<Vec<Saved>> {
     let catalog = connection.client().catalog();
     let options = RecoveryOptions::default().own_watermarks(true);
     let mut recovery = Recovery::with_input(&catalog, options, console);
+
     let planned = connection.wait(recovery.plan());
-    let read = recovery.plans().flat_map(|(_, plan)| plan);
-    let unreadable = read.flat_map(|plan| &plan.evidence.unreadable).chain(recovery.unlisted());
-    for source in unreadable {
-        if matches!(source.error.kind(), StoreErrorKind::NotApplied | StoreErrorKind::Unknown) {
-            let hint = "nothing was written; retry once that database responds";
-            return Err(Failure::new(Exit::Unavailable, source.to_string()).hint(hint).into());
-        }
-    }
+    check_reachable(&recovery)?;
     planned?;
     recovery.check_healthy(|_| false).map_err(|error| lost_writes::refusal("back up", error))?;
+
     let plans: Vec<_> = recovery.plans().flat_map(|(_, plan)| plan).collect();
     if let Some(plan) = plans.iter().find(|plan| plan.evidence.is_moving) {
         let message = format!("cannot back up sequence `{}`", plan.evidence.name);
         return Err(Failure::refused(message).hint(Concern::Moving.to_string()).into());
     }
-    let stored =
-        plans.iter().filter(|plan| plan.evidence.row.is_some() || plan.action != Action::Skip);
-    let sequences = stored.map(|plan| {
+
+    let mut sequences = Vec::new();
+    for plan in plans {
+        if plan.evidence.row.is_none() && plan.action == Action::Skip {
+            continue;
+        }
         let info = connection.wait(catalog.get(&plan.evidence.name))?;
-        Ok((info, plan.evidence.moved_to().map(|tag| tag.to_string())))
-    });
-    let sequences: Vec<_> = sequences.collect::<Result<_, Error>>()?;
+        let moved_to = plan.evidence.moved_to().map(|tag| tag.to_string());
+        sequences.push(Saved { info, moved_to });
+    }
+
     if sequences.is_empty() {
         let message = format!("found no sequences in {}", connection.store.location());
         return Err(Failure::refused(message).hint("nothing was written; check the store").into());
     }
     Ok(sequences)
+}
+
+/// Fails if a source of evidence did not respond, so that an outage gets its own exit code.
+fn check_reachable(recovery: &Recovery<Console>) -> Result<(), Failure> {
+    let plans = recovery.plans().flat_map(|(_, plan)| plan);
+    let unreadable = plans.flat_map(|plan| &plan.evidence.unreadable).chain(recovery.unlisted());
+
+    for source in unreadable {
+        if matches!(source.error.kind(), StoreErrorKind::NotApplied | StoreErrorKind::Unknown) {
+            let hint = "nothing was written; retry once that database responds";
+            return Err(Failure::new(Exit::Unavailable, source.to_string()).hint(hint));
+        }
+    }
+    Ok(())
 }
 
 /// Writes the backup, and returns the number of keys.
@@ -111,15 +133,18 @@ fn write(
     output: &mut dyn Write,
 ) -> anyhow::Result<u64> {
     let mut writer = Writer::new(BufWriter::new(output), connection.store.location())?;
-    let (mut keys, mut progress) = (0, Console(context.printer).progress());
+    let mut progress = Console(context.printer).progress();
     let store_tag = connection.wait(admin::store_tag(&connection.catalog()))?.to_string();
-    for (sequence, moved_to) in sequences {
+
+    let mut keys = 0;
+    for Saved { info: sequence, moved_to } in sequences {
         let created = sequence.created.map(|id| id.to_string());
         let origin = json!({ "created": created, "store_tag": store_tag, "moved_to": moved_to });
         writer.line(&definition::merge([status::object(sequence), origin]))?;
         if !sequence.per_key {
             continue;
         }
+
         let mut scan = target::read_keys(connection, sequence)?.scan();
         while let Some(page) = connection.wait(scan.next_page())? {
             for (key, row) in page {
@@ -134,6 +159,7 @@ fn write(
         }
         super::check_parent(connection, sequence)?;
     }
+
     writer.finish()?;
     Ok(keys)
 }

@@ -13,6 +13,7 @@ use super::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::key_report::counted;
+use crate::printer::Printer;
 use crate::progress::Progress;
 
 /// Check recorded histories for duplicate IDs and other violations
@@ -40,21 +41,13 @@ impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let sources: Vec<_> = self.files.iter().map(Source::file).collect();
         let printer = context.printer;
-        let template = "{bar:32} {binary_bytes} of {binary_total_bytes}, {msg} events, {eta} left";
-        let mut bar = Progress::new(printer, template);
-        let mut advance =
-            |at: history::Progress| bar.update(at.bytes, at.total, at.events.to_string());
-        let mut options = Options::default().progress(&mut advance);
-        if self.allow_unexplained_stops {
-            options = options.allow_unexplained_stops();
-        }
-        let checked = check(&sources, options);
-        drop(bar);
-        let report = checked.map_err(|error| to_failure(&error))?;
+        let report =
+            self.check_with_progress(&sources, printer).map_err(|error| to_failure(&error))?;
         if report.summary.events == 0 {
             let message = "nothing to check: the files contain no events";
             return Err(Failure::usage(message).hint(recording_hint()).into());
         }
+
         for empty in sources.iter().filter(|source| is_empty(source)) {
             printer.note(&format!("{} is empty", empty.name()));
         }
@@ -62,13 +55,31 @@ impl Args {
             printer.note(&format!("{}:{} was truncated by a crash; skipped", torn.file, torn.line));
         }
         for file in &report.unlocated {
-            let (name, why) = (&file.file, &file.why);
-            printer.note(&format!("cannot determine all line numbers in {name}: {why}"));
+            printer
+                .note(&format!("cannot determine all line numbers in {}: {}", file.file, file.why));
         }
+
         let output = printer.answer(text(&report), &json!(report));
         let is_clean = report.is_clean();
         let found = if is_clean { "no violations were found" } else { "violations were found" };
         super::verdict(output, is_clean, found)
+    }
+
+    fn check_with_progress(
+        &self,
+        sources: &[Source],
+        printer: Printer,
+    ) -> Result<Report, HistoryError> {
+        let template = "{bar:32} {binary_bytes} of {binary_total_bytes}, {msg} events, {eta} left";
+        let mut bar = Progress::new(printer, template);
+        let mut advance =
+            |at: history::Progress| bar.update(at.bytes, at.total, at.events.to_string());
+
+        let mut options = Options::default().progress(&mut advance);
+        if self.allow_unexplained_stops {
+            options = options.allow_unexplained_stops();
+        }
+        check(sources, options)
     }
 }
 
@@ -112,9 +123,11 @@ fn text(report: &Report) -> String {
         let _ = writeln!(lines, "{}", visible(&violation.to_string()));
     }
     let found: u64 = report.found.values().sum();
-    if let Some(more) = found.checked_sub(report.violations.len() as u64).filter(|more| *more > 0) {
-        let _ = writeln!(lines, "and {more} more");
+    let unlisted = found.saturating_sub(report.violations.len() as u64);
+    if unlisted > 0 {
+        let _ = writeln!(lines, "and {unlisted} more");
     }
+
     let summary = &report.summary;
     let faults: u64 = summary.faults.values().sum();
     let _ = writeln!(
@@ -135,6 +148,7 @@ fn text(report: &Report) -> String {
         counted(faults, "fault"),
         counted(summary.stops, "stop")
     );
+
     if summary.unplaced > 0 {
         let unplaced = counted(summary.unplaced, "reservation");
         let why = "because they may overlap a restore";

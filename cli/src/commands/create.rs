@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 
 use lamport_seq::__private::SkipObstacle;
 use lamport_seq::__private::admin::{self, Created, Creation, CreationReport};
+use lamport_seq::store::cql::scan::Column;
 use lamport_seq::{Definition, Error, SequenceName};
 use serde_json::json;
 
-use crate::connection::Connection;
+use crate::connection::{Connection, IfMissing};
 use crate::context::Context;
 use crate::definition::{self, DefinitionArgs};
 use crate::failure::Failure;
@@ -50,7 +51,7 @@ impl Args {
         let definition = self.definition.strict_if(self.per_key).build()?;
         let names = parse_names(&self.names)?;
         let columns = &context.tables()?.columns;
-        let connection = context.connect_or_create(true)?.after_skip()?;
+        let connection = context.connect_or(IfMissing::Create)?.after_skip()?;
         let catalog = connection.catalog();
 
         // Read first, so that a failure leaves the store unchanged.
@@ -74,15 +75,7 @@ impl Args {
         }
         let printed =
             done.iter().try_for_each(|created| show(created, definition, context.printer));
-        for Created { name, .. } in done.iter().filter(|created| created.is_new) {
-            if let Some((_, column)) = columns.iter().find(|(sequence, _)| sequence == name) {
-                // After a TRUNCATE of the store, only the configuration remembers the sequence.
-                context.printer.warning(&format!(
-                    "the IDs of `{name}` go to {column}, which was not read; if that table has \
-                     rows, follow docs/guides/recovery.md before you take an ID"
-                ));
-            }
-        }
+        warn_of_unread_columns(&done, columns, context.printer);
         warn_of_obstacles(&done, context, &connection);
 
         if let Some(error) = failure {
@@ -93,7 +86,7 @@ impl Args {
             ));
             return Err(error.into());
         }
-        super::check_output(printed, true)
+        super::check_output_of_change(printed)
     }
 }
 
@@ -148,11 +141,30 @@ fn warn_of_unusable_keys(keys: &[SequenceName], printer: Printer) {
     }
 }
 
+/// Warns of each new sequence that the configuration file already assigns to a column. After a
+/// TRUNCATE of the store, only that file shows that the sequence has issued IDs before.
+fn warn_of_unread_columns(
+    sequences: &[Created],
+    columns: &[(SequenceName, Column)],
+    printer: Printer,
+) {
+    for Created { name, .. } in sequences.iter().filter(|created| created.is_new) {
+        if let Some((_, column)) = columns.iter().find(|(sequence, _)| sequence == name) {
+            printer.warning(&format!(
+                "the IDs of `{name}` go to {column}, which was not read; if that table has rows, \
+                 follow docs/guides/recovery.md before you take an ID"
+            ));
+        }
+    }
+}
+
 fn warn_of_obstacles(sequences: &[Created], context: &Context, connection: &Connection) {
     let protection = connection.store.declaration();
     let obstacles: Vec<_> = sequences
         .iter()
-        .filter_map(|it| Some((it.name.clone(), SkipObstacle::of(&it.row, protection)?)))
+        .filter_map(|Created { name, row, .. }| {
+            Some((name.clone(), SkipObstacle::of(row, protection)?))
+        })
         .collect();
     skip_obstacles::warn_of(context, connection, &obstacles);
 }

@@ -1,9 +1,10 @@
 //! `lseq drop`
 
 use lamport_seq::__private::{Suggestion, admin};
-use serde_json::Value;
+use lamport_seq::{Catalog, SequenceInfo, SequenceName};
 
 use super::status;
+use crate::connection::Connection;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::lost_writes;
@@ -32,48 +33,65 @@ impl Args {
         let name = super::name(&self.name)?;
         let connection = context.connect()?;
         let catalog = connection.catalog();
+
         if self.yes {
-            let info = connection.wait(catalog.drop(&name))?;
-            let object: Value = status::object(&info);
-            let text = if info.per_key {
-                format!("dropped {name} and all its keys")
-            } else if info.rollback.is_some() {
-                format!("dropped {name}")
-            } else {
-                format!("dropped {name} at {}", info.timestamp.value)
-            };
-            super::check_output(context.printer.answer(text, &object), true)?;
-            if let Some(cause) = &info.rollback {
-                context.printer.important_warning(&format!(
-                    "the sequence has lost writes, so later IDs have been issued: {cause}; {}",
-                    on_the_same_store(&lost_writes::hint(), context)
-                ));
-            }
-            let note = "running servers refuse the sequence within 5 s; stop other clients, \
-                 which may still issue buffered IDs";
-            super::report_notice(context, &catalog, note);
-            return Ok(());
+            return drop_sequence(context, &connection, &catalog, &name);
         }
         let info = connection.wait(admin::inspect(&catalog, &name))?;
-        let value = info.timestamp.value;
-        if info.retired {
-            let is_exact = !info.per_key && info.rollback.is_none();
-            let at = if is_exact { format!(" at {value}") } else { String::new() };
-            let message = format!("sequence `{name}` was already dropped{at}");
-            // Recreating it would repeat IDs if a rollback or a move has dropped it.
-            return Err(Failure::refused(message).hint("nothing needs to be changed").into());
-        }
-        let message = if info.per_key {
-            format!("dropping sequence `{name}` stops all its clients, for every key")
-        } else if info.rollback.is_some() {
-            format!("dropping sequence `{name}`, which has lost writes, stops all its clients")
-        } else {
-            format!(
-                "dropping sequence `{name}` stops all its clients, and it can only be recreated \
-                 beyond {value}"
-            )
-        };
-        let hint = format!("to confirm, run {}", Suggestion::Drop(name.as_str()));
-        Err(Failure::refused(message).hint(hint).into())
+        Err(unconfirmed(&name, &info).into())
     }
+}
+
+fn drop_sequence(
+    context: &Context,
+    connection: &Connection,
+    catalog: &Catalog,
+    name: &SequenceName,
+) -> anyhow::Result<()> {
+    let info = connection.wait(catalog.drop(name))?;
+
+    let text = if info.per_key {
+        format!("dropped {name} and all its keys")
+    } else if info.rollback.is_some() {
+        format!("dropped {name}")
+    } else {
+        format!("dropped {name} at {}", info.timestamp.value)
+    };
+    super::check_output_of_change(context.printer.answer(text, &status::object(&info)))?;
+
+    if let Some(cause) = &info.rollback {
+        context.printer.important_warning(&format!(
+            "the sequence has lost writes, so later IDs have been issued: {cause}; {}",
+            on_the_same_store(&lost_writes::hint(), context)
+        ));
+    }
+    let note = "running servers refuse the sequence within 5 s; stop other clients, \
+                which may still issue buffered IDs";
+    super::report_notice(context, catalog, note);
+    Ok(())
+}
+
+/// Describes what the command would do with `--yes`.
+fn unconfirmed(name: &SequenceName, info: &SequenceInfo) -> Failure {
+    let value = info.timestamp.value;
+    if info.retired {
+        let is_exact = !info.per_key && info.rollback.is_none();
+        let at = if is_exact { format!(" at {value}") } else { String::new() };
+        let message = format!("sequence `{name}` was already dropped{at}");
+        // Recreating it would repeat IDs if a rollback or a move has dropped it.
+        return Failure::refused(message).hint("nothing needs to be changed");
+    }
+
+    let message = if info.per_key {
+        format!("dropping sequence `{name}` stops all its clients, for every key")
+    } else if info.rollback.is_some() {
+        format!("dropping sequence `{name}`, which has lost writes, stops all its clients")
+    } else {
+        format!(
+            "dropping sequence `{name}` stops all its clients, and it can only be recreated \
+             beyond {value}"
+        )
+    };
+    let hint = format!("to confirm, run {}", Suggestion::Drop(name.as_str()));
+    Failure::refused(message).hint(hint)
 }

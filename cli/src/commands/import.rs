@@ -54,6 +54,7 @@ impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let name = super::name(&self.name)?;
         let file = KeyFile::open(&self.file, context.timeout()?)?;
+
         let connection = context.connect()?;
         let catalog = connection.client().catalog();
         let parent = connection.wait(connection.catalog().get(&name))?;
@@ -77,20 +78,13 @@ impl Args {
         if !self.dry_run {
             connection.wait(keys.notify());
         }
+
         let printed = self.print(context, &report);
-        if rows > report.total {
-            let merged = "a repeated key gets its furthest value";
-            context.printer.note(&format!("{rows} rows, {} distinct: {merged}", report.total));
-        }
-        if self.dry_run {
-            context.printer.note("nothing was changed: this was a dry run");
-        } else {
-            if let Some(KeyChange { key, after, .. }) = report.examples.first() {
-                let name = &self.name;
-                context.printer.note(&format!("for example, `{name}:{key}` is now at {after}"));
-            }
+        self.print_notes(context, &report, rows);
+        if !self.dry_run {
             super::warn_if_not_notified(context, &catalog);
         }
+
         if report.failed > 0 {
             let message = format!("{} of {} keys cannot be imported", report.failed, report.total);
             return Err(Failure::refused(message).hint(RESUME).into());
@@ -108,7 +102,9 @@ impl Args {
         keys: &KeyCatalog,
     ) -> anyhow::Result<(KeyValues, u64)> {
         let mut values = KeyValues::new(keys.definition())?;
-        let (format, mut rows) = (self.list.format(&self.name, keys.definition()), 0);
+        let format = self.list.format(&self.name, keys.definition());
+
+        let mut rows = 0;
         file.read(format, context.printer, &mut |Entry { key, value, .. }| {
             rows += 1;
             values.add(key, *value)?;
@@ -124,7 +120,9 @@ impl Args {
 
     fn print(&self, context: &Context, report: &KeyReport) -> anyhow::Result<()> {
         let KeyReport { total, missing, behind, failed, .. } = *report;
-        let (name, unchanged) = (&self.name, total - missing - behind - failed);
+        let name = &self.name;
+        let unchanged = total - missing - behind - failed;
+
         let mut lines = vec![if self.dry_run {
             format!("{name}: {missing} to create, {behind} to advance, {unchanged} unchanged")
         } else {
@@ -134,9 +132,24 @@ impl Args {
             lines.extend(key_report::examples(report));
         }
         lines.extend(report.errors.iter().map(|error| format!("failed: {error}")));
+
         let changed = !self.dry_run && report.outdated() > 0;
         let object = json!({ "sequence": name, "changed": changed, "dry_run": self.dry_run });
         let object = definition::merge([object, key_report::object(report)]);
         super::check_output(context.printer.answer(lines.join("\n  "), &object), changed)
+    }
+
+    fn print_notes(&self, context: &Context, report: &KeyReport, rows: u64) {
+        let printer = context.printer;
+        if rows > report.total {
+            let merged = "a repeated key gets its furthest value";
+            printer.note(&format!("{rows} rows, {} distinct: {merged}", report.total));
+        }
+
+        if self.dry_run {
+            printer.note("nothing was changed: this was a dry run");
+        } else if let Some(KeyChange { key, after, .. }) = report.examples.first() {
+            printer.note(&format!("for example, `{}:{key}` is now at {after}", self.name));
+        }
     }
 }

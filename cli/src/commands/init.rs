@@ -18,7 +18,7 @@ use serde_json::json;
 
 use self::advice::NextStep;
 use self::protection::{ProtectionArgs, Request};
-use crate::connection;
+use crate::connection::{self, IfMissing};
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
@@ -106,9 +106,10 @@ struct Found {
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         // The store is initialized without its watermark store, which may not be ready yet.
-        let mut settings = context.store_settings(!self.dry_run)?;
+        let mut settings = context.store_settings(IfMissing::create_if(!self.dry_run))?;
         settings.watermarks = Watermarks::scope_only(context.config()?)?;
         let request = self.protection.resolve(context.config()?)?;
+
         // Checked first, so that an unsuitable database is refused before anything changes.
         #[cfg(feature = "sql")]
         let table = match &request.independent {
@@ -126,7 +127,7 @@ impl Args {
         #[cfg(feature = "sql")]
         if let Some(table) = table {
             if !self.dry_run && !request.is_replacement {
-                let connection = context.connect_with(settings.clone(), false)?;
+                let connection = context.connect_with(settings.clone(), IfMissing::Fail)?;
                 protection::identify(&connection)?;
                 table.check_allowed(&connection)?;
             }
@@ -151,8 +152,9 @@ impl Args {
         self.replication.check_absent()?;
         let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
         let existed = path.exists();
+
         if existed || !self.dry_run {
-            let connection = context.connect_with(settings, true)?;
+            let connection = context.connect_with(settings, IfMissing::Create)?;
             if self.adopt {
                 let count = connection
                     .wait(admin::restore_creations(&connection.catalog(), self.dry_run))?;
@@ -160,6 +162,7 @@ impl Args {
                 context.printer.note(&format!("creation records {verb}: {count}"));
             }
         }
+
         let what = match (existed, self.dry_run) {
             (true, _) => "already exists",
             (false, true) => "would be created",
@@ -184,6 +187,7 @@ impl Args {
         let runner = context.runner(settings.timeout.unwrap_or(TIMEOUT))?;
         let store = connection::cluster(&runner, settings)?;
         let schema = runner.wait(Schema::inspect(&store, runner.remaining()))?;
+
         let replication = self.replication.get();
         let plan = schema.plan(replication, self.adopt).map_err(|error| match error {
             Error::InvalidOption(message) => {
@@ -195,6 +199,7 @@ impl Args {
             }
             error => anyhow::Error::from(error),
         })?;
+
         // Replication may be omitted only on a single-node cluster.
         let planned = replication.unwrap_or(&Replication::Everywhere(1));
         let planned = makes_keyspace(&plan).then_some(planned);
@@ -234,6 +239,7 @@ impl Args {
                 outcome = printer.answer(format_args!("{statement};"), &object);
             }
         };
+
         let is_empty = plan.statements().next().is_none();
         if self.dry_run {
             plan.statements().for_each(&mut print);
@@ -248,6 +254,7 @@ impl Args {
                 printer.note(&format!("{records} sequences were adopted"));
             }
         }
+
         super::check_output(outcome, !self.dry_run)
     }
 
@@ -283,6 +290,7 @@ impl Args {
             let rests = plan.statements().filter_map(|cql| cql.strip_prefix(prefix));
             rests.filter_map(|rest| rest.split_whitespace().next()).collect::<Vec<_>>()
         };
+
         let mut lines = Vec::new();
         for (prefix, change) in [
             ("CREATE KEYSPACE IF NOT EXISTS ", "created keyspace"),
@@ -294,6 +302,7 @@ impl Args {
                 lines.push(format!("{change}: {}", names.join(", ")));
             }
         }
+
         if self.adopt {
             lines.push(format!("creation records written: {records}"));
         }
@@ -311,6 +320,7 @@ pub(super) fn unfinished(error: Error) -> anyhow::Error {
         }
         error => return error.into(),
     };
+
     let message =
         format!("{location}: initialization did not finish; the schema may be incomplete");
     let retry = "run the same command again, with a longer --timeout if the cluster is busy";

@@ -2,9 +2,10 @@
 
 use lamport_seq::__private::admin;
 use lamport_seq::recovery::KeyChange;
-use lamport_seq::{CorruptSequence, Key};
+use lamport_seq::{CorruptSequence, Key, SequenceInfo, SequenceName};
 use serde_json::json;
 
+use crate::connection::Connection;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::printer::Printer;
@@ -44,12 +45,33 @@ impl Args {
         let name = super::name(&self.name)?;
         let connection = context.connect()?;
         let parent = connection.wait(admin::inspect(&connection.catalog(), &name))?;
-        let mut scan = target::read_keys(&connection, &parent)?.scan();
-        let (is_json, prefix) = (context.printer.is_json(), self.prefix.as_deref().unwrap_or(""));
+        let corrupt = self.print_keys(context, &connection, &parent)?;
+
+        super::check_parent(&connection, &parent)?;
+        lost_writes::check(&connection, &parent)?;
+        if corrupt > 0 {
+            let hint = "pass --json to see the problems, and see docs/guides/operations.md";
+            return Err(Failure::refused(format!("corrupt keys: {corrupt}")).hint(hint).into());
+        }
+        check_watermarks(&connection, &name)
+    }
+
+    /// Prints the selected keys, and returns how many of them are corrupt.
+    fn print_keys(
+        &self,
+        context: &Context,
+        connection: &Connection,
+        parent: &SequenceInfo,
+    ) -> anyhow::Result<u64> {
+        let mut scan = target::read_keys(connection, parent)?.scan();
+        let is_json = context.printer.is_json();
         if !is_json {
             Printer::lines(key_list::HEADER)?;
         }
-        let (mut left, mut corrupt) = (self.limit.unwrap_or(u64::MAX), 0_u64);
+
+        let prefix = self.prefix.as_deref().unwrap_or("");
+        let mut left = self.limit.unwrap_or(u64::MAX);
+        let mut corrupt = 0;
         while left > 0
             && let Some(page) = connection.wait(scan.next_page())?
         {
@@ -63,33 +85,7 @@ impl Args {
             }
             Printer::lines(&lines)?;
         }
-        super::check_parent(&connection, &parent)?;
-        lost_writes::check(&connection, &parent)?;
-        if corrupt > 0 {
-            let hint = "pass --json to see the problems, and see docs/guides/operations.md";
-            return Err(Failure::refused(format!("corrupt keys: {corrupt}")).hint(hint).into());
-        }
-        // This also finds the keys that have lost their row, which the listing cannot show.
-        let catalog = connection.client().catalog();
-        let mut evidence = connection.wait(catalog.evidence(&name))?;
-        let compared = connection.wait(admin::compare_keys(&catalog, &mut evidence))?;
-        if let Some(KeyChange { key, evidence: reached, .. }) = compared.examples.first() {
-            let message = format!(
-                "sequence `{name}` has lost writes: {} of its keys are missing or behind, such as \
-                 `{key}`, which had reached {reached}",
-                compared.outdated()
-            );
-            return Err(Failure::refused(message).hint(lost_writes::hint_for(&evidence)).into());
-        }
-        if let Some(problem) = compared.errors.first() {
-            let message = format!(
-                "the list may be incomplete: {} of the keys of `{name}` cannot be compared with \
-                 their watermarks, including: {problem}",
-                compared.failed
-            );
-            return Err(Failure::refused(message).hint(lost_writes::hint()).into());
-        }
-        Ok(())
+        Ok(corrupt)
     }
 
     fn line(&self, key: &Key, value: Result<i64, CorruptSequence>, is_json: bool) -> String {
@@ -101,4 +97,31 @@ impl Args {
         };
         format!("{}\n", json!({ "sequence": self.name, "key": key.as_str(), field: content }))
     }
+}
+
+/// Fails if a key is behind its watermarks. This also finds the keys that have lost their row,
+/// which the listing cannot show.
+fn check_watermarks(connection: &Connection, name: &SequenceName) -> anyhow::Result<()> {
+    let catalog = connection.client().catalog();
+    let mut evidence = connection.wait(catalog.evidence(name))?;
+    let compared = connection.wait(admin::compare_keys(&catalog, &mut evidence))?;
+
+    if let Some(KeyChange { key, evidence: reached, .. }) = compared.examples.first() {
+        let message = format!(
+            "sequence `{name}` has lost writes: {} of its keys are missing or behind, such as \
+             `{key}`, which had reached {reached}",
+            compared.outdated()
+        );
+        return Err(Failure::refused(message).hint(lost_writes::hint_for(&evidence)).into());
+    }
+
+    if let Some(problem) = compared.errors.first() {
+        let message = format!(
+            "the list may be incomplete: {} of the keys of `{name}` cannot be compared with their \
+             watermarks, including: {problem}",
+            compared.failed
+        );
+        return Err(Failure::refused(message).hint(lost_writes::hint()).into());
+    }
+    Ok(())
 }

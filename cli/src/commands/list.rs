@@ -32,10 +32,12 @@ pub(crate) struct Args {
 
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
-        let (prefix, limit) = (self.prefix.unwrap_or_default(), self.limit.unwrap_or(u64::MAX));
+        let prefix = self.prefix.unwrap_or_default();
+        let limit = self.limit.unwrap_or(u64::MAX);
         let connection = context.connect()?;
         let Problems { corrupt, behind } =
             listing::print::<SequenceInfo>(context, &connection, &prefix, limit)?;
+
         let subject = |count| {
             if count == 1 { "1 sequence is".to_owned() } else { format!("{count} sequences are") }
         };
@@ -48,6 +50,7 @@ impl Args {
                 .hint(hint)
                 .into());
         }
+
         // A sequence that was created after a backup has no row to list.
         let is_complete = prefix.is_empty() && self.limit.is_none();
         let lost = if is_complete { list_lost(&connection)? } else { Vec::new() };
@@ -64,6 +67,7 @@ impl Args {
                 .hint(lost_writes::hint_for_all(&connection, behind.iter().chain(&lost)))
                 .into());
         }
+
         lost_writes::check_locations(&connection)?;
         Ok(())
     }
@@ -108,8 +112,6 @@ impl Listed for SequenceInfo {
     }
 
     fn columns(&self) -> String {
-        let (value, remaining, used) =
-            (self.timestamp.value, self.remaining(), status::usage(self));
         let state = match self {
             Self { rollback: Some(_), .. } => "behind",
             Self { retired: true, .. } => "dropped",
@@ -118,6 +120,10 @@ impl Listed for SequenceInfo {
         if self.per_key {
             return format!("{:>20} {:>20} {:>9} {:>9}  {state:<7}", "per-key", "-", "-", "-");
         }
+
+        let value = self.timestamp.value;
+        let remaining = self.remaining();
+        let used = status::usage(self);
         format!("{value:>20} {remaining:>20} {used:>9} {:>9}  {state:<7}", status::fullness(self))
     }
 

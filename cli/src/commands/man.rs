@@ -71,30 +71,36 @@ fn page(command: &clap::Command) -> std::io::Result<String> {
     Ok(String::from_utf8_lossy(&page).into_owned() + &sections(&details))
 }
 
-/// Renders the text that follows a command's options. A paragraph that starts with a heading becomes a
-/// section, and an indented row with two columns becomes a tagged paragraph, which wraps at any width.
+/// Renders the text that follows a command's options, with one section for each paragraph.
 fn sections(details: &str) -> String {
-    let text =
-        |text: &str| format!("\\&{}\n", text.trim().replace('\\', "\\e").replace('-', "\\-"));
-    let mut roff = String::new();
-    for paragraph in details.split("\n\n").filter(|it| !it.is_empty()) {
-        let mut lines = paragraph.lines().peekable();
-        let heading = lines.next_if(|line| line.ends_with(':')).unwrap_or("Notes");
-        let (heading, remark) = heading
-            .trim_end_matches(':')
-            .split_once(" (")
-            .unwrap_or((heading.trim_end_matches(':'), ""));
-        roff += &[".SH\n", &text(&heading.to_uppercase().replace("--JSON", "--json"))].concat();
-        if !remark.is_empty() {
-            roff += &text(&format!("({remark}"));
-        }
-        for line in lines {
-            roff += &match line.strip_prefix("  ").map(|row| row.trim().split_once("  ")) {
-                Some(Some((term, meaning))) => [".TP\n", &text(term), &text(meaning)].concat(),
-                Some(None) => [".PP\n", &text(line)].concat(),
-                None => text(line),
-            };
-        }
+    details.split("\n\n").filter(|paragraph| !paragraph.is_empty()).map(section).collect()
+}
+
+/// Renders a paragraph, whose first line may be a heading such as `Title (remark):`.
+fn section(paragraph: &str) -> String {
+    let mut lines = paragraph.lines().peekable();
+    let heading = lines.next_if(|line| line.ends_with(':')).unwrap_or("Notes");
+    let heading = heading.trim_end_matches(':');
+    let (title, remark) = heading.split_once(" (").unwrap_or((heading, ""));
+
+    let mut roff = format!(".SH\n{}", escape(&title.to_uppercase().replace("--JSON", "--json")));
+    if !remark.is_empty() {
+        roff += &escape(&format!("({remark}"));
     }
+    roff.extend(lines.map(body_line));
     roff
+}
+
+/// An indented row with two columns becomes a tagged paragraph, which wraps at any width.
+fn body_line(line: &str) -> String {
+    let Some(row) = line.strip_prefix("  ") else { return escape(line) };
+    match row.trim().split_once("  ") {
+        Some((term, meaning)) => format!(".TP\n{}{}", escape(term), escape(meaning)),
+        None => format!(".PP\n{}", escape(line)),
+    }
+}
+
+/// Returns a line that roff prints literally.
+fn escape(text: &str) -> String {
+    format!("\\&{}\n", text.trim().replace('\\', "\\e").replace('-', "\\-"))
 }

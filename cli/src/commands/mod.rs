@@ -176,12 +176,21 @@ fn check_parent(connection: &Connection, parent: &SequenceInfo) -> anyhow::Resul
 
 /// Propagates an output error. If the command has `changed` something, the error says so.
 fn check_output(answer: Result<(), OutputError>, changed: bool) -> anyhow::Result<()> {
+    if changed { check_output_of_change(answer) } else { Ok(answer?) }
+}
+
+/// Propagates an output error, and says that the command has made its change nevertheless.
+fn check_output_of_change(answer: Result<(), OutputError>) -> anyhow::Result<()> {
     match answer {
-        Err(error) if changed && !error.is_broken_pipe() => {
+        Err(error) if !error.is_broken_pipe() => {
             let message = "the operation succeeded, but standard output cannot be written";
             let failure = Failure::new(Exit::Unknown, message).source(error);
-            let (list, status) = (Suggestion::List, Suggestion::Status("NAME"));
-            Err(failure.hint(format!("run {list} or {status} to see the current state")).into())
+            let hint = format!(
+                "run {} or {} to see the current state",
+                Suggestion::List,
+                Suggestion::Status("NAME")
+            );
+            Err(failure.hint(hint).into())
         }
         answer => Ok(answer?),
     }
@@ -190,14 +199,14 @@ fn check_output(answer: Result<(), OutputError>, changed: bool) -> anyhow::Resul
 /// Returns the exit code of a check. Exit code 1 always means that the check failed, even if its
 /// report could not be printed.
 fn verdict(printed: Result<(), OutputError>, passed: bool, found: &str) -> anyhow::Result<Exit> {
-    let (exit, unprinted) =
-        if passed { (Exit::Done, Exit::Usage) } else { (Exit::Refused, Exit::Refused) };
     match printed {
         // A closed pipe must not turn a failed check into a success.
         Err(error) if !error.is_broken_pipe() => {
             let message = format!("{found}, and standard output cannot be written");
-            Err(Failure::new(unprinted, message).source(error).into())
+            let exit = if passed { Exit::Usage } else { Exit::Refused };
+            Err(Failure::new(exit, message).source(error).into())
         }
-        _ => Ok(exit),
+        _ if passed => Ok(Exit::Done),
+        _ => Ok(Exit::Refused),
     }
 }

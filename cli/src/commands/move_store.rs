@@ -8,11 +8,11 @@ use lamport_seq::__private::settings::{self, Settings};
 use lamport_seq::__private::text::visible_name;
 use lamport_seq::Error;
 use lamport_seq::recovery::{RecoveryOptions, Transfer, Transferred};
-use lamport_seq::store::cql::{CqlOptions, Schema};
+use lamport_seq::store::cql::{CqlOptions, Schema, SchemaPlan};
 use serde_json::json;
 
 use super::init::{self, ReplicationArgs};
-use crate::connection::{self, Connection};
+use crate::connection::{self, Connection, IfMissing};
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
@@ -55,14 +55,19 @@ impl Args {
         let settings = context.target_settings(&self.to)?;
         let source = context.connect_existing()?;
         let catalog = |connection: &Connection| connection.client().catalog();
-        let options = self.wait.into_iter().fold(RecoveryOptions::default(), RecoveryOptions::wait);
+        let mut options = RecoveryOptions::default();
+        if let Some(time) = self.wait {
+            options = options.wait(time);
+        }
         let mut transfer = Transfer::new(&catalog(&source), &options, Console(context.printer));
+
         let target = self.connect(context, settings).context("cannot use the target store")?;
         if target.as_ref().is_some_and(|target| target.store.location() == source.store.location())
         {
             let hint = "nothing was changed; pass another store with --to";
             return Err(Failure::usage("the target is the store itself").hint(hint).into());
         }
+
         match target.as_ref().map(catalog) {
             Some(target) if self.execute => source.wait(transfer.execute(&target)),
             target => source.wait(transfer.plan(target.as_ref())),
@@ -72,7 +77,9 @@ impl Args {
             let message = format!("found no sequences in {}", source.store.location());
             return Err(Failure::refused(message).hint("check the store's URL").into());
         }
-        let printed = transfer.sequences().iter().try_for_each(|it| self.print(context, it));
+
+        let printed =
+            transfer.sequences().iter().try_for_each(|sequence| self.print(context, sequence));
         super::check_output(printed, self.execute)?;
         context.printer.note(if self.execute {
             "the sequences are dropped in the old store; restart all clients with the URL of the new \
@@ -87,46 +94,65 @@ impl Args {
     /// not initialized.
     fn connect(&self, context: &Context, settings: Settings) -> anyhow::Result<Option<Connection>> {
         let is_initialized = match settings.url.strip_prefix("sqlite:") {
-            Some(path) => self.replication.check_absent().map(|()| Path::new(path).exists())?,
+            Some(path) => {
+                self.replication.check_absent()?;
+                Path::new(path).exists()
+            }
             None => {
-                if let Err(error) = CqlOptions::from_url(&settings.url) {
-                    let failure = Failure::usage(format!("--to: {error}"));
-                    return Err(failure.hint(settings::URL_HINT).into());
-                }
-                let runner = context.runner(settings.timeout.unwrap_or(init::TIMEOUT))?;
-                let store = connection::cluster(&runner, &settings)?;
-                let schema = runner.wait(Schema::inspect(&store, runner.remaining()))?;
-                let plan =
-                    schema.plan(self.replication.get(), false).map_err(|error| match error {
-                        Error::InvalidOption(message) => {
-                            let hint = "pass --rf with the number of replicas in each datacenter";
-                            Failure::usage(message).hint(hint).into()
-                        }
-                        error => anyhow::Error::from(error),
-                    })?;
-                if self.execute {
-                    let applied = schema.apply(&plan, runner.remaining(), |_: &str| ());
-                    runner.wait(applied).map_err(init::unfinished)?;
-                }
+                let plan = self.initialize_cluster(context, &settings)?;
                 plan.statements().next().is_none()
             }
         };
-        (is_initialized || self.execute)
-            .then(|| context.connect_with(settings, self.execute))
-            .transpose()
+
+        if !is_initialized && !self.execute {
+            return Ok(None);
+        }
+        context.connect_with(settings, IfMissing::create_if(self.execute)).map(Some)
+    }
+
+    /// Plans the target's schema, and applies the plan unless this is a dry run.
+    fn initialize_cluster(
+        &self,
+        context: &Context,
+        settings: &Settings,
+    ) -> anyhow::Result<SchemaPlan> {
+        if let Err(error) = CqlOptions::from_url(&settings.url) {
+            return Err(Failure::usage(format!("--to: {error}")).hint(settings::URL_HINT).into());
+        }
+
+        let runner = context.runner(settings.timeout.unwrap_or(init::TIMEOUT))?;
+        let store = connection::cluster(&runner, settings)?;
+        let schema = runner.wait(Schema::inspect(&store, runner.remaining()))?;
+
+        let adopt = false;
+        let plan = schema.plan(self.replication.get(), adopt).map_err(|error| match error {
+            Error::InvalidOption(message) => {
+                let hint = "pass --rf with the number of replicas in each datacenter";
+                Failure::usage(message).hint(hint).into()
+            }
+            error => anyhow::Error::from(error),
+        })?;
+
+        if self.execute {
+            let applied = schema.apply(&plan, runner.remaining(), |_: &str| ());
+            runner.wait(applied).map_err(init::unfinished)?;
+        }
+        Ok(plan)
     }
 
     fn print(&self, context: &Context, sequence: &Transferred) -> Result<(), OutputError> {
         let Transferred { name, row, keys, is_live, is_done, .. } = sequence;
-        let (value, keys) =
-            if row.is_per_key() { (None, Some(keys)) } else { (Some(row.timestamp.value), None) };
+        let value = (!row.is_per_key()).then_some(row.timestamp.value);
+        let keys = row.is_per_key().then_some(keys);
+
         let verb = if self.execute { "moved" } else { "would move" };
-        let text = match (is_done, value) {
-            (true, _) => "already in the target".to_owned(),
-            (_, Some(value)) => format!("{verb} at {value}"),
-            (_, None) => format!("{verb} with {}", counted(sequence.keys, "key")),
+        let text = match value {
+            _ if *is_done => "already in the target".to_owned(),
+            Some(value) => format!("{verb} at {value}"),
+            None => format!("{verb} with {}", counted(sequence.keys, "key")),
         };
         let state = if *is_live || *is_done { "" } else { ", and stays dropped" };
+
         let object = json!({
             "sequence": name.as_str(), "value": value, "keys": keys, "retired": !is_live,
             "changed": self.execute && !is_done, "dry_run": !self.execute,

@@ -49,6 +49,7 @@ impl Args {
         let connection = context.connect()?;
         let target = connection.wait(target.resolve(&connection.catalog()))?;
         let name = target.name.clone();
+
         let catalog = connection.client().catalog();
         let info = match target.key.clone() {
             Some(key) => connection.wait(admin::inspect_key(&catalog, &name, key))?,
@@ -58,25 +59,42 @@ impl Args {
             // The threshold would never be reached, however full the keys are.
             return Err(Error::KeyRequired { sequence: name }.into());
         }
+
         let object = definition::merge([target.object(), state(&info)]);
         let shown = context.printer.answer(text(&target, &info), &object);
         lost_writes::check(&connection, &info)?;
         lost_writes::check_locations(&connection)?;
-        let (used, full, left) = (usage(&info), fullness(&info), info.remaining());
+
+        self.check_fullness(context, &target, &info)?;
+
+        // Checked last, so that a closed pipe cannot mask an exceeded threshold.
+        shown?;
+        Ok(())
+    }
+
+    /// Fails if the sequence is beyond a threshold, and warns if it is nearly full.
+    fn check_fullness(
+        &self,
+        context: &Context,
+        target: &Target,
+        info: &SequenceInfo,
+    ) -> Result<(), Failure> {
         let message = format!(
-            "sequence `{target}` is {full} full and has used {used} of its IDs; {left} remain"
+            "sequence `{target}` is {} full and has used {} of its IDs; {} remain",
+            fullness(info),
+            usage(info),
+            info.remaining()
         );
+
         if self.fail_above.is_some_and(|limit| info.used_percent() > limit)
             || self.fail_full_above.is_some_and(|limit| info.full_percent() > limit)
         {
-            let hint = widening_hint(&name, &info.definition, target.key.is_some());
-            return Err(Failure::refused(message).hint(hint).into());
+            let hint = widening_hint(&target.name, &info.definition, target.key.is_some());
+            return Err(Failure::refused(message).hint(hint));
         }
         if info.full_percent() >= WARN_PERCENT {
             context.printer.warning(&message);
         }
-        // Checked last, so that a closed pipe cannot mask an exceeded threshold.
-        shown?;
         Ok(())
     }
 }
@@ -95,6 +113,7 @@ fn text(target: &Target, info: &SequenceInfo) -> String {
         None if info.timestamp.node.is_nil() => "none".to_owned(),
         None => info.timestamp.node.to_string(),
     };
+
     let SequenceInfo { timestamp, definition, .. } = info;
     let name = visible_name(target.name.as_str());
     let key = target.key.as_ref().map(|key| format!("\nkey          {key}")).unwrap_or_default();
@@ -103,8 +122,11 @@ fn text(target: &Target, info: &SequenceInfo) -> String {
     if info.per_key {
         return format!("sequence     {name}\ndefinition   {definition} per-key{state}");
     }
+
+    let value = timestamp.value;
+    let remaining = info.remaining();
+    let used = usage(info);
     let full = fullness(info);
-    let (value, remaining, used) = (timestamp.value, info.remaining(), usage(info));
     format!(
         "sequence     {name}{key}\nvalue        {value}\nlast writer  {writer}\n\
          definition   {definition}{origin}\nremaining    {remaining}\nused         {used}\n\

@@ -58,6 +58,7 @@ pub(super) fn check_spelling(key: &str) -> impl Iterator<Item = Doubt> {
             Kind::Timestamp => (Check::Dates, export),
             Kind::ObjectId => (Check::Wrappers, export),
         };
+
         let cause = format!("differs from its standard spelling `{}`", respell(key, |_| true));
         // Postal codes, account codes and phone numbers have leading zeros or a plus sign.
         let is_mild = kind == Kind::Integer && !part.text.contains('.');
@@ -85,53 +86,58 @@ pub(super) fn option(name: &str, value: &str) -> String {
 /// Returns the checks that one key column fails. `has_dates` tells whether its heading suggests
 /// dates.
 pub(super) fn check_cell(cell: &str, has_dates: bool) -> impl Iterator<Item = Doubt> {
-    let checks = [
-        (
-            unwrap(cell).is_some(),
+    let mut doubts = Vec::new();
+    let mut doubt =
+        |check, cause: &str, advice: &str| doubts.push(Doubt::new(check, cell, cause, advice));
+
+    if unwrap(cell).is_some() {
+        doubt(
             Check::Wrappers,
             "is wrapped in a type or in quotation marks",
             "pass `--decode wrappers` to use the text inside",
-        ),
-        (
-            has_prefixed_uuid(cell),
+        );
+    }
+    if has_prefixed_uuid(cell) {
+        doubt(
             Check::Uuids,
             "looks like a UUID that was exported as binary data or as a URN",
             "export the UUIDs in their standard spelling, as `BIN_TO_UUID` does in MySQL",
-        ),
-        (
-            has_escape(cell),
+        );
+    }
+    if has_escape(cell) {
+        doubt(
             Check::Backslashes,
             "contains a backslash escape",
             "pass `--decode cqlsh-copy` for `COPY TO` in cqlsh, or `--decode backslashes` for a \
              cqlsh table, `mysql --batch`, `redis-cli --csv` or PostgreSQL's text format",
-        ),
-        (
-            is_formatted_number(cell),
-            Check::Numbers,
-            "looks like a number that was reformatted or rounded",
-            EXPORT_AGAIN,
-        ),
-        (
-            is_formatted_date(cell) || has_dates && is_date_serial(cell),
+        );
+    }
+    if is_formatted_number(cell) {
+        doubt(Check::Numbers, "looks like a number that was reformatted or rounded", EXPORT_AGAIN);
+    }
+    if is_formatted_date(cell) || (has_dates && is_date_serial(cell)) {
+        doubt(
             Check::Dates,
             "looks like a date that was reformatted",
             "export the dates as your clients write them, such as 2027-01-31",
-        ),
-        (
-            is_misdecoded(cell),
+        );
+    }
+    if is_misdecoded(cell) {
+        doubt(
             Check::Encoding,
             "looks like text that was read or saved in the wrong encoding",
             "export the data again as UTF-8",
-        ),
-        (
-            is_missing_or_total(cell),
+        );
+    }
+    if is_missing_or_total(cell) {
+        doubt(
             Check::Placeholders,
             "looks like a missing value or a total",
             "correct or remove the line",
-        ),
-    ];
-    let failed = checks.into_iter().filter(|(has_failed, ..)| *has_failed);
-    failed.map(|(_, check, cause, advice)| Doubt::new(check, cell, cause, advice))
+        );
+    }
+
+    doubts.into_iter()
 }
 
 /// Returns whether `cell` has a UUID as a binary literal or a URN. These are not decoded, because
@@ -163,8 +169,11 @@ impl LongNumbers {
     }
 
     pub(super) fn check(&self) -> Option<(usize, Doubt)> {
-        let (line, key) =
-            self.first.as_ref().filter(|_| self.zeros > 1 && !self.has_exact_number)?;
+        if self.zeros <= 1 || self.has_exact_number {
+            return None;
+        }
+
+        let (line, key) = self.first.as_ref()?;
         let cause = "looks rounded: every long number has only zeros after its 15th digit";
         Some((*line, Doubt::new(Check::Numbers, key, cause, EXPORT_AGAIN)))
     }
@@ -179,6 +188,7 @@ fn is_formatted_number(cell: &str) -> bool {
     if !cell.is_empty() && cell.chars().all(|c| matches!(c, '０'..='９')) {
         return true;
     }
+
     let cell = cell.strip_prefix('-').unwrap_or(cell);
     if let Some((mantissa, exponent)) = cell.split_once(['e', 'E']) {
         // Without a point or a sign, this could be a hexadecimal key such as `12e45`.
@@ -187,6 +197,7 @@ fn is_formatted_number(cell: &str) -> bool {
             && mantissa.splitn(2, ['.', ',']).all(is_digits)
             && is_digits(exponent.trim_start_matches(['+', '-']));
     }
+
     let groups: Vec<_> = cell.split(['.', ',', '\'', ' ']).collect();
     let is_ip_address = cell.matches('.').count() == 3;
     match groups[..] {
@@ -201,6 +212,7 @@ fn is_formatted_number(cell: &str) -> bool {
 fn is_formatted_date(cell: &str) -> bool {
     let parts = cell.split(['/', '.', '-', ' ', ',', ':', 'T']).filter(|part| !part.is_empty());
     let parts: Vec<_> = parts.take(5).collect();
+
     let is_short = |part: &str| part.len() <= 2 && is_digits(part);
     let is_year = |part: &str| {
         part.len() == 4 && is_digits(part) && (part.starts_with("19") || part.starts_with("20"))
@@ -211,19 +223,25 @@ fn is_formatted_date(cell: &str) -> bool {
         // Spreadsheets capitalize the month.
         name != part && name.len() >= 3 && MONTHS.iter().any(|month| month.starts_with(&name))
     };
+
     match parts[..] {
-        [a, b, c, ref time @ ..] if is_year(a) && is_short(b) && is_short(c) => {
-            let is_iso = cell.starts_with(&format!("{a}-{b:0>2}-{c:0>2}"));
-            matches!(time, ["0" | "00" | "12", "00"]) || !is_iso && !cell[..5].ends_with(':')
+        [year, month, day, ref time @ ..] if is_year(year) && is_short(month) && is_short(day) => {
+            let has_midnight = matches!(time, ["0" | "00" | "12", "00"]);
+            let is_iso = cell.starts_with(&format!("{year}-{month:0>2}-{day:0>2}"));
+            // A colon after the year joins the parts of a key, as in `2027:1:31`.
+            has_midnight || (!is_iso && !cell[..5].ends_with(':'))
         }
-        [a, b, c, ..] if is_short(a) && is_short(b) => {
-            let is_padded = [a, b, c].iter().all(|part| part.len() == 2);
-            is_year(c) && !cell.contains(&format!(":{c}"))
-                || is_short(c) && (cell.contains('/') || is_padded && cell.contains('.'))
+        // The day and the month come first, in either order.
+        [first, second, year, ..] if is_short(first) && is_short(second) => {
+            let is_padded = [first, second, year].iter().all(|part| part.len() == 2);
+            let has_date_separator = cell.contains('/') || (is_padded && cell.contains('.'));
+            let has_full_year = is_year(year) && !cell.contains(&format!(":{year}"));
+            has_full_year || (is_short(year) && has_date_separator)
         }
-        [a, b] | [a, b, _, ..] => {
-            (is_month(a) && is_number(b) || is_number(a) && is_month(b))
-                && parts.get(2).is_none_or(|part| is_number(part))
+        [first, second, ..] => {
+            let names_month =
+                (is_month(first) && is_number(second)) || (is_number(first) && is_month(second));
+            names_month && parts.get(2).is_none_or(|part| is_number(part))
         }
         _ => false,
     }

@@ -14,6 +14,35 @@ pub(crate) struct Chunk {
     pub(crate) first_line: usize,
 }
 
+/// The bytes that mark the start of a file and the end of a line in one encoding.
+struct Encoding {
+    /// The length of the byte-order mark that must precede each chunk for it to be decoded.
+    bom_length: usize,
+    lf: &'static [u8],
+    cr: &'static [u8],
+}
+
+impl Encoding {
+    /// Recognizes UTF-16 by its byte-order mark.
+    fn of(bytes: &[u8]) -> Self {
+        match bytes {
+            [0xff, 0xfe, ..] => Self { bom_length: 2, lf: b"\n\0", cr: b"\r\0" },
+            [0xfe, 0xff, ..] => Self { bom_length: 2, lf: b"\0\n", cr: b"\0\r" },
+            _ => Self { bom_length: 0, lf: b"\n", cr: b"\r" },
+        }
+    }
+
+    /// Returns the offset after the last complete line, if there is one.
+    fn end_of_lines(&self, bytes: &[u8]) -> Option<usize> {
+        // A final CR may be the first half of a CRLF.
+        let bytes = bytes.strip_suffix(self.cr).unwrap_or(bytes);
+        let unit_length = self.lf.len();
+        let last =
+            bytes.chunks(unit_length).rposition(|unit| unit == self.lf || unit == self.cr)?;
+        Some((last + 1) * unit_length)
+    }
+}
+
 pub(crate) struct Chunks<R> {
     reader: R,
     /// The undecoded input. A UTF-16 byte-order mark stays at its start.
@@ -32,31 +61,28 @@ impl<R: Read> Chunks<R> {
         if self.is_at_end {
             return Ok(None);
         }
+
         let mut reader = self.reader.by_ref().take((CHUNK_BYTES - self.buffer.len()) as u64);
         reader.read_to_end(&mut self.buffer)?;
         self.is_at_end = self.buffer.len() < CHUNK_BYTES;
+        if self.buffer.is_empty() {
+            return Ok(None);
+        }
 
         let first_line = self.lines_read + 1;
-        let (bom, lf, cr): (_, &[u8], &[u8]) = match self.buffer[..] {
-            [] => return Ok(None),
-            [0xff, 0xfe, ..] => (2, b"\n\0", b"\r\0"),
-            [0xfe, 0xff, ..] => (2, b"\0\n", b"\0\r"),
-            _ => (0, b"\n", b"\r"),
-        };
+        let encoding = Encoding::of(&self.buffer);
         let end = if self.is_at_end {
             self.buffer.len()
         } else {
-            // A final CR may be the first half of a CRLF.
-            let bytes = self.buffer.strip_suffix(cr).unwrap_or(&self.buffer);
-            let last = bytes.chunks(lf.len()).rposition(|unit| unit == lf || unit == cr);
-            (last.with_context(|| format!("line {first_line} is longer than 64 KiB"))? + 1)
-                * lf.len()
+            let end = encoding.end_of_lines(&self.buffer);
+            end.with_context(|| format!("line {first_line} is longer than 64 KiB"))?
         };
+
         let text = text::saved(&self.buffer[..end]).map_err(|mut error| {
             error.line += self.lines_read;
             error
         })?;
-        self.buffer.drain(bom..end);
+        self.buffer.drain(encoding.bom_length..end);
 
         // Concatenated files keep their byte-order marks.
         let mut text = text.replace("\n\u{feff}", "\n");

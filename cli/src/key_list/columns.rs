@@ -52,12 +52,17 @@ impl Columns {
             let hint = "name different columns with --key-column and --value-column";
             return Err(Problem::new(first.line, "the value column is also a key column", hint));
         }
-        let has_header = headings(args).next().is_some()
-            || named_value.map_or(!is_entry(first), |value| !is_number(first.cell(value)));
-        let others = |taken: &[usize]| -> Vec<_> {
+
+        let has_number = match named_value {
+            Some(value) => is_number(first.cell(value)),
+            None => is_entry(first),
+        };
+        let has_header = headings(args).next().is_some() || !has_number;
+
+        let cells_except = |taken: &[usize]| -> Vec<_> {
             first.filled().filter(|(index, _)| !taken.contains(index)).collect()
         };
-        let value = named_value.or_else(|| match others(&keys)[..] {
+        let value = named_value.or_else(|| match cells_except(&keys)[..] {
             [(only, _)] if !keys.is_empty() => Some(only),
             [_, (second, _)] if keys.is_empty() && !has_header => Some(second),
             ref cells if has_header => guess_value(cells, !keys.is_empty(), rest.first()),
@@ -66,17 +71,17 @@ impl Columns {
         let Some(value) = value else {
             return Err(ambiguous(first, rest, &keys, None));
         };
+
         if keys.is_empty() {
-            // In `current,account_number`, only a key that is not a number would settle the order.
-            let may_be_swapped = |key: usize| {
-                named_value.is_none()
-                    && suggests_key(first.cell(value))
-                    && !is_key_heading(first.cell(key))
-                    && rest.first().is_some_and(|entry| is_number(entry.cell(key)))
+            let Some(key) = guess_key(&cells_except(&[value]), has_header) else {
+                return Err(ambiguous(first, rest, &[], named_value));
             };
-            let key = guess_key(&others(&[value]), has_header).filter(|key| !may_be_swapped(*key));
-            keys.push(key.ok_or_else(|| ambiguous(first, rest, &[], named_value))?);
+            if named_value.is_none() && may_be_swapped(first, rest, key, value) {
+                return Err(ambiguous(first, rest, &[], None));
+            }
+            keys.push(key);
         }
+
         let columns = Self { keys, value, has_header };
         columns.check_header(first, args)?;
         Ok(columns)
@@ -84,16 +89,21 @@ impl Columns {
 
     /// Checks that an entry with a damaged value is not mistaken for a header.
     fn check_header(&self, first: &Row<'_>, args: &KeyListArgs) -> Result<(), Problem> {
-        let value = first.cell(self.value);
-        let keys = || self.keys.iter().map(|&index| first.cell(index));
-        let is_recognized = is_value_heading(value)
-            || keys().any(is_key_heading)
-            || suggests_value(value)
-                && (!args.key_column.is_empty() || !keys().any(suggests_value));
-        if !self.has_header || headings(args).next().is_some() || is_recognized && is_heading(value)
-        {
+        let is_named_by_options = headings(args).next().is_some();
+        if !self.has_header || is_named_by_options {
             return Ok(());
         }
+
+        let value = first.cell(self.value);
+        let keys = || self.keys.iter().map(|&index| first.cell(index));
+        let has_rival = args.key_column.is_empty() && keys().any(suggests_value);
+        let is_recognized = is_value_heading(value)
+            || keys().any(is_key_heading)
+            || (suggests_value(value) && !has_rival);
+        if is_recognized && is_heading(value) {
+            return Ok(());
+        }
+
         let key = excerpt(&keys().collect::<Vec<_>>().join(":"));
         let cause = match table::number(value) {
             Ok(_) => format!("key `{key}` has no value"),
@@ -102,14 +112,23 @@ impl Columns {
         if !is_heading(value) && !suggests_value(value) {
             return Err(first.problem(cause).into());
         }
+
         let hint = format!(
             "if this line is a header and `{}` holds the IDs, pass `{}`; the options can also \
              name other columns",
             excerpt(value),
-            options(first, &self.keys, self.value, true)
+            options(first, &self.keys, self.value, self.has_header)
         );
         Err(Problem::new(first.line, cause, hint))
     }
+}
+
+/// Returns whether the guessed columns could be the other way around. In `current,account_number`,
+/// only a key that is not a number would settle the order.
+fn may_be_swapped(header: &Row<'_>, rest: &[Row<'_>], key: usize, value: usize) -> bool {
+    suggests_key(header.cell(value))
+        && !is_key_heading(header.cell(key))
+        && rest.first().is_some_and(|entry| is_number(entry.cell(key)))
 }
 
 /// Returns the columns that the options name by heading instead of by number.
@@ -132,6 +151,7 @@ fn find(row: &Row<'_>, name: &str) -> Result<usize, Problem> {
         }
         Err(_) => positions(row, name),
     };
+
     let cause = match found[..] {
         [index] => return Ok(index),
         [] => format!("there is no column `{}`", excerpt(name)),
@@ -149,25 +169,31 @@ fn first_column(row: &Row<'_>) -> usize {
 /// Returns the only column of a header that can hold the IDs.
 fn guess_value(cells: &[(usize, &str)], has_key: bool, entry: Option<&Row<'_>>) -> Option<usize> {
     let may_hold_ids = |index| entry.is_none_or(|entry| is_number(entry.cell(index)));
-    match *cells {
-        [(_, a), (second, _)] if !has_key && is_key_heading(a) => Some(second),
-        [(first, _), (_, b)] if !has_key && is_key_heading(b) => Some(first),
-        [(first, a), (second, b)] if !has_key && !is_value_heading(a) => {
-            if may_hold_ids(first) && !may_hold_ids(second) && !suggests_value(b) {
-                Some(first)
-            } else {
-                // In `last_ticket,project` and `account_number,invoices`, either may be the key.
-                (suggests_value(b) || !suggests_value(a) || !may_hold_ids(first)).then_some(second)
-            }
+
+    // Of two columns, one is the key and the other is the value.
+    if !has_key && let [(left, left_heading), (right, right_heading)] = *cells {
+        if is_key_heading(left_heading) {
+            return Some(right);
         }
-        _ => {
-            let value = only(cells, is_value_heading).or_else(|| only(cells, suggests_value))?;
-            let mut rivals = cells.iter().filter(|(index, _)| *index != value);
-            let has_rival =
-                rivals.any(|(index, cell)| suggests_value(cell) && may_hold_ids(*index));
-            (!has_rival).then_some(value)
+        if is_key_heading(right_heading) {
+            return Some(left);
+        }
+        if !is_value_heading(left_heading) {
+            if suggests_value(right_heading) || !may_hold_ids(left) {
+                return Some(right);
+            }
+            if !may_hold_ids(right) {
+                return Some(left);
+            }
+            // In `last_ticket,project` and `account_number,invoices`, either may be the key.
+            return if suggests_value(left_heading) { None } else { Some(right) };
         }
     }
+
+    let value = only(cells, is_value_heading).or_else(|| only(cells, suggests_value))?;
+    let mut others = cells.iter().filter(|(index, _)| *index != value);
+    let has_rival = others.any(|(index, cell)| suggests_value(cell) && may_hold_ids(*index));
+    if has_rival { None } else { Some(value) }
 }
 
 fn guess_key(cells: &[(usize, &str)], has_header: bool) -> Option<usize> {
@@ -179,9 +205,11 @@ fn guess_key(cells: &[(usize, &str)], has_header: bool) -> Option<usize> {
     }
 }
 
+/// Returns the index of the cell that `matches`, if exactly one does.
 fn only(cells: &[(usize, &str)], matches: fn(&str) -> bool) -> Option<usize> {
     let mut found = cells.iter().filter(|(_, cell)| matches(cell));
-    found.next().filter(|_| found.next().is_none()).map(|(index, _)| *index)
+    let (index, _) = found.next()?;
+    if found.next().is_none() { Some(*index) } else { None }
 }
 
 /// Describes columns that only the user can choose. A heading proves little, so the hint offers
@@ -192,24 +220,8 @@ pub(super) fn ambiguous(
     keys: &[usize],
     value: Option<usize>,
 ) -> Problem {
-    let has_header = !is_entry(first);
-    let entries: Vec<_> = (!has_header).then_some(first).into_iter().chain(rest).collect();
-    let mut choices = Vec::new();
-    if let Some(entry) = entries.first() {
-        let columns = first.filled().filter(|(_, cell)| !is_remark(cell));
-        let columns: Vec<_> = columns.map(|(index, _)| index).collect();
-        let holds_ids = |index: &usize| !keys.contains(index) && is_number(entry.cell(*index));
-        let values = columns.iter().copied().filter(holds_ids).collect();
-        for value in value.map_or(values, |named| vec![named]) {
-            let named = (!keys.is_empty()).then(|| vec![keys.to_vec()]);
-            for keys in named.unwrap_or_else(|| possible_keys(&columns, value, &entries)) {
-                let key: Vec<_> = keys.iter().map(|&index| excerpt(entry.cell(index))).collect();
-                let (key, last) = (key.join(":"), excerpt(entry.cell(value)));
-                let options = options(first, &keys, value, has_header);
-                choices.push(format!("`{options}` if the key {key} is at {last}"));
-            }
-        }
-    }
+    let choices = choices(first, rest, keys, value);
+
     let advice = if (1..=MAX_CHOICES).contains(&choices.len()) {
         format!("name the columns: {}", choices.join(", or "))
     } else {
@@ -223,6 +235,43 @@ pub(super) fn ambiguous(
     Problem::new(first.line, cause, hint)
 }
 
+/// Describes each way to choose the columns that the options have not named.
+fn choices(
+    first: &Row<'_>,
+    rest: &[Row<'_>],
+    named_keys: &[usize],
+    named_value: Option<usize>,
+) -> Vec<String> {
+    let has_header = !is_entry(first);
+    let mut entries = if has_header { Vec::new() } else { vec![first] };
+    entries.extend(rest);
+    let Some(example) = entries.first() else { return Vec::new() };
+
+    let columns = first.filled().filter(|(_, cell)| !is_remark(cell));
+    let columns: Vec<_> = columns.map(|(index, _)| index).collect();
+    let holds_ids = |index: &usize| !named_keys.contains(index) && is_number(example.cell(*index));
+    let value_columns = match named_value {
+        Some(named) => vec![named],
+        None => columns.iter().copied().filter(holds_ids).collect(),
+    };
+
+    let mut choices = Vec::new();
+    for value in value_columns {
+        let key_groups = if named_keys.is_empty() {
+            possible_keys(&columns, value, &entries)
+        } else {
+            vec![named_keys.to_vec()]
+        };
+        for keys in key_groups {
+            let options = options(first, &keys, value, has_header);
+            let parts: Vec<_> = keys.iter().map(|&index| excerpt(example.cell(index))).collect();
+            let last_id = excerpt(example.cell(value));
+            choices.push(format!("`{options}` if the key {} is at {last_id}", parts.join(":")));
+        }
+    }
+    choices
+}
+
 /// Returns the groups of `columns` that may form the key: the first column of text if it tells the
 /// `entries` apart, and the columns before `value`, or after it if it comes first.
 fn possible_keys(columns: &[usize], value: usize, entries: &[&Row<'_>]) -> Vec<Vec<usize>> {
@@ -232,11 +281,13 @@ fn possible_keys(columns: &[usize], value: usize, entries: &[&Row<'_>]) -> Vec<V
         let mut seen = HashSet::new();
         entries.iter().all(|row| seen.insert(row.cell(index)))
     });
+
     let mut groups = Vec::from_iter(text.map(|index| vec![index]));
     if text.is_none() || columns.last() == Some(&value) {
         let is_first = columns.first() == Some(&value);
         groups.push(others().filter(|index| is_first || *index < value).collect());
     }
+
     groups.dedup();
     groups.retain(|group| !group.is_empty());
     groups
@@ -253,6 +304,7 @@ pub(super) fn options(row: &Row<'_>, keys: &[usize], value: usize, has_header: b
             (index + 1 - first_column(row)).to_string()
         }
     };
+
     let keys: Vec<_> = keys.iter().map(|&index| name(index)).collect();
     let keys = option("--key-column", &keys.join(","));
     format!("{keys} {}", option("--value-column", &name(value)))

@@ -28,17 +28,19 @@ pub(super) fn unwrap(text: &str) -> Option<String> {
     if let Some((_, inner)) = typed.filter(|(name, _)| TYPES.contains(name)) {
         return Some(inner.trim_matches(['"', '\'']).to_owned());
     }
+
     let quoted = QUOTES.iter().find_map(|&(open, close)| {
         let inner = text.strip_prefix(open)?.strip_suffix(close)?;
         // Python escapes with backslashes, and the others by doubling.
         let is_python = open.starts_with('b');
         Some(if is_python { inner.to_owned() } else { inner.replace(&close.repeat(2), close) })
     });
+
     // An apostrophe makes a spreadsheet treat a number or a formula as text.
-    let with_bom = text.strip_prefix('\'').filter(|rest| {
+    let marked_as_text = text.strip_prefix('\'').filter(|rest| {
         rest.trim_start().starts_with(|c: char| c.is_ascii_digit() || "=+-@".contains(c))
     });
-    quoted.or_else(|| with_bom.map(|rest| rest.trim_start().to_owned()))
+    quoted.or_else(|| marked_as_text.map(|rest| rest.trim_start().to_owned()))
 }
 
 /// Returns whether `text` has an escape sequence for a character that a key can contain.

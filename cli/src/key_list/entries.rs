@@ -26,19 +26,24 @@ pub(super) struct Entries<'a> {
     /// The hashes of the keys in scientific notation since the last header.
     rounded: HashSet<u64>,
     /// The first warning for each check and mildness of doubt.
-    warnings: Vec<((Check, bool), String)>,
+    warnings: Vec<Warning>,
+}
+
+struct Warning {
+    check: Check,
+    is_mild: bool,
+    text: String,
 }
 
 impl<'a> Entries<'a> {
     pub(super) fn new(format: Format<'a>, layout: Layout) -> Result<Self, Problem> {
         layout.check_meaning(format.args, format.ascends)?;
-        let (long_numbers, rounded) = Default::default();
         Ok(Self {
             format,
             layout,
             seen: HashMap::new(),
-            long_numbers,
-            rounded,
+            long_numbers: LongNumbers::default(),
+            rounded: HashSet::new(),
             warnings: Vec::new(),
         })
     }
@@ -50,12 +55,14 @@ impl<'a> Entries<'a> {
             return Ok(None);
         }
         self.layout.check_cells(row)?;
+
         let cell = row.cell(self.layout.columns.value);
         let value = table::number(cell).map_err(|problem| row.problem(problem))?;
         let key = self.key(row)?;
         let value = value.ok_or_else(|| row.problem(format!("key `{key}` has no value")))?;
         self.layout.check_value(row, value, self.format)?;
         self.check_ignored_cells(row, &key)?;
+
         let value = match self.format.args.value_is {
             // The old system may have had another increment, so any earlier ID may be in use.
             Some(ValueIs::Next) => value.saturating_sub(if self.format.ascends { 1 } else { -1 }),
@@ -69,21 +76,27 @@ impl<'a> Entries<'a> {
         if let Some((line, doubt)) = self.long_numbers.check() {
             self.report(line, doubt, self.layout.is_saved_list)?;
         }
+
         let first = &self.layout.first;
         let headings = self.layout.ignored().map(|index| first.cell(index));
         let ignored = headings.filter(|heading| !is_remark(heading)).map(excerpt);
         let ignored = ignored.collect::<Vec<_>>().join("`, `");
         let args = self.format.args;
         let is_guess = args.key_column.is_empty() && !args.allow.contains(&Check::MergedRows);
-        let ignored = (is_guess && !ignored.is_empty()).then(|| {
-            format!("ignored `{ignored}`; if the key has several columns, pass --key-column")
-        });
-        Ok(self.warnings.into_iter().map(|(_, warning)| warning).chain(ignored).collect())
+
+        let mut warnings: Vec<_> = self.warnings.into_iter().map(|warning| warning.text).collect();
+        if is_guess && !ignored.is_empty() {
+            warnings.push(format!(
+                "ignored `{ignored}`; if the key has several columns, pass --key-column"
+            ));
+        }
+        Ok(warnings)
     }
 
-    fn key(&mut self, row: &Row<'_>) -> Result<Key, Problem> {
-        let Format { args, sequence, .. } = self.format;
-        let (mut parts, mut doubts) = (Vec::new(), Vec::new());
+    /// Returns the key cells of `row`, without the escapes and wrappers that `--decode` names.
+    fn key_parts(&self, row: &Row<'_>) -> Result<Vec<String>, Problem> {
+        let args = self.format.args;
+        let mut parts = Vec::new();
         for &index in &self.layout.columns.keys {
             let cell = formula::unmark(self.layout.key_cell(row, index));
             let Some(part) = decode(cell, &args.decode) else {
@@ -96,20 +109,33 @@ impl<'a> Entries<'a> {
             }
             parts.push(part);
         }
+        Ok(parts)
+    }
+
+    /// Builds the key of `row`, and checks that an exporter has not changed it.
+    fn key(&mut self, row: &Row<'_>) -> Result<Key, Problem> {
+        let Format { args, sequence, .. } = self.format;
+        let parts = self.key_parts(row)?;
+        let mut doubts = Vec::new();
+
         let prefix = args.strip_prefix.as_deref().unwrap_or_default();
         let whole = parts.join(":");
         let stripped = whole.strip_prefix(prefix);
-        if stripped.is_none() || check_prefix(prefix, sequence).is_none() {
+        let strips_sequence_name = stripped.is_some() && check_prefix(prefix, sequence).is_some();
+        if !strips_sequence_name {
             doubts.extend(check_prefix(&whole, sequence));
         }
+
         let is_decoded = |kind| kind == Kind::Uuid && args.decode.contains(&Decode::Uuids);
         let key = respell(stripped.unwrap_or(&whole), is_decoded);
+
         let cells = if parts.len() == 1 { std::slice::from_ref(&key) } else { &parts };
         for (cell, &index) in cells.iter().zip(&self.layout.columns.keys) {
             let failed = check_cell(cell, self.layout.has_dates(index));
             doubts.extend(failed.filter(|doubt| !args.decodes(doubt.check)));
             self.long_numbers.add(row.line, cell);
         }
+
         // A wrapper may enclose the prefix, so report it first.
         doubts.sort_by_key(|doubt| doubt.check != Check::Wrappers);
         for doubt in check_spelling(&key) {
@@ -117,14 +143,22 @@ impl<'a> Entries<'a> {
                 doubts.push(doubt);
             }
         }
-        // `lseq keys` lists each key once, so a spreadsheet has merged these two.
+
+        self.report_all(row, &key, doubts)?;
+        Ok(Key::new(&key).map_err(|error| row.problem(error))?)
+    }
+
+    fn report_all(&mut self, row: &Row<'_>, key: &str, doubts: Vec<Doubt>) -> Result<(), Problem> {
+        // `lseq keys` lists each key once. If one in scientific notation occurs twice, a
+        // spreadsheet has rounded two keys to the same number.
         let is_merged =
             self.layout.is_saved_list && key.contains("E+") && !self.rounded.insert(hash(&key));
+
         for doubt in doubts {
             let is_saved = self.is_saved_line(row) && !(is_merged && doubt.check == Check::Numbers);
             self.report(row.line, doubt, is_saved)?;
         }
-        Ok(Key::new(&key).map_err(|error| row.problem(error))?)
+        Ok(())
     }
 
     /// Returns whether `lseq keys` could have written `row`. Any valid key can occur in its output.
@@ -147,14 +181,17 @@ impl<'a> Entries<'a> {
                 format!("{advice}. If clients use this exact key, pass `{}`", check.option());
             return Err(Problem::new(line, cause, hint));
         }
-        if self.warnings.iter().all(|(known, _)| *known != (check, is_mild)) {
+
+        let has_warned =
+            self.warnings.iter().any(|known| known.check == check && known.is_mild == is_mild);
+        if !has_warned {
             let reason =
                 if is_saved { ", because the list has the format of `lseq keys`" } else { "" };
-            let warning = format!(
+            let text = format!(
                 "line {line}: {cause}. Such keys are taken as written{reason}. If clients do not \
                  use this exact key, {advice}"
             );
-            self.warnings.push(((check, is_mild), warning));
+            self.warnings.push(Warning { check, is_mild, text });
         }
         Ok(())
     }
@@ -166,10 +203,17 @@ impl<'a> Entries<'a> {
         if cells.is_empty() || format.args.allow.contains(&Check::MergedRows) {
             return Ok(());
         }
+
         let (line, earlier) = *self.seen.entry(hash(key)).or_insert((row.line, hash(&cells)));
         if earlier == hash(&cells) {
             return Ok(());
         }
+
+        let cause = format!("key `{key}` is also on line {line}, but an ignored column differs");
+        Err(Problem::new(row.line, cause, self.hint_for_merged_rows()))
+    }
+
+    fn hint_for_merged_rows(&self) -> String {
         let Layout { first, columns, .. } = &self.layout;
         let ignored = self.layout.ignored();
         let mut keys: Vec<_> = ignored.filter(|&index| !is_remark(first.cell(index))).collect();
@@ -177,19 +221,17 @@ impl<'a> Entries<'a> {
             "pass `{}` to give the key the furthest value of its rows",
             Check::MergedRows.option()
         );
-        let hint = if keys.is_empty() {
-            merge
-        } else {
-            keys.extend(&columns.keys);
-            keys.sort_unstable();
-            let options = columns::options(first, &keys, columns.value, columns.has_header);
-            format!(
-                "if these are separate counters, name all key columns, as in `{options}`, which \
-                 joins them with colons. Otherwise {merge}"
-            )
-        };
-        let cause = format!("key `{key}` is also on line {line}, but an ignored column differs");
-        Err(Problem::new(row.line, cause, hint))
+        if keys.is_empty() {
+            return merge;
+        }
+
+        keys.extend(&columns.keys);
+        keys.sort_unstable();
+        let options = columns::options(first, &keys, columns.value, columns.has_header);
+        format!(
+            "if these are separate counters, name all key columns, as in `{options}`, which joins \
+             them with colons. Otherwise {merge}"
+        )
     }
 }
 

@@ -47,6 +47,7 @@ impl KeyFile {
             |Problem { message, hint }| Failure::usage(format!("{name}: {message}")).hint(hint);
         let mut parser = Parser::new(reader, format);
         let mut progress = Progress::new(printer, "reading {msg}: {human_pos} lines");
+
         while let Some(entries) = parser.next_batch().map_err(invalid)? {
             for entry in &entries {
                 accept(entry).with_context(|| format!("{name}: line {}", entry.line))?;
@@ -56,6 +57,7 @@ impl KeyFile {
             }
         }
         drop(progress);
+
         for warning in parser.finish().map_err(invalid)? {
             printer.important_warning(&format!("{name}: {warning}"));
         }
@@ -65,7 +67,8 @@ impl KeyFile {
 
 /// Opens a file on another thread, because opening a FIFO blocks until it has a writer.
 pub(crate) fn open_within(path: &Path, timeout: Duration) -> io::Result<File> {
-    let (path, (sender, receiver)) = (path.to_owned(), mpsc::channel());
+    let path = path.to_owned();
+    let (sender, receiver) = mpsc::channel();
     thread::Builder::new().spawn(move || sender.send(File::open(path)))?;
     receiver.recv_timeout(timeout).unwrap_or_else(|_| {
         Err(io::Error::new(io::ErrorKind::TimedOut, "timed out; check that the pipe has a writer"))

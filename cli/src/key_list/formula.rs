@@ -13,12 +13,13 @@ pub(super) fn cell(key: &str) -> String {
     let mut later_cells = key.split(';').skip(1);
     let needs_quotes = later_cells.any(|cell| is_formula(cell.trim_start()));
     let prefix = if is_formula(key) { TEXT_PREFIX } else { "" };
-    quote(&format!("{prefix}{key}"), needs_quotes)
+    let text = format!("{prefix}{key}");
+    if needs_quotes { quote(&text) } else { quote_if_needed(&text) }
 }
 
 /// Returns whether `written` is how this or an earlier release formats `key`.
 pub(super) fn is_cell_of(key: &str, written: &str) -> bool {
-    written == quote(key, false) || written == cell(key)
+    written == quote_if_needed(key) || written == cell(key)
 }
 
 /// Removes the mark that [`cell`] adds.
@@ -31,10 +32,10 @@ fn is_formula(text: &str) -> bool {
     text.starts_with(FORMULA_SIGNS) && !is_negative_number
 }
 
-fn quote(text: &str, always: bool) -> String {
-    if always || text.contains([',', '"']) {
-        format!("\"{}\"", text.replace('"', "\"\""))
-    } else {
-        text.to_owned()
-    }
+fn quote_if_needed(text: &str) -> String {
+    if text.contains([',', '"']) { quote(text) } else { text.to_owned() }
+}
+
+fn quote(text: &str) -> String {
+    format!("\"{}\"", text.replace('"', "\"\""))
 }

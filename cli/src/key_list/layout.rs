@@ -29,26 +29,8 @@ impl Layout {
     /// Detects the layout from the start of a list.
     pub(super) fn detect(text: &str, args: &KeyListArgs) -> Result<Self, Problem> {
         let separators = table::separators(text)?;
-        let is_entry = |row: &Row<'_>| columns::has_value(row, args);
-        let sample = |separator| -> Vec<_> {
-            Reader::new(separator).rows(text).take(SAMPLE_ROWS).map_while(Result::ok).collect()
-        };
-        let samples: Vec<_> = separators.iter().map(|&sign| (sign, sample(sign))).collect();
-        let find = |is_wanted: &dyn Fn(&Row<'_>) -> bool| {
-            let found = samples.iter().filter_map(|(separator, rows)| {
-                Some((*separator, rows, rows.iter().position(is_wanted)?))
-            });
-            found.min_by_key(|(_, rows, index)| (rows[*index].line, !is_entry(&rows[*index])))
-        };
-        let has_headings = |row: &Row<'_>| {
-            let is_present = |heading| !columns::positions(row, heading).is_empty();
-            columns::headings(args).next().is_some() && columns::headings(args).all(is_present)
-        };
-        let is_named = |row: &Row<'_>| has_headings(row) || is_named_header(row);
-        let found = find(&has_headings)
-            .or_else(|| find(&|row| is_entry(row) || is_named_header(row)))
-            .or_else(|| find(&has_several_cells));
-        let Some((separator, rows, mut index)) = found else {
+        let samples: Vec<_> = separators.iter().map(|&sign| Sample::read(text, sign)).collect();
+        let Some((sample, index)) = find_first_row(&samples, args) else {
             let row = Reader::new(separators[0]).rows(text).next();
             let row = row.ok_or_else(|| Problem::malformed("it is empty"))??;
             let cause = format!("{EXPECTED}, but found no separator between two cells");
@@ -56,20 +38,12 @@ impl Layout {
                 semicolon, a tab or `|`; docs/guides/import.md has commands for common databases";
             return Err(Problem::new(row.line, cause, hint));
         };
-        // A header with unfamiliar names directly precedes the first entry.
-        if is_entry(&rows[index]) && !has_headings(&rows[index]) {
-            index = index.saturating_sub(1);
-        }
-        let (titles, first) = (&rows[..index], &rows[index]);
-        let may_be_entry =
-            |row: &&Row<'_>| is_entry(row) || !is_named(first) && has_several_cells(row);
-        let lone_cell = Some(first).filter(|row| !has_several_cells(row));
-        if let Some(row) = titles.iter().find(may_be_entry).or(lone_cell) {
-            let hint = "add the missing value, or remove the line if it is a title. If it is a \
-                header, name its columns with --key-column and --value-column";
-            return Err(Problem::new(row.line, format!("{EXPECTED}, or a header"), hint));
-        }
+
+        let Sample { separator, ref rows } = *sample;
+        let first = &rows[index];
+        check_titles(&rows[..index], first, args)?;
         let columns = Columns::choose(first, &rows[index + 1..], args)?;
+
         // `a;1,234` is either key `a` with a grouped number, or key `a;1`.
         let is_other = |sign| sign != separator && SEPARATORS.contains(&sign);
         let has_other = columns.keys.iter().any(|&key| first.cell(key).contains(is_other));
@@ -77,6 +51,7 @@ impl Layout {
             let hint = "add a header, or a first line that declares the separator, such as `sep=;`";
             return Err(Problem::new(first.line, "the separator is ambiguous", hint));
         }
+
         Ok(Self {
             separator,
             first: Row {
@@ -98,6 +73,7 @@ impl Layout {
         let Self { first, columns, .. } = self;
         let heading = first.cell(columns.value);
         let name = table::normalize(heading);
+
         let is_next = name.contains("next") || name == "auto_increment";
         if columns.has_header && is_next && args.value_is.is_none() {
             let cause = format!("column `{}` may hold the next ID, not the last", excerpt(heading));
@@ -105,7 +81,9 @@ impl Layout {
                 `--value-is last` if they have";
             return Err(Problem::new(first.line, cause, hint));
         }
-        let (wrong, right) = if ascends { ("min", "largest") } else { ("max", "smallest") };
+
+        let wrong = if ascends { "min" } else { "max" };
+        let right = if ascends { "largest" } else { "smallest" };
         if columns.has_header && has_word(heading, &[wrong]) && args.value_column.is_none() {
             let cause = format!(
                 "the last ID of this sequence is its {right}, but the column is `{}`",
@@ -131,6 +109,7 @@ impl Layout {
         if format.args.value_column.is_some() || heading.eq_ignore_ascii_case("value") {
             return Ok(());
         }
+
         let is_rival = |index: &usize| match table::number(row.cell(*index)) {
             Ok(Some(other)) if !is_remark(first.cell(*index)) => {
                 let is_further = if format.ascends { other > value } else { other < value };
@@ -182,6 +161,7 @@ impl Layout {
         if row.text.contains('\n') {
             return Err(row.problem("a quotation mark is not closed on this line"));
         }
+
         let is_aligned = row.cells.len() == first.cells.len();
         let is_known = |index| !first.cell(index).is_empty() || index == 0 && columns.has_header;
         let is_expected = |index| {
@@ -196,6 +176,73 @@ impl Layout {
             ))),
         }
     }
+}
+
+/// The first rows of a list, as one of its possible separators splits them.
+struct Sample<'a> {
+    separator: char,
+    rows: Vec<Row<'a>>,
+}
+
+impl<'a> Sample<'a> {
+    fn read(text: &'a str, separator: char) -> Self {
+        let rows =
+            Reader::new(separator).rows(text).take(SAMPLE_ROWS).map_while(Result::ok).collect();
+        Self { separator, rows }
+    }
+}
+
+/// Returns the sample in which the table starts earliest, and the index of its header or, if it has
+/// none, of its first entry.
+fn find_first_row<'s, 'a>(
+    samples: &'s [Sample<'a>],
+    args: &KeyListArgs,
+) -> Option<(&'s Sample<'a>, usize)> {
+    let is_entry = |row: &Row<'_>| columns::has_value(row, args);
+    let earliest = |is_wanted: &dyn Fn(&Row<'_>) -> bool| {
+        let found = samples
+            .iter()
+            .filter_map(|sample| Some((sample, sample.rows.iter().position(is_wanted)?)));
+        // On the same line, prefer the separator that yields an entry.
+        found.min_by_key(|(sample, index)| {
+            let row = &sample.rows[*index];
+            (row.line, !is_entry(row))
+        })
+    };
+
+    let (sample, mut index) = earliest(&|row| has_given_headings(row, args))
+        .or_else(|| earliest(&|row| is_entry(row) || is_named_header(row)))
+        .or_else(|| earliest(&has_several_cells))?;
+
+    // A header with unfamiliar names directly precedes the first entry.
+    let row = &sample.rows[index];
+    if is_entry(row) && !has_given_headings(row, args) {
+        index = index.saturating_sub(1);
+    }
+    Some((sample, index))
+}
+
+/// Checks that no entry is skipped as one of the `titles`, and that `first` has several cells.
+fn check_titles(titles: &[Row<'_>], first: &Row<'_>, args: &KeyListArgs) -> Result<(), Problem> {
+    let is_known_header = has_given_headings(first, args) || is_named_header(first);
+    let may_be_entry = |row: &&Row<'_>| {
+        columns::has_value(row, args) || (!is_known_header && has_several_cells(row))
+    };
+
+    let line = match titles.iter().find(may_be_entry) {
+        Some(title) => title.line,
+        None if has_several_cells(first) => return Ok(()),
+        None => first.line,
+    };
+    let hint = "add the missing value, or remove the line if it is a title. If it is a header, \
+                name its columns with --key-column and --value-column";
+    Err(Problem::new(line, format!("{EXPECTED}, or a header"), hint))
+}
+
+/// Returns whether the options name columns by their headings, and `row` has all of those.
+fn has_given_headings(row: &Row<'_>, args: &KeyListArgs) -> bool {
+    let is_present = |heading| !columns::positions(row, heading).is_empty();
+    columns::headings(args).next().is_some() && columns::headings(args).all(is_present)
 }
 
 fn has_several_cells(row: &Row<'_>) -> bool {

@@ -80,6 +80,7 @@ impl<'a, R: Read> Parser<'a, R> {
             let cause = "`lseq keys` failed, so the list is incomplete";
             return Err(Problem::new(chunk.first_line + index, cause, "save the list again"));
         }
+
         let (reader, entries) = match &mut self.table {
             Some(table) => table,
             unknown => {
@@ -87,6 +88,7 @@ impl<'a, R: Read> Parser<'a, R> {
                 unknown.insert((Reader::new(layout.separator), Entries::new(self.format, layout)?))
             }
         };
+
         let mut batch = Vec::new();
         for row in reader.rows(&chunk.text) {
             batch.extend(entries.read(&row?)?);

@@ -18,7 +18,7 @@ use serde_json::Value;
 
 use self::environment::{caption, facts};
 use self::page::Page;
-use crate::connection::Connection;
+use crate::connection::{Connection, IfMissing};
 use crate::context::Context;
 use crate::duration;
 use crate::failure::Failure;
@@ -146,7 +146,9 @@ impl Args {
         let objects = || outcome.rows.iter().map(Row::object);
         let printed = print(context.printer, &table(&outcome.rows), &facts, objects());
         check_ids(outcome.twice, outcome.backwards)?;
-        page.map_or(Ok(()), |page| page.write(&outcome, &facts))?;
+        if let Some(page) = page {
+            page.write(&outcome, &facts)?;
+        }
         check_issued(objects())?;
         // Handle output errors last: a closed pipe must not hide duplicates or skip the report.
         printed?;
@@ -174,13 +176,14 @@ impl Args {
         if !self.mode.iter().any(|mode| mode.is_shared()) {
             return Ok(None);
         }
+
         let settings = context.settings()?;
         if self.mode.contains(&Mode::Naive) && settings.url.starts_with("sqlite:") {
             let message = "mode naive does not support SQLite stores";
             let hint = "use --store cassandra://HOST/KEYSPACE, or choose another mode";
             return Err(Failure::usage(message).hint(hint).into());
         }
-        context.connect_with(settings, !self.existing).map(Some)
+        context.connect_with(settings, IfMissing::create_if(!self.existing)).map(Some)
     }
 
     /// If the buffered modes will start by waiting for the cluster's disks, explains that delay, and
@@ -223,7 +226,8 @@ impl Args {
 
 /// Runs the plan in worker processes and shows a progress bar.
 fn measure(plan: &Plan, subjects: &mut Subjects, context: &Context) -> anyhow::Result<Outcome> {
-    let (program, arguments) = (std::env::current_exe()?, context.arguments());
+    let program = std::env::current_exe()?;
+    let arguments = context.arguments();
     let worker = || {
         let mut command = Command::new(&program);
         command.args(["bench", "--measure"]).args(&arguments);
@@ -233,7 +237,9 @@ fn measure(plan: &Plan, subjects: &mut Subjects, context: &Context) -> anyhow::R
     let mut bar = Progress::new(context.printer, PROGRESS);
     let mut previous = Duration::ZERO;
     let mut watch = |at: lamport_seq_bench::Progress| {
-        let is_starting = std::mem::replace(&mut previous, at.measured) == at.measured;
+        let is_starting = at.measured == previous;
+        previous = at.measured;
+
         let phase = if is_starting {
             "waiting for IDs".to_owned()
         } else {
@@ -276,9 +282,10 @@ fn print(
 }
 
 fn check_ids(duplicates: u64, out_of_order: u64) -> Result<(), Failure> {
-    if (duplicates, out_of_order) == (0, 0) {
+    if duplicates == 0 && out_of_order == 0 {
         return Ok(());
     }
+
     let message = format!("{duplicates} IDs were duplicated, and {out_of_order} were out of order");
     let hint = "please report this as a bug, with the command line and the store's version";
     Err(Failure::refused(message).hint(hint))

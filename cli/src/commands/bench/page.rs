@@ -32,6 +32,7 @@ impl Page {
         let arguments = arguments.join(OsStr::new(" "));
         let command = secret::redact(&format!("lseq {}", arguments.to_string_lossy()));
         let page = page(&outcome.rows, &command, facts);
+
         let written = self.file.set_len(0).and_then(|()| self.file.write_all(page.as_bytes()));
         written.map_err(|error| {
             Failure::refused(format!("cannot write {}", self.path.display()))

@@ -4,7 +4,7 @@ use lamport_seq::__private::{Declaration, admin};
 use lamport_seq_bench::{KeyPlan, Plan};
 
 use super::{PROGRESS, check_ids, check_issued, explain, facts, print, threads};
-use crate::connection::Connection;
+use crate::connection::{Connection, IfMissing};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::progress::Progress;
@@ -16,7 +16,8 @@ pub(super) fn run(context: &Context, plan: Plan, warm_keys: u64) -> anyhow::Resu
     let is_cluster = !settings.url.starts_with("sqlite:");
     let plan = KeyPlan::new(Plan { timeout, ..plan }, warm_keys).map_err(explain)?;
 
-    let connection = Connection::on(context.threaded_runner(timeout, threads())?, settings, true)?;
+    let connection =
+        Connection::on(context.threaded_runner(timeout, threads())?, settings, IfMissing::Create)?;
     check_keys_allowed(&connection)?;
     let cluster = is_cluster.then(|| connection.cluster()).transpose()?;
     if !is_cluster {

@@ -3,6 +3,7 @@
 use lamport_seq_doctor::{Level, Report, ids};
 
 use super::Context;
+use crate::config::Setting;
 use crate::failure::Failure;
 
 /// The findings about a cluster's configuration or a sequence's size, which a user may be unable to
@@ -25,7 +26,9 @@ const LASTING_RISKS: [&str; 13] = [
 
 /// Says how to accept the lasting risks that make `report` fail, if there are any.
 pub(super) fn instructions(report: &Report, fail_on: Level) -> Option<String> {
-    let fails = |id: &&str| report.findings.iter().any(|it| it.id == *id && it.level <= fail_on);
+    let fails = |id: &&str| {
+        report.findings.iter().any(|finding| finding.id == *id && finding.level <= fail_on)
+    };
     let risks: Vec<_> = LASTING_RISKS.into_iter().filter(fails).collect();
 
     (!risks.is_empty()).then(|| {
@@ -40,16 +43,16 @@ pub(super) fn instructions(report: &Report, fail_on: Level) -> Option<String> {
 /// Returns the accepted finding IDs. Rejects unknown IDs so that typos are noticed.
 pub(super) fn all(from_flags: &[String], context: &Context) -> Result<Vec<String>, Failure> {
     let mut accepted = from_flags.to_vec();
-    for setting in &context.tables()?.doctor {
-        if setting.name != "accept" {
-            let (line, name) = (&setting.line, &setting.name);
+    for Setting { line, name, values } in &context.tables()?.doctor {
+        if name != "accept" {
             let message = format!("configuration file, {line}: unknown key `{name}` in [doctor]");
             return Err(
                 Failure::usage(message).hint("the only valid key is accept = [\"ID\", ...]")
             );
         }
-        accepted.extend(setting.values.iter().cloned());
+        accepted.extend(values.iter().cloned());
     }
+
     match accepted.iter().find(|accepted| ids().all(|id| id != *accepted)) {
         None => Ok(accepted),
         Some(unknown) => {

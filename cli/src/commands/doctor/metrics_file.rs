@@ -19,6 +19,7 @@ pub(super) fn replace(path: &Path, text: &str) -> Result<(), Failure> {
         let hint = "nothing was changed; choose another path for --metrics, or remove this file";
         return Err(Failure::usage(message).hint(hint));
     }
+
     atomic_write::replace(path, text).map_err(|error| {
         Failure::usage(format!("cannot write {}", path.display()))
             .source(error)

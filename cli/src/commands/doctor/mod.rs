@@ -113,11 +113,13 @@ impl Args {
     fn examine(&self, context: &Context) -> anyhow::Result<(String, Report)> {
         let columns = self.scan.columns(context)?.into_iter().collect();
         let connection = context.connect_existing()?;
+
         let options =
             Options::default().timeout(connection.timeout()).scan(self.scan.options(&connection));
         let options = if self.all { options.all() } else { options };
         let options = if self.key_spellings { options.key_spellings() } else { options };
         let options = options.auto_recover(self.auto_recover || context.tables()?.auto_recover());
+
         let progress = progress_bar(context.printer);
         let report =
             connection.wait(examine_with_data(&connection.store, options, columns, progress))?;

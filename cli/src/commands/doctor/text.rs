@@ -27,10 +27,12 @@ pub(super) fn render(report: &Report, location: &str, quiet: bool, verbose: bool
         let passed: Vec<_> = report.passed().collect();
         lines.extend(passed.chunks(6).map(|ids| format!("passed  {}", ids.join(", "))));
     }
+
     for (finding, ids) in grouped(&report.findings) {
         lines.push(format!("{}  {}: {}", finding.level, ids.join(", "), finding.problem));
         lines.extend(finding.how.lines().map(|line| format!("        {line}")));
     }
+
     if !quiet {
         lines.push(report.verdict().to_string());
     }

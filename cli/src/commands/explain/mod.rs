@@ -58,6 +58,7 @@ impl Args {
         let ids = [self.id, self.last.unwrap_or(self.id)];
         // Read the list before connecting: it may be invalid or slow to arrive.
         let used = self.used.as_deref().map(|file| Used::read(file, ids, context)).transpose()?;
+
         let connection = context.connect_existing()?;
         let Target { name, key } =
             connection.wait(Target { name, key: None }.resolve(&connection.catalog()))?;
@@ -66,23 +67,14 @@ impl Args {
             let hint = format!("{} shows each key's last ID", Suggestion::Keys(name.as_str()));
             return Err(Failure::refused(message).hint(hint).into());
         }
+
         let explained = connection.wait(connection.catalog().explain(&name, ids))?;
         if explained.is_empty() {
             return Err(no_id(&name, self.id, self.last).into());
         }
+
         let count = explained.iter().map(|part| part.ids.len()).fold(0, u64::saturating_add);
-        let mut findings: Vec<_> = match (&used, self.last) {
-            (Some(used), _) => explained.iter().flat_map(|part| used.compare(part)).collect(),
-            (None, Some(_)) => explained.iter().filter(|part| is_listed(part)).map(all).collect(),
-            (None, None) => explained.iter().map(all).collect(),
-        };
-        // Actual and imminent duplicates matter more than gaps.
-        findings.sort_by_key(|finding| match finding.part.fate {
-            IdStatus::Twice(_) => 0,
-            _ if finding.is_repeated() => 1,
-            _ if finding.is_unexpected() => 2,
-            _ => 3,
-        });
+        let findings = self.findings(&explained, used.as_ref());
         let is_explained = findings.iter().all(Finding::is_explained);
         match print(&self, &findings, count, context.printer) {
             // A closed pipe must not turn a finding into a success.
@@ -90,15 +82,33 @@ impl Args {
             _ => Ok(if is_explained { Exit::Done } else { Exit::Refused }),
         }
     }
+
+    /// Returns the rows of the report, with the most serious first.
+    fn findings(&self, explained: &[Explained], used: Option<&Used>) -> Vec<Finding> {
+        let is_single_id = self.last.is_none();
+        let mut findings = Vec::new();
+        for part in explained {
+            if let Some(used) = used {
+                findings.extend(used.compare(part));
+            } else if is_single_id || is_listed(part) {
+                findings.push(Finding { part: part.clone(), uses: None });
+            }
+        }
+
+        // Actual and imminent duplicates matter more than gaps.
+        findings.sort_by_key(|finding| match finding.part.fate {
+            IdStatus::Twice(_) => 0,
+            _ if finding.is_repeated() => 1,
+            _ if finding.is_unexpected() => 2,
+            _ => 3,
+        });
+        findings
+    }
 }
 
 /// Selects the ranges to list without `--used`: those not known to be issued exactly once.
 fn is_listed(part: &Explained) -> bool {
     !part.fate.may_be_given() || matches!(part.fate, IdStatus::Twice(_) | IdStatus::Silent(_))
-}
-
-fn all(part: &Explained) -> Finding {
-    Finding { part: part.clone(), uses: None }
 }
 
 fn print(
@@ -114,6 +124,7 @@ fn print(
         let end = json!({ "ids": count, "listed": listed, "unexplained": unexplained });
         return Printer::objects(findings.iter().map(text::object).chain([end]));
     }
+
     let text = match args.last {
         None => text::sentences(findings),
         Some(_) => text::table(findings, count, args.used.is_some()),

@@ -1,7 +1,6 @@
 //! Formats the `lseq explain` report as text or JSON.
 
 use std::fmt::Write as _;
-use std::time::Duration;
 
 use lamport_seq::__private::Suggestion;
 use lamport_seq::store::RecordKind;
@@ -26,6 +25,7 @@ pub(super) fn sentences(findings: &[Finding]) -> String {
 pub(super) fn table(findings: &[Finding], count: u64, has_list: bool) -> String {
     let ranges: Vec<_> = findings.iter().map(|finding| ids(finding.part.ids)).collect();
     let width = ranges.iter().map(String::len).max().unwrap_or(0).max(3);
+
     let mut lines = String::new();
     // Writing to a string does not fail.
     if !findings.is_empty() {
@@ -38,24 +38,27 @@ pub(super) fn table(findings: &[Finding], count: u64, has_list: bool) -> String 
 }
 
 fn verdict(findings: &[Finding], count: u64, has_list: bool) -> String {
-    let sum = |wanted: &dyn Fn(&Finding) -> bool| {
+    let count_ids = |wanted: &dyn Fn(&Finding) -> bool| {
         findings.iter().filter(|found| wanted(found)).map(|found| found.part.ids.len()).sum::<u64>()
     };
-    let twice = sum(&|found| matches!(found.part.fate, IdStatus::Twice(_)));
-    let unexplained = sum(&|found| !found.is_explained()) - twice;
+    let is_issued_twice = |found: &Finding| matches!(found.part.fate, IdStatus::Twice(_));
+    let twice = count_ids(&is_issued_twice);
+    let repeated = count_ids(&Finding::is_repeated);
+    let unexplained = count_ids(&|found| !found.is_explained()) - twice;
     let missing =
-        sum(&|found| found.uses <= Some(0) && !matches!(found.part.fate, IdStatus::Twice(_)));
-    let missing = match (has_list, missing) {
-        (true, 0) => "none missing".to_owned(),
-        (true, some) => format!("{some} missing"),
-        (false, 0) => "all issued".to_owned(),
-        (false, some) => format!("{some} not known to be issued"),
+        count_ids(&|found| matches!(found.uses, None | Some(0)) && !is_issued_twice(found));
+
+    let missing = match missing {
+        0 if has_list => "none missing".to_owned(),
+        0 => "all issued".to_owned(),
+        _ if has_list => format!("{missing} missing"),
+        _ => format!("{missing} not known to be issued"),
     };
+
     let mut text = format!("{count} {}, {missing}", if count == 1 { "ID" } else { "IDs" });
     if twice > 0 {
         let _ = write!(text, "; {twice} ISSUED TWICE");
     }
-    let repeated = sum(&Finding::is_repeated);
     if repeated > 0 {
         let _ = write!(text, "; {repeated} USED MORE THAN ONCE");
     }
@@ -107,9 +110,9 @@ fn fate(fate: &IdStatus) -> String {
         IdStatus::GivenAmong(by) => {
             let mut clients: Vec<_> = by.iter().map(|by| by.client.as_str()).collect();
             clients.dedup();
-            let at = |time: Option<Duration>| time.unwrap_or_default();
-            let times = || by.iter().map(|by| by.at);
-            let when = between(at(times().min()), at(times().max()));
+            let earliest = by.iter().map(|by| by.at).min().unwrap_or_default();
+            let latest = by.iter().map(|by| by.at).max().unwrap_or_default();
+            let when = between(earliest, latest);
             format!("issued by {}, about {when}", clients.join(" or "))
         }
         IdStatus::Silent(by) => {
@@ -142,18 +145,24 @@ fn fate(fate: &IdStatus) -> String {
 
 /// Converts a finding to JSON.
 pub(super) fn object(finding: &Finding) -> Value {
-    let (word, by, until) = match &finding.part.fate {
-        IdStatus::Twice(by) => ("twice", by.as_slice(), None),
-        IdStatus::Given { by, until } => ("given", std::slice::from_ref(by), Some(*until)),
-        IdStatus::GivenAmong(by) => ("given-among", by.as_slice(), None),
-        IdStatus::Silent(by) => ("silent", std::slice::from_ref(by), None),
-        IdStatus::Unused { by, why } => (why.as_str(), std::slice::from_ref(by), None),
-        IdStatus::Passed(by) => ("passed", std::slice::from_ref(by), None),
-        IdStatus::Doubt(by) => ("doubt", std::slice::from_ref(by), None),
-        IdStatus::Unrecorded(by) => ("unrecorded", by.as_slice(), None),
-        IdStatus::NotReserved => ("not-reserved", &[][..], None),
-        _ => ("unknown", &[][..], None),
+    let fate = &finding.part.fate;
+    let (word, by) = match fate {
+        IdStatus::Twice(by) => ("twice", by.as_slice()),
+        IdStatus::Given { by, .. } => ("given", std::slice::from_ref(by)),
+        IdStatus::GivenAmong(by) => ("given-among", by.as_slice()),
+        IdStatus::Silent(by) => ("silent", std::slice::from_ref(by)),
+        IdStatus::Unused { by, why } => (why.as_str(), std::slice::from_ref(by)),
+        IdStatus::Passed(by) => ("passed", std::slice::from_ref(by)),
+        IdStatus::Doubt(by) => ("doubt", std::slice::from_ref(by)),
+        IdStatus::Unrecorded(by) => ("unrecorded", by.as_slice()),
+        IdStatus::NotReserved => ("not-reserved", &[][..]),
+        _ => ("unknown", &[][..]),
     };
+    let until = match fate {
+        IdStatus::Given { until, .. } => Some(*until),
+        _ => None,
+    };
+
     let clients = by.iter().map(|by| json!({ "client": by.client, "at": rfc3339(by.at) }));
     let ids = finding.part.ids;
     json!({

@@ -17,10 +17,12 @@ pub(super) fn utc(at: Duration) -> String {
 
 /// Formats an interval, omitting the second date if it equals the first.
 pub(super) fn between(from: Duration, until: Duration) -> String {
-    let (from, until) = (utc(from), utc(until));
+    let from = utc(from);
+    let until = utc(until);
     if from == until {
         return from;
     }
+
     let until = match (from.split_once(' '), until.split_once(' ')) {
         (Some((day, _)), Some((same, time))) if day == same => time,
         _ => &until,

@@ -26,6 +26,7 @@ impl Used {
         let name = if is_input { "standard input".into() } else { file.display().to_string() };
         let refused =
             |problem: &str| Failure::usage(format!("{name}: {problem}")).hint(FORMAT_HINT);
+
         let text = if is_input {
             let mut bytes = Vec::new();
             let read = io::stdin().lock().take(MAX_FILE_SIZE + 1).read_to_end(&mut bytes);
@@ -38,6 +39,7 @@ impl Used {
         } else {
             text::read(file, MAX_FILE_SIZE, context.timeout()?)
         };
+
         let text = text.map_err(|error| refused("cannot read the list").source(error))?;
         id_list::parse(&text, range).map(Self).map_err(|problem| refused(&problem.to_string()))
     }
@@ -58,25 +60,20 @@ impl Used {
 
     /// Splits `ids` into runs with the same number of uses.
     fn pieces(&self, ids: IdRange) -> Vec<(IdRange, u32)> {
-        let (low, high) = (ids.first().min(ids.last()), ids.first().max(ids.last()));
-        let entries = self
-            .0
-            .range(low..=high)
-            .map(|(id, uses)| (*id, *uses))
-            .filter(|(id, _)| ids.contains(*id));
-        let mut entries: Vec<_> = entries.collect();
-        if ids.increment() < 0 {
-            entries.reverse();
-        }
-        let (mut pieces, mut rest) = (Vec::new(), Some(ids));
-        let same_run = |(id, uses): &(i64, u32), next: &(i64, u32)| {
-            id.checked_add(ids.increment()).map(|id| (id, *uses)) == Some(*next)
+        let is_same_run = |&(id, uses): &(i64, u32), &(next_id, next_uses): &(i64, u32)| {
+            id.checked_add(ids.increment()) == Some(next_id) && uses == next_uses
         };
-        for run in entries.chunk_by(same_run) {
+
+        let mut pieces = Vec::new();
+        let mut rest = Some(ids);
+        for run in self.within(ids).chunk_by(is_same_run) {
             let (first, uses) = run[0];
-            let before = rest.and_then(|rest| IdRange::new(rest.first(), first, ids.increment()));
-            let before = before.map_or(0, |before| before.len() - 1);
-            for (count, uses) in [(before, 0), (run.len() as u64, uses)] {
+            let up_to_run =
+                rest.and_then(|rest| IdRange::new(rest.first(), first, ids.increment()));
+            let unused = up_to_run.map_or(0, |range| range.len() - 1);
+
+            // Split off the unused IDs before the run, and then the run itself.
+            for (count, uses) in [(unused, 0), (run.len() as u64, uses)] {
                 if count > 0
                     && let Some(left) = rest
                 {
@@ -86,8 +83,24 @@ impl Used {
                 }
             }
         }
-        pieces.extend(rest.map(|rest| (rest, 0)));
+
+        if let Some(unused) = rest {
+            pieces.push((unused, 0));
+        }
         pieces
+    }
+
+    /// Returns each used ID of `ids` with its number of uses, in the order of the sequence.
+    fn within(&self, ids: IdRange) -> Vec<(i64, u32)> {
+        let low = ids.first().min(ids.last());
+        let high = ids.first().max(ids.last());
+
+        let entries = self.0.range(low..=high).map(|(id, uses)| (*id, *uses));
+        let mut entries: Vec<_> = entries.filter(|(id, _)| ids.contains(*id)).collect();
+        if ids.increment() < 0 {
+            entries.reverse();
+        }
+        entries
     }
 }
 

@@ -5,6 +5,7 @@ use lamport_seq::__private::{Declaration, Suggestion, admin};
 use lamport_seq_doctor::{Finding, Level};
 
 use super::protection::Request;
+use crate::connection::IfMissing;
 use crate::context::Context;
 use crate::report::on_the_same_store;
 use crate::skip_obstacles;
@@ -23,7 +24,7 @@ pub(super) fn on_cluster(context: &Context, findings: &[Finding]) {
         steps.map(|step| step.trim_end_matches(';')).collect::<Vec<_>>().join("; ")
     };
     let mut warnings: Vec<_> =
-        findings.iter().filter(|it| !depends_on_protection(it)).map(one_line).collect();
+        findings.iter().filter(|finding| !depends_on_protection(finding)).map(one_line).collect();
     // One unreadable table produces the same finding for several checks.
     warnings.dedup();
     for warning in warnings {
@@ -46,24 +47,26 @@ pub(super) fn on_protection(
     request: &Request,
     is_dry_run: bool,
 ) -> NextStep {
-    let mut risks = findings.iter().filter(|it| depends_on_protection(it));
+    let mut risks = findings.iter().filter(|finding| depends_on_protection(finding));
     // On ScyllaDB, this finding is only advice, because a crash loses no reservation.
-    let loses_writes = risks.clone().any(|it| it.id == CRASH && it.level == Level::Danger);
-    let node_change = risks.find(|it| it.id != CRASH);
+    let loses_writes = risks.clone().any(|risk| risk.id == CRASH && risk.level == Level::Danger);
+    let node_change = risks.find(|risk| risk.id != CRASH);
     if !loses_writes && node_change.is_none() {
         return NextStep::UseStore;
     }
 
     // A protection that cannot be read counts as none.
-    let connection = context.connect_with(settings.clone(), false).ok();
-    let declared =
-        connection.as_ref().and_then(|it| it.wait(admin::read_protection(&it.catalog())).ok());
+    let connection = context.connect_with(settings.clone(), IfMissing::Fail).ok();
+    let declared = connection
+        .as_ref()
+        .and_then(|connection| connection.wait(admin::read_protection(&connection.catalog())).ok());
     let protection = request.outcome(declared.unwrap_or_default());
 
     if protection == Declaration::None && loses_writes {
         ask_for_protection(context, is_dry_run);
         return NextStep::ChooseProtection;
     }
+
     if let Some(finding) = node_change
         && protection != Declaration::Independent
     {
@@ -74,6 +77,7 @@ pub(super) fn on_protection(
             context.printer.note(&on_the_same_store(&alternative, context));
         }
     }
+
     // A dry run names these sequences in its description of the change.
     if let Some(connection) = connection
         && !is_dry_run

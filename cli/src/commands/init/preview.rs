@@ -4,6 +4,7 @@ use lamport_seq::__private::settings::Settings;
 use lamport_seq::__private::{Declaration, admin};
 
 use super::protection::{self, Request};
+use crate::connection::IfMissing;
 use crate::context::Context;
 use crate::skip_obstacles;
 
@@ -34,7 +35,7 @@ pub(super) fn of_change(
     settings: &Settings,
     request: &Request,
 ) -> anyhow::Result<()> {
-    let connection = context.connect_with(settings.clone(), false)?;
+    let connection = context.connect_with(settings.clone(), IfMissing::Fail)?;
     let current = connection.wait(admin::read_protection(&connection.catalog()))?;
     let next = request.outcome(current);
 

@@ -12,7 +12,7 @@ use lamport_seq::store::cql::CqlOptions;
 use lamport_seq::{Catalog, Error};
 use tokio::time::Instant;
 
-use crate::connection::Connection;
+use crate::connection::{Connection, IfMissing};
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
@@ -89,7 +89,7 @@ impl Request {
     ) -> anyhow::Result<(Connection, Former<Arc<dyn WatermarkStore>>)> {
         let mut settings = settings.clone();
         settings.watermarks.independent.clone_from(&self.independent);
-        let connection = context.connect_with(settings, false)?;
+        let connection = context.connect_with(settings, IfMissing::Fail)?;
 
         let former = match &self.former {
             Some(former) => Former::Given(connect_to_former(&connection, former)?),
@@ -105,37 +105,47 @@ impl Request {
 
 impl ProtectionArgs {
     pub(super) fn resolve(&self, config: &Config) -> Result<Request, Failure> {
-        let is_off = |config: &Config| {
-            let url = config.get("watermark_store").ok().flatten().unwrap_or_default();
-            text::value(&url).is_ok_and(|url| url.eq_ignore_ascii_case("off"))
-        };
-        let is_removal = is_off(config);
+        let is_removal = is_watermark_store_off(config);
         let independent = if is_removal { None } else { Independent::new(config)? };
         if let Some(Independent::Store(store)) = &independent
-            && let (None, Err(why)) = (store.file(), CqlOptions::from_url(&store.url))
+            && store.file().is_none()
+            && let Err(why) = CqlOptions::from_url(&store.url)
         {
             let hint = "nothing was changed; use postgres://, mysql://, sqlite: or cassandra://";
             return Err(Failure::usage(format!("invalid watermark store: {why}")).hint(hint));
         }
-        let mut others = config.clone();
-        others.given.remove("watermark_store");
-        let old = self.replace_watermark_store.as_ref();
-        others.given.extend(old.map(|url| ("watermark_store", url.clone())));
-        if let Some(file) = &self.old_password_file {
-            others.given.insert("watermark_password", read_password(file, super::TIMEOUT)?);
-        }
-        let has_former = old.map_or(is_removal && !is_off(&others), |url| url != "lost");
-        let former = if has_former { Independent::new(&others)? } else { None };
+
+        let former = self.former(config, is_removal)?;
         let wanted = self.wanted(independent.as_ref())?;
-        Ok(Request { wanted, independent, is_removal, is_replacement: old.is_some(), former })
+        let is_replacement = self.replace_watermark_store.is_some();
+        Ok(Request { wanted, independent, is_removal, is_replacement, former })
+    }
+
+    /// Returns the watermark store that is removed or replaced, unless it is lost.
+    fn former(&self, config: &Config, is_removal: bool) -> Result<Option<Independent>, Failure> {
+        // In a removal, the flag says `off`, and hides the old URL in the environment or the file.
+        let mut old_config = config.clone();
+        old_config.given.remove("watermark_store");
+        if let Some(url) = &self.replace_watermark_store {
+            old_config.given.insert("watermark_store", url.clone());
+        }
+        if let Some(file) = &self.old_password_file {
+            old_config.given.insert("watermark_password", read_password(file, super::TIMEOUT)?);
+        }
+
+        let has_former = match &self.replace_watermark_store {
+            Some(url) => url != "lost",
+            None => is_removal && !is_watermark_store_off(&old_config),
+        };
+        if has_former { Ok(Independent::new(&old_config)?) } else { Ok(None) }
     }
 
     /// Returns the protection that the operator has chosen, if any.
     fn wanted(&self, independent: Option<&Independent>) -> Result<Option<Declaration>, Failure> {
-        let (is_sql, is_file) = match independent {
-            Some(Independent::Store(store)) => (false, store.file().is_some()),
-            independent => (independent.is_some(), false),
-        };
+        let is_sql = !matches!(independent, None | Some(Independent::Store(_)));
+        let is_file =
+            matches!(independent, Some(Independent::Store(store)) if store.file().is_some());
+
         let implied = self.replace_watermark_store.as_ref().map(|_| Protection::Independent);
         match self.protection.or(implied) {
             Some(Protection::SkipAhead) => {
@@ -156,6 +166,11 @@ impl ProtectionArgs {
             None => Ok(is_sql.then_some(Declaration::Independent)),
         }
     }
+}
+
+fn is_watermark_store_off(config: &Config) -> bool {
+    let url = config.get("watermark_store").ok().flatten().unwrap_or_default();
+    text::value(&url).is_ok_and(|url| url.eq_ignore_ascii_case("off"))
 }
 
 /// Fails if [`apply`] would refuse the request. Changes nothing.
@@ -186,8 +201,8 @@ pub(super) fn apply(
     {
         created = (!Path::new(path).exists()).then_some(path);
         // The file may be declared already, unless it is the store that this command initializes.
-        let file = context.connect_with(Settings::clone(file), true)?;
-        let store = context.connect_with(settings.clone(), false)?;
+        let file = context.connect_with(Settings::clone(file), IfMissing::Create)?;
+        let store = context.connect_with(settings.clone(), IfMissing::Fail)?;
         has_work |= file.store.location() != store.store.location();
     }
     if !has_work {

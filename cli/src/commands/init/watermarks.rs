@@ -30,8 +30,9 @@ impl Table {
 
     /// Fails if the table is missing because the store's clients use another database.
     pub(super) fn check_allowed(&self, connection: &Connection) -> Result<(), Failure> {
-        let (url, deadline) =
-            (self.database.watermark_location(), Instant::now() + self.runner.timeout);
+        let url = self.database.watermark_location();
+        let deadline = Instant::now() + self.runner.timeout;
+
         match connection.wait(connection.store.check_independent_store(deadline)) {
             Err(error) if !self.exists && !connection.store.is_declared_at(&url) => {
                 Err(failure(format!("cannot use {url}"), Exit::Unavailable, error))
@@ -62,6 +63,7 @@ impl Table {
 fn failure(message: String, transient: Exit, error: StoreError) -> Failure {
     let exit = if error.kind() == StoreErrorKind::Unknown { transient } else { Exit::Refused };
     let retry = "run the same command again";
-    let hint = error.hint().map_or_else(|| retry.to_owned(), |it| format!("{it}; then {retry}"));
+    let hint =
+        error.hint().map_or_else(|| retry.to_owned(), |first| format!("{first}; then {retry}"));
     Failure::new(exit, message).source(error).hint(hint)
 }

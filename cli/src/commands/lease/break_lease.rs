@@ -27,6 +27,7 @@ impl Args {
         let name = crate::commands::name(&self.name)?;
         let connection = context.connect()?;
         let catalog = connection.catalog();
+
         if !self.yes {
             let held = connection.wait(catalog.lease(&name))?.filter(|info| info.ttl.is_some());
             let Some(info) = held else {
@@ -40,13 +41,12 @@ impl Args {
             let hint = format!("to confirm, run {}", Suggestion::BreakLease(name.as_str()));
             return Err(Failure::refused(message).hint(hint).into());
         }
+
         match connection.wait(catalog.break_lease(&name))? {
             Some(info) => {
                 let text = format!("freed {name}, which {} held", info.holder);
-                crate::commands::check_output(
-                    context.printer.answer(text, &status::object(&info)),
-                    true,
-                )?;
+                let printed = context.printer.answer(text, &status::object(&info));
+                crate::commands::check_output_of_change(printed)?;
             }
             None => context.printer.note("the lease is no longer held; nothing was changed"),
         }

@@ -24,7 +24,9 @@ pub(crate) struct Args {
 
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
-        let (connection, prefix) = (context.connect()?, self.prefix.unwrap_or_default());
+        let connection = context.connect()?;
+        let prefix = self.prefix.unwrap_or_default();
+
         let corrupt = listing::print::<LeaseInfo>(context, &connection, &prefix, u64::MAX)?.corrupt;
         if corrupt == 0 {
             return Ok(Exit::Done);
@@ -52,7 +54,8 @@ impl Listed for LeaseInfo {
     }
 
     fn columns(&self) -> String {
-        let (state, token) = (status::state(self), self.fencing_token);
+        let state = status::state(self);
+        let token = self.fencing_token;
         let holder = if self.ttl.is_some() { visible(&self.holder) } else { "-".into() };
         format!("{state:<7} {token:>14}  {holder:<30}")
     }

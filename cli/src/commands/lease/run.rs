@@ -19,7 +19,8 @@ use crate::{duration, report};
 /// Exit codes that follow `timeout(1)`.
 const LOST: Exit = Exit::Command(124);
 const FAILED: Exit = Exit::Command(125);
-const TTL_RANGE: (Duration, Duration) = (Duration::from_secs(3), Duration::from_secs(600));
+const MIN_TTL: Duration = Duration::from_secs(3);
+const MAX_TTL: Duration = Duration::from_secs(600);
 /// How long to wait for the lease before printing a note.
 const WAIT_NOTE_DELAY: Duration = Duration::from_secs(1);
 /// Limits `--kill-after` to half the TTL. Renewals are due every third of the TTL, so this leaves
@@ -91,18 +92,8 @@ impl Args {
     fn hold(&self, context: &Context) -> anyhow::Result<Exit> {
         let name = crate::commands::name(&self.name)?;
         let kill_after = self.kill_after()?;
-        // cron does not inherit shell exports. With the default store, every host would acquire its
-        // own local lease.
-        if context.config()?.get("store")?.is_none() {
-            let message =
-                "no store is configured, and the default local file cannot exclude other hosts";
-            let hint = format!(
-                "set LSEQ_STORE=cassandra://HOST/KEYSPACE (for cron, in the crontab); for a single \
-                 host, set LSEQ_STORE=sqlite:FILE and run {}",
-                Suggestion::Init
-            );
-            return Err(Failure::usage(message).hint(hint).into());
-        }
+        check_store_is_configured(context)?;
+
         // Install the handlers after connecting, so that signals can interrupt a slow connection.
         let connection = context.connect()?;
         let mut signals = job::signals()?;
@@ -117,6 +108,7 @@ impl Args {
             }
             Err(error) => return Err(error.into()),
         };
+
         let granted = since_boot();
         let json = context.printer.is_json();
         let outcome =
@@ -125,9 +117,12 @@ impl Args {
             });
         if outcome.as_ref().is_ok_and(|ended| ended.drain_expired) {
             context.printer.important_warning(&format!(
-"terminated background processes that were still running {:?} after the command exited; their \
- output may be incomplete (see --drain-timeout)", self.drain_timeout));
+                "terminated background processes that were still running {:?} after the command \
+                 exited; their output may be incomplete (see --drain-timeout)",
+                self.drain_timeout
+            ));
         }
+
         if let Ok(ended) = &outcome
             && !ended.timed_out
             && !ended.interrupted
@@ -136,6 +131,7 @@ impl Args {
             connection.wait(hold_until(&lease, until, &mut signals));
         }
         release(lease, &connection, context);
+
         let ended = outcome.map_err(|error| {
             Failure::refused("cannot start a process")
                 .source(error)
@@ -174,6 +170,7 @@ impl Args {
         if let Some(wait) = self.wait {
             lease = lease.wait(wait);
         }
+
         let note = async {
             tokio::time::sleep(WAIT_NOTE_DELAY).await;
             let status = Suggestion::LeaseStatus(name.as_str());
@@ -181,6 +178,7 @@ impl Args {
             context.printer.note(&report::on_the_same_store(&message, context));
             std::future::pending().await
         };
+
         tokio::select! {
             lease = lease.into_future() => Ok(Acquired::Lease(lease?)),
             signal = job::termination_signal(signals) => Ok(Acquired::Signal(signal)),
@@ -189,10 +187,26 @@ impl Args {
     }
 }
 
+/// Refuses the default store, in which every host would acquire its own local lease. That mistake
+/// is easy to make, because cron does not inherit the variables of a shell.
+fn check_store_is_configured(context: &Context) -> anyhow::Result<()> {
+    if context.config()?.get("store")?.is_some() {
+        return Ok(());
+    }
+
+    let message = "no store is configured, and the default local file cannot exclude other hosts";
+    let hint = format!(
+        "set LSEQ_STORE=cassandra://HOST/KEYSPACE (for cron, in the crontab); for a single host, \
+         set LSEQ_STORE=sqlite:FILE and run {}",
+        Suggestion::Init
+    );
+    Err(Failure::usage(message).hint(hint).into())
+}
+
 /// Parses a TTL. The library checks the same bounds, but only after connecting.
 fn ttl(text: &str) -> Result<Duration, String> {
     match duration::parse(text) {
-        Ok(ttl) if (TTL_RANGE.0..=TTL_RANGE.1).contains(&ttl) => Ok(ttl),
+        Ok(ttl) if (MIN_TTL..=MAX_TTL).contains(&ttl) => Ok(ttl),
         _ => Err("expected a duration from 3s to 10m".to_owned()),
     }
 }
@@ -225,6 +239,7 @@ fn release(lease: Lease, connection: &Connection, context: &Context) {
         Ok(Err(error)) => error.to_string(),
         Err(_) => "the request timed out".to_owned(),
     };
+
     let message = format!("cannot release the lease, which will expire after its TTL: {why}");
     context.printer.warning(&message);
 }

@@ -27,6 +27,7 @@ impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let name = crate::commands::name(&self.name)?;
         let connection = context.connect()?;
+
         let (text, object) = match connection.wait(connection.catalog().lease(&name))? {
             Some(info) => (text(&info), object(&info)),
             None => (
@@ -57,19 +58,21 @@ fn age(info: &LeaseInfo) -> Duration {
 }
 
 fn text(info: &LeaseInfo) -> String {
-    let LeaseInfo { name, fencing_token, holder, .. } = info;
-    let (name, holder, state) = (visible_name(name.as_str()), visible(holder), state(info));
-    let (by, when) = if info.ttl.is_some() {
-        ("holder        ", "last renewal  ")
-    } else {
-        ("last holder   ", "released      ")
-    };
-    let ttl = info.ttl.map(|ttl| format!("\nttl            {ttl:?}")).unwrap_or_default();
-    let age = age(info).as_secs();
-    format!(
-        "lease          {name}\nstate          {state}\n{by} {holder}\nfencing token  \
-         {fencing_token}{ttl}\n{when} {age} s ago"
-    )
+    let is_held = info.ttl.is_some();
+    let holder_label = if is_held { "holder" } else { "last holder" };
+    let age_label = if is_held { "last renewal" } else { "released" };
+
+    let mut lines = vec![
+        format!("lease          {}", visible_name(info.name.as_str())),
+        format!("state          {}", state(info)),
+        format!("{holder_label:<14} {}", visible(&info.holder)),
+        format!("fencing token  {}", info.fencing_token),
+    ];
+    if let Some(ttl) = info.ttl {
+        lines.push(format!("ttl            {ttl:?}"));
+    }
+    lines.push(format!("{age_label:<14} {} s ago", age(info).as_secs()));
+    lines.join("\n")
 }
 
 /// Converts a lease's status to JSON.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use lamport_seq::SequenceName;
-use lamport_seq_migrate::{Closed, Cutover, Plan, cutover_with};
+use lamport_seq_migrate::{Closed, Cutover, Plan, Source, cutover_with};
 use serde_json::json;
 
 use super::{
@@ -51,13 +51,22 @@ pub(crate) struct Args {
 
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
-        let (printer, execute) = (context.printer, self.change.execute);
+        let printer = context.printer;
+        let execute = self.change.execute;
         let (plan, mut source, connection) = self.plan.open_both(context)?;
+
         let only = if self.except.is_empty() { self.only } else { all_but(&plan, &self.except)? };
         let options = Cutover { over: self.measure, in_use: self.in_use, only };
-        let (store, change) = (&connection.store, self.change.into());
-        let cutover = cutover_with(&plan, &mut source, store, change, &options, self.idle);
+        let cutover = cutover_with(
+            &plan,
+            &mut source,
+            &connection.store,
+            self.change.into(),
+            &options,
+            self.idle,
+        );
         let report = connection.wait(cutover)?;
+
         let mut outcome = Outcome::new(context, execute);
         let report = match report {
             Ok(report) => report,
@@ -70,35 +79,13 @@ impl Args {
                 );
             }
         };
+
         outcome.problems(&report.problems);
-        for Closed { sequence, statements, furthest, filled_by } in &report.done {
-            let Affected { tables, statements: what, rejects_target_ids } =
-                Affected::by(&plan, sequence, &mut source);
-            let object = json!({
-                "sequence": sequence.as_str(),
-                "statements": statements,
-                "tables": if filled_by.is_none() { &tables[..] } else { &[] },
-                "furthest": furthest,
-                "filled_by": filled_by,
-                "dry_run": !execute,
-            });
-            let summary = match filled_by {
-                None => {
-                    let state = if statements.is_empty() { ", already closed" } else { "" };
-                    let is = if self.in_use { "is" } else { "is idle" };
-                    let is_open = !rejects_target_ids && !tables.is_empty();
-                    let unless = if is_open { " without a target ID" } else { "" };
-                    let effect = what
-                        .map_or(UNENFORCED.to_owned(), |what| format!("{what} now fail{unless}"));
-                    format!("{sequence}: the source {is} at {furthest}{state}; {effect}")
-                }
-                Some(trigger) => {
-                    format!("{sequence}: not closed, because trigger {trigger} may insert into it")
-                }
-            };
-            outcome.answer(script(&summary, &mut source, statements), &object);
+        for closed in &report.done {
+            show(closed, &plan, &mut source, &options, &mut outcome);
         }
-        note_locks(context, &mut source, report.done.iter().map(|own| &own.statements));
+
+        note_locks(context, &mut source, report.done.iter().map(|done| &done.statements));
         outcome.note_dry_run();
         if report.done.iter().any(|closed| closed.filled_by.is_some()) {
             printer.note(
@@ -114,11 +101,49 @@ impl Args {
     }
 }
 
+fn show(
+    closed: &Closed,
+    plan: &Plan,
+    source: &mut Source,
+    options: &Cutover,
+    outcome: &mut Outcome,
+) {
+    let Closed { sequence, statements, furthest, filled_by } = closed;
+    let Affected { tables, failing, rejects_target_ids } = Affected::by(plan, sequence, source);
+
+    let summary = if let Some(trigger) = filled_by {
+        format!("{sequence}: not closed, because trigger {trigger} may insert into it")
+    } else {
+        let accepts_target_ids = !rejects_target_ids && !tables.is_empty();
+        let effect = match failing {
+            Some(failing) if accepts_target_ids => {
+                format!("{failing} now fail without a target ID")
+            }
+            Some(failing) => format!("{failing} now fail"),
+            None => UNENFORCED.to_owned(),
+        };
+        let idle = if options.in_use { "" } else { " idle" };
+        let state = if statements.is_empty() { ", already closed" } else { "" };
+        format!("{sequence}: the source is{idle} at {furthest}{state}; {effect}")
+    };
+
+    let object = json!({
+        "sequence": sequence.as_str(),
+        "statements": statements,
+        "tables": if filled_by.is_none() { &tables[..] } else { &[] },
+        "furthest": furthest,
+        "filled_by": filled_by,
+        "dry_run": outcome.is_dry_run(),
+    });
+    outcome.answer(script(&summary, source, statements), &object);
+}
+
 /// Returns the plan's sequences without those in `except`.
 fn all_but(plan: &Plan, except: &[SequenceName]) -> Result<Vec<SequenceName>, Failure> {
     let mut names: Vec<_> = plan.sequences.iter().map(|planned| planned.name.clone()).collect();
     let unknown = except.iter().find(|name| !names.contains(name));
     names.retain(|name| !except.contains(name));
+
     let problem = match unknown {
         Some(name) => format!("the plan has no sequence `{name}`"),
         None if names.is_empty() => "--except leaves no sequence to cut over".to_owned(),

@@ -24,8 +24,9 @@ use crate::printer::Printer;
 /// Each sequence starts beyond both the counter and the largest ID, leaving headroom for the IDs
 /// that the source issues until cutover.
 ///
-/// A key that no known counter feeds needs a decision: --counter, --clock, --independent or --ignore.
-/// KEYS is a comma-separated list of [SCHEMA.]TABLE[.COLUMN], or '*' for all remaining undecided keys.
+/// A key that no known counter feeds needs a decision: --counter, --clock, --independent or
+/// --ignore. KEYS is a comma-separated list of [SCHEMA.]TABLE[.COLUMN], or '*' for all remaining
+/// undecided keys.
 ///
 /// A counter that feeds no known column needs one too: --ignore leaves it alone, and --independent
 /// gives it a sequence.
@@ -58,7 +59,8 @@ pub(crate) struct Args {
     /// Without --rows, the weakest fence to use; `table` rejects rows with target IDs
     #[arg(long, value_name = "KIND", default_value = "counter", value_parser = ["counter", "table"])]
     fence: String,
-    /// These keys take their IDs from this sequence, counter table or auto-increment column (repeatable)
+    /// These keys take their IDs from this sequence, counter table or auto-increment column
+    /// (repeatable)
     ///
     /// {table} and {column} in COUNTER stand for the names of each key, as in '*={table}_seq'.
     #[arg(long = "counter", value_name = "KEYS=COUNTER", value_parser = parse_counter)]
@@ -71,7 +73,8 @@ pub(crate) struct Args {
     pool_size: Option<NonZeroU32>,
     /// Give these keys strict sequences, whose IDs follow the order of requests (repeatable)
     ///
-    /// Use this where the application sorts by key to find the newest row. Each ID then waits for the store.
+    /// Use this where the application sorts by key to find the newest row. Each ID then waits for
+    /// the store.
     #[arg(long, value_name = "KEYS", value_delimiter = ',')]
     strict: Vec<String>,
     /// These keys take their IDs from a clock, which may issue them up to the given ID (repeatable)
@@ -138,12 +141,7 @@ impl Args {
 
         let is_corrected = stated_rows(&discovery.plan) != former_rows;
         match &self.add_to {
-            Some(file) if is_corrected => printer.note(&format!(
-                "the plan now lets the source store IDs from the sequences{}, but the source is \
-                 unchanged: run {}. If you had already cut over, then repeat the cutover",
-                cutover_condition(&discovery.plan),
-                Suggestion::Fence(file)
-            )),
+            Some(file) if is_corrected => printer.note(&explain_correction(&discovery.plan, file)),
             None if !discovery.plan.sequences.is_empty() => {
                 printer.note(&explain_rows(&discovery.plan, &decisions));
             }
@@ -195,11 +193,12 @@ impl Args {
             return "fix the errors above and discover again, or resolve them in the plan"
                 .to_owned();
         };
-        let (has_table_fence, headroom) = (self.fence == "table", self.head_room);
+
+        let has_table_fence = self.fence == "table";
         format!(
-            "resolve the errors above in the plan or the source; to decide about keys or counters, add the \
-             options to {}",
-            Suggestion::AddToPlan { plan: file, has_table_fence, headroom }
+            "resolve the errors above in the plan or the source; to decide about keys or counters, \
+             add the options to {}",
+            Suggestion::AddToPlan { plan: file, has_table_fence, headroom: self.head_room }
         )
     }
 }
@@ -210,6 +209,16 @@ fn for_each_key<T: Clone>(answers: &[(String, T)]) -> Vec<(String, T)> {
         .iter()
         .flat_map(|(keys, answer)| keys.split(',').map(|key| (key.to_owned(), answer.clone())))
         .collect()
+}
+
+/// Says what remains to be done after a plan has changed from `--rows move` to `--rows stay`.
+fn explain_correction(plan: &Plan, file: &Path) -> String {
+    format!(
+        "the plan now lets the source store IDs from the sequences{}, but the source is \
+         unchanged: run {}. If you had already cut over, then repeat the cutover",
+        cutover_condition(plan),
+        Suggestion::Fence(file)
+    )
 }
 
 /// Explains the fences of a new plan by the question that decides them.

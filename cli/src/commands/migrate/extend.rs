@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use lamport_seq::SequenceName;
 use lamport_seq_migrate::__private::extension_warnings;
-use lamport_seq_migrate::{Extended, Headroom, add_headroom};
+use lamport_seq_migrate::{Extended, Headroom, Source, add_headroom};
 use serde_json::json;
 
 use super::{
@@ -39,36 +39,23 @@ pub(crate) struct Args {
 
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
-        let (printer, execute) = (context.printer, self.change.execute);
+        let printer = context.printer;
+        let execute = self.change.execute;
         let (mut plan, mut source, connection) = self.plan.open_both(context)?;
+
         let options =
             Headroom { ids: self.headroom, over: self.measure, days: DAYS, only: self.only };
         let extend =
             add_headroom(&mut plan, &mut source, &connection.store, self.change.into(), &options);
         let report = connection.wait(extend)?;
+
         let mut outcome = Outcome::new(context, execute);
         outcome.problems(&report.problems);
-        for Extended { sequence, range: [first, last], statements } in &report.done {
-            // A dry run reserves nothing, so it shows no statements: they would cause duplicates.
-            let object = json!({
-                "sequence": sequence.as_str(),
-                "first": first,
-                "last": last,
-                "statements": if execute { &statements[..] } else { &[] },
-                "dry_run": !execute,
-            });
-            let text = if execute {
-                script(
-                    &format!("{sequence}: the source now has {first} to {last}"),
-                    &mut source,
-                    statements,
-                )
-            } else {
-                format!("{sequence}: the source would get a range such as {first} to {last}")
-            };
-            outcome.answer(text, &object);
+        for extended in &report.done {
+            show(extended, &mut source, &mut outcome);
         }
-        let extended: Vec<_> = report.done.iter().map(|own| own.sequence.clone()).collect();
+
+        let extended: Vec<_> = report.done.iter().map(|done| done.sequence.clone()).collect();
         match connection.wait(extension_warnings(&plan, &mut source, &extended)) {
             Ok(warnings) => {
                 for warning in warnings {
@@ -79,7 +66,8 @@ impl Args {
                 outcome.error(&format!("cannot look for copied fences: {}", error.in_one_line()));
             }
         }
-        note_locks(context, &mut source, report.done.iter().map(|own| &own.statements));
+
+        note_locks(context, &mut source, report.done.iter().map(|done| &done.statements));
         outcome.note_dry_run();
         if report.done.is_empty() && report.problems.is_empty() {
             printer.note("no headroom is low; to extend a sequence anyway, name it with --only");
@@ -88,4 +76,24 @@ impl Args {
         }
         outcome.exit("extension incomplete", RETRY_HINT)
     }
+}
+
+fn show(extended: &Extended, source: &mut Source, outcome: &mut Outcome) {
+    let Extended { sequence, range: [first, last], statements } = extended;
+    let is_dry_run = outcome.is_dry_run();
+
+    // A dry run reserves nothing, so it shows no statements: they would cause duplicates.
+    let text = if is_dry_run {
+        format!("{sequence}: the source would get a range such as {first} to {last}")
+    } else {
+        script(&format!("{sequence}: the source now has {first} to {last}"), source, statements)
+    };
+    let object = json!({
+        "sequence": sequence.as_str(),
+        "first": first,
+        "last": last,
+        "statements": if is_dry_run { &[] } else { &statements[..] },
+        "dry_run": is_dry_run,
+    });
+    outcome.answer(text, &object);
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use lamport_seq_migrate::{Fenced, fence};
+use lamport_seq_migrate::{Fenced, Plan, Source, fence};
 use serde_json::json;
 
 use super::{
@@ -34,35 +34,45 @@ pub(crate) struct Args {
 
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
-        let (mut outcome, execute) =
-            (Outcome::new(context, self.change.execute), self.change.execute);
         let (plan, mut source, connection) = self.plan.open_both(context)?;
         context.printer.note(source.about_limits());
         let fence = fence(&plan, &mut source, &connection.store, self.change.into(), self.measure);
         let report = connection.wait(fence)?;
+
+        let mut outcome = Outcome::new(context, self.change.execute);
         outcome.problems(&report.problems);
-        for Fenced { sequence, statements, left, measured } in &report.done {
-            let Affected { tables, statements: what, rejects_target_ids } =
-                Affected::by(&plan, sequence, &mut source);
-            let object = json!({
-                "sequence": sequence.as_str(),
-                "statements": statements,
-                "tables": tables,
-                "left": left,
-                "days_left": measured.days(*left),
-                "dry_run": !execute,
-            });
-            let state =
-                if statements.is_empty() && what.is_some() { "already fenced, " } else { "" };
-            let also = if rejects_target_ids { " or with a target ID" } else { "" };
-            let effect = what
-                .map_or(UNENFORCED.to_owned(), |what| format!("{what} fail at the boundary{also}"));
-            let lasts = measured.lasts(*left);
-            let summary = format!("{sequence}: {state}{left} IDs left, {lasts}; {effect}");
-            outcome.answer(script(&summary, &mut source, statements), &object);
+        for fenced in &report.done {
+            show(fenced, &plan, &mut source, &mut outcome);
         }
-        note_locks(context, &mut source, report.done.iter().map(|own| &own.statements));
+
+        note_locks(context, &mut source, report.done.iter().map(|done| &done.statements));
         outcome.note_dry_run();
         outcome.exit("fencing incomplete", RETRY_HINT)
     }
+}
+
+fn show(fenced: &Fenced, plan: &Plan, source: &mut Source, outcome: &mut Outcome) {
+    let Fenced { sequence, statements, left, measured } = fenced;
+    let Affected { tables, failing, rejects_target_ids } = Affected::by(plan, sequence, source);
+
+    let state = if statements.is_empty() && failing.is_some() { "already fenced, " } else { "" };
+    let effect = match failing {
+        Some(failing) if rejects_target_ids => {
+            format!("{failing} fail at the boundary or with a target ID")
+        }
+        Some(failing) => format!("{failing} fail at the boundary"),
+        None => UNENFORCED.to_owned(),
+    };
+    let lasts = measured.lasts(*left);
+    let summary = format!("{sequence}: {state}{left} IDs left, {lasts}; {effect}");
+
+    let object = json!({
+        "sequence": sequence.as_str(),
+        "statements": statements,
+        "tables": tables,
+        "left": left,
+        "days_left": measured.days(*left),
+        "dry_run": outcome.is_dry_run(),
+    });
+    outcome.answer(script(&summary, source, statements), &object);
 }

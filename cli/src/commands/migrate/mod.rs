@@ -21,7 +21,7 @@ use lamport_seq_migrate::{__private, Change, Fence, Plan, Source};
 use self::outcome::Outcome;
 use self::source::SourceArgs;
 use super::Context;
-use crate::connection::Connection;
+use crate::connection::{Connection, IfMissing};
 use crate::duration;
 use crate::runner::Runner;
 
@@ -80,7 +80,7 @@ impl PlanArgs {
     /// Reads the plan, and connects to its source and to the store.
     fn open_both(self, context: &Context) -> anyhow::Result<(Plan, Source, Connection)> {
         let (plan, source, runner) = self.open(context)?;
-        let connection = Connection::on(runner, context.existing_settings()?, false)?;
+        let connection = Connection::on(runner, context.existing_settings()?, IfMissing::Fail)?;
         Ok((plan, source, connection.after_skip()?))
     }
 }
@@ -130,7 +130,7 @@ struct Affected {
     tables: Vec<String>,
     /// The failing statements, such as "inserts into shop.orders". `None` if only the operator's
     /// word limits the entry.
-    statements: Option<String>,
+    failing: Option<String>,
     /// Whether inserts fail even if they supply a target ID.
     rejects_target_ids: bool,
 }
@@ -140,6 +140,7 @@ impl Affected {
         let Some(planned) = plan.sequences.iter().find(|planned| planned.name == *sequence) else {
             return Self::default();
         };
+
         let tables = __private::tables(planned);
         let inserts = format!("inserts into {}", tables.join(", "));
         let statements = match (&planned.supply.counter, &planned.supply.columns[..]) {
@@ -149,8 +150,9 @@ impl Affected {
             // Other code may use a counter that is not named after its table.
             (Some([_, counter]), _) => format!("calls of {counter} and {inserts}"),
         };
-        let statements = __private::is_enforced(planned, source).then_some(statements);
-        Self { tables, statements, rejects_target_ids: planned.fence == Fence::Table }
+
+        let failing = __private::is_enforced(planned, source).then_some(statements);
+        Self { tables, failing, rejects_target_ids: planned.fence == Fence::Table }
     }
 }
 

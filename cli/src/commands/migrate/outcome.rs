@@ -27,7 +27,16 @@ pub(super) struct Outcome<'a> {
 
 impl<'a> Outcome<'a> {
     pub(super) fn new(context: &'a Context, execute: bool) -> Self {
-        Self { context, execute, failed: 0, unknown: false, output: Ok(()) }
+        Self { execute, ..Self::read_only(context) }
+    }
+
+    /// Starts the outcome of a step that never changes anything.
+    pub(super) fn read_only(context: &'a Context) -> Self {
+        Self { context, execute: false, failed: 0, unknown: false, output: Ok(()) }
+    }
+
+    pub(super) fn is_dry_run(&self) -> bool {
+        !self.execute
     }
 
     /// Calls `print` unless an earlier write has failed.
@@ -57,7 +66,7 @@ impl<'a> Outcome<'a> {
 
     /// Prints a reminder if this was a dry run.
     pub(super) fn note_dry_run(&self) {
-        if !self.execute {
+        if self.is_dry_run() {
             self.context.printer.note(DRY_RUN);
         }
     }

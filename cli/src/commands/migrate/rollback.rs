@@ -36,9 +36,11 @@ impl Args {
         for warning in connection.wait(warnings)? {
             context.printer.warning(&warning.to_string());
         }
+
         let rollback =
             rollback(&plan, &mut source, &connection.store, self.change.into(), &self.only);
         let report = connection.wait(rollback)?;
+
         let mut outcome = Outcome::new(context, execute);
         outcome.problems(&report.problems);
         for Returned { sequence, reserved, statements } in &report.done {
@@ -52,7 +54,8 @@ impl Args {
             let summary = format!("{sequence}: the source {resumes} after {reserved}");
             outcome.answer(script(&summary, &mut source, statements), &object);
         }
-        note_locks(context, &mut source, report.done.iter().map(|own| &own.statements));
+
+        note_locks(context, &mut source, report.done.iter().map(|done| &done.statements));
         outcome.note_dry_run();
         outcome.exit("rollback incomplete", RETRY_HINT)
     }

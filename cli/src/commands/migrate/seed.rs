@@ -5,7 +5,7 @@ use lamport_seq_migrate::{Placed, Plan, Seed, Seeded, seed};
 use serde_json::json;
 
 use super::{Context, Outcome, PlanArgs, RETRY_HINT};
-use crate::connection::Connection;
+use crate::connection::{Connection, IfMissing};
 use crate::printer::Printer;
 use crate::skip_obstacles;
 
@@ -42,7 +42,9 @@ impl Args {
         let (mut plan, mut source, runner) = self.plan.open(context)?;
         // A seeded plan must use its existing store.
         let may_create = self.execute && !plan.is_seeded();
-        let connection = Connection::on(runner, context.settings()?, may_create)?.after_skip()?;
+        let connection =
+            Connection::on(runner, context.settings()?, IfMissing::create_if(may_create))?
+                .after_skip()?;
         let options = Seed { execute: self.execute, adopt: self.adopt, recreate: self.recreate };
         let report = connection.wait(seed(&mut plan, &mut source, &connection.store, options))?;
 
@@ -85,6 +87,7 @@ fn warn(seeded: &Seeded, printer: Printer) {
     else {
         return;
     };
+
     if seeded.may_overlap {
         printer.warning(&format!(
             "{sequence} may have issued IDs from {first} to {before}, and the source has reached \
@@ -109,6 +112,7 @@ fn show(seeded: &Seeded, execute: bool, outcome: &mut Outcome) {
         }
         (Placed::Unchanged, _) => ("none", "unchanged".to_owned()),
     };
+
     let object = json!({
         "sequence": sequence.as_str(),
         "change": change,

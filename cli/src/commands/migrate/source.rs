@@ -22,8 +22,8 @@ pub(super) struct SourceArgs {
     ///
     /// postgres://USER@HOST/DATABASE, mysql://USER@HOST/DATABASE (also MariaDB), sqlite:FILE or
     /// csv:FILE. The password is read from LSEQ_SOURCE_PASSWORD, LSEQ_SOURCE_PASSWORD_FILE,
-    /// PGPASSWORD, PGPASSFILE or MYSQL_PWD. Repeat the option for each shard: databases with the same tables that share one
-    /// ID space.
+    /// PGPASSWORD, PGPASSFILE or MYSQL_PWD. Repeat the option for each shard: databases with the
+    /// same tables that share one ID space.
     #[arg(long, value_name = "URL")]
     source: Vec<String>,
     /// Allow the source to be a replica, which may lag behind the primary
@@ -53,11 +53,13 @@ impl SourceArgs {
                  lists and shell history";
             return Err(Failure::usage(message).hint(PASSWORD_HINT).into());
         }
+
         let mut options = SourceOptions::default().timeout(timeout).replica(self.replica);
         options = options.on_progress(bar(context.printer));
         if let Some(password) = password(&urls[0], context.config()?)? {
             options = options.password(password);
         }
+
         let runner = context.runner(timeout)?;
         let source = match &urls[..] {
             [url] => runner.wait(Source::connect(url, options))?,

@@ -13,7 +13,8 @@ use crate::failure::Failure;
 
 /// Check that the plan is complete and that source and target cannot issue the same ID
 ///
-/// Changes nothing. On success, lists what it had to assume. Run it again after every schema change in the source.
+/// Changes nothing. On success, lists what it had to assume. Run it again after every schema change
+/// in the source.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Prints each problem and exits with 1 if there are any.
@@ -38,7 +39,8 @@ impl Args {
             [] => None,
             _ => Some(connect(&connection)?),
         };
-        let mut outcome = Outcome::new(context, false);
+
+        let mut outcome = Outcome::read_only(context);
         let (report, warnings) =
             connection.wait(verify_with_warnings(&plan, &mut source, &connection.store))?;
         outcome.problems(&report.problems);
@@ -51,6 +53,7 @@ impl Args {
                 json!({ "sequence": sequence.as_str(), "value": value, "furthest": furthest });
             outcome.answer(format!("{sequence}: at {value}, the source at {furthest}"), &object);
         }
+
         if let Some(session) = session {
             let tables = Target::verify_all(
                 &self.targets,
@@ -64,25 +67,32 @@ impl Args {
             for warning in &tables.warnings {
                 context.printer.warning(warning);
             }
-
-            for Targeted { sequence, value, furthest } in &tables.verified {
-                let Some(furthest) = furthest else {
-                    context.printer.note(&format!("{sequence}: its table is empty"));
-                    continue;
-                };
-                let object =
-                    json!({ "sequence": sequence.as_str(), "value": value, "target": furthest });
-                outcome.answer(format!("{sequence}: at {value}, its table at {furthest}"), &object);
+            for table in &tables.verified {
+                show_table(table, context, &mut outcome);
             }
         }
-        for assumption in assumptions(&plan).iter().filter(|_| report.problems.is_empty()) {
-            context.printer.note(&format!("assumed, not checked: {assumption}"));
+
+        if report.problems.is_empty() {
+            for assumption in assumptions(&plan) {
+                context.printer.note(&format!("assumed, not checked: {assumption}"));
+            }
         }
         outcome.exit(
             "verification failed",
             "see docs/guides/migration.md for how to resolve each problem",
         )
     }
+}
+
+fn show_table(table: &Targeted, context: &Context, outcome: &mut Outcome) {
+    let Targeted { sequence, value, furthest } = table;
+    let Some(furthest) = furthest else {
+        context.printer.note(&format!("{sequence}: its table is empty"));
+        return;
+    };
+
+    let object = json!({ "sequence": sequence.as_str(), "value": value, "target": furthest });
+    outcome.answer(format!("{sequence}: at {value}, its table at {furthest}"), &object);
 }
 
 /// Returns a driver session for the cluster that stores the sequences.

@@ -144,6 +144,7 @@ impl Args {
                 "--above, --keys and definition options require exactly one sequence name";
             return Err(Failure::usage(message).hint("recover each sequence separately").into());
         }
+
         let mut options = RecoveryOptions::default()
             .revive(self.revive)
             .max_jump(crate::commands::max_jump(self.yes))
@@ -153,6 +154,7 @@ impl Args {
             .all_watermarks(self.all_watermarks)
             .own_watermarks(self.own_watermarks)
             .ignore_unreadable(self.ignore_unreadable);
+
         if self.complete || self.incomplete {
             options = options.complete(self.complete);
         }

@@ -49,6 +49,7 @@ impl Files {
                 files.saved.entry(name).or_default().push(ListEntry { file: file.clone(), state });
             }
         }
+
         #[cfg(feature = "migrate")]
         for path in &args.migration {
             files.source_ends.extend(source_ends(&Plan::read(path, context.timeout()?)?)?);
@@ -114,6 +115,7 @@ impl Input for Inputs<'_> {
         for (_, id) in self.files.source_ends.iter().filter(|(owner, _)| owner == name) {
             options = options.observed(Source::Operator, *id);
         }
+
         let has_keys = !self.key_lists(name).is_empty() || self.columns.has_keys(name);
         if has_keys { options.per_key(true) } else { options }
     }

@@ -47,12 +47,15 @@ impl Args {
         };
 
         let mut recovery = Recovery::with_input(&catalog, options, inputs).only(names.clone());
-        let result = match (self.publish, self.execute) {
-            (true, _) => connection.wait(recovery.publish()),
-            (_, true) => connection.wait(recovery.execute()),
-            _ => connection.wait(recovery.plan()),
+        let result = if self.publish {
+            connection.wait(recovery.publish())
+        } else if self.execute {
+            connection.wait(recovery.execute())
+        } else {
+            connection.wait(recovery.plan())
         };
 
+        // The library has only the message of an error in a key list, so report the original.
         match recovery.input().error.take() {
             Some(error) if error.is::<Failure>() => return Err(error),
             Some(error) => {
@@ -75,14 +78,15 @@ struct Run<'a> {
 
 impl Run<'_> {
     fn report(&self, result: Result<(), Error>) -> anyhow::Result<()> {
-        let (mut failures, mut exit, mut printed) = (0, Exit::Refused, Ok(()));
+        let mut failures = 0;
+        let mut exit = Exit::Refused;
+        let mut printed = Ok(());
         for (name, plan) in self.recovery.plans() {
             match plan {
                 Ok(plan) => {
-                    let is_refused = plan.action == Action::Skip && self.names.contains(name);
-                    failures += usize::from(
-                        !plan.blockers.is_empty() || (is_refused && !self.args.publish),
-                    );
+                    if self.has_failed(name, plan) {
+                        failures += 1;
+                    }
                     printed = printed.and(self.print(plan));
                 }
                 Err(error) => {
@@ -93,19 +97,28 @@ impl Run<'_> {
                 }
             }
         }
+
         if let Err(error) = result {
             if let Some(exit) = self.outage(&error) {
                 let failure = Failure::new(exit, "the recovery stopped").source(error);
                 return Err(failure.hint(summary::RETRY).into());
             }
             match error {
+                // The sequences that have failed were reported above, and `finish` counts them.
                 _ if failures > 0 => {}
                 Error::Refused { source, .. } => return Err(self.refusal(source).into()),
                 error => return Err(lost_writes::refusal("finish recovering", error)),
             }
         }
+
         self.finish(failures, exit)?;
         super::check_output(printed, self.args.execute)
+    }
+
+    /// Returns whether a sequence is blocked, or was skipped although the operator has named it.
+    fn has_failed(&self, name: &SequenceName, plan: &Plan) -> bool {
+        let is_refused = plan.action == Action::Skip && self.names.contains(name);
+        !plan.blockers.is_empty() || (is_refused && !self.args.publish)
     }
 
     fn refusal(&self, error: StoreError) -> Failure {
@@ -116,6 +129,7 @@ impl Run<'_> {
             }
             hint => hint.unwrap_or(summary::RETRY),
         };
+
         let verb = if self.args.publish { "publish to" } else { "recover" };
         Failure::refused(format!("cannot {verb} {}", self.connection.store.location()))
             .hint(hint)
@@ -129,7 +143,9 @@ impl Run<'_> {
     }
 
     fn print(&self, plan: &Plan) -> Result<(), OutputError> {
-        let (execute, sources) = (self.args.execute, self.sources(plan));
+        let execute = self.args.execute;
+        let sources = self.sources(plan);
+
         let (text, object) = if self.args.publish {
             // A host always publishes all its evidence, so names only shorten the report.
             let is_named = self.names.is_empty() || self.names.contains(&plan.evidence.name);
@@ -149,16 +165,16 @@ impl Run<'_> {
     /// Returns every source that was read for a sequence, whether or not it held evidence.
     fn sources(&self, plan: &Plan) -> Vec<Source> {
         let Evidence { name, is_per_key, observations, unreadable, .. } = &plan.evidence;
-        let watermarks =
-            self.connection.store.watermark_origins().into_iter().map(Source::Watermark);
-        let records =
-            (!is_per_key && plan.evidence.definition.is_some()).then_some(Source::Records);
-        let given = observations.iter().map(|seen| seen.source.clone());
-        let mut sources: Vec<_> = watermarks
-            .chain(records)
-            .chain(self.recovery.input().sources(name))
-            .chain(given.filter(|source| *source == Source::Operator))
-            .collect();
+        let origins = self.connection.store.watermark_origins();
+
+        let mut sources: Vec<_> = origins.into_iter().map(Source::Watermark).collect();
+        if !is_per_key && plan.evidence.definition.is_some() {
+            sources.push(Source::Records);
+        }
+        sources.extend(self.recovery.input().sources(name));
+        let observed = observations.iter().map(|seen| seen.source.clone());
+        sources.extend(observed.filter(|source| *source == Source::Operator));
+
         sources.retain(|source| unreadable.iter().all(|failed| failed.source != *source));
         sources
     }

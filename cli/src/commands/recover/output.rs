@@ -10,11 +10,42 @@ use crate::report::on_the_same_store;
 use crate::{definition, key_report};
 
 pub(super) fn text(plan: &Plan, sources: &[Source], is_executed: bool) -> String {
-    let Plan { evidence, action, .. } = plan;
-    let verdict = match (action, is_executed) {
-        (Action::Keep, _) if plan.warnings.iter().any(|w| matches!(w, Concern::KeysNotChecked)) => {
-            "keys not checked"
+    let name = visible_name(plan.evidence.name.as_str());
+    let mut lines = vec![format!("{name}: {}", verdict(plan, is_executed))];
+    let mut add = |label: &str, text: String| lines.push(line(label, &text));
+
+    if plan.evidence.is_per_key {
+        describe_keys(plan, sources, &mut add);
+    } else {
+        describe_row(plan, sources, &mut add);
+    }
+
+    let mut add_concern = |label: &str, concern: &Concern| {
+        add(label, concern.to_string());
+        if let Some(remedy) = remedy(plan, concern) {
+            add("hint", remedy);
         }
+    };
+    for warning in &plan.warnings {
+        // Whether the evidence is complete concerns all sequences, so the summary asks that once.
+        if !matches!(warning, Concern::Unanswered) {
+            add_concern("note", warning);
+        }
+    }
+    for blocker in &plan.blockers {
+        add_concern("blocker", blocker);
+    }
+
+    lines.join("\n")
+}
+
+fn verdict(plan: &Plan, is_executed: bool) -> &'static str {
+    let Plan { evidence, action, warnings, .. } = plan;
+    let has_unchecked_keys =
+        warnings.iter().any(|warning| matches!(warning, Concern::KeysNotChecked));
+
+    match (action, is_executed) {
+        (Action::Keep, _) if has_unchecked_keys => "keys not checked",
         (Action::Keep, _) if evidence.contradictions().next().is_some() => "cannot advance",
         (Action::Keep, _) => "no lost writes found",
         (Action::Advance, false) => "would advance",
@@ -27,26 +58,7 @@ pub(super) fn text(plan: &Plan, sources: &[Source], is_executed: bool) -> String
         (Action::Drop, true) => "dropped again",
         (Action::Skip, _) => "skipped",
         _ => action.as_str(),
-    };
-    let mut lines = vec![format!("{}: {verdict}", visible_name(evidence.name.as_str()))];
-    let mut add = |label: &str, text: String| lines.push(line(label, &text));
-    if evidence.is_per_key {
-        describe_keys(plan, sources, &mut add);
-    } else {
-        describe_row(plan, sources, &mut add);
     }
-    for (label, concerns) in [("note", &plan.warnings), ("blocker", &plan.blockers)] {
-        // The question is about all sequences, so it follows the last one.
-        for concern in
-            concerns.iter().filter(|it| label != "note" || !matches!(it, Concern::Unanswered))
-        {
-            add(label, concern.to_string());
-            if let Some(remedy) = remedy(plan, concern) {
-                add("hint", remedy);
-            }
-        }
-    }
-    lines.join("\n")
 }
 
 /// Returns the advice for a concern that no option of this command resolves by itself.
@@ -55,6 +67,7 @@ fn remedy(plan: &Plan, concern: &Concern) -> Option<String> {
     let is_ascending = plan.evidence.definition?.increment_by() > 0;
     let can_be_altered = plan.evidence.row.is_some_and(|row| !row.retired)
         || matches!(plan.action, Action::Restore | Action::Revive);
+
     match concern {
         Concern::OutOfBounds(_)
         | Concern::Exhausted
@@ -81,6 +94,7 @@ fn remedy(plan: &Plan, concern: &Concern) -> Option<String> {
 fn describe_row(plan: &Plan, sources: &[Source], add: &mut impl FnMut(&str, String)) {
     let Plan { evidence, action, target, .. } = plan;
     add("row", evidence.row.map_or("missing".to_owned(), |row| row.timestamp.value.to_string()));
+
     for observation in &evidence.observations {
         let label = if evidence.is_contradiction(observation) { "conflict" } else { "evidence" };
         add(label, format!("{} from {}", observation.value, observation.source));
@@ -90,11 +104,14 @@ fn describe_row(plan: &Plan, sources: &[Source], add: &mut impl FnMut(&str, Stri
     for source in sources.iter().filter(is_empty) {
         add("evidence", format!("none from {source}"));
     }
-    if let Some(target) = target.filter(|_| *action != Action::Keep) {
+
+    if let Some(target) = target
+        && *action != Action::Keep
+    {
         if evidence.row.map(|row| row.definition()) != Some(target.definition) {
             add("definition", target.definition.to_string());
         }
-        let is_drop = |it: &Concern| matches!(it, Concern::Dropped | Concern::Moved);
+        let is_drop = |concern: &Concern| matches!(concern, Concern::Dropped | Concern::Moved);
         let next = match target.next_id() {
             _ if plan.warnings.iter().any(is_drop) => "stays dropped".to_owned(),
             Some(id) => format!("next ID {id}"),
@@ -113,6 +130,7 @@ fn describe_keys(plan: &Plan, sources: &[Source], add: &mut impl FnMut(&str, Str
         Some(_) => "present",
     };
     add("parent row", state.to_owned());
+
     for source in sources {
         let mut counts = plan.evidence.key_watermarks.iter();
         match counts.find(|(origin, _)| matches!(source, Source::Watermark(at) if at == origin)) {
@@ -123,10 +141,12 @@ fn describe_keys(plan: &Plan, sources: &[Source], add: &mut impl FnMut(&str, Str
             None => add("evidence", format!("from {source}")),
         }
     }
+
     let Some(target) = plan.target else { return };
     if row.map(|row| row.definition()) != Some(target.definition) {
         add("definition", format!("{} per-key", target.definition));
     }
+
     let Some(keys) = &plan.keys else { return };
     add("keys", keys.to_string());
     for example in key_report::examples(keys) {
@@ -155,6 +175,7 @@ pub(super) fn object(
             "contradicts": evidence.is_contradiction(observation),
         })
     });
+
     let object = json!({
         "sequence": evidence.name.as_str(),
         "action": action.as_str(),
@@ -174,6 +195,7 @@ pub(super) fn object(
     if !evidence.is_per_key {
         return object;
     }
+
     let keys = plan.keys.as_ref().map(|keys| {
         definition::merge([key_report::object(keys), json!({ "unchecked": keys.unchecked })])
     });
@@ -184,20 +206,29 @@ pub(super) fn object(
 
 /// Returns the text and the JSON for a sequence whose evidence was published.
 pub(super) fn published(plan: &Plan, sources: &[Source], context: &Context) -> (String, Value) {
-    let (name, is_published) = (plan.evidence.name.as_str(), plan.shows_lost_writes());
-    let verdict = match (plan.blockers.is_empty(), is_published) {
-        (false, _) => "blocked",
-        (_, true) => "lost writes found and published",
-        (_, false) => "nothing to publish",
+    let name = plan.evidence.name.as_str();
+    let is_published = plan.shows_lost_writes();
+    let verdict = if !plan.blockers.is_empty() {
+        "blocked"
+    } else if is_published {
+        "lost writes found and published"
+    } else {
+        "nothing to publish"
     };
-    let read = sources.iter().map(|source| line("read", &source.to_string()));
-    let is_ignored = |it: &&Concern| matches!(it, Concern::Unreadable(_) | Concern::KeysFailed(_));
-    let lines: Vec<_> = [format!("{}: {verdict}", visible_name(name))]
-        .into_iter()
-        .chain(read)
-        .chain(plan.warnings.iter().filter(is_ignored).map(|it| line("note", &it.to_string())))
-        .chain(plan.blockers.iter().map(|it| line("blocker", &it.to_string())))
-        .collect();
+
+    let mut lines = vec![format!("{}: {verdict}", visible_name(name))];
+    for source in sources {
+        lines.push(line("read", &source.to_string()));
+    }
+    for warning in &plan.warnings {
+        if matches!(warning, Concern::Unreadable(_) | Concern::KeysFailed(_)) {
+            lines.push(line("note", &warning.to_string()));
+        }
+    }
+    for blocker in &plan.blockers {
+        lines.push(line("blocker", &blocker.to_string()));
+    }
+
     let object = json!({
         "sequence": name, "published": is_published, "sources": names(sources),
         "blockers": concerns(plan, &plan.blockers, context),
@@ -216,7 +247,8 @@ fn names(sources: &[Source]) -> Value {
 fn concerns(plan: &Plan, concerns: &[Concern], context: &Context) -> Value {
     let object = |concern: &Concern| {
         let remedy = remedy(plan, concern).map(|remedy| format!("; {remedy}")).unwrap_or_default();
-        json!({ "id": concern.id(), "message": on_the_same_store(&format!("{concern}{remedy}"), context) })
+        let message = on_the_same_store(&format!("{concern}{remedy}"), context);
+        json!({ "id": concern.id(), "message": message })
     };
     concerns.iter().map(object).collect()
 }

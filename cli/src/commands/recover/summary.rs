@@ -19,15 +19,20 @@ const QUESTION: &str = "pass --complete if every host that has used the store ha
 
 impl Run<'_> {
     pub(super) fn finish(&self, failures: usize, exit: Exit) -> anyhow::Result<()> {
-        let (Self { args, recovery, .. }, total) = (self, self.recovery.plans().count());
-        recovery.unlisted().iter().filter(|_| args.ignore_unreadable).for_each(|source| {
-            self.note(&format!("ignored: {source}"));
-        });
+        let Self { args, recovery, .. } = self;
+        if args.ignore_unreadable {
+            for source in recovery.unlisted() {
+                self.note(&format!("ignored: {source}"));
+            }
+        }
+
+        let total = recovery.plans().count();
         if total == 0 && !args.publish {
             let message = format!("found no sequences for {}", self.connection.store.location());
             let hint = "check the store and the watermark options, or pass a backup with --from";
             return Err(Failure::refused(message).hint(hint).into());
         }
+
         if !args.publish {
             self.list_hosts()?;
             self.suggest_columns();
@@ -36,29 +41,36 @@ impl Run<'_> {
                 let hint = format!("no sequence was advanced; {QUESTION}");
                 return Err(Failure::refused(message).hint(hint).into());
             }
+            if failures == 0 {
+                self.note_unused_options();
+            }
             self.advise(failures);
         }
+
         if failures > 0 {
             let verb = if args.publish { "published" } else { "recovered" };
             let message = format!("{failures} of {total} sequences cannot be {verb}");
             return Err(Failure::new(exit, message).hint(RETRY).into());
         }
         if args.publish {
-            self.note(&match recovery.this_host() {
-                Some(host) => format!(
-                    "the store has the evidence of {host}; repeat this on every other client host, \
-                     then run {}",
-                    Suggestion::Recover
-                ),
-                None => {
-                    "this host has no watermarks, so it does not count as having published; if \
-                    it has run a client, check --watermark-dir and --watermark-scope, or recover with \
-                    --incomplete"
-                        .to_owned()
-                }
-            });
+            self.advise_after_publishing();
         }
         Ok(())
+    }
+
+    fn advise_after_publishing(&self) {
+        match self.recovery.this_host() {
+            Some(host) => self.note(&format!(
+                "the store has the evidence of {host}; repeat this on every other client host, \
+                 then run {}",
+                Suggestion::Recover
+            )),
+            None => self.note(
+                "this host has no watermarks, so it does not count as having published; if it has \
+                 run a client, check --watermark-dir and --watermark-scope, or recover with \
+                 --incomplete",
+            ),
+        }
     }
 
     /// Shows what the operator needs to know to say whether the evidence is complete.
@@ -67,6 +79,7 @@ impl Run<'_> {
         if is_answered || !self.any(may_lack_evidence) {
             return Ok(());
         }
+
         let hosts = self.connection.wait(self.recovery.hosts())?;
         if hosts.iter().all(|host| host.published.is_none()) {
             self.note("no host has published its evidence");
@@ -111,30 +124,33 @@ impl Run<'_> {
         ));
     }
 
-    fn advise(&self, failures: usize) {
-        let Self { args, recovery, .. } = self;
+    fn note_unused_options(&self) {
+        let args = self.args;
         let has_per_key = self.any(|plan| plan.evidence.is_per_key);
         let has_dropped = self.any(|plan| plan.evidence.row.is_some_and(|row| row.retired));
         let has_missing =
             self.any(|plan| plan.evidence.row.is_none() && plan.action != Action::Skip);
-        for (is_unused, option, reason) in [
-            (args.all_keys && !has_per_key, "--all-keys", "per-key"),
-            (args.without_keys && !has_per_key, "--without-keys", "per-key"),
-            (
-                args.revive && !has_dropped && !has_missing && args.from.is_empty(),
-                "--revive",
-                "dropped",
-            ),
-            (
-                args.definition.is_given() && !has_missing && !has_dropped,
-                "the definition",
-                "missing or dropped",
-            ),
-        ] {
-            if is_unused && failures == 0 {
-                self.note(&format!("{option} was not used: no selected sequence is {reason}"));
-            }
+        let note_unused = |option: &str, kind: &str| {
+            self.note(&format!("{option} was not used: no selected sequence is {kind}"));
+        };
+
+        if args.all_keys && !has_per_key {
+            note_unused("--all-keys", "per-key");
         }
+        if args.without_keys && !has_per_key {
+            note_unused("--without-keys", "per-key");
+        }
+        if args.revive && !has_dropped && !has_missing && args.from.is_empty() {
+            note_unused("--revive", "dropped");
+        }
+        if args.definition.is_given() && !has_missing && !has_dropped {
+            note_unused("the definition", "missing or dropped");
+        }
+    }
+
+    /// Says what the plan assumes about the evidence, and what to do next.
+    fn advise(&self, failures: usize) {
+        let Self { args, recovery, .. } = self;
         if recovery.is_unanswered() {
             self.note(&format!("this plan assumes that the evidence is complete; {QUESTION}"));
         } else if recovery.is_in_doubt() && !args.incomplete {
@@ -144,6 +160,7 @@ impl Run<'_> {
                  already begun",
             );
         }
+
         if !recovery.has_loss() && !args.complete && failures == 0 && self.any(may_lack_evidence) {
             self.note(
                 "no source shows lost writes; after a crash or a restore that this evidence may not \
@@ -156,6 +173,7 @@ impl Run<'_> {
                  `extend` may be lost, and a larger --margin for a lost `advance` or recovery",
             );
         }
+
         if let Some(name) = recovery.omitted().next() {
             self.note(&format!(
                 "other sequences, such as `{name}`, have lost writes too; run {}",

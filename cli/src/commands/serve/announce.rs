@@ -16,28 +16,34 @@ pub(super) fn announce(
     created: &[SequenceName],
 ) -> Result<(), OutputError> {
     let name = example(created.iter().chain(&options.only));
-    let (auth, tls) = (options.password.is_some(), options.tls.is_some());
-    let print =
-        |protocol: &str, address: Option<SocketAddr>, command: &dyn Fn(IpAddr, u16) -> String| {
-            let Some(address) = address else { return Ok(()) };
-            let command = command(local_ip(address), address.port());
-            let object = json!({ "protocol": protocol, "address": address.to_string() });
-            printer.answer(format!("{protocol} on {address}: {command}"), &object)
-        };
-    print("redis", server.redis(), &|host, port| {
-        let auth = if auth { " --askpass" } else { "" };
-        let tls = if tls { " --tls" } else { "" };
-        format!("redis-cli -h {host} -p {port}{auth}{tls} incr {name}")
-    })?;
-    print("postgres", server.postgres(), &|host, port| {
-        format!("psql -h {host} -p {port} -c \"select nextval('{name}')\"")
-    })?;
-    print("http", server.http(), &|host, port| {
-        let auth = if auth { "-H \"Authorization: Bearer $PASSWORD\" " } else { "" };
-        let scheme = if tls { "https" } else { "http" };
-        let host = SocketAddr::new(host, port);
-        format!("curl {auth}-X POST {scheme}://{host}/v1/sequences/{name}/ids")
-    })
+    let has_password = options.password.is_some();
+    let has_tls = options.tls.is_some();
+    let print = |protocol: &str, address: SocketAddr, command: &str| {
+        let object = json!({ "protocol": protocol, "address": address.to_string() });
+        printer.answer(format!("{protocol} on {address}: {command}"), &object)
+    };
+    let host_and_port = |address| format!("-h {} -p {}", local_ip(address), address.port());
+
+    if let Some(address) = server.redis() {
+        let auth = if has_password { " --askpass" } else { "" };
+        let tls = if has_tls { " --tls" } else { "" };
+        let command = format!("redis-cli {}{auth}{tls} incr {name}", host_and_port(address));
+        print("redis", address, &command)?;
+    }
+
+    if let Some(address) = server.postgres() {
+        let command = format!("psql {} -c \"select nextval('{name}')\"", host_and_port(address));
+        print("postgres", address, &command)?;
+    }
+
+    if let Some(address) = server.http() {
+        let auth = if has_password { "-H \"Authorization: Bearer $PASSWORD\" " } else { "" };
+        let scheme = if has_tls { "https" } else { "http" };
+        let host = SocketAddr::new(local_ip(address), address.port());
+        let command = format!("curl {auth}-X POST {scheme}://{host}/v1/sequences/{name}/ids");
+        print("http", address, &command)?;
+    }
+    Ok(())
 }
 
 /// Picks a sequence name that needs no quoting in any of the example commands.

@@ -19,6 +19,7 @@ use crate::failure::Failure;
 
 /// Default Redis, PostgreSQL and HTTP ports. The standard ports may be in use on the same host.
 const PORTS: [u16; 3] = [7379, 7432, 7080];
+const MIB: u64 = 1 << 20;
 
 /// Serve IDs over the Redis, PostgreSQL and HTTP protocols
 ///
@@ -138,6 +139,7 @@ impl Args {
         let mut args = Self::default();
         let accepted = tables.doctor.iter().filter(|setting| setting.name == "accept");
         args.accepted_findings.extend(accepted.flat_map(|setting| setting.values.clone()));
+
         for Setting { line, name, values } in &tables.serve {
             for value in values {
                 args.set(name, value).map_err(|problem| {
@@ -148,6 +150,7 @@ impl Args {
                 })?;
             }
         }
+
         if args.tls_cert.is_some() != args.tls_key.is_some() {
             let message = "[serve] sets only one of `tls_cert` and `tls_key`";
             return Err(Failure::usage(message).hint("set both or neither"));
@@ -163,6 +166,7 @@ impl Args {
     fn set(&mut self, name: &str, value: &str) -> Result<(), Box<dyn Error>> {
         let path = || text::path(value).map(Some);
         let boolean = || value.parse().map_err(|_| "expected true or false");
+
         match name {
             "redis" => self.redis = Some(address(value)?),
             "postgres" => self.postgres = Some(address(value)?),
@@ -204,11 +208,11 @@ impl Args {
             addresses = PORTS.map(|port| Some((Ipv4Addr::LOCALHOST, port).into()));
         }
         let [redis, postgres, http] = addresses;
+
         let connections = self.connections.or(file.connections);
         let threads = self.threads.or(file.threads);
         Options {
-            threads: threads
-                .map_or_else(default_threads, |count| count.try_into().unwrap_or(usize::MAX)),
+            threads: threads.map_or_else(default_threads, saturating_usize),
             redis,
             postgres,
             http,
@@ -218,8 +222,7 @@ impl Args {
             only: flags_or_file(&self.only, &file.only).to_vec(),
             views: flags_or_file(&self.view, &file.view).to_vec(),
             ids_per_call: self.ids_per_call.or(file.ids_per_call).unwrap_or(defaults.ids_per_call),
-            connections: connections
-                .map_or(defaults.connections, |count| count.try_into().unwrap_or(usize::MAX)),
+            connections: connections.map_or(defaults.connections, saturating_usize),
             wait: self.wait.or(file.wait).unwrap_or(defaults.wait),
             ahead: self.ahead.or(file.ahead).unwrap_or(defaults.ahead),
             linger: self.linger.or(file.linger).unwrap_or(defaults.linger),
@@ -240,10 +243,12 @@ impl Args {
             .auto_recover(self.auto_recover || file.auto_recover)
             .accept_findings(file.accepted_findings.clone())
             .require_tls(self.require_tls || file.require_tls);
+
         // A pipe has already been read into `options`, and cannot be read again.
         if let Some(path) = password.file.as_ref().filter(|path| path.is_file()) {
             config = config.password_file(path);
         }
+
         if let Some(timeout) = self.idle_timeout.or(file.idle_timeout) {
             config = config.idle_timeout(timeout);
         }
@@ -251,12 +256,12 @@ impl Args {
             config = config.http_idle_timeout(timeout);
         }
         if let Some(mib) = self.client_memory.or(file.client_memory) {
-            config =
-                config.client_memory(mib.saturating_mul(1 << 20).try_into().unwrap_or(usize::MAX));
+            config = config.client_memory(saturating_usize(mib.saturating_mul(MIB)));
         }
         if let Some(keys) = self.key_cache.or(file.key_cache) {
-            config = config.key_cache(keys.try_into().unwrap_or(usize::MAX));
+            config = config.key_cache(saturating_usize(keys));
         }
+
         for (name, sizes) in flags_or_file(&self.block_size, &file.block_size).iter().cloned() {
             config = match name {
                 Some(name) => config.block_sizes(name, sizes),
@@ -276,6 +281,7 @@ impl Args {
         let read = |path: &PathBuf| {
             Ok(Password { text: Some(read_password(path, timeout)?), file: Some(path.clone()) })
         };
+
         if self.no_password {
             return Ok(Password::default());
         }
@@ -290,8 +296,7 @@ impl Args {
     }
 
     fn tls(&self) -> Option<TlsFiles> {
-        let (certificate, key) = (self.tls_cert.clone()?, self.tls_key.clone()?);
-        Some(TlsFiles { certificate, key })
+        Some(TlsFiles { certificate: self.tls_cert.clone()?, key: self.tls_key.clone()? })
     }
 
     pub(super) fn history<'a>(&'a self, file: &'a Self) -> Option<&'a Path> {
@@ -308,6 +313,10 @@ impl Args {
 /// connections sleeps between most requests, and waking it costs more than serving a request.
 fn default_threads() -> usize {
     available_parallelism().map_or(1, |cores| (cores.get() - 1).max(1))
+}
+
+fn saturating_usize(count: u64) -> usize {
+    count.try_into().unwrap_or(usize::MAX)
 }
 
 /// Returns the list from the command line, or the file's list if that is empty.

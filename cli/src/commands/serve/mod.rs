@@ -18,7 +18,7 @@ use self::announce::announce;
 pub(crate) use self::arguments::Args;
 use self::system::{notify, raise_descriptor_limit};
 use super::Context;
-use crate::connection::Connection;
+use crate::connection::{Connection, IfMissing};
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::history::History;
@@ -29,12 +29,14 @@ impl Args {
     pub(super) fn run(&self, context: &Context) -> anyhow::Result<Exit> {
         // Install this first: startup can block, and SIGHUP must never terminate the server.
         let hangups = Signals::new(&[SIGHUP])?;
+
         let timeout = context.timeout()?;
         let file = Self::from_config(context.config()?, context.tables()?)?;
         let password = self.password(&file, context.config()?, timeout)?;
         let mut options = self.options(&file, password.text.clone());
         self.server_config(&file, options.clone(), &password).check().map_err(to_failure)?;
         raise_descriptor_limit(options.connections);
+
         let created = self.created(&file);
         check_names(created, &options.views).map_err(to_failure)?;
         if exposes_password(&options) {
@@ -43,19 +45,24 @@ impl Args {
                  with --tls-cert and --tls-key",
             );
         }
+
         // Unlike other commands, the server logs at info level by default.
         let defaults = logging::directives(context.verbose.max(1));
         let log = if context.printer.is_quiet() { "error" } else { defaults };
         logging::start(log, context.printer, None)?;
+
         let runner = context.runner(timeout)?;
         let history = self.history(&file).map(History::start).transpose()?;
         options.history = history.map(|history| history.recorder);
-        let connection = Connection::on(runner, context.settings()?, !created.is_empty())?;
+        let connection =
+            Connection::on(runner, context.settings()?, IfMissing::create_if(!created.is_empty()))?;
         create_watermark_directory(&connection);
+
         let config = self.server_config(&file, options.clone(), &password);
         let bound = connection.wait(Server::bind_with(connection.store.clone(), config));
         let server = bound.map_err(to_failure)?;
         created.iter().try_for_each(|name| create(&connection, name))?;
+
         let signals = Signals::new(&[SIGINT, SIGTERM])?;
         announce(context.printer, &server, &options, created)?;
         Ok(connection.wait(until_stopped(server, signals, hangups)))
@@ -66,10 +73,12 @@ impl Args {
 /// a host that has reserved nothing yet.
 fn create_watermark_directory(connection: &Connection) {
     for origin in connection.store.watermark_origins() {
-        let (path, directory) = (Path::new(&*origin.location), &origin.location);
+        let directory = &origin.location;
+        let path = Path::new(&**directory);
         if origin.kind != WatermarkKind::Host || path.exists() {
             continue;
         }
+
         match (fs::create_dir_all(path), origin.is_required) {
             (Ok(()), true) => tracing::warn!(
                 %directory,

@@ -24,6 +24,7 @@ pub(super) fn view(value: &str) -> anyhow::Result<View> {
         Some((rest, "last")) => (rest, Answers::Last),
         _ => (value, Answers::default()),
     };
+
     let parts = rest.split_once('=').and_then(|(name, rest)| {
         let (from, block) = rest.rsplit_once(':')?;
         Some((name, from, block.parse().ok()?))

@@ -35,6 +35,7 @@ impl Guard {
             .stdout(Stdio::null())
             .stderr(Stdio::null())
             .spawn()?;
+
         let updates = process.stdin.take().ok_or(io::ErrorKind::BrokenPipe)?;
         // A stopped guard does not drain the pipe, which must not block this process.
         rustix::io::ioctl_fionbio(&updates, true)?;
@@ -46,6 +47,7 @@ impl Guard {
         if deadline < self.deadline + TICK {
             return;
         }
+
         let update = format!("{} {}\n", group.id(), deadline.as_nanos());
         match self.updates.write_all(update.as_bytes()) {
             Ok(()) => self.deadline = deadline,
@@ -70,20 +72,24 @@ pub(in super::super) fn run() -> anyhow::Result<Exit> {
     for signal in [SIGALRM, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2] {
         signal_hook::flag::register(signal, Arc::default())?;
     }
+
     let (sender, updates) = mpsc::channel();
     thread::spawn(move || {
         let lines = io::stdin().lines().map_while(Result::ok);
         lines.filter_map(|line| parse(&line)).try_for_each(|update| sender.send(update))
     });
+
     let mut known: Option<(Group, Duration)> = None;
     loop {
         let left = known.map_or(TICK, |(_, deadline)| deadline.saturating_sub(since_boot()));
         match updates.recv_timeout(left.min(TICK)) {
             Ok(update) => known = Some(update),
             Err(RecvTimeoutError::Timeout) if !left.is_zero() => {}
+            // The deadline has passed, or `lseq lease run` has died and so closed the pipe.
             Err(_) => break,
         }
     }
+
     if let Some((group, _)) = known {
         group.signal(Signal::KILL);
     }

@@ -116,7 +116,9 @@ impl Job {
         let mut interrupted = false;
         let mut drain_expired = false;
         let mut status = None;
+        // When the background processes must have finished. It is set once the leader has exited.
         let mut drain_until = Duration::MAX;
+
         loop {
             // Read the clock first, so that a pause between these lines shortens the deadline.
             let now = since_boot();
@@ -124,6 +126,7 @@ impl Job {
             self.guard.extend(self.group, deadline);
             // The guard may have killed the job while this process was stopped.
             timed_out |= !drain_expired && deadline <= now;
+
             if status.is_none() {
                 status = self.leader.try_wait()?;
             }
@@ -131,21 +134,32 @@ impl Job {
                 if self.group.is_empty() {
                     return Ok(Outcome { status, timed_out, interrupted, drain_expired });
                 }
+
+                // Only a job that has ended by itself gets time for its background processes.
                 let is_draining = !interrupted && !timed_out;
                 drain_until = drain_until.min(if is_draining { now + drain_timeout } else { now });
                 drain_expired |= is_draining && now >= drain_until;
             }
+
             let sigkill_at = deadline.min(drain_until.saturating_add(self.kill_after));
             let sigterm_at = sigkill_at.saturating_sub(self.kill_after);
             if now >= sigterm_at {
+                // If the drain timeout has not passed, the deadline is what ends the job.
                 timed_out |= now < drain_until;
                 self.terminate(now >= sigkill_at);
             }
-            let next = if now < sigterm_at { sigterm_at } else { sigkill_at };
-            let pause = next.saturating_sub(now).min(TICK);
-            let pause = if status.is_some() { POLL } else { pause.max(POLL) };
+
+            let pause = if status.is_some() {
+                POLL
+            } else {
+                let next_signal_at = if now < sigterm_at { sigterm_at } else { sigkill_at };
+                next_signal_at.saturating_sub(now).clamp(POLL, TICK)
+            };
             tokio::select! {
-                signal = signals.next() => interrupted |= self.forward(signal),
+                signal = signals.next() => {
+                    self.forward(signal);
+                    interrupted |= matches!(signal, SIGINT | SIGQUIT | SIGTERM);
+                }
                 () = tokio::time::sleep(pause) => {}
             }
         }
@@ -161,8 +175,7 @@ impl Job {
         }
     }
 
-    /// Forwards a signal and returns whether it requests termination.
-    fn forward(&mut self, signal: i32) -> bool {
+    fn forward(&mut self, signal: i32) {
         match signal {
             SIGTERM => {
                 self.sigterm_sent = true;
@@ -176,7 +189,6 @@ impl Job {
             SIGUSR2 => self.group.signal_leader(Signal::USR2),
             _ => {}
         }
-        matches!(signal, SIGINT | SIGQUIT | SIGTERM)
     }
 }
 

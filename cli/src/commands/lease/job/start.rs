@@ -46,22 +46,18 @@ impl Args {
         let Some((program, arguments)) = self.command.split_first() else {
             return Ok(Exit::Command(NOT_FOUND));
         };
+
+        // `exec` returns only if it fails.
         let error = Command::new(program).args(arguments).exec();
         let program = program.to_string_lossy();
-        let (code, message, hint) = match error.kind() {
-            io::ErrorKind::NotFound => (
-                NOT_FOUND,
-                format!("command not found: `{program}`"),
-                "use an absolute path; cron and service managers set a minimal PATH",
-            ),
-            _ => (
-                NOT_EXECUTABLE,
-                format!("cannot execute `{program}`"),
-                "check the execute permission and the `#!` line; use `sh -c '...'` for shell \
-                 syntax",
-            ),
+        let failure = if error.kind() == io::ErrorKind::NotFound {
+            Failure::new(Exit::Command(NOT_FOUND), format!("command not found: `{program}`"))
+                .hint("use an absolute path; cron and service managers set a minimal PATH")
+        } else {
+            Failure::new(Exit::Command(NOT_EXECUTABLE), format!("cannot execute `{program}`"))
+.hint("check the execute permission and the `#!` line; use `sh -c '...'` for shell syntax")
         };
-        Err(Failure::new(Exit::Command(code), message).source(error).hint(hint).into())
+        Err(failure.source(error).into())
     }
 }
 
