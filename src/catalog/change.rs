@@ -114,7 +114,7 @@ async fn prepare_advance(
         return Err(blocked(name, if entry.is_open { MOVING } else { MOVED }));
     }
     if verdict == Verdict::DropLost && !advance.dry_run {
-        dropping::repeat_drop(catalog, name, true).await?;
+        dropping::repeat_drop(catalog, name, dropping::Clones::Include).await?;
     }
     Ok(())
 }

@@ -43,7 +43,7 @@ pub(crate) async fn record_original(catalog: &Catalog) -> Result<(), Error> {
         Standing::PossibleClone if catalog.automatic.is_some() => Ok(()),
         Standing::First | Standing::PossibleClone => {
             let name = &name_of(moves::store_tag(catalog).await?);
-            catalog.set_entry(Kind::Original, name, true, Uuid::nil()).await
+            catalog.open_entry(Kind::Original, name, Uuid::nil()).await
         }
     }
 }

@@ -83,14 +83,20 @@ pub(crate) async fn retire(
     Ok(info)
 }
 
+/// Whether evidence counts if it may come from a clone of the store.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Clones {
+    Include,
+    Exclude,
+}
+
 /// Flags a row that has lost its drop, so that clients without the evidence refuse it too.
-/// Returns whether the sequence is dropped. Evidence that may come from a clone counts only if
-/// an operator `has_confirmed` it.
+/// Returns whether the sequence is dropped.
 #[boxed]
 pub(crate) async fn repeat_drop(
     catalog: &Catalog,
     name: &SequenceName,
-    has_confirmed: bool,
+    clones: Clones,
 ) -> Result<bool, Error> {
     let catalog = Catalog { automatic: None, ..catalog.for_recovery() };
     let runner = catalog.clone();
@@ -99,7 +105,7 @@ pub(crate) async fn repeat_drop(
         let deadline = operation.deadline;
 
         let Position { row, mut evidence, .. } = protocol.position(deadline).await?;
-        if !has_confirmed {
+        if clones == Clones::Exclude {
             evidence.decisions = evidence.decisions.without_clones();
         }
         match evidence.verdict(row.as_ref()) {
@@ -116,7 +122,7 @@ pub(crate) async fn repeat_drop(
         let sequence = protocol.name();
         let is_flagged = operation.flag(row).await?.is_some();
         catalog.notify(protocol, deadline).await;
-        if is_flagged && !has_confirmed {
+        if is_flagged && clones == Clones::Exclude {
             tracing::warn!(%sequence, "dropped the sequence again, because its row lacked that");
         }
         Ok(is_flagged)

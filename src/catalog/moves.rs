@@ -68,10 +68,10 @@ pub(crate) async fn forget_move(catalog: &Catalog, name: &SequenceName) -> Resul
 
     if had_departure {
         for (name, lock) in locks(catalog).await?.iter().filter(|(_, lock)| lock.is_open) {
-            catalog.set_entry(Kind::MoveLock, name, false, lock.tag).await?;
+            catalog.close_entry(Kind::MoveLock, name, lock.tag).await?;
         }
     }
-    catalog.set_entry(Kind::Move, name, false, Uuid::nil()).await?;
+    catalog.close_entry(Kind::Move, name, Uuid::nil()).await?;
     set_replaced(catalog, None).await
 }
 

@@ -135,12 +135,32 @@ impl Catalog {
         self.with_journal(|journal| journal.set(kind, name, is_open, tag)).await.map(drop)
     }
 
+    pub(crate) async fn open_entry(
+        &self,
+        kind: Kind,
+        name: &SequenceName,
+        tag: Uuid,
+    ) -> Result<(), Error> {
+        let is_open = true;
+        self.set_entry(kind, name, is_open, tag).await
+    }
+
+    pub(crate) async fn close_entry(
+        &self,
+        kind: Kind,
+        name: &SequenceName,
+        tag: Uuid,
+    ) -> Result<(), Error> {
+        let is_open = false;
+        self.set_entry(kind, name, is_open, tag).await
+    }
+
     /// Closes every open entry of a kind that only the store keeps.
     pub(crate) async fn close_entries(&self, kind: Kind) -> Result<(), Error> {
         for (name, entry) in
             self.list_entries(kind).await?.iter().filter(|(_, entry)| entry.is_open)
         {
-            self.set_entry(kind, name, false, entry.tag).await?;
+            self.close_entry(kind, name, entry.tag).await?;
         }
         Ok(())
     }

@@ -8,35 +8,46 @@ use crate::runtime::boxed;
 use crate::store::Row;
 use crate::values::{Definition, SequenceName};
 
+/// Moves a sequence to its plan's target. Fails if the plan has a blocker.
 #[boxed]
 pub(super) async fn recover(catalog: &Catalog, plan: &Plan) -> Result<(), Error> {
-    let name = &plan.evidence.name;
     let Some(target) = plan.approved_target()? else { return Ok(()) };
-    let Target { value, definition, .. } = target;
+
     // S5: the sequence may have stopped on the caller's handle.
     let catalog = catalog.for_recovery();
     if plan.keys.as_ref().is_some_and(|keys| keys.outdated() > 0) {
         return Err(plan.blocked("its keys must be advanced by `KeyRecovery::execute`"));
     }
+
     if plan.evidence.is_per_key {
-        return parent::recover(&catalog, plan, target).await;
+        parent::recover(&catalog, plan, target).await
+    } else {
+        recover_ordinary(&catalog, plan, target).await
     }
-    dropped::restore_decisions(&catalog, plan).await?;
+}
+
+async fn recover_ordinary(catalog: &Catalog, plan: &Plan, target: Target) -> Result<(), Error> {
+    let name = &plan.evidence.name;
+    let Target { value, definition, .. } = target;
+
+    dropped::restore_decisions(catalog, plan).await?;
     let (row, _) = catalog.read_row(name).await?;
     let stored = row.map_or(definition, |row| row.definition());
+
     // If the row has changed since planning, recreating it could undo a new drop.
-    let is_recreated = matches!(plan.action, Action::Restore | Action::Revive)
-        && (row == plan.evidence.effective_row()
-            || row.is_some_and(|row| row.retired && plan.evidence.explains(&row)));
-    // A sequence counts as moved until its row covers the IDs of the other store.
-    let returns = is_recreated && plan.evidence.was_moved;
-    if plan.stays_dropped || returns {
-        dropped::recover(&catalog, plan, target).await?;
-        if plan.stays_dropped {
-            return Ok(());
-        }
-        moves::forget_move(&catalog, name).await?;
+    let is_as_planned = row == plan.evidence.effective_row()
+        || row.is_some_and(|row| row.retired && plan.evidence.explains(&row));
+    let is_recreated = matches!(plan.action, Action::Restore | Action::Revive) && is_as_planned;
+
+    if plan.stays_dropped {
+        return dropped::recover(catalog, plan, target).await;
     }
+    if is_recreated && plan.evidence.was_moved {
+        // A sequence counts as moved until its row covers the IDs of the other store.
+        dropped::recover(catalog, plan, target).await?;
+        moves::forget_move(catalog, name).await?;
+    }
+
     // S12: planning has already checked the jump.
     let above = |value| Advance { is_recovery: true, ..Advance::above(value).max_jump(u64::MAX) };
     if is_recreated {
@@ -45,12 +56,16 @@ pub(super) async fn recover(catalog: &Catalog, plan: &Plan) -> Result<(), Error>
         catalog.advance(name, above(value).recreate(definition)).await?;
     }
     if !definition.widens_to(&stored) {
-        restore_bounds(&catalog, name, definition).await?;
+        restore_bounds(catalog, name, definition).await?;
     }
-    let expected = plan.evidence.row.filter(|_| plan.is_conditional).map(|row| row.timestamp);
+
+    let expected_row = if plan.is_conditional { plan.evidence.row } else { None };
+    let expected = expected_row.map(|row| row.timestamp);
     catalog.advance(name, Advance { expected, ..above(value) }).await?;
+
     // S18: an advance that does not move the row leaves the watermarks alone.
-    raise_to(&catalog, name, catalog.read_row(name).await?.0).await?;
+    let (recovered, _) = catalog.read_row(name).await?;
+    raise_to(catalog, name, recovered).await?;
     catalog.store.flush_records(catalog.timeout).await;
     Ok(())
 }
@@ -61,7 +76,8 @@ pub(super) async fn restore_bounds(
     name: &SequenceName,
     to: Definition,
 ) -> Result<Definition, Error> {
-    let (min, max) = (Some(to.min_value()), Some(to.max_value()));
+    let min = Some(to.min_value());
+    let max = Some(to.max_value());
     catalog.run(name, |operation| async move { operation.alter(min, max).await }).await
 }
 
@@ -69,40 +85,56 @@ pub(super) async fn restore_bounds(
 /// location, so that all clients refuse the sequence and any recovery finds them. Moves no row.
 #[boxed]
 pub(super) async fn publish(catalog: &Catalog, plan: &Plan) -> Result<(), Error> {
-    let Evidence { name, row, applicable, .. } = &plan.evidence;
-    let watermarks = applicable.iter().map(|found| found.watermark);
-    let ahead = watermarks.filter(|watermark| watermark.contradicts(row.as_ref()));
-    let mut rows: Vec<_> = ahead.map(|watermark| watermark.row).collect();
-    // A location keeps one watermark for each value. If another attempt has reserved the same
-    // value again, only a watermark for the next ID can show that.
-    for tied in rows
-        .iter_mut()
-        .filter(|it| row.is_some_and(|row| row.timestamp.value == it.timestamp.value))
-    {
-        let next = tied.definition().ids_after(tied.timestamp.value, 1);
-        tied.timestamp.value = next.map_or(tied.timestamp.value, |ids| ids.first());
-    }
-    let (fresh, decisions) = (catalog.for_recovery(), plan.evidence.decisions());
-    let instances = &plan.evidence.instances();
+    let evidence = &plan.evidence;
+    let name = &evidence.name;
+    let lost = lost_rows(evidence);
+    let fresh = catalog.for_recovery();
+
+    let decisions = evidence.decisions();
+    let instances = &evidence.instances();
     fresh.with_journal(|journal| decisions.publish(journal.of(instances), name)).await?;
-    // S30: clients would take the copies in the watermark store for complete evidence.
+
+    // Without a stop, clients would take the copies in the watermark store for complete evidence,
+    // and repair the row from them (S30).
     let has_lost_keys =
-        plan.keys.as_ref().is_some_and(|keys| keys.lost > 0) && !plan.evidence.has_key_values;
-    if (has_lost_keys || !rows.is_empty())
-        && plan.evidence.has_claims()
-        && plan.evidence.may_be_incomplete()
-    {
+        plan.keys.as_ref().is_some_and(|keys| keys.lost > 0) && !evidence.has_key_values;
+    let has_lost_writes = has_lost_keys || !lost.is_empty();
+    if has_lost_writes && evidence.has_claims() && evidence.may_be_incomplete() {
         fresh.with_journal(|journal| journal.of(instances).stop(name)).await?;
     }
+
     if decisions.target().is_some() {
         let name = &Kind::Replacement.name();
         fresh.with_journal(|journal| journal.spread(Kind::Replacement, name)).await?;
     }
-    if rows.is_empty() && !decisions.show_loss() {
+
+    if lost.is_empty() && !decisions.show_loss() {
         return Ok(());
     }
-    raise_to(&fresh, name, rows).await?;
+    raise_to(&fresh, name, lost).await?;
     notify_of_loss(catalog, name).await
+}
+
+/// Returns the rows to publish for the watermarks that contradict the stored row.
+fn lost_rows(evidence: &Evidence) -> Vec<Row> {
+    let stored_value = evidence.row.map(|row| row.timestamp.value);
+    let mut rows = Vec::new();
+    for found in &evidence.applicable {
+        if !found.watermark.contradicts(evidence.row.as_ref()) {
+            continue;
+        }
+
+        // A location keeps one watermark for each value. If another attempt has reserved the same
+        // value again, only a watermark for the next ID can show that.
+        let mut row = found.watermark.row;
+        if stored_value == Some(row.timestamp.value)
+            && let Some(next) = row.definition().ids_after(row.timestamp.value, 1)
+        {
+            row.timestamp.value = next.first();
+        }
+        rows.push(row);
+    }
+    rows
 }
 
 /// Tells followers to check a sequence, if the store has notices.

@@ -4,7 +4,8 @@ use super::source::Unreadable;
 use crate::catalog::{MOVED, MOVING};
 use crate::values::{Definition, NarrowColumn};
 
-/// A condition that blocks a recovery or is reported with it. Messages quote the flags of `lseq recover`.
+/// A condition that blocks a recovery or is reported with it. Messages quote the flags of `lseq
+/// recover`.
 #[derive(Clone, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Concern {

@@ -87,6 +87,7 @@ impl Evidence {
                     && found.watermark.contradicts(Some(row))
             });
         }
+
         // An ID between the row's value and the next increment can never be issued.
         let definition = row.definition();
         let id = definition.align(observation.value);
@@ -102,13 +103,17 @@ impl Evidence {
             self.applicable.iter().filter(|found| found.origin.kind == WatermarkKind::Independent);
         let furthest =
             independent.map(|found| found.watermark).max_by_key(DurableWatermark::position);
-        let Some(Row { timestamp, .. }) = furthest.map(|it| it.row) else { return true };
+        let Some(Row { timestamp, .. }) = furthest.map(|watermark| watermark.row) else {
+            return true;
+        };
+
         let has_all = if self.is_per_key {
             self.are_keys_independent
         } else {
             let definition = self.definition.unwrap_or_default();
             self.contradictions().all(|seen| !definition.is_beyond(seen.value, timestamp.value))
         };
+
         // S34: clients that skip need no watermark store.
         let skips = matches!(self.declaration, Declaration::Skip { .. });
         // S30: once a host has published, only the stop shows what the watermark store has lacked.
@@ -176,8 +181,9 @@ impl Evidence {
     /// Returns whether a later `row` may only have been repaired from this evidence (S31). A second
     /// drop would follow a revival, and so have a new identity.
     pub(super) fn explains(&self, row: &Row) -> bool {
-        let mut known = self.applicable.iter().map(|it| it.watermark.row).chain(self.row);
-        row.retired == self.decisions().is_dropped() && known.any(|it| it.created == row.created)
+        let mut known = self.applicable.iter().map(|found| found.watermark.row).chain(self.row);
+        row.retired == self.decisions().is_dropped()
+            && known.any(|known| known.created == row.created)
     }
 
     /// Returns whether the store has lost a drop, which an unfinished move does not explain.
@@ -225,11 +231,12 @@ pub(super) async fn gather(
 
     // This read only determines the direction in which to search the records.
     let (row, _) = catalog.read_row(&name).await?;
-    let definition = find_definition(row, &watermarks, options, false);
+    let definition = find_definition(row, &watermarks, options, Layout::Ordinary);
     let mut record = None;
     if let (Some(records), Some(definition)) = (catalog.store.store().records(), definition) {
-        let (has_row, deadline) = (row.is_some(), deadline(catalog.timeout)?);
-        let search = RecordSearch { records, name: &name, definition, has_row, deadline };
+        let deadline = deadline(catalog.timeout)?;
+        let search =
+            RecordSearch { records, name: &name, definition, has_row: row.is_some(), deadline };
         match search.furthest().await {
             Ok(furthest) => record = furthest,
             Err(error) => unreadable.push(Unreadable { source: Source::Records, error }),
@@ -239,33 +246,18 @@ pub(super) async fn gather(
     // S17: read the row last, or a concurrent reservation would look like a loss.
     let (row, creation) = catalog.read_row(&name).await?;
     let applicable = applicable(row.as_ref(), &watermarks, options);
+
     // S27: read the journal after the row, or a concurrent revival would look like a lost drop.
-    let (instances, failures) = (&watermarks.instances(applicable.iter()), &watermarks.failures);
+    let instances = &watermarks.instances(applicable.iter());
+    let failures = &watermarks.failures;
     let decisions = catalog
-        .with_journal(|it| Decisions::read_all(it.of(instances).except(failures), &name, row))
+        .with_journal(|journal| {
+            Decisions::read_all(journal.of(instances).except(failures), &name, row)
+        })
         .await?;
     watermarks.decisions = decisions;
-    // If the watermarks are unreadable, the plan has that as a blocker.
-    let is_readable = watermarks.failures.iter().all(|it| it.origin.kind != WatermarkKind::Store);
-    let is_dropped = row.is_some_and(|row| row.retired) || decisions.is_dropped();
-    let moved = if is_dropped && is_readable {
-        moves::read_move(catalog, &name, &decisions).await?
-    } else {
-        None
-    };
-    let saved_move = match moved {
-        None => find_saved_move(catalog, row.as_ref(), creation, options).await?,
-        Some(_) => None,
-    };
-    let finished = saved_move.map(|tag| Entry { tag, ..Entry::default() });
-    let moved = moved.or(finished.filter(|_| is_dropped || row.is_none()));
-    let observations = applicable
-        .iter()
-        .map(|found| (Source::Watermark(found.origin.clone()), found.watermark.row.timestamp.value))
-        .chain(record.iter().map(|record| (Source::Records, record.last)))
-        .map(|(source, value)| Observation { source, value })
-        .chain(options.observations.iter().cloned())
-        .collect();
+
+    let observations = observations(&applicable, record.as_ref(), options);
     let mut evidence = Evidence {
         name,
         row,
@@ -277,20 +269,70 @@ pub(super) async fn gather(
         unreadable,
         creation,
         key_watermarks: Vec::new(),
-        was_moved: moved.is_some(),
-        is_moving: moved.is_some_and(|entry| entry.is_open),
-        moved,
+        was_moved: false,
+        is_moving: false,
+        moved: None,
         columns: Vec::new(),
-        saved_move,
+        saved_move: None,
         has_key_values: false,
         has_saved_keys: false,
         are_keys_independent: false,
-        declaration: catalog.store.declaration(),
+        declaration: Declaration::None,
         applicable,
     };
+    add_move(catalog, &mut evidence, options).await?;
+
+    evidence.declaration = catalog.store.declaration();
     evidence.is_per_key = evidence.shows_per_key(options);
-    evidence.definition = find_definition(row, &evidence.watermarks, options, evidence.is_per_key);
+    let layout = if evidence.is_per_key { Layout::PerKey } else { Layout::Ordinary };
+    evidence.definition = find_definition(row, &evidence.watermarks, options, layout);
     Ok(evidence)
+}
+
+/// Lists the IDs that the watermarks, the furthest record and the caller show.
+fn observations(
+    watermarks: &[FoundWatermark],
+    record: Option<&Record>,
+    options: &RecoveryOptions,
+) -> Vec<Observation> {
+    let mut observations = Vec::new();
+    for found in watermarks {
+        let source = Source::Watermark(found.origin.clone());
+        observations.push(Observation { source, value: found.watermark.row.timestamp.value });
+    }
+    if let Some(record) = record {
+        observations.push(Observation { source: Source::Records, value: record.last });
+    }
+    observations.extend_from_slice(&options.observations);
+    observations
+}
+
+/// Adds what the journal, or else a backup, shows about a move to or from another store.
+async fn add_move(
+    catalog: &Catalog,
+    evidence: &mut Evidence,
+    options: &RecoveryOptions,
+) -> Result<(), Error> {
+    let Evidence { row, creation, .. } = *evidence;
+    let is_dropped = row.is_some_and(|row| row.retired) || evidence.decisions().is_dropped();
+
+    // If the watermarks are unreadable, the plan has that as a blocker.
+    let failures = &evidence.watermarks.failures;
+    let is_readable = failures.iter().all(|failure| failure.origin.kind != WatermarkKind::Store);
+    if is_dropped && is_readable {
+        evidence.moved = moves::read_move(catalog, &evidence.name, evidence.decisions()).await?;
+    }
+
+    if evidence.moved.is_none() {
+        evidence.saved_move = find_saved_move(catalog, row.as_ref(), creation, options).await?;
+        if is_dropped || row.is_none() {
+            evidence.moved = evidence.saved_move.map(|tag| Entry { tag, ..Entry::default() });
+        }
+    }
+
+    evidence.was_moved = evidence.moved.is_some();
+    evidence.is_moving = evidence.moved.is_some_and(|entry| entry.is_open);
+    Ok(())
 }
 
 /// Returns the store that a backup shows the sequence to have been moved to, unless this store
@@ -302,9 +344,10 @@ async fn find_saved_move(
     options: &RecoveryOptions,
 ) -> Result<Option<Uuid>, Error> {
     let saved = options.saved.iter();
-    let is_replaced = |tag| row.is_none() && saved.clone().any(|it| it.store_tag == Some(tag));
-    let current = saved.clone().filter(|it| creation.is_none() || it.created == creation);
-    match current.filter_map(|it| it.moved_to).find(|tag| !is_replaced(*tag)) {
+    let is_replaced =
+        |tag| row.is_none() && saved.clone().any(|saved| saved.store_tag == Some(tag));
+    let current = saved.clone().filter(|saved| creation.is_none() || saved.created == creation);
+    match current.filter_map(|saved| saved.moved_to).find(|tag| !is_replaced(*tag)) {
         Some(target) if !moves::store_tags(catalog).await?.contains(&target) => Ok(Some(target)),
         _ => Ok(None),
     }
@@ -323,9 +366,17 @@ fn applicable(
             || report.applicable(row).any(|applicable| applicable == found)
     });
     if let Some(row) = row {
-        watermarks.retain(|it| same_direction(&it.watermark.row.definition(), &row.definition()));
+        watermarks
+            .retain(|found| same_direction(&found.watermark.row.definition(), &row.definition()));
     }
     watermarks
+}
+
+/// Whether a sequence has one counter, or one for each key.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Layout {
+    Ordinary,
+    PerKey,
 }
 
 /// Returns the definition that a repair would restore if it also had the operator's evidence.
@@ -333,16 +384,20 @@ fn find_definition(
     row: Option<Row>,
     report: &WatermarkReport,
     options: &RecoveryOptions,
-    is_per_key: bool,
+    layout: Layout,
 ) -> Option<Definition> {
-    let found = applicable(row.as_ref(), report, options).into_iter().map(|it| it.watermark.row);
+    let is_per_key = layout == Layout::PerKey;
+    let found =
+        applicable(row.as_ref(), report, options).into_iter().map(|found| found.watermark.row);
     let found = found.filter(|row| row.is_per_key() || !is_per_key);
     // An adopted row has no definition, and returns with the default one.
     let found =
         found.map(|row| Row { definition: Some(row.definition.unwrap_or_default()), ..row });
+
     let rows = found.chain(options.saved.iter().map(SavedSequence::row));
     let seen = rows.map(|row| DurableWatermark::new(row, report.instance)).collect();
     let planned = Repair { row, seen, decisions: &report.decisions }.definition();
+
     // A missing or dropped sequence cannot be altered, so the operator's definition can widen it.
     let given = options.definition.filter(|_| row.is_none_or(|row| row.retired));
     let given = given.map(|given| if is_per_key { given.to_strict() } else { given });

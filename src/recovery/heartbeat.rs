@@ -10,7 +10,7 @@ use uuid::Uuid;
 use super::comparisons::Comparisons;
 use crate::catalog::Catalog;
 use crate::error::Error;
-use crate::evidence::{Access, Heartbeat, Journal, Method};
+use crate::evidence::{Access, Entry, Heartbeat, Journal, Method};
 use crate::handle::StoreHandle;
 use crate::runtime::{self, ClientRng, Entropy, boxed};
 use crate::store::StoreError;
@@ -60,28 +60,22 @@ impl<'a> Monitor<'a> {
 
     async fn send(&mut self, deadline: Instant) -> Result<(), StoreError> {
         // A failure or a panic leaves no previous heartbeat, so the next one counts as a loss.
-        let (store, previous) = (self.store, self.previous.take());
+        let previous = self.previous.take();
+        let store = self.store;
         let journal = store.locations().journal(deadline);
+
         let claims = || store.guard().due_method() == Some(Method::Claims);
         // This also returns the declaration to a store that has lost it.
         journal.check_settings(if claims() { Access::Reserve } else { Access::Read }).await?;
         if !claims() {
             return Ok(());
         }
+
         self.number ^= 1;
         let name = &SequenceName::new(self.number.to_string()).expect("a number is a valid name");
         let is_first = self.comparisons.is_starting();
-        let requests = async {
-            // S31: an answer must follow its request, and a request must follow a first heartbeat.
-            let before = if is_first { None } else { Some(journal.read_comparison().await?) };
-            let (heartbeat, is_intact) = journal.send_heartbeat(name, previous).await?;
-            let entry = match before {
-                Some(entry) => entry,
-                None => journal.read_comparison().await?,
-            };
-            Ok::<_, StoreError>((heartbeat, is_intact, entry))
-        };
-        let (heartbeat, is_intact, entry) = match requests.await {
+        let exchanged = exchange(journal, name, previous, is_first).await;
+        let Exchange { heartbeat, is_intact, entry } = match exchanged {
             // Reservations do not need the store's own table of watermarks, but they need its rows.
             Err(error) if !error.is_transient() && error.watermark_place().is_none() => {
                 store.store().read_quorum(name, deadline).await?;
@@ -90,17 +84,47 @@ impl<'a> Monitor<'a> {
             }
             sent => sent?,
         };
-        let repairs = store.auto_recoveries().iter().map(|it| it.count).sum();
+
+        let repairs = store.auto_recoveries().iter().map(|recovered| recovered.count).sum();
         let may_have_lost = if is_first { journal.has_taken_over() } else { !is_intact };
         if may_have_lost || repairs != self.repairs {
             self.comparisons.require();
         }
-        if let Some(entry) = self.comparisons.step(self.client, entry) {
+        if let Some(entry) = self.comparisons.after_heartbeat(self.client, entry) {
             journal.write_comparison(entry).await?;
         }
-        (self.previous, self.repairs) = (Some(heartbeat), repairs);
+
+        self.previous = Some(heartbeat);
+        self.repairs = repairs;
         Ok(())
     }
+}
+
+/// What one heartbeat has written and read.
+struct Exchange {
+    heartbeat: Heartbeat,
+    /// Whether both databases still had the previous heartbeat.
+    is_intact: bool,
+    /// The entry through which clients share a comparison.
+    entry: Entry,
+}
+
+/// Sends a heartbeat, and reads the entry through which clients share a comparison.
+async fn exchange(
+    journal: Journal<'_>,
+    name: &SequenceName,
+    previous: Option<Heartbeat>,
+    is_first: bool,
+) -> Result<Exchange, StoreError> {
+    // The heartbeats of a client that asks and one that answers must leave no time uncovered. So a
+    // client asks after its first heartbeat, and reads a request before any later one (S31).
+    let before = if is_first { None } else { Some(journal.read_comparison().await?) };
+    let (heartbeat, is_intact) = journal.send_heartbeat(name, previous).await?;
+    let entry = match before {
+        Some(entry) => entry,
+        None => journal.read_comparison().await?,
+    };
+    Ok(Exchange { heartbeat, is_intact, entry })
 }
 
 /// Fails if the store's tables or its protection would keep a new client from reserving.

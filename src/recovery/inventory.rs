@@ -28,12 +28,14 @@ pub(super) async fn read(catalog: &Catalog) -> Result<Inventory, Error> {
     let unreadable = failures.into_iter().map(Unreadable::from).collect();
     let mut inventory = Inventory { names, unreadable, ..Inventory::default() };
     inventory.names.extend(inventory::created_names(catalog).await?);
+
     let mut pages = inventory::rows(catalog);
     while let Some(page) = pages.next().await? {
         for Listed { name, row } in page {
             let row = row.ok();
             // An unreachable location would cost one timeout per sequence.
-            let is_reachable = !inventory.unreadable.iter().any(|u| u.error.is_transient());
+            let is_reachable =
+                !inventory.unreadable.iter().any(|source| source.error.is_transient());
             if row.is_some_and(|row| row.created.is_some()) && is_reachable {
                 let report = catalog.store.read_watermarks(&name, catalog.timeout).await?;
                 let own = report.applicable(row.as_ref());
@@ -42,6 +44,7 @@ pub(super) async fn read(catalog: &Catalog) -> Result<Inventory, Error> {
             inventory.names.insert(name);
         }
     }
+
     remove_keys(catalog, &mut inventory.names).await?;
     Ok(inventory)
 }

@@ -11,7 +11,7 @@ use crate::values::{ColumnType, Definition};
 /// At 5,000 IDs per second, a day issues 432 million IDs, and 16 deployments burn as many again.
 /// That leaves 136 million for ranges and skips.
 const DAILY_IDS: u64 = 1_000_000_000;
-/// The same 48 hours of demand for a busier client, which refills its reserve with blocks that last
+/// The same 48 hours of demand for a busier client, which refills its buffer with blocks that last
 /// for half an hour.
 const DAILY_BLOCKS: u64 = 100;
 
@@ -28,7 +28,8 @@ impl Plan {
         options.answer() != Complete && (self.is_in_doubt || self.evidence.may_be_incomplete())
     }
 
-    /// Chooses the margin that follows the `furthest` evidence, and reports a default that falls short.
+    /// Chooses the margin that follows the `furthest` evidence, and reports a default that falls
+    /// short.
     pub(super) fn choose_margin(
         &mut self,
         definition: Definition,
@@ -56,7 +57,10 @@ impl Plan {
         let room = rooms.filter(|ids| *ids > 0).min().unwrap_or(remaining);
         let usual = wanted.min(max_margin(room)).max(required);
 
-        if let Some(ids) = options.margin.filter(|ids| !options.is_margin_shared || *ids >= usual) {
+        // A margin that was chosen for another sequence can only enlarge this one's.
+        if let Some(ids) = options.margin
+            && (!options.is_margin_shared || ids >= usual)
+        {
             return Margin::Given(ids);
         }
         let ids = usual.min(max_margin(remaining));

@@ -11,22 +11,31 @@ use crate::error::Error;
 use crate::evidence::Kind;
 use crate::runtime::Backoff;
 
-/// Locks this store for a move to `target`. Returns `false` if another move has it.
-pub(super) async fn acquire(catalog: &Catalog, target: Uuid) -> Result<bool, Error> {
+/// The result of an attempt to lock a store for a move.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Lock {
+    Acquired,
+    /// A move to another target has the lock, or has competed for it until the deadline.
+    Taken,
+}
+
+/// Locks this store for a move to `target`.
+pub(super) async fn acquire(catalog: &Catalog, target: Uuid) -> Result<Lock, Error> {
     let (rng, deadline) = catalog.begin().await?;
     let run = &moves::lock_name(catalog, rng.creation()?).await?;
+
     let mut backoff = Backoff::default();
     while !has_rival(catalog, target).await? {
-        catalog.set_entry(Kind::MoveLock, run, true, target).await?;
+        catalog.open_entry(Kind::MoveLock, run, target).await?;
         if !has_rival(catalog, target).await? {
-            return Ok(true);
+            return Ok(Lock::Acquired);
         }
-        catalog.set_entry(Kind::MoveLock, run, false, target).await?;
+        catalog.close_entry(Kind::MoveLock, run, target).await?;
         if !backoff.wait(&rng, deadline).await {
             break;
         }
     }
-    Ok(false)
+    Ok(Lock::Taken)
 }
 
 async fn has_rival(catalog: &Catalog, target: Uuid) -> Result<bool, Error> {

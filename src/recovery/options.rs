@@ -35,8 +35,15 @@ pub struct SavedSequence {
 impl SavedSequence {
     /// Creates a saved state.
     pub fn new(value: i64, definition: Definition, is_dropped: bool) -> Self {
-        let (created, store_tag, moved_to) = (None, None, None);
-        Self { value, definition, is_dropped, is_per_key: false, created, store_tag, moved_to }
+        Self {
+            value,
+            definition,
+            is_dropped,
+            is_per_key: false,
+            created: None,
+            store_tag: None,
+            moved_to: None,
+        }
     }
 
     /// Returns the row that was saved, without its node.

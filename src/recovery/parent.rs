@@ -21,6 +21,7 @@ pub(super) async fn stop_keys(catalog: &Catalog, plan: &Plan) -> Result<(), Erro
     else {
         return Ok(());
     };
+
     let fresh = catalog.for_recovery();
     let mark = fresh.run(&plan.evidence.name, |operation| async move {
         // Releases that predate the mark notice it by comparing the row with this watermark.
@@ -35,36 +36,37 @@ pub(super) async fn stop_keys(catalog: &Catalog, plan: &Plan) -> Result<(), Erro
 /// of their parent rows.
 pub(super) async fn link_instances(catalog: &Catalog, plan: &Plan) -> Result<(), Error> {
     let Evidence { name, applicable, watermarks, .. } = &plan.evidence;
-    let earlier = applicable.iter().filter(|it| it.watermark.instance != watermarks.instance);
+    let earlier = applicable.iter().filter(|found| found.watermark.instance != watermarks.instance);
     apply::raise_to(catalog, name, earlier.map(|found| found.watermark.row)).await
 }
 
 /// Puts a per-key sequence back into service. Its keys must have been advanced first (S22).
 #[boxed]
 pub(super) async fn recover(catalog: &Catalog, plan: &Plan, target: Target) -> Result<(), Error> {
-    let (name, definition) = (&plan.evidence.name, target.definition);
+    let name = &plan.evidence.name;
+    let definition = target.definition;
     dropped::restore_decisions(catalog, plan).await?;
     let (row, _) = catalog.read_row(name).await?;
+
+    // Only a new identity ends the stop of a per-key sequence (S22).
     let is_renewed = match plan.action {
         Action::Restore | Action::Revive => true,
         _ if plan.evidence.is_dropped() => false,
         _ => plan.is_behind() || plan.evidence.is_awaiting_recovery(),
     };
-    let state = |row: Option<Row>| row.map(|row| (row.created, row.retired));
-    let is_repaired = plan.evidence.has_claims()
-        && plan.evidence.row.is_none()
-        && row.is_some_and(|row| plan.evidence.explains(&row) && !row.is_awaiting_recovery());
+
     // Restoring the row now could undo a new drop or hide a new truncation.
-    if (state(row) != state(plan.evidence.effective_row()) && !is_repaired)
-        || (!is_renewed && row.is_some_and(|row| row.is_awaiting_recovery()))
-    {
+    let is_newly_marked = !is_renewed && row.is_some_and(|row| row.is_awaiting_recovery());
+    if !is_as_planned(row, &plan.evidence) || is_newly_marked {
         return Err(changed(name));
     }
+
     let keys = catalog.keys_unchecked(name, definition).await?;
     link_instances(catalog, plan).await?;
     if plan.stays_dropped {
         return dropped::recover(catalog, plan, target).await;
     }
+
     if is_renewed {
         if plan.evidence.was_moved {
             moves::forget_move(catalog, name).await?;
@@ -76,6 +78,15 @@ pub(super) async fn recover(catalog: &Catalog, plan: &Plan, target: Target) -> R
     }
     keys.notify().await;
     Ok(())
+}
+
+/// Returns whether the parent `row` is the one in `evidence`, or only a client's repair of it.
+fn is_as_planned(row: Option<Row>, evidence: &Evidence) -> bool {
+    let state = |row: Option<Row>| row.map(|row| (row.created, row.retired));
+    let is_repaired = evidence.has_claims()
+        && evidence.row.is_none()
+        && row.is_some_and(|row| evidence.explains(&row) && !row.is_awaiting_recovery());
+    state(row) == state(evidence.effective_row()) || is_repaired
 }
 
 impl Evidence {
@@ -110,14 +121,15 @@ impl Evidence {
 
     /// Fails if a source describes the other kind of sequence, whose values cannot be compared.
     pub(super) fn check_kind(&self, options: &RecoveryOptions) -> Result<(), Concern> {
-        let is_saved_as = |kind| options.saved.iter().any(|saved| saved.is_per_key == kind);
         if self.is_per_key {
             let mut sources = options.observations.iter().map(|observation| &observation.source);
-            if is_saved_as(false) || sources.any(|source| !matches!(source, Source::Saved(_))) {
+            if options.saved.iter().any(|saved| !saved.is_per_key)
+                || sources.any(|source| !matches!(source, Source::Saved(_)))
+            {
                 return Err(Concern::KeyRequired);
             }
         } else if options.per_key
-            || is_saved_as(true)
+            || options.saved.iter().any(|saved| saved.is_per_key)
             || self.creation.is_some_and(Row::is_per_key_identity)
             || self.applicable.iter().any(|found| found.watermark.row.is_per_key())
         {
@@ -136,7 +148,9 @@ impl Plan {
     ) -> Action {
         let margin = self.evidence.key_margin(definition, options);
         self.target = Some(Target { value: definition.initial_value(), margin, definition });
-        let is_behind = self.is_in_doubt || self.keys.as_ref().is_some_and(|it| it.outdated() > 0);
+
+        let is_behind =
+            self.is_in_doubt || self.keys.as_ref().is_some_and(|keys| keys.outdated() > 0);
         let is_stopped = self.evidence.is_awaiting_recovery();
         let action = match self.evidence.row {
             None => Action::Restore,
@@ -147,13 +161,16 @@ impl Plan {
             }
             Some(_) => Action::Keep,
         };
-        if !is_behind && options.key_margin.or(options.margin) > Some(0) {
+
+        let given_margin = options.key_margin.or(options.margin);
+        if !is_behind && given_margin.is_some_and(|ids| ids > 0) {
             self.warnings.push(Concern::margin_not_applied());
         }
-        let is_given = options.key_margin.or(options.margin).is_some();
-        if self.is_in_doubt && !self.stays_dropped && !is_given && margin < KEY_MARGIN_IDS {
+        let is_default_small = given_margin.is_none() && margin < KEY_MARGIN_IDS;
+        if self.is_in_doubt && !self.stays_dropped && is_default_small {
             self.blockers.push(Concern::SmallMargin(margin));
         }
+
         self.check_key_coverage(action, options);
         self.check_key_changes(options);
         action
@@ -162,19 +179,9 @@ impl Plan {
     /// Blocks the recovery if a key may have been lost without leaving any evidence.
     fn check_key_coverage(&mut self, action: Action, options: &RecoveryOptions) {
         let KeyReport { total, unchecked, unlisted, .. } = self.keys.clone().unwrap_or_default();
-        let evidence = &self.evidence;
-        let may_lack_keys = match action {
-            _ if self.stays_dropped || options.without_keys => false,
-            _ if self.is_in_doubt => true,
-            _ if options.answer() == Complete && evidence.has_key_source() => false,
-            // Any key may be gone, including those that have never had a watermark.
-            Action::Restore | Action::Revive => evidence.may_be_incomplete(),
-            _ => {
-                (evidence.is_awaiting_recovery() || options.has_lost_writes)
-                    && self.rests_on_store()
-            }
-        };
-        if may_lack_keys && !evidence.has_key_values {
+        let may_lack_keys = self.may_lack_keys(action, options);
+
+        if may_lack_keys && !self.evidence.has_key_values {
             self.blockers.push(Concern::NoKeyEvidence);
         } else if may_lack_keys && self.is_in_doubt && unlisted > 0 {
             self.blockers.push(Concern::KeyListPartial(unlisted));
@@ -183,6 +190,26 @@ impl Plan {
         } else if unchecked > 0 {
             self.warnings.push(Concern::KeysWithoutEvidence(unchecked));
         }
+    }
+
+    /// Returns whether the sequence may have used keys that only the application still knows.
+    fn may_lack_keys(&self, action: Action, options: &RecoveryOptions) -> bool {
+        if self.stays_dropped || options.without_keys {
+            return false;
+        }
+        if self.is_in_doubt {
+            return true;
+        }
+        if options.answer() == Complete && self.evidence.has_key_source() {
+            return false;
+        }
+
+        // Any key may be gone, including those that have never had a watermark.
+        if matches!(action, Action::Restore | Action::Revive) {
+            return self.evidence.may_be_incomplete();
+        }
+        let has_lost_writes = self.evidence.is_awaiting_recovery() || options.has_lost_writes;
+        has_lost_writes && self.rests_on_store()
     }
 
     /// Reports the keys that cannot move as proposed.
@@ -194,6 +221,7 @@ impl Plan {
         if exhausted > 0 {
             self.report_cut_margin(Concern::KeysExhausted(exhausted), options);
         }
+
         if let Some(ids) = large_jump {
             self.blockers.push(Concern::LargeJump(ids));
         } else if failed > 0 && options.ignore_unreadable {

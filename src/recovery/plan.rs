@@ -168,9 +168,11 @@ impl Plan {
         Error::RecoveryBlocked { sequence: self.evidence.name.clone(), reason: reason.to_string() }
     }
 
+    /// Chooses the action and sets the target, or fails with a blocker that leaves no proposal.
     fn decide(&mut self, options: &RecoveryOptions) -> Result<Action, Concern> {
         let Evidence { row, creation, definition, is_per_key, .. } = self.evidence;
         self.evidence.check_kind(options)?;
+
         let is_unknown = row.is_none() && self.evidence.observations.is_empty() && !is_per_key;
         if let Some(value) = self.foreign_watermark() {
             if !options.own_watermarks {
@@ -180,41 +182,64 @@ impl Plan {
                 return Ok(Action::Skip);
             }
         }
+
         let definition = definition.ok_or(Concern::NoDefinition)?;
         if is_unknown {
             return Err(Concern::NoEvidence);
         }
         self.compare_definitions(definition, options)?;
+
         if options.revive && self.is_in_service_elsewhere(options) {
             return Err(self.move_state());
         }
         let revives = options.revive
             || (self.evidence.repair().revived().is_some() && !self.evidence.was_moved);
         let stays_dropped = !revives && self.stays_dropped(definition, options)?;
-        // A dropped row still moves past its evidence, because a list or a revival relies on it.
-        // A lost one returns as dropped. Otherwise its watermarks would report the loss forever, and
-        // a client without them could create it from its start.
-        let has_existed = creation.is_some()
-            || !self.evidence.applicable.is_empty()
-            || options.saved.iter().any(|saved| saved.created.is_some());
-        let is_lost = row.is_none() && has_existed;
-        let is_outdated = self.is_behind() || self.evidence.verdict() == Verdict::DropLost;
-        if stays_dropped && !is_lost && !(self.evidence.is_dropped() && is_outdated) {
+        if stays_dropped && !self.must_write_dropped_row(options) {
             return Ok(Action::Skip);
         }
         self.stays_dropped = stays_dropped;
-        if row.is_none() && options.margin == Some(0) && options.saved.iter().any(|s| !s.is_dropped)
-        {
+
+        let was_saved_in_service = options.saved.iter().any(|saved| !saved.is_dropped);
+        if row.is_none() && options.margin == Some(0) && was_saved_in_service {
             self.warnings.push(Concern::ListNotFinal);
         }
+
         if is_per_key {
-            return Ok(self.decide_per_key(definition, options));
+            Ok(self.decide_per_key(definition, options))
+        } else {
+            self.decide_ordinary(definition, options)
         }
+    }
+
+    /// Returns whether a sequence needs a recovery although it stays dropped.
+    fn must_write_dropped_row(&self, options: &RecoveryOptions) -> bool {
+        let evidence = &self.evidence;
+        if evidence.row.is_none() {
+            // A row that has existed returns as dropped. Otherwise its watermarks would report the
+            // loss forever, and a client without them could create it from its start.
+            return evidence.creation.is_some()
+                || !evidence.applicable.is_empty()
+                || options.saved.iter().any(|saved| saved.created.is_some());
+        }
+
+        // A dropped row still moves past its evidence, because a list or a revival relies on it.
+        let is_outdated = self.is_behind() || evidence.verdict() == Verdict::DropLost;
+        evidence.is_dropped() && is_outdated
+    }
+
+    fn decide_ordinary(
+        &mut self,
+        definition: Definition,
+        options: &RecoveryOptions,
+    ) -> Result<Action, Concern> {
+        let Evidence { row, creation, .. } = self.evidence;
         let target = self.propose(definition, options)?;
         self.target = Some(target);
         if target.next_id().is_none() && self.blockers.is_empty() {
             self.warnings.push(Concern::Exhausted);
         }
+
         Ok(match row {
             None => Action::Restore,
             Some(_) if self.evidence.is_dropped() => self.action_when_dropped(),
@@ -281,6 +306,7 @@ impl Plan {
             .chain(given)
             .filter(|other| !other.widens_to(&definition))
             .collect();
+
         if let Some(opposite) = different.iter().find(|other| !same_direction(other, &definition)) {
             return Err(Concern::OtherDefinition(*opposite));
         }
@@ -295,23 +321,32 @@ impl Plan {
         definition: Definition,
         options: &RecoveryOptions,
     ) -> Result<bool, Concern> {
-        let drops = options.saved.iter().filter(|saved| saved.is_dropped);
-        let mut standing = drops.filter(|saved| !self.was_revived(saved, definition));
-        let is_recorded =
-            matches!(self.evidence.verdict(), Verdict::Dropped(_) | Verdict::DropLost);
-        let (fact, is_dropped) = match (self.evidence.row, standing.next()) {
-            _ if self.evidence.was_moved => (self.move_state(), true),
-            _ if is_recorded => (Concern::Dropped, true),
-            (Some(_), None) => return Ok(false),
-            (Some(_), Some(_)) => return Err(Concern::DroppedInList),
-            (None, Some(_)) => (Concern::Dropped, true),
-            (None, None) if options.definition.is_none() && self.evidence.has_no_history() => {
-                (Concern::NewSequence, false)
-            }
-            (None, None) => (Concern::MayBeDropped, false),
+        if self.evidence.was_moved {
+            self.warnings.push(self.move_state());
+            return Ok(true);
+        }
+        if matches!(self.evidence.verdict(), Verdict::Dropped(_) | Verdict::DropLost) {
+            self.warnings.push(Concern::Dropped);
+            return Ok(true);
+        }
+
+        let is_dropped_in_list = options
+            .saved
+            .iter()
+            .any(|saved| saved.is_dropped && !self.was_revived(saved, definition));
+        if self.evidence.row.is_some() {
+            return if is_dropped_in_list { Err(Concern::DroppedInList) } else { Ok(false) };
+        }
+
+        let warning = if is_dropped_in_list {
+            Concern::Dropped
+        } else if options.definition.is_none() && self.evidence.has_no_history() {
+            Concern::NewSequence
+        } else {
+            Concern::MayBeDropped
         };
-        self.warnings.push(fact);
-        Ok(is_dropped)
+        self.warnings.push(warning);
+        Ok(is_dropped_in_list)
     }
 
     fn move_state(&self) -> Concern {
@@ -333,6 +368,7 @@ impl Plan {
         })
     }
 
+    /// Returns the target of an ordinary sequence: its furthest evidence, plus the margin.
     fn propose(
         &mut self,
         definition: Definition,
@@ -393,7 +429,8 @@ impl Plan {
         let key_margin = if self.is_behind() { target.margin } else { 0 };
 
         for column in &self.evidence.columns {
-            // The parent row of a per-key sequence holds no ID, so the furthest key takes its place.
+            // The parent row of a per-key sequence holds no ID, so the furthest key takes its
+            // place.
             let value = match column.furthest.filter(|_| self.evidence.is_per_key) {
                 Some(id) => definition.ids_after(id, key_margin).map_or(id, |ids| ids.last()),
                 None => target.value,
@@ -408,8 +445,8 @@ impl Plan {
         }
     }
 
-    /// Reports a margin that does not fit within the bounds. The lost writes may include a widening,
-    /// and repeating that would then reissue IDs.
+    /// Reports a margin that does not fit within the bounds. The lost writes may include a
+    /// widening, and repeating that would then reissue IDs.
     pub(super) fn report_cut_margin(&mut self, concern: Concern, options: &RecoveryOptions) {
         if self.is_in_doubt && !self.stays_dropped && !options.is_confirmed() {
             self.blockers.push(concern);

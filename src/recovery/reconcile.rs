@@ -24,7 +24,7 @@ use crate::values::{Key, SequenceName};
 const CONCURRENCY: usize = 4;
 
 /// How many rows share one wait for the claims in flight.
-const BATCH: usize = 20_000;
+const ROWS_PER_WAIT: usize = 20_000;
 
 /// After this many timeouts, a database is unavailable, and other rows would only wait as long.
 const MAX_TIMEOUTS: usize = 2 * CONCURRENCY;
@@ -46,11 +46,17 @@ struct Counters<'a> {
     rows: Vec<(SequenceName, Row)>,
 }
 
+/// What a comparison does with the differences that it finds.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Mode {
+    Repair,
+    Report,
+}
+
 /// One comparison of the two databases.
 struct Reconciliation {
     catalog: Catalog,
-    /// Whether the differences are removed, rather than only reported.
-    writes: bool,
+    mode: Mode,
     failures: Mutex<Failures>,
     /// The handle whose heartbeats show the end of an outage, if the comparison waits for that.
     monitored: Option<StoreHandle>,
@@ -99,7 +105,7 @@ pub async fn reconcile(
     catalog: &Catalog,
     on_progress: &mut (dyn FnMut(u64) + Send),
 ) -> Result<Vec<SequenceName>, Error> {
-    Reconciliation::new(catalog, true).reconcile(on_progress).await
+    Reconciliation::new(catalog, Mode::Repair).reconcile(on_progress).await
 }
 
 /// Like [`reconcile`], for a client with heartbeats. After an outage, it continues with the request
@@ -109,7 +115,7 @@ pub(super) async fn reconcile_through_outages(
     catalog: &Catalog,
 ) -> (Result<Vec<SequenceName>, Error>, Instant) {
     let monitored = Some(catalog.store.clone());
-    let run = Reconciliation { monitored, ..Reconciliation::new(catalog, true) };
+    let run = Reconciliation { monitored, ..Reconciliation::new(catalog, Mode::Repair) };
     let result = run.reconcile(&mut |_| ()).await;
     (result, *lock(&run.resumed))
 }
@@ -118,7 +124,7 @@ pub(super) async fn reconcile_through_outages(
 /// have lost writes (S30).
 #[boxed]
 pub(super) async fn examine_host(catalog: &Catalog) -> Result<(), Error> {
-    let run = Reconciliation::new(catalog, true);
+    let run = Reconciliation::new(catalog, Mode::Repair);
     let locations = run.catalog.store.locations();
     let names = run.catalog.retry(&|until| locations.host_sequences(until)).await?;
     if !names.is_empty() {
@@ -132,15 +138,20 @@ pub(super) async fn examine_host(catalog: &Catalog) -> Result<(), Error> {
 /// `max_rows` rows. Changes nothing.
 #[boxed]
 pub async fn unrecorded(catalog: &Catalog, max_rows: u64) -> Result<Vec<SequenceName>, Error> {
-    let run = Reconciliation::new(catalog, false);
+    let run = Reconciliation::new(catalog, Mode::Report);
     let (behind, _) = run.compare_rows(&run.examine_all().await?, max_rows, &mut |_| ()).await?;
     run.finish(behind)
 }
 
 impl Reconciliation {
-    fn new(catalog: &Catalog, writes: bool) -> Self {
-        let (catalog, resumed) = (catalog.for_recovery(), Mutex::new(Instant::now()));
-        Self { catalog, writes, failures: Mutex::default(), monitored: None, resumed }
+    fn new(catalog: &Catalog, mode: Mode) -> Self {
+        Self {
+            catalog: catalog.for_recovery(),
+            mode,
+            failures: Mutex::default(),
+            monitored: None,
+            resumed: Mutex::new(Instant::now()),
+        }
     }
 
     #[boxed]
@@ -148,16 +159,19 @@ impl Reconciliation {
         &self,
         on_progress: &mut (dyn FnMut(u64) + Send),
     ) -> Result<Vec<SequenceName>, Error> {
-        let (catalog, sequences) = (&self.catalog, self.examine_all().await?);
+        let catalog = &self.catalog;
+        let sequences = self.examine_all().await?;
         if !catalog.store.locations().claims() {
             return Ok(Vec::new());
         }
+
         if !sequences.is_empty() {
             // The watermarks protect only the clients that have this scope.
             catalog.check_settings(Access::Reserve).await?;
         }
         clones::record_original(catalog).await?;
         moves::spread(catalog).await?;
+
         let (reconciled, listed) = self.compare_rows(&sequences, u64::MAX, on_progress).await?;
         for (row, protocol) in sequences.into_values() {
             if row.is_per_key() && !row.is_awaiting_recovery() {
@@ -171,8 +185,9 @@ impl Reconciliation {
     /// Returns whether to repeat a request after `error`. First waits for the end of an
     /// outage, during which a failure does not count as one of the request's `attempts`.
     async fn may_repeat(&self, error: Option<&Error>, attempts: &mut u32) -> bool {
-        let is_transient = error.is_some_and(|it| it.is_retryable() || it.is_unknown());
+        let is_transient = error.is_some_and(|error| error.is_retryable() || error.is_unknown());
         let Some(store) = self.monitored.as_ref().filter(|_| is_transient) else { return false };
+
         *attempts += u32::from(store.outage().is_none());
         while store.outage().is_some() {
             sleep(heartbeat::INTERVAL).await;
@@ -219,6 +234,7 @@ impl Reconciliation {
             ) => return Ok(None),
             Err(error) => error,
         };
+
         let mut failures = lock(&self.failures);
         failures.timeouts += usize::from(error.is_retryable() || error.is_unknown());
         if failures.timeouts >= MAX_TIMEOUTS {
@@ -232,18 +248,21 @@ impl Reconciliation {
         lock(&self.failures).first.take().map_or(Ok(names), Err)
     }
 
-    /// Reads every sequence that either database knows, if ranges are claimed. A run that `writes`
+    /// Reads every sequence that either database knows, if ranges are claimed. [`Mode::Repair`]
     /// repairs each one first.
     #[boxed]
     async fn examine_all(&self) -> Result<Sequences, Error> {
         let catalog = &self.catalog;
         let (mut names, failures) = catalog.store.list_watermarks(catalog.timeout).await?;
-        let failures = failures.into_iter().filter(|it| it.origin.kind != WatermarkKind::Host);
+        let failures =
+            failures.into_iter().filter(|failure| failure.origin.kind != WatermarkKind::Host);
         catalog.store.check_watermark_failures(failures.collect(), catalog.timeout).await?;
+
         catalog.check_settings(Access::Read).await?;
         if !catalog.store.locations().claims() {
             return Ok(Sequences::new());
         }
+
         names.extend(inventory::created_names(catalog).await?);
         self.examine_each(names).await
     }
@@ -263,7 +282,7 @@ impl Reconciliation {
         let Operation { protocol, deadline, .. } = self.catalog.operation(name).await?;
         let position = protocol.position(deadline).await?;
         let mut row = position.row;
-        if self.writes {
+        if self.mode == Mode::Repair {
             // Even if this fails, the watermark store is raised to the row and its keys.
             let repaired = self.defer_failure(self.repair_sequence(&protocol, position).await)?;
             row = repaired.flatten().or(row);
@@ -277,12 +296,15 @@ impl Reconciliation {
         protocol: &Protocol,
         Position { row, evidence, .. }: Position,
     ) -> Result<Option<Row>, Error> {
-        let (catalog, name, decisions) = (&self.catalog, protocol.name(), evidence.decisions);
+        let catalog = &self.catalog;
+        let name = protocol.name();
+        let decisions = evidence.decisions;
         protocol.publish_decisions(&decisions.without_clones(), deadline(catalog.timeout)?).await?;
+
         let verdict = evidence.verdict(row.as_ref());
         if verdict == Verdict::DropLost {
             // S29: the entries of every instance apply, even if new tables do not show it.
-            dropping::repeat_drop(catalog, name, true).await?;
+            dropping::repeat_drop(catalog, name, dropping::Clones::Include).await?;
         } else if matches!(verdict, Verdict::Dropped(_))
             && decisions.was_never_dropped()
             && moves::read_move(catalog, name, &decisions).await?.is_none()
@@ -290,12 +312,14 @@ impl Reconciliation {
             // Earlier releases dropped sequences without an entry.
             dropped::add_entry(catalog, name).await?;
         }
+
         let deadline = deadline(catalog.timeout)?;
         let repaired = protocol.repair_even_if_dropped(deadline).await?;
         // S27: this shows later tables that a revival in these ones does not come from a clone.
         if let Some(row) = repaired.filter(|row| row.retired && decisions.target().is_none()) {
             protocol.raise_unmoved(&row, deadline).await?;
         }
+
         if let Some(definition) = repaired.or(row).and_then(|row| row.definition)
             && !decisions.have_bounds(definition)
         {
@@ -305,7 +329,7 @@ impl Reconciliation {
     }
 
     /// Returns the sequences with a row that is ahead of the watermark store, and the keys
-    /// that were listed. A run that `writes` raises the watermark store.
+    /// that were listed. [`Mode::Repair`] also raises the watermark store.
     #[boxed]
     async fn compare_rows(
         &self,
@@ -319,12 +343,17 @@ impl Reconciliation {
             rows: vec![(name.clone(), *row)],
         });
         let mut pending = self.keep_unrecorded(own.collect()).await?;
+
         let mut pages = inventory::rows_with_keys(&self.catalog);
-        let (mut done, mut found, mut listed) = (0, BTreeSet::new(), ListedKeys::default());
+        let mut done = 0;
+        let mut found = BTreeSet::new();
+        let mut listed = ListedKeys::default();
         let batch_size = self.catalog.store.locations().batch_size();
         let mut has_more = sequences.values().any(|(row, _)| row.is_per_key());
+
         while has_more || !pending.is_empty() {
-            while has_more && pending.iter().map(|it| it.rows.len()).sum::<usize>() < BATCH {
+            // Collect many keys that seem to be ahead, so that they share the wait below.
+            while has_more && count_rows(&pending) < ROWS_PER_WAIT {
                 let mut rows = Vec::new();
                 while has_more && rows.len() < batch_size {
                     let page = self.next_page(&mut pages).await?;
@@ -332,20 +361,25 @@ impl Reconciliation {
                     has_more = !page.is_empty() && done < max_rows;
                     rows.extend(page);
                 }
+
                 listed.add(&rows);
                 let batches = group_keys(sequences, rows, batch_size);
                 pending.extend(self.keep_unrecorded(batches).await?);
                 on_progress(done);
             }
+
+            // A row is also ahead while its claim is in flight. Raising the watermark first would
+            // make that claim fail, so wait for it and then compare again.
             if !pending.is_empty() {
                 sleep(CLAIM_WAIT).await;
             }
             let behind = self.keep_unrecorded(take(&mut pending)).await?;
-            if self.writes {
+            if self.mode == Mode::Repair {
                 self.raise_watermarks(&behind).await?;
             }
             found.extend(behind.iter().map(|counters| counters.sequence.name().clone()));
         }
+
         listed.hashes.sort_unstable();
         Ok((found.into_iter().collect(), listed))
     }
@@ -361,6 +395,7 @@ impl Reconciliation {
             self.send(&read).await
         });
         let unrecorded = try_join_limited(CONCURRENCY, reads).await?;
+
         let kept = all.into_iter().zip(unrecorded).filter_map(|(counters, rows)| {
             Some(Counters { rows: rows.filter(|rows| !rows.is_empty())?, ..counters })
         });
@@ -381,7 +416,9 @@ impl Reconciliation {
     /// their final values, from which a revival continues.
     #[boxed]
     async fn repair_keys(&self, parent: &Arc<Parent>, listed: &ListedKeys) -> Result<(), Error> {
-        let (catalog, Protocol { locations, state, .. }) = (&self.catalog, &parent.protocol);
+        let catalog = &self.catalog;
+        let Protocol { locations, state, .. } = &parent.protocol;
+
         let (_, instances) = catalog
             .retry(&|until| Box::pin(locations.instances_of(&state.watermarks, until)))
             .await?;
@@ -390,6 +427,7 @@ impl Reconciliation {
             .retry(&|until| Box::pin(locations.key_sources(&state.sequence, instances, until)))
             .await?;
         sources.retain(|source| source.origin.kind == WatermarkKind::Independent);
+
         for KeySource { store, scope, .. } in sources {
             let mut pages = inventory::watermarks(catalog, &*store, &scope);
             loop {
@@ -397,6 +435,7 @@ impl Reconciliation {
                 if page.is_empty() {
                     break;
                 }
+
                 // A key that was listed with the value of its watermark is not behind.
                 page.retain(|(name, watermark)| !listed.contains(name, &watermark.row));
                 let repairs = page.into_iter().map(|(name, watermark)| async move {
@@ -410,7 +449,8 @@ impl Reconciliation {
     }
 
     async fn repair_key(&self, parent: &Arc<Parent>, seen: &KeyWatermark) -> Result<(), Error> {
-        let (protocol, deadline) = (&parent.protocol, deadline(self.catalog.timeout)?);
+        let protocol = &parent.protocol;
+        let deadline = deadline(self.catalog.timeout)?;
         if let Some(Ok(key)) = seen.name.key_of(protocol.name()).map(Key::new)
             && protocol.may_have_lost(seen, deadline).await
         {
@@ -418,6 +458,10 @@ impl Reconciliation {
         }
         Ok(())
     }
+}
+
+fn count_rows(all: &[Counters<'_>]) -> usize {
+    all.iter().map(|counters| counters.rows.len()).sum()
 }
 
 /// Groups the keys among `rows` into batches, each of one sequence.
@@ -432,6 +476,7 @@ fn group_keys(sequences: &Sequences, rows: Vec<Listed>, batch_size: usize) -> Ve
             groups.entry(sequence.name()).or_insert(empty).rows.push((name, row));
         }
     }
+
     let batches = groups.values().flat_map(|group| {
         group.rows.chunks(batch_size).map(|rows| Counters { rows: rows.to_vec(), ..*group })
     });

@@ -31,6 +31,7 @@ impl RecordSearch<'_> {
             // An interrupted recovery resets the creation time, which `first_day` may rely on.
             first = first.min(day(now.saturating_sub(RECORD_RETENTION)));
         }
+
         // A client's clock may be ahead.
         let days = first..=day(now).saturating_add(1);
         let found =
@@ -48,6 +49,7 @@ impl RecordSearch<'_> {
             // S3: a write with an unknown outcome may never have been applied.
             records
                 .retain(|record| !matches!(record.kind, RecordKind::Doubt | RecordKind::Unknown));
+
             let last = records.first().map(|record| record.last);
             if last.is_some() || is_complete {
                 // Prefer the reservation to a report of its unused part.
@@ -66,7 +68,8 @@ pub(super) async fn recent(
     evidence: &Evidence,
     limit: u32,
 ) -> Result<Vec<Record>, Error> {
-    let (mut recent, definition) = (Vec::new(), evidence.definition.unwrap_or_default());
+    let definition = evidence.definition.unwrap_or_default();
+    let mut recent = Vec::new();
     if let (Some(records), Some(last)) = (catalog.store.store().records(), &evidence.record) {
         for day in [day(last.at), day(last.at).saturating_sub(1)] {
             let page = RecordPage::furthest(day, definition, limit);

@@ -59,8 +59,14 @@ pub(super) struct Wait {
 impl Standing {
     /// Returns the standing after a heartbeat of `client`, and the entry to write. `entry` was read
     /// before that heartbeat, or after it if it was the first.
-    pub(super) fn step(self, client: Uuid, entry: Entry, now: Instant) -> (Self, Option<Entry>) {
+    pub(super) fn after_heartbeat(
+        self,
+        client: Uuid,
+        entry: Entry,
+        now: Instant,
+    ) -> (Self, Option<Entry>) {
         let time = entry.time.saturating_add(1);
+
         let open = |tag| Entry { time, is_open: true, tag };
         let answer = |until: Instant| {
             let tag = Uuid::from_u64_pair(0, until.saturating_duration_since(now).as_secs());
@@ -71,6 +77,7 @@ impl Standing {
             (Self::Waiting(Wait { asked, latest, unchanged: 0, waited }), Some(latest))
         };
         let compare = (Self::Comparing, Some(open(Uuid::nil())));
+
         let is_comparison = entry.is_open && entry.tag.is_nil();
         match self {
             // The client that compares may have noticed a loss, and may not live to repair it. A
@@ -91,7 +98,9 @@ impl Standing {
             Self::Waiting(Wait { asked, latest, unchanged, waited }) => {
                 let unchanged = if entry == latest { unchanged + 1 } else { 0 };
                 let waited = if is_comparison && unchanged == 0 { 0 } else { waited + 1 };
-                if (entry.tag == client && unchanged >= UNANSWERED_AFTER) || waited >= MAX_WAIT {
+
+                let is_unanswered = entry.tag == client && unchanged >= UNANSWERED_AFTER;
+                if is_unanswered || waited >= MAX_WAIT {
                     compare
                 } else if !entry.is_open || unchanged >= ABANDONED_AFTER {
                     ask(asked, waited)
@@ -116,10 +125,10 @@ mod tests {
     #[test]
     fn an_answer_that_may_precede_the_first_heartbeat_does_not_count() {
         let now = Instant::now();
-        let (waiting, _) = Standing::Starting.step(CLIENT, closed(7), now);
-        assert!(matches!(waiting.step(CLIENT, closed(8), now).0, Standing::Waiting(_)));
+        let (waiting, _) = Standing::Starting.after_heartbeat(CLIENT, closed(7), now);
+        assert!(matches!(waiting.after_heartbeat(CLIENT, closed(8), now).0, Standing::Waiting(_)));
         let complete = Standing::Complete(now + Duration::from_secs(60));
-        assert_eq!(waiting.step(CLIENT, closed(9), now), (complete, None));
+        assert_eq!(waiting.after_heartbeat(CLIENT, closed(9), now), (complete, None));
     }
 
     #[test]
@@ -127,14 +136,18 @@ mod tests {
         let now = Instant::now();
         let until = now + Duration::from_secs(60);
         let (complete, request) = (Standing::Complete(until), Entry { is_open: true, ..closed(7) });
-        assert_eq!(complete.step(CLIENT, request, now), (complete, Some(closed(8))));
-        assert!(matches!(complete.step(CLIENT, closed(8), until).0, Standing::Waiting(_)));
+        assert_eq!(complete.after_heartbeat(CLIENT, request, now), (complete, Some(closed(8))));
+        assert!(matches!(
+            complete.after_heartbeat(CLIENT, closed(8), until).0,
+            Standing::Waiting(_)
+        ));
     }
 
     #[test]
     fn requests_of_other_clients_cannot_delay_a_comparison_forever() {
         let requests = (0..=MAX_WAIT).map(|time| Entry { is_open: true, ..closed(time.into()) });
-        let step = |standing: Standing, entry| standing.step(CLIENT, entry, Instant::now()).0;
+        let step =
+            |standing: Standing, entry| standing.after_heartbeat(CLIENT, entry, Instant::now()).0;
         assert_eq!(requests.fold(Standing::Starting, step), Standing::Comparing);
     }
 }

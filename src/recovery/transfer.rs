@@ -6,15 +6,17 @@
 //! 2. Create each sequence in the target as dropped, so that no client creates it from its start,
 //!    and record there that it must not be revived yet.
 //! 3. Lock the source for this target, so that no move to another one proceeds.
-//! 4. Record the departure of each sequence and drop it, which makes its value final, and forbid new
-//!    ones in the source.
+//! 4. Record the departure of each sequence and drop it, which makes its value final, and forbid
+//!    new ones in the source.
 //! 5. Copy each final value and all keys, and revive the sequences that were in service.
 
 use uuid::Uuid;
 
 use super::keys::read_key_watermarks;
+use super::move_lock::{self, Lock};
 use super::reconcile::reconcile;
-use super::{Input, KeyAdvance, KeyValues, Plan, Recovery, RecoveryOptions, dropped, move_lock};
+use super::run::Servers;
+use super::{Input, KeyAdvance, KeyValues, Plan, Recovery, RecoveryOptions, dropped};
 use crate::catalog::{
     Advance, Catalog, Operation, blocked, changed, clones, dropping, inventory, moves, skipping,
 };
@@ -48,6 +50,14 @@ pub struct Transferred {
     creation: Uuid,
     /// The store that has kept it since an earlier move, which was undone for other sequences.
     kept_by: Option<Uuid>,
+}
+
+/// What has taken a sequence out of service in the source.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum DroppedBy {
+    Move,
+    /// An operator's drop came first, so the sequence stays dropped in the target.
+    Operator,
 }
 
 impl<I: Input> Transfer<I> {
@@ -84,72 +94,125 @@ impl<I: Input> Transfer<I> {
         let in_source = skipping::enter(&self.source).await?;
         let tag = moves::store_tag(target).await?;
         self.repair(target, tag).await?;
-        self.recovery.plan_with(true).await?;
+        self.recovery.plan_with(Servers::Ask).await?;
         self.check(Some(target)).await?;
         let mut sequences = self.sequences.clone();
-        let pending = sequences.iter().filter(|it| !it.is_done);
+
+        self.protect_target(target).await?;
+        let in_target = skipping::enter(target).await?;
+        self.create_dropped_copies(target, tag).await?;
+        // Wait for the target's disks. A crash there must not let a client create these sequences
+        // from their start (S33).
+        in_target.leave(Vec::new()).await?;
+
+        self.lock_source(target, tag).await?;
+        self.depart_all(&mut sequences, tag).await?;
+        in_source.leave(Vec::new()).await?;
+
+        // Ordinary sequences come first, so that they do not wait for the keys.
+        sequences.sort_by_key(|sequence| sequence.row.is_per_key());
+        for sequence in &mut sequences {
+            self.arrive(target, sequence, tag).await?;
+        }
+        in_target.leave(sequences.iter().map(|sequence| sequence.name.clone()).collect()).await?;
+
+        sequences.sort_by(|a, b| a.name.cmp(&b.name));
+        self.sequences = sequences;
+        self.check_none_created().await
+    }
+
+    /// Returns the sequences that the target has yet to get.
+    fn pending(&self) -> Vec<&Transferred> {
+        self.sequences.iter().filter(|sequence| !sequence.is_done).collect()
+    }
+
+    /// Gives the target the source's protection and watermark store.
+    async fn protect_target(&self, target: &Catalog) -> Result<(), Error> {
         let declaration = self.source.store.declaration();
         if declaration != Declaration::None && !target.store.locations().claims() {
             super::declare(target, declaration).await?;
         }
+
         if self.needs_independent_store().await? {
             let id = target.begin().await?.0.attempt()?;
             target.with_journal(|journal| journal.register_with_scope(id)).await?;
         }
-        let in_target = skipping::enter(target).await?;
+        Ok(())
+    }
+
+    /// Creates the sequences in the target as dropped, so that no client can create them there.
+    async fn create_dropped_copies(&self, target: &Catalog, tag: Uuid) -> Result<(), Error> {
         clones::record_original(target).await?;
         let source = moves::store_tag(&self.source).await?;
-        for sequence in pending.clone() {
-            target.set_entry(Kind::Move, &sequence.name, true, tag).await?;
+
+        for sequence in self.pending() {
+            target.open_entry(Kind::Move, &sequence.name, tag).await?;
             // A watermark does not show that its row is dropped, so a repair needs this entry.
-            target.set_entry(Kind::Arrival, &sequence.name, true, source).await?;
+            target.open_entry(Kind::Arrival, &sequence.name, source).await?;
             let copy = Row { created: Some(sequence.creation), ..sequence.row };
             dropped::write(target, &sequence.name, copy).await?;
         }
-        // S33: a crash of the target must not let a client create these sequences from their start.
-        in_target.leave(Vec::new()).await?;
-        let has_work = pending.clone().next().is_some();
-        if let Some(first) = pending.clone().next()
-            && !move_lock::acquire(&self.source, tag).await?
-        {
-            // The copies stay dropped, like those of any sequence that another store has taken.
-            for sequence in pending {
-                target.set_entry(Kind::Move, &sequence.name, false, tag).await?;
-            }
-            let reason = "it is being moved to another store; nothing was moved to this target, \
-                which has only dropped copies and can be deleted";
-            return Err(blocked(&first.name, reason));
+        Ok(())
+    }
+
+    /// Locks the source for this target, or withdraws from the target if another move has the lock.
+    async fn lock_source(&self, target: &Catalog, tag: Uuid) -> Result<(), Error> {
+        let pending = self.pending();
+        let Some(first) = pending.first() else { return Ok(()) };
+        if move_lock::acquire(&self.source, tag).await? == Lock::Acquired {
+            return Ok(());
         }
-        for sequence in &mut sequences {
+
+        // The copies stay dropped, like those of any sequence that another store has taken.
+        for sequence in &pending {
+            target.close_entry(Kind::Move, &sequence.name, tag).await?;
+        }
+        let reason = "it is being moved to another store; nothing was moved to this target, \
+            which has only dropped copies and can be deleted";
+        Err(blocked(&first.name, reason))
+    }
+
+    /// Drops the sequences in the source, which makes their values final, and forbids new ones.
+    async fn depart_all(&self, sequences: &mut [Transferred], tag: Uuid) -> Result<(), Error> {
+        for sequence in sequences {
             if sequence.is_live {
-                sequence.is_live = self.depart(sequence, tag).await?;
+                sequence.is_live = self.depart(sequence, tag).await? == DroppedBy::Move;
             } else if !sequence.is_done && sequence.kept_by.is_none() {
                 self.depart_dropped(&sequence.name, tag).await?;
             }
         }
-        if has_work {
+
+        if !self.pending().is_empty() {
             moves::set_replaced(&self.source, Some(tag)).await?;
         }
-        in_source.leave(Vec::new()).await?;
-        // Ordinary sequences come first, so that they do not wait for the keys.
-        sequences.sort_by_key(|sequence| sequence.row.is_per_key());
-        for sequence in &mut sequences {
-            let name = &sequence.name.clone();
-            if !sequence.is_done {
-                self.copy(target, sequence).await?;
-            } else if moves::is_moving(target, name, tag).await? {
-                // A second run of the same move has reopened the entries.
-                target.set_entry(Kind::Arrival, name, false, Uuid::nil()).await?;
-                target.set_entry(Kind::Move, name, false, Uuid::nil()).await?;
-            }
-            if moves::is_moving(&self.source, name, tag).await? {
-                self.source.set_entry(Kind::Move, name, false, tag).await?;
-            }
+        Ok(())
+    }
+
+    /// Completes a sequence in the target, and closes the entries of its move in both stores.
+    async fn arrive(
+        &mut self,
+        target: &Catalog,
+        sequence: &mut Transferred,
+        tag: Uuid,
+    ) -> Result<(), Error> {
+        let name = &sequence.name.clone();
+        if !sequence.is_done {
+            self.copy(target, sequence).await?;
+        } else if moves::is_moving(target, name, tag).await? {
+            // A second run of the same move has reopened the entries.
+            target.close_entry(Kind::Arrival, name, Uuid::nil()).await?;
+            target.close_entry(Kind::Move, name, Uuid::nil()).await?;
         }
-        in_target.leave(sequences.iter().map(|it| it.name.clone()).collect()).await?;
-        sequences.sort_by(|a, b| a.name.cmp(&b.name));
-        self.sequences = sequences;
-        let is_new = |name: &&SequenceName| self.sequences.iter().all(|it| it.name != **name);
+
+        if moves::is_moving(&self.source, name, tag).await? {
+            self.source.close_entry(Kind::Move, name, tag).await?;
+        }
+        Ok(())
+    }
+
+    /// Fails if the source has a sequence that this run has not seen.
+    async fn check_none_created(&self) -> Result<(), Error> {
+        let is_new = |name: &&SequenceName| self.sequences.iter().all(|known| known.name != **name);
         match inventory::created_names(&self.source).await?.iter().find(is_new) {
             Some(name) if !matches!(self.source.read_row(name).await, Err(Error::IsKey { .. })) => {
                 Err(blocked(name, "it was created during the move; run the move again"))
@@ -169,6 +232,7 @@ impl<I: Input> Transfer<I> {
         Ok(())
     }
 
+    /// Finds the sequences and counts their keys. Fails if one of them cannot be moved.
     async fn check(&mut self, target: Option<&Catalog>) -> Result<(), Error> {
         self.source.check_settings(Access::Read).await?;
         let tag = match target {
@@ -182,42 +246,68 @@ impl<I: Input> Transfer<I> {
             let hint = "nothing was moved; give the target the same watermark options";
             return Err(target.store.refused(refused(message, hint)));
         }
-        let is_other = |entry: &Entry| Some(entry.tag) != tag;
-        let is_taken =
-            moves::replacement(&self.source).await?.is_some_and(|other| Some(other) != tag);
-        self.sequences.clear();
-        for Plan { evidence, .. } in self.recovery.plans().flat_map(|(_, plan)| plan) {
-            let (Some(row), Some(creation)) = (evidence.row, evidence.creation) else { continue };
-            let name = evidence.name.clone();
-            let (is_live, kept_by) = match evidence.moved {
-                None => (!row.retired, None),
-                Some(entry) if !is_other(&entry) => {
-                    (!evidence.decisions().was_dropped_before_move(), None)
-                }
-                Some(entry) if entry.is_open || is_taken => return Err(moved_elsewhere(&name)),
-                Some(entry) => (false, Some(entry.tag)),
-            };
-            let mut sequence =
-                Transferred { name, row, keys: 0, is_live, is_done: false, creation, kept_by };
-            if let Some(target) = target {
-                let moved = evidence.moved.filter(|_| kept_by.is_none());
-                sequence.is_done = is_done(target, &sequence, moved).await?;
-            }
-            self.sequences.push(sequence);
-        }
+
+        self.find_sequences(target, tag).await?;
         // With a shared scope, the source appears to be behind the target's watermarks.
-        let is_exempt =
-            |name: &SequenceName| self.sequences.iter().any(|it| it.is_done && it.name == *name);
+        let is_exempt = |name: &SequenceName| {
+            self.sequences.iter().any(|sequence| sequence.is_done && sequence.name == *name)
+        };
         self.recovery.check_healthy(is_exempt)?;
+
         for (index, sequence) in self.sequences.clone().iter().enumerate() {
             let mut values = None;
             if sequence.row.is_per_key() {
-                self.sequences[index].keys =
-                    values.insert(self.read_keys(sequence, None).await?).total();
+                let keys = self.read_keys(sequence, None).await?;
+                self.sequences[index].keys = keys.total();
+                values = Some(keys);
             }
-            if let Some(target) = target.filter(|_| sequence.is_done) {
+            if sequence.is_done
+                && let Some(target) = target
+            {
                 check_caught_up(target, sequence, values).await?;
             }
+        }
+        Ok(())
+    }
+
+    /// Lists the source's sequences, and how far an earlier run has moved them.
+    async fn find_sequences(
+        &mut self,
+        target: Option<&Catalog>,
+        tag: Option<Uuid>,
+    ) -> Result<(), Error> {
+        let is_taken =
+            moves::replacement(&self.source).await?.is_some_and(|other| Some(other) != tag);
+
+        self.sequences.clear();
+        for Plan { evidence, .. } in self.recovery.plans().flat_map(|(_, plan)| plan) {
+            let (Some(row), Some(creation)) = (evidence.row, evidence.creation) else { continue };
+            let mut sequence = Transferred {
+                name: evidence.name.clone(),
+                row,
+                keys: 0,
+                is_live: false,
+                is_done: false,
+                creation,
+                kept_by: None,
+            };
+
+            match evidence.moved {
+                None => sequence.is_live = !row.retired,
+                Some(entry) if Some(entry.tag) == tag => {
+                    sequence.is_live = !evidence.decisions().was_dropped_before_move();
+                }
+                Some(entry) if entry.is_open || is_taken => {
+                    return Err(moved_elsewhere(&sequence.name));
+                }
+                Some(entry) => sequence.kept_by = Some(entry.tag),
+            }
+
+            if let Some(target) = target {
+                let moved = if sequence.kept_by.is_none() { evidence.moved } else { None };
+                sequence.is_done = is_done(target, &sequence, moved).await?;
+            }
+            self.sequences.push(sequence);
         }
         Ok(())
     }
@@ -227,15 +317,18 @@ impl<I: Input> Transfer<I> {
         Ok(entry.is_some_and(|entry| entry.is_open) || self.source.store.locations().claims())
     }
 
-    /// Drops a sequence in the source. Returns `false` if an operator has dropped it first.
-    async fn depart(&self, sequence: &Transferred, tag: Uuid) -> Result<bool, Error> {
-        let (source, is_flagged) = (self.source.clone(), sequence.row.retired);
+    /// Records the departure of a sequence, and drops it in the source.
+    async fn depart(&self, sequence: &Transferred, tag: Uuid) -> Result<DroppedBy, Error> {
+        let source = self.source.clone();
+        let is_flagged = sequence.row.retired;
         if !is_flagged {
-            source.set_entry(Kind::Move, &sequence.name, true, tag).await?;
+            source.open_entry(Kind::Move, &sequence.name, tag).await?;
         }
+
         self.source
             .run(&sequence.name, |operation| async move {
-                let (protocol, deadline) = (&operation.protocol, operation.deadline);
+                let protocol = &operation.protocol;
+                let deadline = operation.deadline;
                 if !is_flagged {
                     protocol.open_entry(Kind::Departure, tag, deadline).await?;
                 }
@@ -243,10 +336,15 @@ impl<I: Input> Transfer<I> {
                     Err(error) if !error.is_dropped() => return Err(error),
                     _ => {}
                 }
+
                 // A run on another host may have done the drop, and this host must remember it too.
                 let decisions = protocol.read_decisions(deadline).await?;
                 protocol.publish_decisions(&decisions.without_clones(), deadline).await?;
-                Ok(!decisions.was_dropped_before_move())
+                if decisions.was_dropped_before_move() {
+                    Ok(DroppedBy::Operator)
+                } else {
+                    Ok(DroppedBy::Move)
+                }
             })
             .await
     }
@@ -261,8 +359,8 @@ impl<I: Input> Transfer<I> {
         depart.await
     }
 
-    /// Returns the final state of a dropped sequence, and the watermarks of its keys. S29: the store
-    /// may have lost a claimed range since the move began.
+    /// Returns the final state of a dropped sequence, and the watermarks of its keys. S29: the
+    /// store may have lost a claimed range since the move began.
     async fn read_claims(
         &mut self,
         sequence: &Transferred,
@@ -271,9 +369,12 @@ impl<I: Input> Transfer<I> {
         if !self.source.store.locations().claims() {
             return Ok((row, None));
         }
-        let (mut evidence, mut keys) = (self.source.evidence(&sequence.name).await?, None);
+
+        let mut evidence = self.source.evidence(&sequence.name).await?;
         let repair = Repair { row: Some(row), ..evidence.repair() };
         let row = repair.goal(row.created, self.source.begin().await?.0.attempt()?).unwrap_or(row);
+
+        let mut keys = None;
         if row.is_per_key() {
             let keys = keys.insert(KeyValues::new(row.definition())?);
             read_key_watermarks(&self.source, &mut evidence, keys, &mut |_, _| ()).await?;
@@ -305,7 +406,8 @@ impl<I: Input> Transfer<I> {
         let dropped = self.source.read_row(name).await?.0.filter(|row| row.retired);
         sequence.row = dropped.ok_or_else(|| changed(name))?;
         let (row, values) = self.read_claims(sequence).await?;
-        let (value, definition) = (row.timestamp.value, row.definition());
+        let definition = row.definition();
+
         dropped::write(target, name, Row { created: Some(sequence.creation), ..row }).await?;
         if row.is_per_key() {
             let mut values = self.read_keys(sequence, values).await?;
@@ -317,23 +419,27 @@ impl<I: Input> Transfer<I> {
             }
             sequence.keys = report.total;
         }
+
         // S27: this entry takes over from that of the move, so it comes first.
         if !sequence.is_live {
             dropped::add_entry(target, name).await?;
         }
         match sequence.kept_by {
-            Some(store) => target.set_entry(Kind::Move, name, false, store).await?,
+            Some(store) => target.close_entry(Kind::Move, name, store).await?,
             None => {
                 // If another run has revived the row, nothing else would close this run's entry.
-                target.set_entry(Kind::Arrival, name, false, Uuid::nil()).await?;
+                target.close_entry(Kind::Arrival, name, Uuid::nil()).await?;
                 moves::forget_move(target, name).await?;
             }
         }
+
         if sequence.is_live && row.is_per_key() {
             target.keys_unchecked(name, definition).await?.restore().await?;
         } else if sequence.is_live {
-            let revive =
-                Advance { is_recovery: true, ..Advance::above(value).recreate(definition) };
+            let revive = Advance {
+                is_recovery: true,
+                ..Advance::above(row.timestamp.value).recreate(definition)
+            };
             target.advance(name, revive).await?;
         }
         Ok(())
@@ -355,6 +461,7 @@ async fn is_done(
         Some(entry) => !moves::is_moving(target, name, entry.tag).await?,
         None => false,
     };
+
     let Some(found) = evidence.row else {
         // The target may have issued IDs before it lost the row.
         let mut watermarks = evidence.applicable.iter().map(|found| found.watermark.row);
@@ -367,15 +474,19 @@ async fn is_done(
         }
         return Ok(false);
     };
-    // Only step 5 replaces the identity that step 2 has copied.
+
+    // The dropped copy has the source's identity, which only its revival replaces.
     let was_revived = found.created != Some(*creation)
         && evidence.applicable.iter().any(|found| {
             found.origin.kind == WatermarkKind::Store
                 && found.watermark.row.created == Some(*creation)
         });
-    if (row.retired || moved.is_some()) && (is_finished || was_revived || !found.retired) {
+    let has_left_source = row.retired || moved.is_some();
+    let has_arrived = is_finished || was_revived || !found.retired;
+    if has_left_source && has_arrived {
         return Ok(true);
     }
+
     let is_copy = found.created == Some(*creation) || is_begun;
     if found.retired && is_copy && found.is_per_key() == row.is_per_key() {
         return Ok(false);

@@ -5,7 +5,7 @@ use crate::catalog::Catalog;
 use crate::error::Error;
 use crate::evidence::Verdict;
 use crate::recovery::run::Proposal;
-use crate::recovery::{Action, RecoveryOptions, apply};
+use crate::recovery::{Action, Plan, RecoveryOptions, apply};
 use crate::values::SequenceName;
 
 /// Does what `lseq recover --execute` does, unless that would ask whether the evidence is complete.
@@ -14,35 +14,50 @@ pub(super) async fn recover(
     name: &SequenceName,
     is_last_attempt: bool,
 ) -> Result<Outcome, Error> {
-    let (catalog, options) = (catalog.on_fresh_handle(), RecoveryOptions::default().complete(true));
+    let catalog = catalog.on_fresh_handle();
+    let options = RecoveryOptions::default().complete(true);
     let mut proposal = Proposal::gather(&catalog, name, &options, &mut ()).await??;
     let plan = proposal.plan();
+
     if keep_dropped(&catalog, plan).await? || plan.action == Action::Skip {
         return Ok(Outcome::Ignored);
     }
-    let verdict = plan.evidence.verdict();
-    let refusal = match objection(&catalog, plan)? {
-        Some(_) if verdict == Verdict::Continue && !plan.is_behind() => {
+
+    if let Some(reason) = objection(&catalog, plan)? {
+        let is_healthy = plan.evidence.verdict() == Verdict::Continue && !plan.is_behind();
+        if is_healthy {
             return Ok(Outcome::Ignored);
         }
-        None if plan.action == Action::Keep => return Ok(Outcome::Kept { is_synced: true }),
-        None if plan.evidence.may_be_incomplete() => {
-            let reason = "the watermark store lacks some of its reservations";
-            // This is tried again, because a watermark may be on its way.
-            if !is_last_attempt {
-                return Err(plan.blocked(reason));
-            }
-            Some(reason.to_owned())
-        }
-        objection => objection,
-    };
-    if let Some(reason) = refusal {
-        // Clients see neither the reservation records nor the watermarks of every key.
-        if verdict == Verdict::Continue {
-            apply::stop(&catalog, name).await?;
-        }
-        return Ok(Outcome::Refused(reason));
+        return leave_to_operator(&catalog, plan, reason).await;
     }
+
+    if plan.action == Action::Keep {
+        return Ok(Outcome::Kept { is_synced: true });
+    }
+
+    if plan.evidence.may_be_incomplete() {
+        let reason = "the watermark store lacks some of its reservations";
+        if is_last_attempt {
+            return leave_to_operator(&catalog, plan, reason.to_owned()).await;
+        }
+        // An error makes the caller try again, by which time a late watermark may have arrived.
+        return Err(plan.blocked(reason));
+    }
+
     proposal.apply(&catalog, &()).await?;
-    Ok(Outcome::Moved(0))
+    Ok(Outcome::Moved { margin: 0 })
+}
+
+/// Gives up on a sequence, and stops it unless clients refuse it already.
+async fn leave_to_operator(
+    catalog: &Catalog,
+    plan: &Plan,
+    reason: String,
+) -> Result<Outcome, Error> {
+    // Clients see neither the reservation records nor the watermarks of every key, so they may
+    // not notice the loss that the plan has found.
+    if plan.evidence.verdict() == Verdict::Continue {
+        apply::stop(catalog, &plan.evidence.name).await?;
+    }
+    Ok(Outcome::Refused(reason))
 }

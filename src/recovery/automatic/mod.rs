@@ -43,7 +43,7 @@ enum Outcome {
     /// There is no row to skip.
     Missing,
     /// The sequence has moved past its evidence, by this margin.
-    Moved(u64),
+    Moved { margin: u64 },
     /// The sequence is left to an operator, for this reason.
     Refused(String),
 }
@@ -77,7 +77,9 @@ impl Automatic {
     }
 
     async fn sweep_when_due(&self) {
-        let (mut saved, mut registered) = (BTreeMap::new(), None);
+        let mut saved = BTreeMap::new();
+        let mut registered = None;
+
         loop {
             if let Some(losses) = self.guard().losses() {
                 let result = match self.method {
@@ -88,6 +90,7 @@ impl Automatic {
                         continued.and(self.register_if_due(&losses, &mut registered).await)
                     }
                 };
+
                 if let Err(error) = result {
                     tracing::warn!(%error, hint = error.hint(), "automatic recovery will be retried");
                     sleep(5 * TICK).await;
@@ -107,7 +110,8 @@ impl Automatic {
         if *registered == Some(losses.count) {
             return Ok(());
         }
-        let catalog = self.catalog(0);
+
+        let catalog = self.catalog();
         let tag = catalog.begin().await?.0.attempt()?;
         match catalog.with_journal(|journal| journal.register_with_scope(tag)).await {
             Err(error) if error.is_retryable() => return Err(error),
@@ -117,6 +121,7 @@ impl Automatic {
             }
             Ok(()) => {}
         }
+
         *registered = Some(losses.count);
         Ok(())
     }
@@ -133,7 +138,8 @@ impl Automatic {
         } else if !self.guard().is_settled(losses) {
             self.skip_all(losses).await?;
         }
-        // S25: `losses` may be outdated by now.
+
+        // The nodes may have restarted again, so that `losses` is outdated by now (S25).
         if !self.guard().is_settled(losses) || self.guard().may_skip_soon() {
             return Ok(());
         }
@@ -148,6 +154,7 @@ impl Automatic {
             let (names, listed) = self.names().await;
             self.sweep(&names - &used, losses).await.and(listed)
         };
+
         let (skipped, others) = join(self.sweep(used.clone(), losses), others).await;
         skipped.and(others)?;
         self.guard().release_all(losses);
@@ -158,12 +165,14 @@ impl Automatic {
     async fn continue_if_due(&self, losses: &Losses) -> Result<(), Error> {
         let stopped = self.queue().due();
         let result = self.sweep(stopped.clone(), losses).await;
+
         let has_loss = self.has_moved.swap(false, Ordering::Relaxed)
             || (losses.count > 0 && !self.guard().is_settled(losses));
         // S31: with claims, reconciliation examines the others.
         if !has_loss || self.method == Method::Claims {
             return result;
         }
+
         let (names, listed) = self.names().await;
         result.and(listed).and(self.sweep(&names - &stopped, losses).await)?;
         self.guard().release_all(losses);
@@ -181,28 +190,36 @@ impl Automatic {
         losses: &Losses,
         permit: Option<SemaphorePermit<'_>>,
     ) -> Result<(), Error> {
-        let (must_skip, was_stopped) = (self.must_skip(name, losses), self.queue().is_due(name));
+        let must_skip = self.must_skip(name, losses);
+        let was_stopped = self.queue().is_due(name);
+
         if self.method != Method::Skip {
-            let catalog = self.catalog(0);
+            let catalog = self.catalog();
             let outcome = self
-                .examine(name, losses, |is_last| evidence::recover(&catalog, name, is_last))
+                .retry_or_refuse(name, losses, |is_last| evidence::recover(&catalog, name, is_last))
                 .await?;
-            let has_moved = was_stopped && matches!(outcome, Outcome::Moved(_));
+            let has_moved = was_stopped && matches!(outcome, Outcome::Moved { .. });
             self.has_moved.fetch_or(has_moved, Ordering::Relaxed);
-            self.conclude(name, outcome, was_stopped).await;
+
+            // A stop that came during the examination must stay queued for one of its own.
+            if was_stopped || !matches!(outcome, Outcome::Kept { .. }) {
+                self.conclude(name, outcome).await;
+            }
         } else if must_skip && !self.guard().is_outdated(losses.era) {
-            let outcome =
-                self.examine(name, losses, |is_last| self.skip(name, losses, is_last)).await?;
+            let outcome = self
+                .retry_or_refuse(name, losses, |is_last| self.skip(name, losses, is_last))
+                .await?;
             drop(permit);
             self.release(name, outcome, losses).await?;
         } else if was_stopped && self.guard().is_current(losses.era).unwrap_or(false) {
             // No new crash explains this stop, so the margin may not cover its cause.
-            let outcome = self.examine(name, losses, |_| self.pass_lost_skip(name)).await?;
+            let outcome = self.retry_or_refuse(name, losses, |_| self.pass_lost_skip(name)).await?;
             drop(permit);
-            if matches!(outcome, Outcome::Moved(_)) {
+
+            if matches!(outcome, Outcome::Moved { .. }) {
                 self.wait_for_sync(losses, &[]).await;
             }
-            self.conclude(name, outcome, false).await;
+            self.conclude(name, outcome).await;
         }
         Ok(())
     }
@@ -229,39 +246,46 @@ impl Automatic {
                 self.save_skip(name, losses).await?;
             }
         }
+
         // A crash during the wait may not have been seen yet, but a reservation waits for that.
         if self.guard().release(losses, names) {
-            self.conclude(name, outcome, true).await;
+            self.conclude(name, outcome).await;
         }
         Ok(())
     }
 
     /// Waits until the skips of `names` are on disk, or a further loss has made that pointless.
     async fn wait_for_sync(&self, losses: &Losses, names: &[SequenceName]) {
-        while skipping::await_disk(&self.catalog(0), losses.era, names.to_vec()).await.is_err()
+        while skipping::await_disk(&self.catalog(), losses.era, names.to_vec()).await.is_err()
             && !self.guard().is_outdated(losses.era)
         {
             sleep(TICK).await;
         }
     }
 
-    /// Returns a catalog whose writes show that they belong to an automatic recovery at `time`.
-    fn catalog(&self, time: i64) -> Catalog {
-        let (entropy, automatic) = (self.entropy.clone(), Some(Tag::of_recovery(time)));
+    /// Returns a catalog whose writes show that they belong to an automatic recovery.
+    fn catalog(&self) -> Catalog {
+        self.catalog_at(0)
+    }
+
+    /// Like [`catalog`](Self::catalog), but the writes also name the `time` of a restart.
+    fn catalog_at(&self, time: i64) -> Catalog {
+        let entropy = self.entropy.clone();
+        let automatic = Some(Tag::of_recovery(time));
         Catalog { entropy, automatic, ..Catalog::new(&self.store) }
     }
 
     /// Returns all sequences or, with an error, those that this handle uses.
     async fn names(&self) -> (BTreeSet<SequenceName>, Result<(), Error>) {
         let mut names = BTreeSet::from_iter(self.store.tracked_names());
-        let listed = self.catalog(0).on_fresh_handle().inventory().await;
+        let listed = self.catalog().on_fresh_handle().inventory().await;
         let listed = listed.map(|inventory| names.extend(inventory.names));
         (names, listed)
     }
 
     /// Repeats `attempt`, which is told whether it is the last, and refuses the sequence if that
     /// keeps failing. Fails only if the store is unavailable, or may have crashed since `losses`.
-    async fn examine<F: Future<Output = Result<Outcome, Error>>>(
+    async fn retry_or_refuse<F: Future<Output = Result<Outcome, Error>>>(
         &self,
         name: &SequenceName,
         losses: &Losses,
@@ -278,14 +302,16 @@ impl Automatic {
             }
             attempts += 1;
         };
+
         if self.method == Method::Skip && matches!(outcome, Outcome::Refused(_)) {
             self.guard().await_view(Instant::now() + POLL_TIMEOUT).await;
             // What a further crash has lost is for the next skip to pass.
             if !self.guard().is_current(losses.era).unwrap_or(false) {
-                return Err(disk::not_on_disk(&self.catalog(0)));
+                return Err(disk::not_on_disk(&self.catalog()));
             }
-            apply::stop(&self.catalog(0), name).await?;
+            apply::stop(&self.catalog(), name).await?;
         }
+
         self.report(name, &outcome);
         Ok(outcome)
     }
@@ -293,7 +319,7 @@ impl Automatic {
     fn report(&self, sequence: &SequenceName, outcome: &Outcome) {
         match outcome {
             Outcome::Kept { .. } | Outcome::Ignored | Outcome::Missing => {}
-            Outcome::Moved(skipped) => {
+            Outcome::Moved { margin: skipped } => {
                 self.queue().add_recovered(sequence, *skipped);
                 tracing::warn!(%sequence, skipped, "recovered the sequence automatically");
             }
@@ -306,11 +332,10 @@ impl Automatic {
     }
 
     /// Notifies the followers of a sequence that has moved (S20). One that was stopped here before
-    /// its recovery `may_resume` even if another client has done the work.
-    async fn conclude(&self, name: &SequenceName, outcome: Outcome, may_resume: bool) {
+    /// its recovery resumes even if another client has done the work.
+    async fn conclude(&self, name: &SequenceName, outcome: Outcome) {
         let is_recovered = match outcome {
-            Outcome::Moved(_) => true,
-            Outcome::Kept { .. } if !may_resume => return,
+            Outcome::Moved { .. } => true,
             Outcome::Kept { .. } => self.queue().is_recovering(name),
             Outcome::Ignored | Outcome::Missing if self.queue().is_stopped(name) => {
                 return self.queue().leave_to_operator(name);
@@ -318,10 +343,11 @@ impl Automatic {
             Outcome::Ignored | Outcome::Missing => return self.queue().finish(name),
             Outcome::Refused(_) => return self.queue().leave_to_operator(name),
         };
+
         if is_recovered {
             resume_recovered(&self.store, name, self.entropy.clone()).await;
             // Without the notice, a client that has not opted in stays stopped.
-            drop(self.catalog(0).post(NoticeKind::Change, name).await);
+            drop(self.catalog().post(NoticeKind::Change, name).await);
         }
         self.queue().finish(name);
     }
@@ -331,9 +357,13 @@ impl Automatic {
 fn objection(catalog: &Catalog, plan: &Plan) -> Result<Option<String>, Error> {
     let mut unreadable = plan.evidence.unreadable.iter();
     if let Some(source) = unreadable.find(|source| source.error.is_transient()) {
-        let (location, source) = (catalog.store.location_arc().clone(), Some(source.error.clone()));
-        return Err(Error::Unavailable { location, waited: catalog.timeout, source });
+        return Err(Error::Unavailable {
+            location: catalog.store.location_arc().clone(),
+            waited: catalog.timeout,
+            source: Some(source.error.clone()),
+        });
     }
+
     Ok(match plan.evidence.verdict() {
         // Only an operator knows which evidence is missing, or whether a clone was dropped.
         Verdict::InDoubt => Some("it awaits an operator's recovery".to_owned()),
@@ -345,7 +375,9 @@ fn objection(catalog: &Catalog, plan: &Plan) -> Result<Option<String>, Error> {
 /// Returns whether a sequence is dropped, and repeats a drop that its row has lost (S27).
 async fn keep_dropped(catalog: &Catalog, plan: &Plan) -> Result<bool, Error> {
     match plan.evidence.verdict() {
-        Verdict::DropLost => dropping::repeat_drop(catalog, &plan.evidence.name, false).await,
+        Verdict::DropLost => {
+            dropping::repeat_drop(catalog, &plan.evidence.name, dropping::Clones::Exclude).await
+        }
         verdict => Ok(matches!(verdict, Verdict::Dropped(_))),
     }
 }

@@ -18,30 +18,28 @@ impl Automatic {
         name: &SequenceName,
         losses: &Losses,
     ) -> Result<bool, Error> {
-        let catalog = self.catalog(0);
-        if catalog
-            .read_entry(Kind::Skip, name)
-            .await?
-            .is_some_and(|it| losses.is_covered_by(it.time))
-        {
+        let catalog = self.catalog();
+        let last_skip = catalog.read_entry(Kind::Skip, name).await?;
+        if last_skip.is_some_and(|entry| losses.is_covered_by(entry.time)) {
             return Ok(true);
         }
+
         // The nodes of a loss that was only presumed have no new start time.
-        let Some(restarted) = losses.nodes.iter().find(|(_, node)| node.started >= losses.at)
-        else {
-            return Ok(false);
-        };
+        let restarted = losses.nodes.iter().find(|(_, node)| node.started >= losses.at);
+        let Some((id, node)) = restarted else { return Ok(false) };
+
         // Until a client has finished, one read gives the answer for a cluster of any size.
-        for nodes in [&BTreeMap::from([(*restarted.0, *restarted.1)]), &losses.nodes] {
-            let recorded = catalog.with_journal(|journal| journal.read_nodes(nodes.keys())).await?;
-            let is_recorded = |(id, node): (&Uuid, &NodeStatus)| {
-                recorded.get(id).is_some_and(|recorded| recorded.started == node.started)
-            };
-            if !nodes.iter().all(is_recorded) {
-                return Ok(false);
-            }
-        }
-        Ok(true)
+        let one_node = BTreeMap::from([(*id, *node)]);
+        Ok(self.are_recorded(&one_node).await? && self.are_recorded(&losses.nodes).await?)
+    }
+
+    /// Returns whether the journal has the current start time of each of `nodes`.
+    async fn are_recorded(&self, nodes: &BTreeMap<Uuid, NodeStatus>) -> Result<bool, Error> {
+        let catalog = self.catalog();
+        let recorded = catalog.with_journal(|journal| journal.read_nodes(nodes.keys())).await?;
+        Ok(nodes.iter().all(|(id, node)| {
+            recorded.get(id).is_some_and(|recorded| recorded.started == node.started)
+        }))
     }
 
     /// Records the nodes whose entries differ from the `saved` ones. S25: a client that finds them
@@ -53,9 +51,10 @@ impl Automatic {
     ) -> Result<(), Error> {
         let entries = losses.nodes.iter().map(|(id, node)| (*id, Entry::of_node(node)));
         let new: Vec<_> = entries.filter(|(id, entry)| saved.get(id) != Some(entry)).collect();
+
         let writes = new.iter().map(|&(id, entry)| async move {
             let name = &name_of(id);
-            self.catalog(0).with_journal(|journal| journal.write(Kind::Node, name, entry)).await
+            self.catalog().with_journal(|journal| journal.write(Kind::Node, name, entry)).await
         });
         try_join_all(writes).await?;
         saved.extend(new);
@@ -69,6 +68,6 @@ impl Automatic {
         losses: &Losses,
     ) -> Result<(), Error> {
         let entry = Entry { time: losses.time_of_skip(), ..Entry::default() };
-        self.catalog(0).with_journal(|journal| journal.write(Kind::Skip, name, entry)).await
+        self.catalog().with_journal(|journal| journal.write(Kind::Skip, name, entry)).await
     }
 }

@@ -33,6 +33,7 @@ impl Automatic {
                 self.guard().changed().await;
             }
         });
+
         let recoveries = requests.for_each_concurrent(None, |(name, losses, permit)| async move {
             // A sweep tries again, and reports the failure.
             drop(self.recover(&name, &losses, permit).await);
@@ -47,11 +48,14 @@ impl Automatic {
         names: BTreeSet<SequenceName>,
         losses: &Losses,
     ) -> Result<(), Error> {
-        let (permits, failures) = (&Semaphore::new(CONCURRENCY), &Mutex::new(Vec::new()));
+        let permits = &Semaphore::new(CONCURRENCY);
+        let failures = &Mutex::new(Vec::new());
+
         let mut names = Vec::from_iter(names);
         // Clients that work in the same order would contend for every row.
         let start = ClientRng::draw(self.entropy.clone()).map_or(0, |rng| rng.below(names.len()));
         names.rotate_left(start);
+
         let recoveries = stream::iter(names)
             .then(|name| async { (name, permits.acquire().await.ok()) })
             .for_each_concurrent(None, |(name, mut permit)| async move {
@@ -59,15 +63,19 @@ impl Automatic {
                 if lock(failures).len() >= 2 * CONCURRENCY {
                     return;
                 }
+
+                // Waiting for another recovery of the same sequence must not hold up the others.
                 while !lock(&self.active).insert(name.clone()) {
                     permit = None;
                     self.guard().changed().await;
                 }
+
                 let result = self.recover(&name, losses, permit).await;
                 lock(&self.active).remove(&name);
                 lock(failures).extend(result.err());
             });
         recoveries.await;
+
         lock(failures).pop().map_or(Ok(()), Err)
     }
 }

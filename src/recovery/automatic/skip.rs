@@ -55,7 +55,7 @@ impl Automatic {
         losses: &Losses,
         is_last_attempt: bool,
     ) -> Result<Outcome, Error> {
-        let catalog = self.catalog(losses.time_of_skip()).on_fresh_handle();
+        let catalog = self.catalog_at(losses.time_of_skip()).on_fresh_handle();
         // With less evidence, a skip is still safer than none.
         let options = RecoveryOptions::default().ignore_unreadable(true).own_watermarks(true);
         let mut plan = match catalog.plan_recovery(name, &options.clone().complete(true)).await {
@@ -84,6 +84,7 @@ impl Automatic {
         let is_skipped = is_synced || last_skip.is_some_and(|time| losses.is_covered_by(time));
         let margin =
             if is_skipped { Margin::Skipped } else { self.margin(&catalog, &plan).await? };
+
         // S4: a skip that ends behind the last known position would stop this client.
         let unsynced = self.lost_unsynced(name, &row).filter(|ids| *ids >= margin.ids());
         let jump = unsynced.map_or(margin.ids(), |ids| ids.saturating_add(MARGIN_IDS));
@@ -94,25 +95,15 @@ impl Automatic {
         // A client that has not opted in may keep moving the row, and must not prevent the skip.
         plan.is_conditional = !is_last_attempt;
 
-        let exceeds_margin = |write: &LostWrite| !write.is_skip && write.ids > margin.ids();
-        let remaining = row.definition().remaining(row.timestamp.value);
-        let refusal = if lost_writes(&plan, &row).iter().any(exceeds_margin) {
-            Some("it has lost more IDs than the margin".to_owned())
-        } else if let Some(reason) = margin.objection(remaining) {
-            Some(reason.to_owned())
-        } else if plan.action == Action::Restore {
-            Some("its row does not match its creation record".to_owned())
-        } else {
-            objection(&catalog, &plan)?
-        };
-        match refusal {
+        if let Some(reason) = objection_to_skip(&catalog, &plan, &row, margin)? {
             // S19: the other clients must not rely on their skip either.
-            Some(reason) => {
-                apply::publish(&catalog, &plan).await.map(|()| Outcome::Refused(reason))
-            }
-            None if plan.action == Action::Keep => Ok(Outcome::Kept { is_synced }),
-            None => apply(&catalog, &plan).await,
+            apply::publish(&catalog, &plan).await?;
+            return Ok(Outcome::Refused(reason));
         }
+        if plan.action == Action::Keep {
+            return Ok(Outcome::Kept { is_synced });
+        }
+        apply(&catalog, &plan).await
     }
 
     /// Returns the margin of a row that has yet to skip.
@@ -121,7 +112,7 @@ impl Automatic {
             // While `lseq init` declares skipping, its handle already follows the declaration. The
             // clients whose writes were lost did not.
             let recorded = catalog.with_journal(Journal::read_declarations).await?.current();
-            if recorded.is_some_and(|it| it.choice.is_skip()) {
+            if recorded.is_some_and(|entry| entry.choice.is_skip()) {
                 return Ok(Margin::Declared);
             }
         }
@@ -134,25 +125,36 @@ impl Automatic {
     /// Returns how far `row` is behind the last known position, if it has lost only reservations
     /// that were not known to be on disk. S33 holds back those that the margin does not cover.
     fn lost_unsynced(&self, name: &SequenceName, row: &Row) -> Option<u64> {
-        let (definition, value) = (row.definition(), row.timestamp.value);
+        let definition = row.definition();
+        let value = row.timestamp.value;
+
         // A row behind a value that was on disk has been restored, and may have lost much more.
-        self.guard().synced(name).filter(|synced| !definition.is_beyond(*synced, value))?;
+        let synced = self.guard().synced(name)?;
+        if definition.is_beyond(synced, value) {
+            return None;
+        }
+
         let known = self.store.tracked(name)?.row()?.timestamp;
         let is_reservation = Tag::of(known.node).recovery_time().is_none();
-        (is_reservation && definition.is_beyond(known.value, value))
-            .then(|| definition.remaining(value) - definition.remaining(known.value))
+        let is_lost = is_reservation && definition.is_beyond(known.value, value);
+        is_lost.then(|| definition.ids_between(value, known.value))
     }
 
-    /// Moves a stopped sequence past a skip that a crash has lost, and that another client has since
-    /// repeated with the same or a slightly different result.
+    /// Moves a stopped sequence past a skip that a crash has lost, and that another client has
+    /// since repeated with the same or a slightly different result.
     pub(super) async fn pass_lost_skip(&self, name: &SequenceName) -> Result<Outcome, Error> {
-        let catalog = self.catalog(0).on_fresh_handle();
-        // S17: take what this handle has seen before reading the row.
+        let catalog = self.catalog().on_fresh_handle();
+
+        // Take what this handle has seen before reading the row. In the other order, a concurrent
+        // reservation would look like a loss (S17).
         let state = self.store.tracked(name);
-        let seen = state.iter().flat_map(|state| {
-            state.watermarks.evidence().into_iter().map(|it| it.row).chain(state.row())
-        });
-        let (seen, options) = (seen.collect::<Vec<_>>(), RecoveryOptions::default().complete(true));
+        let mut seen = Vec::new();
+        if let Some(state) = &state {
+            seen.extend(state.watermarks.evidence().into_iter().map(|watermark| watermark.row));
+            seen.extend(state.row());
+        }
+
+        let options = RecoveryOptions::default().complete(true);
         let mut plan = catalog.plan_recovery(name, &options).await?;
         if let Some(rival) = seen.into_iter().find_map(|row| unpublished_rival(&plan, row)) {
             plan.evidence.applicable.push(rival);
@@ -161,6 +163,7 @@ impl Automatic {
         if keep_dropped(&catalog, &plan).await? {
             return Ok(Outcome::Ignored);
         }
+
         let lost = plan.evidence.row.map(|row| lost_writes(&plan, &row)).unwrap_or_default();
         // A row that is a whole margin behind a skip was restored, and may have lost much more.
         let is_harmless = lost.iter().all(|write| write.is_skip && write.ids < MARGIN_IDS);
@@ -171,9 +174,32 @@ impl Automatic {
     }
 }
 
+/// Returns why `row` must not skip by `margin` without an operator, if there is such a reason.
+fn objection_to_skip(
+    catalog: &Catalog,
+    plan: &Plan,
+    row: &Row,
+    margin: Margin,
+) -> Result<Option<String>, Error> {
+    let exceeds_margin = |write: &LostWrite| !write.is_skip && write.ids > margin.ids();
+    if lost_writes(plan, row).iter().any(exceeds_margin) {
+        return Ok(Some("it has lost more IDs than the margin".to_owned()));
+    }
+
+    let remaining = row.definition().remaining(row.timestamp.value);
+    if let Some(reason) = margin.objection(remaining) {
+        return Ok(Some(reason.to_owned()));
+    }
+
+    if plan.action == Action::Restore {
+        return Ok(Some("its row does not match its creation record".to_owned()));
+    }
+    objection(catalog, plan)
+}
+
 async fn apply(catalog: &Catalog, plan: &Plan) -> Result<Outcome, Error> {
     catalog.recover(plan).await?;
-    Ok(Outcome::Moved(plan.target.map_or(0, |target| target.margin)))
+    Ok(Outcome::Moved { margin: plan.target.map_or(0, |target| target.margin) })
 }
 
 /// Returns `seen` as a watermark if a location has the same value from another attempt. A location
@@ -196,12 +222,15 @@ struct LostWrite {
 }
 
 fn lost_writes(plan: &Plan, row: &Row) -> Vec<LostWrite> {
-    let remaining = |value| row.definition().remaining(value);
-    let watermarks = plan.evidence.applicable.iter().map(|found| found.watermark);
-    let lost = watermarks.filter(|it| it.contradicts(Some(row))).map(|it| it.row.timestamp);
-    let writes = lost.map(|LamportTimestamp { value, node }| LostWrite {
-        ids: remaining(row.timestamp.value).saturating_sub(remaining(value)).max(1),
-        is_skip: Tag::of(node).recovery_time().is_some(),
-    });
-    writes.collect()
+    let mut writes = Vec::new();
+    for found in &plan.evidence.applicable {
+        if found.watermark.contradicts(Some(row)) {
+            let LamportTimestamp { value, node } = found.watermark.row.timestamp;
+            writes.push(LostWrite {
+                ids: row.definition().ids_between(row.timestamp.value, value).max(1),
+                is_skip: Tag::of(node).recovery_time().is_some(),
+            });
+        }
+    }
+    writes
 }

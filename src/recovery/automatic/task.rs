@@ -64,7 +64,7 @@ impl Automatic {
     async fn find_losses(&self, comparisons: &Comparisons) {
         let tasks = self.store.tasks();
         if self.method == Method::Claims {
-            let catalog = self.catalog(0);
+            let catalog = self.catalog();
             tasks.supervise("comparison", |start| comparisons.run(&catalog, start)).await;
         } else {
             tasks.supervise("node watcher", |_| self.guard().watch()).await;

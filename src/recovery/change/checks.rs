@@ -38,11 +38,13 @@ pub(super) fn refusal(catalog: &Catalog, refusal: Refusal) -> Error {
 pub(super) async fn check_no_loss(catalog: &Catalog) -> Result<(), Error> {
     let mut recovery = Recovery::new(catalog, RecoveryOptions::default().own_watermarks(true));
     recovery.plan().await?;
+
     // These rows issue no IDs under any protection.
     let unusable = recovery.plans().filter(|(_, plan)| {
         matches!(plan, Err(Error::Stopped(_) | Error::NotAdopted { .. } | Error::IsKey { .. }))
     });
     let unusable: Vec<_> = unusable.map(|(name, _)| name).collect();
+
     recovery.check_healthy(|name| unusable.contains(&name)).map_err(|error| match error {
         Error::RecoveryBlocked { sequence, reason } => {
             let message =
@@ -56,14 +58,16 @@ pub(super) async fn check_no_loss(catalog: &Catalog) -> Result<(), Error> {
 /// A stopped sequence is not repaired, so its recovery needs the watermark store.
 pub(super) async fn check_no_stop(catalog: &Catalog) -> Result<(), Error> {
     let stops = catalog.list_entries(Kind::Margin).await?;
-    let mut stopped: Vec<_> = stops.into_iter().filter(|it| it.1.is_open).map(|it| it.0).collect();
+    let mut stopped: Vec<_> =
+        stops.into_iter().filter(|(_, entry)| entry.is_open).map(|(name, _)| name).collect();
     for Listed { name, row } in inventory::rows(catalog).all().await? {
         match row {
-            Ok(row) if row.retired => stopped.retain(|it| *it != name),
+            Ok(row) if row.retired => stopped.retain(|other| *other != name),
             Ok(row) if row.is_awaiting_recovery() => stopped.push(name),
             _ => {}
         }
     }
+
     // A recovery can leave an entry for a mistyped name.
     let (known, _) = catalog.store.list_watermarks(catalog.timeout).await?;
     let Some(name) = stopped.iter().find(|name| known.contains(name)) else { return Ok(()) };
@@ -84,7 +88,8 @@ pub(super) async fn check_keys(catalog: &Catalog) -> Result<(), Error> {
 }
 
 pub(super) async fn poll_nodes(catalog: &Catalog) -> Result<Nodes, Error> {
-    let (unknown, deadline) = (Nodes::default(), catalog.begin().await?.1);
+    let (_, deadline) = catalog.begin().await?;
+    let unknown = Nodes::default();
     let Some(poll) = catalog.store.store().nodes(&unknown, deadline) else {
         return Ok(Nodes::default());
     };

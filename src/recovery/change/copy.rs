@@ -11,34 +11,41 @@ use crate::store::watermark::key_scope::key_scope;
 /// How many watermarks are copied at a time.
 const CONCURRENCY: usize = 8;
 
+/// The entries of the journal that are copied with the watermarks.
+const DECISIONS: [Kind; 8] = [
+    Kind::Drop,
+    Kind::Departure,
+    Kind::Arrival,
+    Kind::Bounds,
+    Kind::Margin,
+    Kind::MoveLock,
+    Kind::Original,
+    Kind::Replacement,
+];
+
 /// Copies watermarks and decisions directly, because the store may lose writes at any time.
 pub(super) async fn copy_evidence(old: &Catalog, catalog: &Catalog) -> Result<(), Error> {
-    let [from, to] = [old, catalog].map(|it| it.store.locations().independent_store());
-    let (from, to) = from.zip(to).expect("only a replacement copies");
+    let from = old.store.locations().independent_store().expect("only a replacement copies");
+    let to = catalog.store.locations().independent_store().expect("only a replacement copies");
     let identity =
         catalog.retry(&|until| Box::pin(catalog.store.locations().identity(until))).await?;
-    let decisions = |instance| {
-        let kinds = [
-            Kind::Drop,
-            Kind::Departure,
-            Kind::Arrival,
-            Kind::Bounds,
-            Kind::Margin,
-            Kind::MoveLock,
-            Kind::Original,
-            Kind::Replacement,
-        ];
-        kinds.map(|it| it.scope(WatermarkKind::Independent, &identity.with_instance(instance)))
+    let decision_scopes = |instance| {
+        let identity = identity.with_instance(instance);
+        DECISIONS.map(|kind| kind.scope(WatermarkKind::Independent, &identity))
     };
-    let (root, mut scopes) = (&identity.scope, BTreeSet::from(decisions(identity.instance)));
-    // A scan may return only one lineage of a sequence.
+
+    // The sequences come first, because their watermarks lead to the scopes of everything else.
+    // Each is read by its name, because a scan may return only one of its lineages.
+    let root = &identity.scope;
+    let mut scopes = BTreeSet::from(decision_scopes(identity.instance));
     for name in &catalog.retry(&|until| from.list_watermarks(root, until)).await? {
         for found in catalog.retry(&|until| from.read_watermarks(root, name, until)).await? {
             catalog.retry(&|until| to.raise_watermark(root, name, found, until)).await?;
-            scopes.extend(decisions(found.instance));
+            scopes.extend(decision_scopes(found.instance));
             scopes.insert(found.row.is_per_key().then(|| key_scope(root, found.instance, name)));
         }
     }
+
     for scope in scopes.iter().flatten() {
         let mut pages = inventory::watermarks(catalog, from, scope);
         while let Some(page) = pages.next().await? {

@@ -8,7 +8,7 @@ use uuid::Uuid;
 
 use super::checks;
 use super::copy::copy_evidence;
-use super::plan::{Database, Former, Recorded, Side, Step, plan};
+use super::plan::{ChangeStep, Database, Former, Recorded, Side, plan};
 use crate::catalog::skipping::{self, Admission};
 use crate::catalog::{Catalog, inventory};
 use crate::error::Error;
@@ -33,7 +33,7 @@ pub async fn change_protection(
 ) -> Result<usize, Error> {
     let old = with_former(catalog, &former);
     let declarations = old.with_journal(Journal::read_declarations).await?;
-    old.with_journal(|it| it.stop_if_removal_is_lost(declarations)).await?;
+    old.with_journal(|journal| journal.stop_if_removal_is_lost(declarations)).await?;
 
     let (mut driver, steps) = prepare(catalog, old, declarations, wanted, former).await?;
     for step in steps {
@@ -56,10 +56,10 @@ pub async fn check_change(
     let (mut driver, steps) = prepare(catalog, old, declarations, wanted, former).await?;
     for step in steps {
         match step {
-            Step::CheckSettings(..) | Step::CheckNodes | Step::CheckKeys => {
+            ChangeStep::CheckSettings(..) | ChangeStep::CheckNodes | ChangeStep::CheckKeys => {
                 driver.take(step, &mut |_| ()).await?;
             }
-            Step::Repair(side) => {
+            ChangeStep::Repair(side) => {
                 checks::check_no_stop(&driver.assuming(side, Declaration::Independent)).await?;
             }
             _ => {}
@@ -76,16 +76,19 @@ async fn prepare(
     declarations: Declarations,
     wanted: Option<Declaration>,
     former: Former<Arc<dyn WatermarkStore>>,
-) -> Result<(Driver, Vec<Step>), Error> {
+) -> Result<(Driver, Vec<ChangeStep>), Error> {
     let run = catalog.begin().await?.0.attempt()?;
     let registration = old.read_entry(Kind::Registration, &Kind::Registration.name()).await?;
     let registration = registration.map(DeclarationEntry::decode);
     let mut recorded = Recorded {
         declarations,
-        registration: registration.map(|it| it.choice).filter(|it| it.is_independent()),
+        registration: registration
+            .map(|entry| entry.choice)
+            .filter(|choice| choice.is_independent()),
         new: None,
     };
     recorded.new = examine(catalog, recorded.required(), run).await?;
+
     let former = match former {
         Former::Given(_) => {
             examine(&old, recorded.required(), run).await?.map_or(Former::Kept, Former::Given)
@@ -93,7 +96,8 @@ async fn prepare(
         Former::Kept => Former::Kept,
         Former::Lost => Former::Lost,
     };
-    let steps = plan(&recorded, wanted, former).map_err(|it| checks::refusal(catalog, it))?;
+    let steps =
+        plan(&recorded, wanted, former).map_err(|refusal| checks::refusal(catalog, refusal))?;
 
     let in_new = catalog.with_journal(Journal::read_declarations).await?.independent;
     let entries = [declarations.current(), declarations.host, registration, in_new];
@@ -123,7 +127,7 @@ async fn examine(
     let has_tag = catalog.read_entry(Kind::Registered, &name_of(required.tag())).await?.is_some();
 
     // Another user may fill a lost database, but a copy must not keep the original's tag.
-    let url = catalog.with_journal(|it| it.read_url(&required)).await?;
+    let url = catalog.with_journal(|journal| journal.read_url(&required)).await?;
     let has_url = if has_tag { url.is_declared() } else { url.is_at_declared_location() };
 
     let candidate = store.claims().map(|_| Choice::independent(&store.watermark_location(), run));
@@ -164,102 +168,136 @@ impl Driver {
     #[boxed]
     async fn take(
         &mut self,
-        step: Step,
+        step: ChangeStep,
         on_progress: &mut (dyn FnMut(u64) + Send),
     ) -> Result<(), Error> {
-        let (new, entry) = (&self.new, self.entry);
+        let new = &self.new;
+        let entry = self.entry;
+
         match step {
-            Step::CheckSettings(side, choice) => {
-                self.on(side).with_journal(|it| it.check_server(&choice, Access::Read)).await?;
+            ChangeStep::CheckSettings(side, choice) => {
+                self.on(side)
+                    .with_journal(|journal| journal.check_server(&choice, Access::Read))
+                    .await?;
             }
-            Step::CheckNodes => new.retry(&|until| Box::pin(new.store.check_nodes(until))).await?,
-            Step::CheckNoLoss(side) => {
+            ChangeStep::CheckNodes => {
+                new.retry(&|until| Box::pin(new.store.check_nodes(until))).await?;
+            }
+            ChangeStep::CheckNoLoss(side) => {
                 checks::check_no_loss(&self.assuming(side, entry.choice.declaration())).await?;
             }
-            Step::Repair(side) => {
+            ChangeStep::Repair(side) => {
                 let catalog = &self.assuming(side, Declaration::Independent);
                 reconcile(catalog, on_progress).await?;
                 checks::check_no_stop(catalog).await?;
             }
-            Step::CheckKeys => checks::check_keys(new).await?,
-            Step::RecordNodes => self.record_nodes().await?,
-            Step::Watch(declaration) => {
+            ChangeStep::CheckKeys => checks::check_keys(new).await?,
+            ChangeStep::RecordNodes => self.record_nodes().await?,
+            ChangeStep::Watch(declaration) => {
                 let catalog = self.assuming(Side::Neither, declaration);
                 self.watch = Some(skipping::enter(&catalog).await?);
             }
-            Step::AwaitDisk => {
-                let watch = self.watch.take().expect("every plan watches before it waits");
-                let rows = inventory::rows(new).all().await?;
-                watch.leave(rows.into_iter().map(|listed| listed.name).collect()).await?;
-            }
-            Step::WriteHeartbeat => {
-                let (name, run) = (&name_of(self.heartbeat.tag), self.heartbeat.tag);
-                self.heartbeat =
-                    new.with_journal(|it| it.close(Kind::Heartbeat, name, run)).await?;
-            }
-            Step::StopIfRestored => self.stop_if_restored().await?,
-            Step::CheckNotRestored => {
+            ChangeStep::AwaitDisk => self.await_disk().await?,
+            ChangeStep::WriteHeartbeat => self.write_heartbeat().await?,
+            ChangeStep::StopIfRestored => self.stop_if_restored().await?,
+            ChangeStep::CheckNotRestored => {
                 if !self.has_heartbeat().await? {
                     return Err(checks::repair_lost(new));
                 }
             }
-            Step::Register(choice) => {
-                new.set_entry(Kind::Registered, &name_of(choice.tag()), true, choice.tag()).await?;
-                // The tag alone would also admit a copy whose URL differs only in its parameters.
-                let url = new.with_journal(|it| it.read_url(&choice)).await?;
-                new.with_journal(|it| it.write_url(&url)).await?;
-            }
-            Step::Suspend(side) => {
-                self.entry = self.on(side).with_journal(|it| it.suspend(entry)).await?;
+            ChangeStep::Register(choice) => self.register(choice).await?,
+            ChangeStep::Suspend(side) => {
+                self.entry = self.on(side).with_journal(|journal| journal.suspend(entry)).await?;
                 sleep(DECLARATION_LIFETIME).await;
             }
-            Step::Copy(choice) => {
+            ChangeStep::Copy(choice) => {
                 copy_evidence(&self.old, new).await?;
                 // The copies protect only the clients that have this scope.
-                new.with_journal(|it| it.check_registered(&choice, Access::Reserve)).await?;
+                new.with_journal(|journal| journal.check_registered(&choice, Access::Reserve))
+                    .await?;
             }
-            Step::Fill => {
+            ChangeStep::Fill => {
                 let catalog = self.assuming(Side::New, Declaration::Independent);
                 self.filled.extend(reconcile(&catalog, on_progress).await?);
             }
-            Step::Decide(side, choice) => {
-                self.entry =
-                    self.on(side).with_journal(|it| it.choose_successor(entry, choice)).await?;
+            ChangeStep::Decide(side, choice) => {
+                self.entry = self
+                    .on(side)
+                    .with_journal(|journal| journal.choose_successor(entry, choice))
+                    .await?;
                 self.entry.time = self.entry.time.max(self.latest_time + 1);
             }
-            Step::Unregister => {
+            ChangeStep::Unregister => {
                 let name = &Kind::Registration.name();
-                self.old.set_entry(Kind::Registration, name, false, Uuid::nil()).await?;
+                self.old.close_entry(Kind::Registration, name, Uuid::nil()).await?;
             }
-            Step::Spread => new.with_journal(|it| it.spread_declaration(entry)).await?,
-            Step::AwaitClients => {
-                if !new.retry(&|until| new.store.store().list(None, 1, until)).await?.is_empty() {
-                    sleep(DECLARATION_LIFETIME).await;
-                }
+            ChangeStep::Spread => {
+                new.with_journal(|journal| journal.spread_declaration(entry)).await?;
             }
-            Step::Reconcile => self.filled.extend(reconcile(new, on_progress).await?),
+            ChangeStep::AwaitClients => self.await_clients().await?,
+            ChangeStep::Reconcile => self.filled.extend(reconcile(new, on_progress).await?),
         }
+        Ok(())
+    }
+
+    async fn await_disk(&mut self) -> Result<(), Error> {
+        let watch = self.watch.take().expect("every plan watches before it waits");
+        let rows = inventory::rows(&self.new).all().await?;
+        watch.leave(rows.into_iter().map(|listed| listed.name).collect()).await
+    }
+
+    async fn await_clients(&self) -> Result<(), Error> {
+        let new = &self.new;
+        let rows = new.retry(&|until| new.store.store().list(None, 1, until)).await?;
+        if !rows.is_empty() {
+            sleep(DECLARATION_LIFETIME).await;
+        }
+        Ok(())
+    }
+
+    async fn register(&self, choice: Choice) -> Result<(), Error> {
+        let tag = choice.tag();
+        self.new.open_entry(Kind::Registered, &name_of(tag), tag).await?;
+
+        // The tag alone would also admit a copy whose URL differs only in its parameters.
+        let url = self.new.with_journal(|journal| journal.read_url(&choice)).await?;
+        self.new.with_journal(|journal| journal.write_url(&url)).await?;
         Ok(())
     }
 
     async fn record_nodes(&self) -> Result<(), Error> {
         let nodes = checks::poll_nodes(&self.new).await?;
+
         // Once another operator has declared skipping, a restart does need a skip.
-        let entry = self.old.with_journal(Journal::read_declarations).await?.current();
-        if entry.is_some_and(|it| it.choice.is_independent()) {
-            for (id, node) in nodes.all {
-                let (name, Some(node)) = (&name_of(id), node) else { continue };
-                self.new
-                    .with_journal(|it| it.write(Kind::Node, name, Entry::of_node(&node)))
-                    .await?;
-            }
+        let declared = self.old.with_journal(Journal::read_declarations).await?.current();
+        let has_claims = declared.is_some_and(|entry| entry.choice.is_independent());
+        if !has_claims {
+            return Ok(());
         }
+
+        for (id, node) in nodes.all {
+            let Some(node) = node else { continue };
+            let name = &name_of(id);
+            self.new
+                .with_journal(|journal| journal.write(Kind::Node, name, Entry::of_node(&node)))
+                .await?;
+        }
+        Ok(())
+    }
+
+    async fn write_heartbeat(&mut self) -> Result<(), Error> {
+        let run = self.heartbeat.tag;
+        let name = &name_of(run);
+        self.heartbeat =
+            self.new.with_journal(|journal| journal.close(Kind::Heartbeat, name, run)).await?;
         Ok(())
     }
 
     async fn has_heartbeat(&self) -> Result<bool, Error> {
         let name = &name_of(self.heartbeat.tag);
-        self.new.with_journal(|it| it.has_kept(Kind::Heartbeat, name, self.heartbeat)).await
+        self.new
+            .with_journal(|journal| journal.has_kept(Kind::Heartbeat, name, self.heartbeat))
+            .await
     }
 
     /// The evidence of a watermark store counts as complete. If it was filled from rows that have

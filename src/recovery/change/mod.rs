@@ -24,7 +24,8 @@ use crate::store::WatermarkStore;
 /// must exist, and fills it. To give up a watermark store, use [`declare_replacing`].
 ///
 /// Clients can keep running, but may be unable to reserve until the call returns. It reads every
-/// sequence and key, and waits for the cluster's disks. The catalog's timeout applies to each request.
+/// sequence and key, and waits for the cluster's disks. The catalog's timeout applies to each
+/// request.
 ///
 /// # Errors
 ///

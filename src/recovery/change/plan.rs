@@ -48,7 +48,7 @@ pub(super) enum Side {
 
 /// One step of a change. Each is safe to repeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Step {
+pub(super) enum ChangeStep {
     /// Fails unless the command has the settings that clients of this watermark store need.
     CheckSettings(Side, Choice),
     /// Fails if the restarts of the nodes cannot be seen.
@@ -125,9 +125,11 @@ pub(super) fn plan(
     recorded: &Recorded,
     wanted: Option<Declaration>,
     former: Former<Database>,
-) -> Result<Vec<Step>, Refusal> {
-    let (current, is_kept) = (recorded.current(), former == Former::Kept);
+) -> Result<Vec<ChangeStep>, Refusal> {
+    let current = recorded.current();
+    let is_kept = former == Former::Kept;
     let is_disputed = recorded.declarations.disputed().is_some();
+
     let wanted = match wanted {
         Some(wanted) => wanted,
         None if is_kept && (current.is_independent() || is_disputed) => Declaration::Independent,
@@ -138,6 +140,7 @@ pub(super) fn plan(
     if is_disputed && (wanted != Declaration::Independent || matches!(former, Former::Given(_))) {
         return Err(Refusal::Disputed);
     }
+
     let next = match wanted {
         Declaration::Independent => choose_independent(recorded, is_kept)?,
         Declaration::Skip { allows_keys } => Choice::Skip { allows_keys },
@@ -155,6 +158,7 @@ fn choose_independent(recorded: &Recorded, is_kept: bool) -> Result<Choice, Refu
         return Err(Refusal::CannotClaim);
     };
     let Some(required) = recorded.required() else { return Ok(candidate) };
+
     let is_declared = recorded.current().is_independent();
     let is_binding = is_declared || recorded.registration.is_some();
     match (has_tag, has_url) {
@@ -173,14 +177,18 @@ fn find_holder(
     former: Former<Database>,
 ) -> Result<Side, Refusal> {
     let Some(required) = recorded.required() else { return Ok(Side::Neither) };
-    match (former, next, recorded.new.is_some_and(|new| new.has_tag)) {
-        _ if next == required => Ok(Side::New),
-        (Former::Given(old), ..) if old.has_tag => Ok(Side::Old),
-        (Former::Given(_), ..) => Err(Refusal::WrongFormer),
-        (Former::Lost, ..) | (Former::Kept, Choice::Independent { .. }, false) => Ok(Side::Neither),
-        (Former::Kept, _, false) => Err(Refusal::WrongStore),
-        (Former::Kept, Choice::Skip { .. }, true) => Err(Refusal::StillRequired),
-        (Former::Kept, _, true) => Ok(Side::New),
+    if next == required {
+        return Ok(Side::New);
+    }
+
+    let is_in_settings = recorded.new.is_some_and(|new| new.has_tag);
+    match former {
+        Former::Given(old) if old.has_tag => Ok(Side::Old),
+        Former::Given(_) => Err(Refusal::WrongFormer),
+        Former::Kept if is_in_settings && next.is_skip() => Err(Refusal::StillRequired),
+        Former::Kept if is_in_settings => Ok(Side::New),
+        Former::Kept if !next.is_independent() => Err(Refusal::WrongStore),
+        Former::Kept | Former::Lost => Ok(Side::Neither),
     }
 }
 
@@ -196,102 +204,139 @@ struct Transition<'a> {
 }
 
 impl Transition<'_> {
-    fn steps(&self) -> Vec<Step> {
-        let Self { recorded, current, next, holder, is_kept, has_old } = *self;
+    fn steps(&self) -> Vec<ChangeStep> {
+        let mut steps = self.checks();
+        steps.extend(self.handover());
+        self.add_declaration(&mut steps);
+        steps
+    }
+
+    /// Returns the steps that can refuse the change before the handover begins.
+    fn checks(&self) -> Vec<ChangeStep> {
+        let Self { recorded, current, next, holder, has_old, .. } = *self;
         let mut steps = Vec::new();
-        if let Some(required) = recorded.required().filter(|_| holder != Side::Neither) {
-            steps.push(Step::CheckSettings(holder, required));
+        if holder != Side::Neither
+            && let Some(required) = recorded.required()
+        {
+            steps.push(ChangeStep::CheckSettings(holder, required));
         }
         if next.is_skip() {
-            steps.push(Step::CheckNodes);
+            steps.push(ChangeStep::CheckNodes);
         }
         if has_old && !current.is_independent() {
             // Its evidence may be incomplete, so only a recovery may act on it.
-            steps.extend([Step::Watch(current.declaration()), Step::CheckNoLoss(Side::Old)]);
-        }
-        steps.extend(self.handover());
-
-        // A removal is always written again, because hosts may have entries that the store has lost.
-        let is_removal = !is_kept && !next.is_independent();
-        let entry = recorded.declarations.current();
-        let decides = is_removal || entry.is_none_or(|it| it.is_suspended || it.choice != next);
-        if decides {
-            let side = if current.is_independent() { holder } else { Side::Neither };
-            steps.push(Step::Decide(side, next));
-        }
-        if is_removal {
-            steps.push(Step::Unregister);
-        }
-        steps.push(Step::Spread);
-        if next != current && !steps.iter().any(|step| matches!(step, Step::Suspend(_))) {
-            steps.push(Step::AwaitClients);
-        }
-        if next.is_independent() {
-            steps.push(Step::Reconcile);
-            if current == Choice::None {
-                steps.push(Step::StopIfRestored);
-            }
-        }
-        let is_routine = is_kept && next.is_independent() && recorded.declarations.store == entry;
-        if decides || !is_routine {
-            // A crash before the watch began may have lost the declaration.
-            let watched = if next.is_skip() { next.declaration() } else { Declaration::None };
-            steps.extend([Step::Watch(watched), Step::Spread, Step::AwaitDisk]);
+            steps.extend([
+                ChangeStep::Watch(current.declaration()),
+                ChangeStep::CheckNoLoss(Side::Old),
+            ]);
         }
         steps
     }
 
+    /// Appends the steps that declare the next protection and make that durable.
+    fn add_declaration(&self, steps: &mut Vec<ChangeStep>) {
+        let Self { recorded, current, next, holder, is_kept, .. } = *self;
+
+        // A removal is always written again, because hosts may have entries that the store has
+        // lost.
+        let is_removal = !is_kept && !next.is_independent();
+        let entry = recorded.declarations.current();
+        let decides =
+            is_removal || entry.is_none_or(|entry| entry.is_suspended || entry.choice != next);
+        if decides {
+            let side = if current.is_independent() { holder } else { Side::Neither };
+            steps.push(ChangeStep::Decide(side, next));
+        }
+        if is_removal {
+            steps.push(ChangeStep::Unregister);
+        }
+        steps.push(ChangeStep::Spread);
+
+        // A suspension has already waited for the clients.
+        let suspends = steps.iter().any(|step| matches!(step, ChangeStep::Suspend(_)));
+        if next != current && !suspends {
+            steps.push(ChangeStep::AwaitClients);
+        }
+        if next.is_independent() {
+            steps.push(ChangeStep::Reconcile);
+            if current == Choice::None {
+                steps.push(ChangeStep::StopIfRestored);
+            }
+        }
+
+        let is_routine = is_kept && next.is_independent() && recorded.declarations.store == entry;
+        if decides || !is_routine {
+            // A crash before the watch began may have lost the declaration.
+            let watched = if next.is_skip() { next.declaration() } else { Declaration::None };
+            steps.extend([ChangeStep::Watch(watched), ChangeStep::Spread, ChangeStep::AwaitDisk]);
+        }
+    }
+
     /// Returns the steps after which the next protection covers the IDs of the current one.
-    fn handover(&self) -> Vec<Step> {
+    fn handover(&self) -> Vec<ChangeStep> {
         use Choice::{Independent, Skip};
         let Self { recorded, current, next, holder, is_kept, .. } = *self;
-        let (register, watch) = (Step::Register(next), Step::Watch(current.declaration()));
+        let register = ChangeStep::Register(next);
+        let watch = ChangeStep::Watch(current.declaration());
+
         // Claims would repair a row from incomplete evidence, and so end its stop. What a disputing
         // watermark store has beyond the rows was claimed, and can be repaired.
         let is_disputed = recorded.declarations.disputed().is_some();
-        let check = Step::CheckNoLoss(if is_disputed { Side::Neither } else { Side::New });
+        let check = ChangeStep::CheckNoLoss(if is_disputed { Side::Neither } else { Side::New });
+
         match (current, next) {
             _ if current == next => Vec::new(),
-            (Choice::None, Independent { .. }) => vec![Step::WriteHeartbeat, check, register],
+            (Choice::None, Independent { .. }) => vec![ChangeStep::WriteHeartbeat, check, register],
             (Skip { .. }, Independent { .. }) => vec![
                 watch,
-                Step::WriteHeartbeat,
+                ChangeStep::WriteHeartbeat,
                 check,
                 register,
-                Step::Suspend(Side::Neither),
-                Step::AwaitDisk,
+                ChangeStep::Suspend(Side::Neither),
+                ChangeStep::AwaitDisk,
                 check,
-                Step::Fill,
-                Step::StopIfRestored,
+                ChangeStep::Fill,
+                ChangeStep::StopIfRestored,
             ],
             // The database has lost its contents, so its clients are refused already.
             (Independent { .. }, Independent { .. }) if is_kept => vec![register],
             (Independent { .. }, Independent { .. }) if holder == Side::Neither => {
-                vec![register, Step::Suspend(holder)]
+                vec![register, ChangeStep::Suspend(holder)]
             }
             (Independent { .. }, Independent { .. }) => {
-                vec![register, Step::Suspend(holder), Step::Copy(next)]
+                vec![register, ChangeStep::Suspend(holder), ChangeStep::Copy(next)]
             }
             (Independent { .. }, _) => self.end_of_claims(),
-            (Skip { .. }, Choice::None) => vec![watch, Step::AwaitDisk],
+            (Skip { .. }, Choice::None) => vec![watch, ChangeStep::AwaitDisk],
             (Choice::None, _) | (Skip { .. }, Skip { .. }) => Vec::new(),
         }
     }
 
-    fn end_of_claims(&self) -> Vec<Step> {
+    fn end_of_claims(&self) -> Vec<ChangeStep> {
+        let can_repair = self.holder != Side::Neither;
+        let mut steps = Vec::new();
+
         // The first repair finds any obstacle before the clients are affected.
-        let repair = (self.holder != Side::Neither).then_some(Step::Repair(self.holder));
-        let steps = [
-            repair,
-            (self.next == Choice::Skip { allows_keys: false }).then_some(Step::CheckKeys),
-            (self.next.is_skip() && repair.is_some()).then_some(Step::RecordNodes),
-            Some(Step::Watch(self.next.declaration())),
-            Some(Step::Suspend(self.holder)),
-            Some(Step::WriteHeartbeat),
-            repair,
-            Some(Step::AwaitDisk),
-            Some(Step::CheckNotRestored),
-        ];
-        steps.into_iter().flatten().collect()
+        if can_repair {
+            steps.push(ChangeStep::Repair(self.holder));
+        }
+        if matches!(self.next, Choice::Skip { allows_keys: false }) {
+            steps.push(ChangeStep::CheckKeys);
+        }
+        if can_repair && self.next.is_skip() {
+            steps.push(ChangeStep::RecordNodes);
+        }
+
+        // After the suspension, no client claims, so the second repair covers every issued ID.
+        steps.extend([
+            ChangeStep::Watch(self.next.declaration()),
+            ChangeStep::Suspend(self.holder),
+            ChangeStep::WriteHeartbeat,
+        ]);
+        if can_repair {
+            steps.push(ChangeStep::Repair(self.holder));
+        }
+        steps.extend([ChangeStep::AwaitDisk, ChangeStep::CheckNotRestored]);
+        steps
     }
 }

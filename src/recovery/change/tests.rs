@@ -1,6 +1,6 @@
 //! Checks the invariants of the state machine for every combination of records and request.
 
-use super::plan::{Database, Former, Recorded, Refusal, Side, Step, plan};
+use super::plan::{ChangeStep, Database, Former, Recorded, Refusal, Side, plan};
 use crate::evidence::{Choice, Declaration, DeclarationEntry, Declarations};
 
 const FIRST: Choice = Choice::Independent { url_checksum: 1, id: 1 };
@@ -17,7 +17,7 @@ struct Case {
     recorded: Recorded,
     wanted: Option<Declaration>,
     former: Former<Database>,
-    result: Result<Vec<Step>, Refusal>,
+    result: Result<Vec<ChangeStep>, Refusal>,
 }
 
 impl Case {
@@ -25,7 +25,7 @@ impl Case {
         Self { recorded, wanted, former, result: plan(&recorded, wanted, former) }
     }
 
-    fn steps(&self) -> &[Step] {
+    fn steps(&self) -> &[ChangeStep] {
         self.result.as_deref().unwrap_or_default()
     }
 
@@ -35,7 +35,7 @@ impl Case {
 
     fn decision(&self) -> Option<(Side, Choice)> {
         self.steps().iter().find_map(|step| match *step {
-            Step::Decide(side, choice) => Some((side, choice)),
+            ChangeStep::Decide(side, choice) => Some((side, choice)),
             _ => None,
         })
     }
@@ -53,15 +53,15 @@ impl Case {
         }
     }
 
-    /// Returns whether the operator calls that store lost, or is refilling an empty one at its URL.
+    /// Returns whether the operator calls that store lost, or is filling an empty one at its URL.
     fn is_lost(&self) -> bool {
         let is_empty = self.recorded.new.is_some_and(|new| new.has_url && !new.has_tag);
-        let is_refill = self.former == Former::Kept && is_empty && self.next().is_independent();
-        self.former == Former::Lost || is_refill
+        let is_emptied = self.former == Former::Kept && is_empty && self.next().is_independent();
+        self.former == Former::Lost || is_emptied
     }
 
     #[track_caller]
-    fn assert_order(&self, expected: &[Step]) {
+    fn assert_order(&self, expected: &[ChangeStep]) {
         let mut steps = self.steps().iter();
         assert!(expected.iter().all(|it| steps.any(|step| step == it)), "{expected:?}: {self:#?}");
     }
@@ -129,12 +129,16 @@ fn an_accepted_request_ends_with_its_protection_everywhere_and_on_disk() {
     for_all(applies, |case| {
         assert_eq!(Some(case.next().declaration()), case.wanted, "{case:#?}");
         if let Some((side, next)) = case.decision() {
-            case.assert_order(&[Step::Decide(side, next), Step::Spread, Step::AwaitDisk]);
+            case.assert_order(&[
+                ChangeStep::Decide(side, next),
+                ChangeStep::Spread,
+                ChangeStep::AwaitDisk,
+            ]);
         } else {
             assert!(!case.recorded.declarations.current().unwrap().is_suspended, "{case:#?}");
         }
         if case.next().is_independent() {
-            case.assert_order(&[Step::Spread, Step::Reconcile]);
+            case.assert_order(&[ChangeStep::Spread, ChangeStep::Reconcile]);
         }
     });
 }
@@ -146,11 +150,15 @@ fn every_step_has_what_it_needs() {
         let mut is_watching = false;
         for &step in case.steps() {
             match step {
-                Step::Watch(_) => is_watching = true,
-                Step::AwaitDisk => assert!(std::mem::take(&mut is_watching), "{case:#?}"),
-                Step::StopIfRestored => case.assert_order(&[Step::WriteHeartbeat, step]),
-                Step::Decide(_, CANDIDATE) => case.assert_order(&[Step::Register(CANDIDATE), step]),
-                Step::Copy(_) => {
+                ChangeStep::Watch(_) => is_watching = true,
+                ChangeStep::AwaitDisk => assert!(std::mem::take(&mut is_watching), "{case:#?}"),
+                ChangeStep::StopIfRestored => {
+                    case.assert_order(&[ChangeStep::WriteHeartbeat, step]);
+                }
+                ChangeStep::Decide(_, CANDIDATE) => {
+                    case.assert_order(&[ChangeStep::Register(CANDIDATE), step]);
+                }
+                ChangeStep::Copy(_) => {
                     assert!(case.has_tag(Side::Old) && case.recorded.new.is_some(), "{case:#?}");
                 }
                 _ => {}
@@ -166,23 +174,25 @@ fn claims_end_only_in_the_old_database_and_after_its_evidence_is_taken_over() {
     for_all(applies, |case| {
         let (side, next) = case.decision().unwrap();
         assert!(case.has_tag(side), "{case:#?}");
-        let (check, suspend) = (Step::CheckSettings(side, case.current()), Step::Suspend(side));
-        let (watch, decide) = (Step::Watch(next.declaration()), Step::Decide(side, next));
+        let (check, suspend) =
+            (ChangeStep::CheckSettings(side, case.current()), ChangeStep::Suspend(side));
+        let (watch, decide) =
+            (ChangeStep::Watch(next.declaration()), ChangeStep::Decide(side, next));
         if next.is_independent() {
-            case.assert_order(&[check, suspend, Step::Copy(next), decide]);
+            case.assert_order(&[check, suspend, ChangeStep::Copy(next), decide]);
         } else {
             case.assert_order(&[
-                Step::WriteHeartbeat,
-                Step::Repair(side),
-                Step::CheckNotRestored,
+                ChangeStep::WriteHeartbeat,
+                ChangeStep::Repair(side),
+                ChangeStep::CheckNotRestored,
                 decide,
             ]);
             case.assert_order(&[
                 check,
                 watch,
                 suspend,
-                Step::Repair(side),
-                Step::AwaitDisk,
+                ChangeStep::Repair(side),
+                ChangeStep::AwaitDisk,
                 decide,
             ]);
         }
@@ -197,13 +207,13 @@ fn a_registered_database_is_given_up_only_if_it_shows_no_loss() {
         let is_replaced = case.next().is_independent() && !case.has_tag(Side::New);
         is_registered
             && !case.is_lost()
-            && (is_replaced || case.steps().contains(&Step::Unregister))
+            && (is_replaced || case.steps().contains(&ChangeStep::Unregister))
     };
     for_all(applies, |case| {
         assert!(case.has_tag(Side::Old), "{case:#?}");
         case.assert_order(&[
-            Step::CheckNoLoss(Side::Old),
-            Step::Decide(Side::Neither, case.next()),
+            ChangeStep::CheckNoLoss(Side::Old),
+            ChangeStep::Decide(Side::Neither, case.next()),
         ]);
     });
 }
@@ -212,18 +222,22 @@ fn a_registered_database_is_given_up_only_if_it_shows_no_loss() {
 fn a_repeated_removal_does_not_discard_evidence_of_a_loss() {
     let applies = |case: &Case| {
         let has_old = matches!(case.former, Former::Given(_));
-        has_old && !case.current().is_independent() && case.steps().contains(&Step::Unregister)
+        has_old
+            && !case.current().is_independent()
+            && case.steps().contains(&ChangeStep::Unregister)
     };
-    for_all(applies, |case| case.assert_order(&[Step::CheckNoLoss(Side::Old), Step::Unregister]));
+    for_all(applies, |case| {
+        case.assert_order(&[ChangeStep::CheckNoLoss(Side::Old), ChangeStep::Unregister]);
+    });
 }
 
 #[test]
 fn skipping_ends_only_after_the_due_skips_are_on_disk() {
     let applies = |case: &Case| case.current().is_skip() && !case.next().is_skip();
     for_all(applies, |case| {
-        let mut expected = vec![Step::Watch(case.current().declaration())];
-        expected.extend(case.next().is_independent().then_some(Step::Suspend(Side::Neither)));
-        expected.extend([Step::AwaitDisk, Step::Decide(Side::Neither, case.next())]);
+        let mut expected = vec![ChangeStep::Watch(case.current().declaration())];
+        expected.extend(case.next().is_independent().then_some(ChangeStep::Suspend(Side::Neither)));
+        expected.extend([ChangeStep::AwaitDisk, ChangeStep::Decide(Side::Neither, case.next())]);
         case.assert_order(&expected);
     });
 }
@@ -234,13 +248,15 @@ fn no_change_ends_a_stop() {
     for_all(applies, |case| {
         // Each of these steps repairs rows, or lets clients do so.
         let first = case.steps().iter().find(|step| match step {
-            Step::Decide(_, next) => next.is_independent(),
-            step => matches!(step, Step::Repair(_) | Step::Fill | Step::Reconcile),
+            ChangeStep::Decide(_, next) => next.is_independent(),
+            step => {
+                matches!(step, ChangeStep::Repair(_) | ChangeStep::Fill | ChangeStep::Reconcile)
+            }
         });
         let Some(&first) = first else { return };
         let side = case.recorded.declarations.disputed().map_or(Side::New, |_| Side::Neither);
-        let check = Step::CheckNoLoss(side);
-        case.assert_order(&[Step::WriteHeartbeat, check, first, Step::StopIfRestored]);
+        let check = ChangeStep::CheckNoLoss(side);
+        case.assert_order(&[ChangeStep::WriteHeartbeat, check, first, ChangeStep::StopIfRestored]);
     });
 }
 
@@ -266,7 +282,8 @@ fn a_dispute_ends_only_with_claims() {
 
 #[test]
 fn a_suspended_change_can_be_repeated_or_canceled() {
-    let applies = |case: &Case| case.steps().iter().any(|step| matches!(step, Step::Suspend(_)));
+    let applies =
+        |case: &Case| case.steps().iter().any(|step| matches!(step, ChangeStep::Suspend(_)));
     for_all(applies, |case| {
         let (mut recorded, choice) = (case.recorded, case.current());
         recorded.declarations.store =
@@ -281,7 +298,8 @@ fn a_suspended_change_can_be_repeated_or_canceled() {
         let canceled = Case::new(recorded, Some(choice.declaration()), Former::Kept);
         let side = if choice.is_skip() { Side::Neither } else { Side::New };
         assert_eq!(canceled.decision(), Some((side, choice)), "{canceled:#?}");
-        let is_change = |it: &Step| matches!(it, Step::Register(_) | Step::Unregister);
+        let is_change =
+            |it: &ChangeStep| matches!(it, ChangeStep::Register(_) | ChangeStep::Unregister);
         assert!(!canceled.steps().iter().any(is_change), "{canceled:#?}");
     });
 }

@@ -70,17 +70,23 @@ impl Comparisons {
         self.has_job.notify_one();
     }
 
-    /// Takes a [step](Standing::step) after a heartbeat, and returns the entry to write.
-    pub(super) fn step(&self, client: Uuid, entry: Entry) -> Option<Entry> {
-        let (mut state, now) = (lock(&self.state), Instant::now());
-        let (before, (after, write)) = (state.standing, state.standing.step(client, entry, now));
-        (state.standing, state.is_alone) = (after, false);
-        state.job = Some(match (before, after) {
-            // The wait has lasted for `MIN_RESTART`.
-            (Standing::Waiting(_), Standing::Comparing) => Job::Compare(now),
-            (Standing::Waiting(_), Standing::Complete(_)) => Job::ExamineHost,
+    /// Updates the [standing](Standing::after_heartbeat), and returns the entry to write.
+    pub(super) fn after_heartbeat(&self, client: Uuid, entry: Entry) -> Option<Entry> {
+        let mut state = lock(&self.state);
+        let now = Instant::now();
+
+        let was_waiting = matches!(state.standing, Standing::Waiting(_));
+        let (standing, write) = state.standing.after_heartbeat(client, entry, now);
+        state.standing = standing;
+        state.is_alone = false;
+
+        let job = match standing {
+            // The wait has lasted for `MIN_RESTART`, so the comparison need not wait again.
+            Standing::Comparing if was_waiting => Job::Compare(now),
+            Standing::Complete(_) if was_waiting => Job::ExamineHost,
             _ => return write,
-        });
+        };
+        state.job = Some(job);
         self.has_job.notify_one();
         write
     }

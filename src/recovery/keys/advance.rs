@@ -66,7 +66,7 @@ impl KeyAdvance {
     /// Returns the number of IDs between two values if it needs confirmation (S12).
     pub(super) fn large_jump(self, definition: &Definition, from: i64, to: i64) -> Option<u64> {
         let to = definition.furthest(from, to);
-        let ids = definition.remaining(from).saturating_sub(definition.remaining(to));
+        let ids = definition.ids_between(from, to);
         (ids > definition.max_unconfirmed_jump(from).max(self.max_jump)).then_some(ids)
     }
 
@@ -89,12 +89,17 @@ impl KeyAdvance {
         let read = keys.read(&key, self.mode == Mode::Report).await?;
         let from = read.row.timestamp.value;
         let before = (!read.row.is_absent_key()).then_some(from);
+
         // Adding the margin only to a key that is behind makes this idempotent.
         let lost = definition.align(evidence).filter(|id| definition.is_beyond(*id, from));
-        let base = lost.or(self.all_keys.then_some(from));
+        let base = match lost {
+            None if self.all_keys => Some(from),
+            lost => lost,
+        };
         let skip = |id| definition.ids_after(id, self.margin).map_or(id, |ids| ids.last());
         let mut after = base.map_or(from, skip);
         let is_exhausted = base.is_some_and(|id| definition.remaining(id) < self.margin);
+
         if after == from {
             // This moves nothing, but gives the key the watermarks that it lacks (S18).
             if self.mode == Mode::Advance && !definition.is_beyond(from, definition.end()) {
@@ -105,17 +110,19 @@ impl KeyAdvance {
         if let Some(ids) = self.large_jump(&definition, from, after) {
             return Ok(Outcome::LargeJump(key, ids));
         }
+
         match self.mode {
             Mode::Advance => {
                 after = read.advance(Advance::above(after).max_jump(u64::MAX)).await?.after;
             }
             Mode::Publish => {
-                let (operation, row) =
-                    (read.operation, Row { timestamp: after.into(), ..read.row });
+                let row = Row { timestamp: after.into(), ..read.row };
+                let operation = read.operation;
                 operation.protocol.raise_watermarks(&row, operation.deadline).await?;
             }
             Mode::Report => {}
         }
+
         let change = KeyChange { key, before, evidence, after };
         Ok(Outcome::Changed { change, is_lost: lost.is_some(), is_exhausted })
     }

@@ -44,11 +44,13 @@ pub async fn compare_keys(catalog: &Catalog, evidence: &mut Evidence) -> Result<
     let Some(definition) = evidence.definition.filter(|_| evidence.is_per_key) else {
         return Err(Error::NotPerKey { sequence: name.clone() });
     };
+
     let mut values = KeyValues::new(definition)?;
     read_key_watermarks(catalog, evidence, &mut values, &mut |_, _| ()).await?;
     let keys = catalog.keys_unchecked(name, values.definition).await?;
     let report = values.check(&keys, KeyAdvance::default().max_jump(u64::MAX), |_, _| ()).await?;
     evidence.are_keys_independent = values.is_independent;
+
     if report.outdated() == 0 {
         // Keys have no reservation records, so only the watermarks matter.
         let failures = evidence.unreadable.iter().cloned().filter_map(|unreadable| {
@@ -72,6 +74,7 @@ impl KeyRecovery {
         let ignore_unreadable = options.ignore_unreadable;
         let mut this = Self { catalog, plan, values, advance: None, ignore_unreadable };
         let Self { catalog, plan: Plan { evidence, target, .. }, values, .. } = &mut this;
+
         let is_skipped_as_dropped = evidence.is_per_key && evidence.is_dropped();
         if target.is_none() && !is_skipped_as_dropped {
             return Ok(this);
@@ -79,9 +82,11 @@ impl KeyRecovery {
         if evidence.definition != Some(values.definition) {
             return Err(invalid("the key values were collected for another definition"));
         }
+
         read_key_watermarks(catalog, evidence, values, on_progress).await?;
         let keys = catalog.keys_unchecked(&evidence.name, values.definition).await?;
         values.compare(&keys, on_progress).await?;
+
         evidence.definition = Some(values.definition);
         evidence.has_key_values = values.has_supplied;
         evidence.has_saved_keys = values.has_saved;
@@ -110,15 +115,20 @@ impl KeyRecovery {
         let margin = plan.evidence.key_margin(values.definition, options);
         let mut advance = KeyAdvance::default().max_jump(options.max_jump).margin(margin);
         advance.all_keys = options.all_keys || options.is_in_doubt;
+
         let mut report = plan.keys.take();
-        if checked.is_none_or(|old| (old.margin, old.all_keys) != (margin, advance.all_keys)) {
+        let is_report_current =
+            checked.is_some_and(|old| old.margin == margin && old.all_keys == advance.all_keys);
+        if !is_report_current {
             let keys = catalog.keys_unchecked(&plan.evidence.name, values.definition).await?;
             if advance.all_keys {
                 values.add_stored(&keys, on_progress).await?;
             }
             report = Some(values.advance(&keys, advance.dry_run(true), on_progress).await?);
         }
-        (*plan, *checked) = (Plan::new(plan.evidence.clone(), report, options), Some(advance));
+
+        *plan = Plan::new(plan.evidence.clone(), report, options);
+        *checked = Some(advance);
         Ok(())
     }
 
@@ -145,6 +155,7 @@ impl KeyRecovery {
         let Self { catalog, plan, values, advance, ignore_unreadable } = self;
         let Some(target) = plan.approved_target()? else { return Ok(()) };
         let keys = catalog.keys_unchecked(&plan.evidence.name, target.definition).await?;
+
         if plan.action == Action::Advance && plan.is_behind() {
             parent::stop_keys(catalog, plan).await?;
         }
@@ -152,6 +163,7 @@ impl KeyRecovery {
         if report.failed > 0 && !*ignore_unreadable {
             return Err(plan.blocked(Concern::KeysFailed(report.failed)));
         }
+
         parent::recover(catalog, plan, target).await?;
         plan.keys = Some(report);
         Ok(())
@@ -163,6 +175,7 @@ impl KeyRecovery {
     pub async fn publish(&mut self, on_progress: &mut Progress<'_>) -> Result<(), Error> {
         let Self { catalog, plan, values, .. } = self;
         apply::publish(catalog, plan).await?;
+
         if plan.keys.as_ref().is_some_and(|keys| keys.outdated() + keys.failed > 0) {
             let keys = catalog.keys_unchecked(&plan.evidence.name, values.definition).await?;
             parent::link_instances(catalog, plan).await?;
@@ -171,6 +184,7 @@ impl KeyRecovery {
             if report.outdated() > 0 {
                 parent::stop_keys(catalog, plan).await?;
             }
+
             // No confirmation is needed here, so only the keys that failed just now are left out.
             plan.blockers.retain(|blocker| !matches!(blocker, Concern::KeysFailed(_)));
             if report.failed > 0 && !self.ignore_unreadable {

@@ -4,7 +4,7 @@ use futures_util::{StreamExt as _, stream};
 
 use super::Progress;
 use super::advance::KeyAdvance;
-use super::table::{Entry, KeyTable};
+use super::table::{Entry, KeyTable, Lacking};
 use crate::catalog::KeyCatalog;
 use crate::error::{Error, invalid};
 use crate::recovery::KeyReport;
@@ -108,9 +108,10 @@ impl KeyValues {
         let merged = known.map_or(new, |known| {
             let value = self.definition.furthest(known.value, new.value);
             let is_independent =
-                [known, new].iter().any(|it| it.is_independent && it.value == value);
+                [known, new].iter().any(|entry| entry.is_independent && entry.value == value);
             Entry { value, is_supplied: known.is_supplied || new.is_supplied, is_independent }
         });
+
         if known != Some(merged) {
             self.table.set(key, merged)?;
         }
@@ -147,31 +148,38 @@ impl KeyValues {
         on_progress: &mut Progress<'_>,
     ) -> Result<(), Error> {
         let mut scan = keys.scan();
-        let (mut unlisted, mut not_independent) = (0, 0);
+        let mut discarded = Lacking::default();
         while let Some(page) = scan.next_rows().await? {
             for (key, row) in page {
                 let entry = self.table.get(&key)?;
                 // A key that the caller's values lack may be spelled differently there.
                 let is_known = entry.is_some_and(|entry| entry.is_supplied || !self.has_supplied);
                 self.findings.unchecked += u64::from(!is_known);
-                let is_current = |entry: Entry| {
-                    let is_ahead =
-                        |row: &Row| self.definition.is_beyond(entry.value, row.timestamp.value);
-                    row.as_ref().is_ok_and(|row| !is_ahead(row))
+
+                // A corrupt row keeps its entry too, so that advancing it reports the problem.
+                let may_be_behind = match (entry, row) {
+                    (Some(entry), Ok(row)) => {
+                        self.definition.is_beyond(entry.value, row.timestamp.value)
+                    }
+                    (Some(_), Err(_)) => true,
+                    (None, _) => false,
                 };
-                if entry.is_none_or(is_current) {
-                    let Entry { is_supplied, is_independent, .. } = entry.unwrap_or_default();
-                    unlisted += u64::from(!is_supplied);
-                    not_independent += u64::from(!is_independent);
-                    self.current += u64::from(entry.is_some());
-                    self.table.remove(&key)?;
+                if may_be_behind {
+                    continue;
                 }
+
+                let Entry { is_supplied, is_independent, .. } = entry.unwrap_or_default();
+                discarded.from_caller += u64::from(!is_supplied);
+                discarded.in_watermark_store += u64::from(!is_independent);
+                self.current += u64::from(entry.is_some());
+                self.table.remove(&key)?;
             }
             on_progress(self.current, self.total);
         }
-        let (not_supplied, lost_not_independent) = self.table.count_lacking()?;
-        self.findings.unlisted = unlisted + not_supplied;
-        self.is_independent = not_independent + lost_not_independent == 0;
+
+        let kept = self.table.count_lacking()?;
+        self.findings.unlisted = discarded.from_caller + kept.from_caller;
+        self.is_independent = discarded.in_watermark_store + kept.in_watermark_store == 0;
         Ok(())
     }
 
@@ -183,7 +191,9 @@ impl KeyValues {
     ) -> Result<Option<String>, Error> {
         // The keys that `compare` has discarded are counted again.
         self.total -= std::mem::take(&mut self.current);
-        let (mut scan, mut corrupt) = (keys.scan(), None);
+
+        let mut scan = keys.scan();
+        let mut corrupt = None;
         while let Some(page) = scan.next_rows().await? {
             for (key, row) in page {
                 match row {
@@ -213,17 +223,20 @@ impl KeyValues {
     ) -> Result<KeyReport, Error> {
         let Self { total, current: mut done, definition, .. } = *self;
         let mut report = KeyReport { total, ..self.findings.clone() };
+
         let mut after = None;
         loop {
             let mut page = self.table.page(after.as_ref())?;
             let Some((last, _)) = page.last() else { return Ok(report) };
             after = Some(last.clone());
-            // Only a backup can have such an ID.
+
+            // Only a backup can have an ID past the end, because `add` rejects one.
             for (_, id) in
                 page.extract_if(.., |(_, id)| definition.is_beyond(*id, definition.end()))
             {
                 report.out_of_bounds = Some(id);
             }
+
             let mut outcomes = stream::iter(page)
                 .map(|(key, id)| options.apply(keys, key, id))
                 .buffered(options.concurrency.into());

@@ -21,16 +21,19 @@ pub(in crate::recovery) async fn read_key_watermarks(
 ) -> Result<(), Error> {
     let related = evidence.applicable.iter().map(|found| found.watermark.instance);
     let instances = related.chain([evidence.watermarks.instance]).collect();
-    let (locations, name) = (catalog.store.locations(), &evidence.name);
+    let locations = catalog.store.locations();
+    let name = &evidence.name;
     let sources = |until| Box::pin(locations.key_sources(name, &instances, until)) as _;
     let mut sources: Vec<KeySource> = catalog.retry(&sources).await?;
-    // Otherwise a concurrent reservation could seem to have bypassed the watermark store.
+
+    // The watermark store is read last, or a concurrent reservation could seem to have bypassed it.
     sources.sort_by_key(|source| source.origin.kind == WatermarkKind::Independent);
     for source in sources {
         let origin = Source::Watermark(source.origin.clone());
         if evidence.unreadable.iter().any(|unreadable| unreadable.source == origin) {
             continue;
         }
+
         match read_source(catalog, &source, &evidence.name, values, on_progress).await? {
             Ok(count) => match evidence.key_watermarks.last_mut() {
                 Some((last, total)) if *last == source.origin => *total += count,
@@ -50,7 +53,8 @@ async fn read_source(
     values: &mut KeyValues,
     on_progress: &mut Progress<'_>,
 ) -> Result<Result<u64, StoreError>, Error> {
-    let (mut pages, mut count) = (inventory::watermarks(catalog, &**store, scope), 0);
+    let mut pages = inventory::watermarks(catalog, &**store, scope);
+    let mut count = 0;
     loop {
         let page = match pages.next().await {
             Ok(Some(page)) => page,
@@ -64,6 +68,7 @@ async fn read_source(
                 return Ok(Err(StoreError::new(StoreErrorKind::NotApplied, error.to_string())));
             }
         };
+
         for (name, watermark) in page {
             let key = name.key_of(parent).and_then(|key| Key::new(key).ok());
             let is_comparable = same_direction(&watermark.row.definition(), &values.definition);
@@ -71,6 +76,7 @@ async fn read_source(
                 let message = format!("the watermark of `{name}` describes another sequence");
                 return Ok(Err(StoreError::new(StoreErrorKind::Corrupt, message)));
             };
+
             let is_independent = origin.kind == WatermarkKind::Independent;
             values.add_watermark(&key, &watermark.row, is_independent)?;
             count += 1;

@@ -14,41 +14,56 @@ impl<I: Input> Recovery<I> {
     pub(super) async fn apply(&mut self) -> Result<(), Error> {
         let began = Instant::now();
         if self.is_unanswered {
-            for proposal in self.candidates.iter_mut().flat_map(|it| it.proposal.as_mut()) {
+            for proposal in
+                self.candidates.iter_mut().flat_map(|candidate| candidate.proposal.as_mut())
+            {
                 proposal.plan_mut().block_on(|concern| matches!(concern, Concern::Unanswered));
             }
         } else {
             self.open_margins().await?;
         }
+
         let mut candidates = std::mem::take(&mut self.candidates);
         let applied = self.apply_each(&mut candidates).await;
         self.candidates = candidates;
         applied?;
+
         if self.plans().any(|(_, plan)| plan.is_ok_and(|plan| plan.action.is_change())) {
             // S20: until they see the notices, servers may issue IDs from a lost range.
             self.wait_for_servers().await;
         }
+        self.check_result()?;
+
+        if self.has_loss() && self.omitted().next().is_none() {
+            // These hosts must not count in the next recovery.
+            self.close_hosts().await?;
+        }
+
+        let catalog = self.catalog.clone();
+        try_join(disk::await_sync(&catalog, began), self.await_skip()).await.map(drop)
+    }
+
+    /// Fails if the applied plans leave anything for the operator to do.
+    fn check_result(&self) -> Result<(), Error> {
         self.check_plans()?;
+
         let is_outdated = |plan: &&Plan| plan.evidence.was_moved && plan.action == Action::Advance;
         if let Some(plan) = self.plans().flat_map(|(_, plan)| plan).find(is_outdated) {
             return Err(transfer::behind_source(&plan.evidence.name));
         }
+
         if let Some(error) = self.catalog.notice_error()
             && self.catalog.store.store().notices().is_some()
             && !self.options.ignore_unreadable
         {
             return Err(not_notified(error.clone()));
         }
-        if self.has_loss() && self.omitted().next().is_none() {
-            // These hosts must not count in the next recovery.
-            self.close_hosts().await?;
-        }
-        let catalog = self.catalog.clone();
-        try_join(disk::await_sync(&catalog, began), self.await_skip()).await.map(drop)
+        Ok(())
     }
 
-    /// S33: waits until a skip would pass the rows, if the store skips. A skip would hide a restore, so
-    /// one that is due runs only now, and the rows must then show that no crash has undone the work.
+    /// S33: waits until a skip would pass the rows, if the store skips. A skip would hide a
+    /// restore, so one that is due runs only now, and the rows must then show that no crash has
+    /// undone the work.
     async fn await_skip(&mut self) -> Result<(), Error> {
         let catalog = self.catalog.for_recovery();
         let entered = match skipping::enter_if_declared(&catalog).await {
@@ -60,9 +75,11 @@ impl<I: Input> Recovery<I> {
         if entered.era.is_none() {
             return Ok(());
         }
+
         let plans = self.plans().flat_map(|(_, plan)| plan);
         let plans: Vec<_> = plans.filter(|plan| plan.action != Action::Skip).collect();
-        entered.leave(plans.iter().map(|it| it.evidence.name.clone()).collect()).await?;
+        entered.leave(plans.iter().map(|plan| plan.evidence.name.clone()).collect()).await?;
+
         for plan in plans {
             let Some(Target { value, definition, .. }) = plan.target else { continue };
             let is_kept = match catalog.get(&plan.evidence.name).await {
@@ -86,16 +103,18 @@ impl<I: Input> Recovery<I> {
         let mut in_doubt: Vec<_> = in_doubt.collect();
         // An open entry makes a loss count as known, so the sequences that show one come last.
         in_doubt.sort_by_key(|candidate| candidate.shows_loss());
+
         let tag = match self.margins.unfinished_recovery().filter(|_| !self.has_new_loss) {
             Some(tag) => tag,
             None => self.catalog.begin().await?.0.creation()?,
         };
         for candidate in in_doubt {
-            self.margins.set(&self.catalog, candidate, true, tag).await?;
+            self.margins.open(&self.catalog, candidate, tag).await?;
         }
         Ok(())
     }
 
+    /// Recovers the candidates. After an outage, removes those whose recovery has not finished.
     async fn apply_each(&mut self, candidates: &mut Vec<Candidate>) -> Result<(), Error> {
         // Keys can take long, so everything that must stop does so first.
         let mut timeouts = Timeouts::default();
@@ -104,31 +123,41 @@ impl<I: Input> Recovery<I> {
             let stopped = stop(&self.catalog, candidate).await;
             let outage = timeouts.check(stopped.as_ref().err());
             candidate.keep_error(stopped);
-            outage.inspect_err(|_| candidates.clear())?;
+            if outage.is_err() {
+                candidates.clear();
+                return outage;
+            }
         }
+
         // Undoing a move lets clients create sequences again, so it comes last.
-        candidates.sort_by_key(|it| {
-            (it.undoes_move(), it.plan().is_ok_and(|plan| plan.evidence.is_per_key))
+        candidates.sort_by_key(|candidate| {
+            (candidate.undoes_move(), candidate.plan().is_ok_and(|plan| plan.evidence.is_per_key))
         });
-        let first_undo = candidates.partition_point(|it| !it.undoes_move());
+        let first_undo = candidates.partition_point(|candidate| !candidate.undoes_move());
         for index in 0..candidates.len() {
             let allowed = candidates[index].check_after(&candidates[..first_undo]);
             let candidate = &mut candidates[index];
             candidate.keep_error(allowed);
+
             let recovered = self.recover(candidate).await;
             let outage = timeouts.check(recovered.as_ref().err());
             candidate.keep_error(recovered);
-            outage.inspect_err(|_| candidates.truncate(index))?;
+            if outage.is_err() {
+                candidates.truncate(index);
+                return outage;
+            }
         }
+
         candidates.sort_by(|a, b| a.name.cmp(&b.name));
         Ok(())
     }
 
     async fn recover(&mut self, candidate: &mut Candidate) -> Result<(), Error> {
-        if !candidate.is_included() || candidate.plan().is_ok_and(|it| it.action == Action::Blocked)
-        {
+        let is_blocked = candidate.plan().is_ok_and(|plan| plan.action == Action::Blocked);
+        if !candidate.is_included() || is_blocked {
             return Ok(());
         }
+
         let Ok(proposal) = &mut candidate.proposal else { return Ok(()) };
         proposal.apply(&self.catalog, &self.input).await?;
         if let Ok(plan) = candidate.plan()
@@ -137,14 +166,16 @@ impl<I: Input> Recovery<I> {
         {
             dropped::spread(&self.catalog, plan).await?;
         }
+
         // A closed entry also lets the same command recognize its repetition.
         let has_used_margin = candidate.options.margin > Some(0)
             && candidate.plan().is_ok_and(|plan| plan.action.is_change());
         let was_open = self.margins.is_open(&candidate.name);
         if was_open || has_used_margin {
             let tag = self.margins.tag(&candidate.name).unwrap_or_default();
-            self.margins.set(&self.catalog, candidate, false, tag).await?;
+            self.margins.close(&self.catalog, candidate, tag).await?;
         }
+
         // S20: the earlier notice came while the entry still stopped the sequence.
         if was_open && let Err(error) = self.catalog.post(NoticeKind::Change, &candidate.name).await
         {
@@ -154,7 +185,8 @@ impl<I: Input> Recovery<I> {
     }
 
     pub(super) async fn publish_all(&mut self) -> Result<(), Error> {
-        let (mut timeouts, began) = (Timeouts::default(), Instant::now());
+        let began = Instant::now();
+        let mut timeouts = Timeouts::default();
         for candidate in &mut self.candidates {
             let published = match &mut candidate.proposal {
                 Ok(Proposal::Row(plan)) => apply::publish(&self.catalog, plan).await,
@@ -164,10 +196,12 @@ impl<I: Input> Recovery<I> {
             let outage = timeouts.check(published.as_ref().err());
             candidate.keep_error(published);
             outage?;
+
             if let Ok(proposal) = &mut candidate.proposal {
                 proposal.plan_mut().blockers.retain(hides_evidence);
             }
         }
+
         self.check_plans()?;
         self.announce_host().await?;
         disk::await_sync(&self.catalog, began).await
@@ -184,15 +218,17 @@ impl<I: Input> Recovery<I> {
 async fn stop(catalog: &Catalog, candidate: &Candidate) -> Result<(), Error> {
     let Ok(plan) = candidate.plan() else { return Ok(()) };
     dropped::restore_decisions(catalog, plan).await?;
-    let is_left = !plan.evidence.is_repairable()
+
+    let stays_behind = !plan.evidence.is_repairable()
         && (!candidate.is_included() || plan.action == Action::Blocked);
     // A run that was killed may have closed the sequence's entry only on this host.
     let is_finished =
         plan.action == Action::Keep && plan.evidence.decisions().has_unpublished_recovery();
-    if is_left || is_finished {
+    if stays_behind || is_finished {
         apply::publish(catalog, plan).await?;
     }
-    if plan.is_in_doubt || (is_left && has_unsafe_keys(plan)) {
+
+    if plan.is_in_doubt || (stays_behind && has_unsafe_keys(plan)) {
         parent::stop_keys(catalog, plan).await?;
     }
     Ok(())

@@ -38,6 +38,7 @@ impl Proposal {
         let Some(definition) = evidence.definition.filter(|_| evidence.is_per_key) else {
             return Ok(Ok(Self::Row(Box::new(plan))));
         };
+
         let mut values = KeyValues::new(definition)?;
         evidence.add(input.keys(name, &mut values)?);
         let keys =
@@ -52,13 +53,16 @@ impl Proposal {
         input: &mut impl Input,
     ) -> Result<Plan, Error> {
         let mut plan = catalog.plan_recovery(name, options).await?;
+
         // A key that has no row must not be restored as an ordinary sequence. The watermarks of
         // other tables may yet show that the name belongs to a dropped one.
-        if let Some((parent, _)) = Key::split(name.as_str())
-            && !plan.stays_dropped
-            && !plan.blockers.iter().any(|it| matches!(it, Concern::ForeignWatermark(_)))
-            && let (None, None, Ok(parent)) =
-                (plan.evidence.row, plan.evidence.creation, SequenceName::new(parent))
+        let is_unknown = plan.evidence.row.is_none() && plan.evidence.creation.is_none();
+        let may_be_dropped = plan.stays_dropped
+            || plan.blockers.iter().any(|blocker| matches!(blocker, Concern::ForeignWatermark(_)));
+        if is_unknown
+            && !may_be_dropped
+            && let Some((parent, _)) = Key::split(name.as_str())
+            && let Ok(parent) = SequenceName::new(parent)
             && catalog.is_per_key(parent).await?
         {
             return Err(Error::IsKey { name: name.clone() });
@@ -107,18 +111,20 @@ impl Candidate {
 
     /// Returns whether the store has lost writes to this sequence.
     pub(super) fn shows_loss(&self) -> bool {
-        self.plan().is_ok_and(|plan| {
-            let evidence = &plan.evidence;
-            let is_stored =
-                |source: &Source| matches!(source, Source::Watermark(_) | Source::Records);
-            // An unconfirmed jump or an impossible ID from the operator is probably a mistake.
-            let is_suspect =
-                |it: &Concern| matches!(it, Concern::LargeJump(_) | Concern::OutOfBounds(_));
-            let is_mistake = !evidence.is_per_key && plan.blockers.iter().any(is_suspect);
-            evidence.is_awaiting_recovery()
-                || evidence.contradictions().any(|seen| is_stored(&seen.source))
-                || (plan.shows_lost_writes() && !is_mistake)
-        })
+        let Ok(plan) = self.plan() else { return false };
+        let evidence = &plan.evidence;
+
+        let is_stored = |source: &Source| matches!(source, Source::Watermark(_) | Source::Records);
+        let has_stored_proof = evidence.contradictions().any(|seen| is_stored(&seen.source));
+        if evidence.is_awaiting_recovery() || has_stored_proof {
+            return true;
+        }
+
+        // An unconfirmed jump or an impossible ID from the operator is probably a mistake.
+        let is_suspect =
+            |blocker: &Concern| matches!(blocker, Concern::LargeJump(_) | Concern::OutOfBounds(_));
+        let is_mistake = !evidence.is_per_key && plan.blockers.iter().any(is_suspect);
+        plan.shows_lost_writes() && !is_mistake
     }
 
     pub(super) fn may_be_incomplete(&self) -> bool {

@@ -7,8 +7,8 @@ use crate::recovery::options::Completeness::{Complete, Incomplete, Unstated};
 use crate::recovery::{Action, Evidence, Plan, RecoveryOptions};
 use crate::values::Definition;
 
-/// Revises a plan with the columns that have yet to be scanned. Those of a per-key sequence are only
-/// requested here, and are scanned when its keys are read.
+/// Revises a plan with the columns that have yet to be scanned. Those of a per-key sequence are
+/// only requested here, and are scanned when its keys are read.
 pub(super) async fn add(
     catalog: &Catalog,
     plan: &mut Plan,

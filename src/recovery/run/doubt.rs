@@ -13,15 +13,7 @@ impl<I: Input> Recovery<I> {
     /// Revises the plans in the light of all sequences.
     pub(super) async fn decide(&mut self) {
         let answer = self.options.answer();
-        // A loss that the watermark store does not cover shows that a client bypasses it.
-        let is_bypassed =
-            self.candidates.iter().any(|it| it.shows_loss() && it.may_be_incomplete());
-        let is_in_doubt = |candidate: &Candidate| {
-            let is_exposed = answer != Unstated || is_bypassed || candidate.may_be_incomplete();
-            let is_affected = self.has_new_loss || candidate.plan().is_ok_and(has_lost_parent);
-            candidate.options.is_in_doubt || (answer != Complete && is_affected && is_exposed)
-        };
-        let in_doubt: Vec<_> = self.candidates.iter().map(is_in_doubt).collect();
+        let in_doubt = self.find_doubt();
         let needs_consent = |(candidate, is_in_doubt): (&Candidate, &bool)| {
             *is_in_doubt && !candidate.options.is_in_doubt && candidate.would_gain_gaps()
         };
@@ -31,33 +23,58 @@ impl<I: Input> Recovery<I> {
         let mut candidates = std::mem::take(&mut self.candidates);
         for (candidate, is_in_doubt) in candidates.iter_mut().zip(in_doubt) {
             if self.is_unanswered && !candidate.options.is_in_doubt {
+                // Until the operator has answered, the plans assume that the evidence is complete.
                 candidate.options.completeness = Complete;
                 candidate.is_selected |= is_in_doubt;
             } else {
                 candidate.options.is_in_doubt = is_in_doubt;
             }
+
             if candidate.options.is_in_doubt {
                 // An unfinished recovery keeps its answer.
                 candidate.options.completeness = Incomplete;
                 candidate.options.margin.take_if(|margin| *margin == 0);
-            } else if candidate.plan().is_ok_and(is_strict) && !candidate.may_be_incomplete() {
-                candidate.options.completeness = Complete;
-            }
-            if candidate.options.is_in_doubt {
+
                 // Its own evidence may have seemed complete, so that its data was not scanned.
                 candidate.add_data(&self.catalog, &mut self.input).await;
+            } else if candidate.plan().is_ok_and(is_strict) && !candidate.may_be_incomplete() {
+                candidate.options.completeness = Complete;
             }
             candidate.revise(&self.input).await;
         }
         self.candidates = candidates;
+
         self.qualify_plans();
+    }
+
+    /// Returns, for each candidate, whether it may have lost writes that no source shows.
+    fn find_doubt(&self) -> Vec<bool> {
+        let answer = self.options.answer();
+        // A loss that the watermark store does not cover shows that a client bypasses it.
+        let is_bypassed = self
+            .candidates
+            .iter()
+            .any(|candidate| candidate.shows_loss() && candidate.may_be_incomplete());
+
+        let is_in_doubt = |candidate: &Candidate| {
+            let may_lack_evidence = match answer {
+                Complete => false,
+                Incomplete => true,
+                Unstated => is_bypassed || candidate.may_be_incomplete(),
+            };
+            let is_affected = self.has_new_loss || candidate.plan().is_ok_and(has_lost_parent);
+            candidate.options.is_in_doubt || (is_affected && may_lack_evidence)
+        };
+        self.candidates.iter().map(is_in_doubt).collect()
     }
 
     /// Adds the concerns that depend on the whole run.
     fn qualify_plans(&mut self) {
         let has_loss = self.has_loss();
         let is_settled = self.options.completeness != Unstated || self.margins.has_recent_entry();
-        for proposal in self.candidates.iter_mut().flat_map(|it| it.proposal.as_mut()) {
+
+        for proposal in self.candidates.iter_mut().flat_map(|candidate| candidate.proposal.as_mut())
+        {
             let plan = proposal.plan_mut();
             let is_unused_margin =
                 |concern: &Concern| matches!(concern, Concern::MarginNotApplied(_));
@@ -67,6 +84,7 @@ impl<I: Input> Recovery<I> {
                 // The operator expects lost writes, but no source shows any.
                 plan.block_on(is_unused_margin);
             }
+
             if self.is_unanswered && plan.action != Action::Skip {
                 plan.warnings.push(Concern::Unanswered);
             }
@@ -79,6 +97,7 @@ impl<I: Input> Recovery<I> {
             // Complete evidence makes up for a skip that automatic recovery has refused.
             return self.margins.is_unfinished(name) || self.options.answer() != Complete;
         }
+
         // A run that continues another must not move the finished sequences again.
         let tag = self.margins.tag(name);
         let is_finished = tag.is_some() && tag == self.margins.unfinished_recovery();
@@ -108,7 +127,8 @@ impl Candidate {
 }
 
 fn is_strict(plan: &Plan) -> bool {
-    !plan.evidence.is_per_key && plan.evidence.definition.is_some_and(|it| it.is_strict())
+    !plan.evidence.is_per_key
+        && plan.evidence.definition.is_some_and(|definition| definition.is_strict())
 }
 
 /// Returns whether a per-key sequence returns to service without its parent row, so that any of its

@@ -6,8 +6,7 @@ use std::time::Duration;
 use super::candidate::Candidate;
 use super::{Input, Proposal, Recovery, Timeouts};
 use crate::error::Error;
-use crate::evidence::MARGIN_IDS;
-use crate::evidence::{Entry, Kind};
+use crate::evidence::{Entry, Kind, MARGIN_IDS};
 use crate::recovery::options::Completeness::Incomplete;
 use crate::recovery::parent::KEY_MARGIN_IDS;
 use crate::recovery::{Inventory, RecoveryOptions};
@@ -17,26 +16,45 @@ use crate::values::SequenceName;
 /// The time within which a running server reacts to a notice (S20).
 const FOLLOWER_DELAY: Duration = Duration::from_secs(5);
 
+/// Whether a run asks running servers to publish their evidence, which takes writes and a wait.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::recovery) enum Servers {
+    Ask,
+    Ignore,
+}
+
+/// The result of asking running servers for their evidence.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Asked {
+    /// They have had the time to publish it.
+    Servers,
+    /// The wait is turned off, or no server can follow the store.
+    Nobody,
+}
+
 impl<I: Input> Recovery<I> {
     /// Gathers the evidence for the selected sequences and for those that an earlier run has left
     /// unfinished. Also examines all others if that shows lost writes, or if the operator says that
     /// the evidence is incomplete.
-    pub(super) async fn gather(&mut self, asks_servers: bool) -> Result<(), Error> {
+    pub(super) async fn gather(&mut self, servers: Servers) -> Result<(), Error> {
         let mut inventory = self.catalog.inventory().await?;
         let asked = if self.names.is_empty() { &inventory.names } else { &self.names };
-        if asks_servers && self.ask_servers(asked).await? {
+        if servers == Servers::Ask && self.ask_servers(asked).await? == Asked::Servers {
             // A server may have published a sequence that no other source knows.
             inventory = self.catalog.inventory().await?;
         }
+
         let mut selected = self.names.clone();
         if self.names.is_empty() {
             selected.extend(inventory.names.iter().cloned().chain(self.input.names()));
         }
+
         self.read_margins(&inventory).await?;
         // A mistyped name would otherwise stay unfinished forever.
         let is_known =
             |name: &SequenceName| inventory.names.contains(name) || selected.contains(name);
         self.margins.0.retain(|name, entry| is_known(name) || !entry.is_open);
+
         let unfinished = inventory.names.iter().filter(|name| self.margins.is_open(name));
         let first: BTreeSet<_> = unfinished.chain(&selected).cloned().collect();
         self.examine(&first, &selected, &inventory).await?;
@@ -44,7 +62,7 @@ impl<I: Input> Recovery<I> {
 
         let others: BTreeSet<_> = inventory.names.difference(&first).cloned().collect();
         if (self.has_new_loss || self.options.completeness == Incomplete) && !others.is_empty() {
-            if asks_servers {
+            if servers == Servers::Ask {
                 self.ask_servers(&others).await?;
             }
             self.examine(&others, &selected, &inventory).await?;
@@ -80,6 +98,7 @@ impl<I: Input> Recovery<I> {
         }
     }
 
+    /// Gathers the evidence for each of `names`, and adds the sequences to the candidates.
     async fn examine(
         &mut self,
         names: &BTreeSet<SequenceName>,
@@ -95,15 +114,19 @@ impl<I: Input> Recovery<I> {
             options.is_named = self.names.contains(name);
             // This is the likely result of `decide`, and saves checking the keys twice.
             options.is_in_doubt = self.is_declared_in_doubt(name);
+
             let proposal = Proposal::gather(&self.catalog, name, &options, &mut self.input).await?;
             timeouts.check(proposal.as_ref().err())?;
+
             // Another location may have an entry that the store has lost.
-            let entry =
-                proposal.as_ref().ok().and_then(|it| it.plan().evidence.decisions().margin());
-            if let Some(entry) = entry.filter(|entry| entry.is_open || self.margins.is_open(name)) {
+            if let Ok(proposal) = &proposal
+                && let Some(entry) = proposal.plan().evidence.decisions().margin()
+                && (entry.is_open || self.margins.is_open(name))
+            {
                 self.margins.0.insert(name.clone(), entry);
                 options.is_in_doubt = self.is_declared_in_doubt(name);
             }
+
             let candidate = Candidate { name: name.clone(), options, is_selected, proposal };
             if candidate.stays_in_target() && !self.margins.is_open(name) {
                 continue;
@@ -119,6 +142,8 @@ impl<I: Input> Recovery<I> {
     fn shared_options(&self) -> RecoveryOptions {
         let given = &self.options;
         RecoveryOptions {
+            // The plan compares the margin with the sequence's own default. A small one is removed
+            // here, because any margin counts as consent to a gap, and 0 as complete evidence.
             margin: given.margin.filter(|ids| *ids > MARGIN_IDS),
             is_margin_shared: true,
             key_margin: given.key_margin.or(given.margin).filter(|ids| *ids > KEY_MARGIN_IDS),
@@ -130,21 +155,21 @@ impl<I: Input> Recovery<I> {
         }
     }
 
-    /// Lets running servers publish the reservations that only they remember (S19). Returns whether
-    /// it waited for them.
-    async fn ask_servers(&self, names: &BTreeSet<SequenceName>) -> Result<bool, Error> {
+    /// Lets running servers publish the reservations that only they remember (S19).
+    async fn ask_servers(&self, names: &BTreeSet<SequenceName>) -> Result<Asked, Error> {
         if self.server_delay().is_zero() {
-            return Ok(false);
+            return Ok(Asked::Nobody);
         }
+
         for name in names {
             match self.catalog.request_evidence(name).await {
                 // Without notices, no server follows the store.
-                Err(Error::Refused { .. }) => return Ok(false),
+                Err(Error::Refused { .. }) => return Ok(Asked::Nobody),
                 result => result?,
             }
         }
         self.wait_for_servers().await;
-        Ok(true)
+        Ok(Asked::Servers)
     }
 
     pub(super) async fn wait_for_servers(&self) {

@@ -31,12 +31,16 @@ impl<I: Input> Recovery<I> {
     #[doc(hidden)]
     pub async fn hosts(&self) -> Result<Vec<Host>, Error> {
         let this = self.this_host();
-        let entries = self.list_entries(Kind::Host).await?.into_iter();
-        let others = entries.filter(|(name, entry)| entry.is_open && Some(name) != this.as_ref());
-        let mut hosts: Vec<_> = (others.map(|(name, entry)| (name, entry.age())))
-            .chain(this.clone().map(|name| (name, Duration::ZERO)))
-            .map(|(name, age)| Host { name: name.to_string(), published: Some(age) })
-            .collect();
+        let mut hosts = Vec::new();
+        for (name, entry) in self.list_entries(Kind::Host).await? {
+            if entry.is_open && Some(&name) != this.as_ref() {
+                hosts.push(Host { name: name.to_string(), published: Some(entry.age()) });
+            }
+        }
+        if let Some(name) = this {
+            hosts.push(Host { name: name.to_string(), published: Some(Duration::ZERO) });
+        }
+
         for name in self.recorded_hosts().await? {
             if hosts.iter().all(|host| host_of(&host.name) != name) {
                 hosts.push(Host { name, published: None });
@@ -53,6 +57,7 @@ impl<I: Input> Recovery<I> {
         let mut watermarks = plans.flat_map(|plan| &plan.evidence.applicable);
         let FoundWatermark { origin, .. } =
             watermarks.find(|found| found.origin.kind == WatermarkKind::Host)?;
+
         let host = process::host();
         let names = [format!("{host} ({})", origin.location), host, "a host".to_owned()];
         names.into_iter().find_map(|name| SequenceName::new(name).ok())
@@ -72,8 +77,9 @@ impl<I: Input> Recovery<I> {
             );
             return Err(self.catalog.store.refused(error));
         };
+
         // Unlike the watermarks, this write fails if the store's table cannot be written.
-        self.catalog.set_entry(Kind::Host, &name, true, Uuid::nil()).await
+        self.catalog.open_entry(Kind::Host, &name, Uuid::nil()).await
     }
 
     pub(super) async fn close_hosts(&self) -> Result<(), Error> {

@@ -17,6 +17,13 @@ use crate::values::SequenceName;
 /// How long after a run the same command counts as its repetition, and not as a new recovery.
 const REPETITION: Duration = Duration::from_secs(3600);
 
+/// Whether a sequence has yet to move by the margin.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Progress {
+    Due,
+    Done,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Margins(pub(super) BTreeMap<SequenceName, Entry>);
 
@@ -30,7 +37,8 @@ impl Margins {
         self.0.get(name).map(|entry| entry.tag).filter(|tag| !tag.is_nil())
     }
 
-    /// Returns whether an operator's recovery, rather than an automatic one, has left an entry open.
+    /// Returns whether an operator's recovery, rather than an automatic one, has left an entry
+    /// open.
     pub(super) fn is_unfinished(&self, name: &SequenceName) -> bool {
         self.is_open(name) && self.tag(name).is_some()
     }
@@ -46,18 +54,40 @@ impl Margins {
         self.0.values().any(|entry| entry.age() < REPETITION)
     }
 
-    /// Opens or closes the entry of a sequence.
-    pub(super) async fn set(
+    /// Stops a sequence until it has moved by the margin.
+    pub(super) async fn open(
         &mut self,
         catalog: &Catalog,
         candidate: &Candidate,
-        is_open: bool,
         tag: Uuid,
     ) -> Result<(), Error> {
-        let (name, catalog) = (&candidate.name, catalog.for_recovery());
+        self.set(catalog, candidate, Progress::Due, tag).await
+    }
+
+    /// Records that a sequence no longer needs the margin.
+    pub(super) async fn close(
+        &mut self,
+        catalog: &Catalog,
+        candidate: &Candidate,
+        tag: Uuid,
+    ) -> Result<(), Error> {
+        self.set(catalog, candidate, Progress::Done, tag).await
+    }
+
+    async fn set(
+        &mut self,
+        catalog: &Catalog,
+        candidate: &Candidate,
+        progress: Progress,
+        tag: Uuid,
+    ) -> Result<(), Error> {
+        let name = &candidate.name;
+        let is_open = progress == Progress::Due;
+        let catalog = catalog.for_recovery();
         let instances = candidate.plan().ok().map(|plan| plan.evidence.instances());
+
         let set = catalog.with_journal(|journal| {
-            let journal = instances.as_ref().map_or(journal, |it| journal.of(it));
+            let journal = instances.as_ref().map_or(journal, |instances| journal.of(instances));
             journal.set(Kind::Margin, name, is_open, tag)
         });
         match set.await {

@@ -15,6 +15,7 @@ use std::sync::Arc;
 
 use self::candidate::Candidate;
 pub(super) use self::candidate::Proposal;
+pub(super) use self::gather::Servers;
 pub use self::hosts::Host;
 pub use self::input::Input;
 use self::margins::Margins;
@@ -104,7 +105,7 @@ impl<I: Input> Recovery<I> {
     ///
     /// Fails if the store cannot be read. A problem with one sequence appears in its plan instead.
     pub async fn plan(&mut self) -> Result<(), Error> {
-        self.plan_with(false).await
+        self.plan_with(Servers::Ignore).await
     }
 
     /// Asks running servers for their evidence, plans, and carries out the plans.
@@ -117,13 +118,13 @@ impl<I: Input> Recovery<I> {
     /// [`Error::RecoveryBlocked`] if a plan has a blocker, or the first error of any sequence. The
     /// other sequences are still recovered, unless the store is unavailable.
     pub async fn execute(&mut self) -> Result<(), Error> {
-        self.plan_with(true).await?;
+        self.plan_with(Servers::Ask).await?;
         self.apply().await
     }
 
-    pub(super) async fn plan_with(&mut self, asks_servers: bool) -> Result<(), Error> {
+    pub(super) async fn plan_with(&mut self, servers: Servers) -> Result<(), Error> {
         self.reset()?;
-        self.gather(asks_servers).await.inspect_err(|_| self.candidates.clear())?;
+        self.gather(servers).await.inspect_err(|_| self.candidates.clear())?;
         self.decide().await;
         Ok(())
     }
@@ -135,12 +136,16 @@ impl<I: Input> Recovery<I> {
     ///
     /// Like [`execute`](Self::execute), if any evidence could not be copied.
     pub async fn publish(&mut self) -> Result<(), Error> {
+        let options = self.options.clone();
+        let names = std::mem::take(&mut self.names);
+
         // No margin is applied, so nothing depends on the evidence of other hosts.
-        let (options, names) = (self.options.clone(), std::mem::take(&mut self.names));
         self.options.completeness = Complete;
         self.reset()?;
-        let gathered = self.gather(false).await;
-        (self.options, self.names) = (options, names);
+        let gathered = self.gather(Servers::Ignore).await;
+        self.options = options;
+        self.names = names;
+
         gathered.inspect_err(|_| self.candidates.clear())?;
         self.publish_all().await
     }
@@ -191,12 +196,12 @@ impl<I: Input> Recovery<I> {
     /// Fails unless the latest plans show every sequence that is not exempt to be healthy.
     #[doc(hidden)]
     pub fn check_healthy(&self, is_exempt: impl Fn(&SequenceName) -> bool) -> Result<(), Error> {
-        for candidate in self.candidates.iter().filter(|it| !is_exempt(&it.name)) {
+        for candidate in self.candidates.iter().filter(|candidate| !is_exempt(&candidate.name)) {
             let plan = candidate.plan().map_err(Error::clone)?;
-            if candidate.shows_loss() || self.margins.is_open(&candidate.name) {
+            let is_stopped = self.margins.is_open(&candidate.name);
+            if candidate.shows_loss() || is_stopped {
                 let is_repairable = plan.evidence.is_repairable();
                 let command = if is_repairable { Suggestion::Init } else { Suggestion::Recover };
-                let is_stopped = self.margins.is_open(&candidate.name);
                 let reason = if plan.evidence.may_be_dropping() && !is_stopped {
                     format!(
                         "its drop is unfinished; wait for the drop, then run this command again. If \
@@ -221,22 +226,26 @@ impl<I: Input> Recovery<I> {
 
     fn reset(&mut self) -> Result<(), Error> {
         let RecoveryOptions { completeness, margin, .. } = self.options;
-        if (completeness, margin) == (Incomplete, Some(0)) {
+        if completeness == Incomplete && margin == Some(0) {
             return Err(invalid("incomplete evidence needs a margin of at least 1"));
         }
+
         // S5: sequences may have stopped on the caller's handle.
         self.catalog.store = self.catalog.store.fresh();
         self.catalog.notice_error = Arc::default();
         self.margins = Margins::default();
         self.candidates.clear();
-        (self.has_new_loss, self.is_unanswered) = (false, false);
+        self.has_new_loss = false;
+        self.is_unanswered = false;
         Ok(())
     }
 }
 
 /// Tells an outage of the store from a problem with one sequence.
 #[derive(Default)]
-struct Timeouts(usize);
+struct Timeouts {
+    consecutive: usize,
+}
 
 impl Timeouts {
     /// After this many sequences in a row time out, each of the others would only wait as long.
@@ -245,9 +254,9 @@ impl Timeouts {
     /// Fails if `error`, the result of the next sequence, shows the store to be unavailable.
     fn check(&mut self, error: Option<&Error>) -> Result<(), Error> {
         match error.filter(|error| error.is_retryable() || error.is_unknown()) {
-            Some(error) if self.0 + 1 >= Self::MAX => return Err(error.clone()),
-            Some(_) => self.0 += 1,
-            None => self.0 = 0,
+            Some(error) if self.consecutive + 1 >= Self::MAX => return Err(error.clone()),
+            Some(_) => self.consecutive += 1,
+            None => self.consecutive = 0,
         }
         Ok(())
     }

@@ -1,4 +1,5 @@
-//! Protects the sequences that were created in the target of a move, which its source has never had.
+//! Protects the sequences that were created in the target of a move, which its source has never
+//! had.
 //!
 //! The source creates no sequences until the first moved one returns. By then, it must have taken
 //! over these sequences, or its clients could create them again from their start.
@@ -14,11 +15,15 @@ impl<I: Input> Recovery<I> {
     /// one that the target has not dropped.
     pub(super) async fn check_new_sequences(&self, inventory: &Inventory) -> Result<(), Error> {
         let is_undo = self.candidates.iter().any(Candidate::undoes_move);
-        for sequence in self.input.names().into_iter().filter(|it| !inventory.names.contains(it)) {
-            let is_named = self.candidates.iter().any(|it| it.name == sequence);
+        for sequence in
+            self.input.names().into_iter().filter(|name| !inventory.names.contains(name))
+        {
+            let is_named = self.candidates.iter().any(|candidate| candidate.name == sequence);
             let saved = self.input.saved(&sequence, RecoveryOptions::default()).saved;
             // As for a moved sequence, the operator can declare that the target is lost.
-            let is_final = saved.iter().any(|it| it.is_dropped) || self.options.ignore_unreadable;
+            let is_final =
+                saved.iter().any(|saved| saved.is_dropped) || self.options.ignore_unreadable;
+
             let remedy = if is_undo && is_final && !is_named {
                 "name it together with the other sequences"
             } else if !is_final
@@ -52,10 +57,14 @@ impl Candidate {
 
     /// Fails if this sequence would undo a move although one of `others` was not recovered.
     pub(super) fn check_after(&self, others: &[Self]) -> Result<(), Error> {
-        let has_failed = |it: &&Self| {
-            it.is_selected && it.plan().map_or(true, |plan| plan.action == Action::Blocked)
+        if !self.undoes_move() {
+            return Ok(());
+        }
+
+        let has_failed = |other: &&Self| {
+            other.is_selected && other.plan().map_or(true, |plan| plan.action == Action::Blocked)
         };
-        match others.iter().find(has_failed).filter(|_| self.undoes_move()) {
+        match others.iter().find(has_failed) {
             Some(Self { name, .. }) => Err(Error::RecoveryBlocked {
                 sequence: self.name.clone(),
                 reason: format!(

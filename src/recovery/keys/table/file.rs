@@ -5,7 +5,7 @@ use std::sync::Mutex;
 use rusqlite::types::Type;
 use rusqlite::{Connection, OptionalExtension as _, Params, Row};
 
-use super::Entry;
+use super::{Entry, Lacking};
 use crate::error::Error;
 use crate::runtime::lock;
 use crate::store::{StoreError, StoreErrorKind};
@@ -47,11 +47,15 @@ impl KeyTable {
 
     /// Counts the entries that the caller has not supplied, and those that the watermark store
     /// lacks.
-    pub(crate) fn count_lacking(&self) -> Result<(u64, u64), Error> {
+    pub(crate) fn count_lacking(&self) -> Result<Lacking, Error> {
         let sql = "SELECT count(*) FILTER (WHERE NOT is_supplied), \
             count(*) FILTER (WHERE NOT is_independent) FROM keys";
         let counts = lock(&self.0).query_row(sql, [], |row| <(i64, i64)>::try_from(row));
-        counts.map(|(a, b)| (a.unsigned_abs(), b.unsigned_abs())).map_err(failed)
+        let (from_caller, in_watermark_store) = counts.map_err(failed)?;
+        Ok(Lacking {
+            from_caller: from_caller.unsigned_abs(),
+            in_watermark_store: in_watermark_store.unsigned_abs(),
+        })
     }
 
     pub(crate) fn remove(&self, key: &Key) -> Result<(), Error> {

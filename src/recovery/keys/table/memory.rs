@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Mutex;
 
-use super::Entry;
+use super::{Entry, Lacking};
 use crate::error::Error;
 use crate::runtime::lock;
 use crate::values::Key;
@@ -28,11 +28,13 @@ impl KeyTable {
         Ok(())
     }
 
-    pub(crate) fn count_lacking(&self) -> Result<(u64, u64), Error> {
-        let entries = lock(&self.0);
-        let lacking =
-            |has: fn(&Entry) -> bool| entries.values().filter(|it| !has(it)).count() as u64;
-        Ok((lacking(|entry| entry.is_supplied), lacking(|entry| entry.is_independent)))
+    pub(crate) fn count_lacking(&self) -> Result<Lacking, Error> {
+        let mut lacking = Lacking::default();
+        for entry in lock(&self.0).values() {
+            lacking.from_caller += u64::from(!entry.is_supplied);
+            lacking.in_watermark_store += u64::from(!entry.is_independent);
+        }
+        Ok(lacking)
     }
 
     pub(crate) fn remove(&self, key: &Key) -> Result<(), Error> {

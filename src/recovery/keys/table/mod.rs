@@ -20,6 +20,13 @@ pub(crate) struct Entry {
     pub(super) is_independent: bool,
 }
 
+/// The number of entries that each kind of source lacks.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Lacking {
+    pub(super) from_caller: u64,
+    pub(super) in_watermark_store: u64,
+}
+
 #[cfg(all(test, feature = "sqlite"))]
 mod tests {
     use super::*;
