@@ -152,7 +152,7 @@ pub mod __private {
         pub use crate::recovery::change::{Former, change_protection, check_change};
         pub use crate::recovery::heartbeat::{check_admission, send_test_heartbeat};
         pub use crate::recovery::keys::compare_keys;
-        pub use crate::recovery::reconcile::{reconcile, unrecorded};
+        pub use crate::recovery::reconcile::{Reconciled, reconcile, unrecorded};
     }
     /// What the command shares with [`Client`](crate::Client).
     pub mod settings {

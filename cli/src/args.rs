@@ -12,17 +12,22 @@ use crate::duration;
 use crate::printer::Printer;
 use crate::watermarks::WatermarkFlags;
 
-const AFTER_HELP: &str = r#"Stores:
+const AFTER_HELP: &str = r#"Examples:
+  lseq create users           Create a sequence
+  lseq alloc users --count 3  Take three IDs from it
+
+Stores:
   sqlite:FILE                        SQLite file, safe for many processes on one machine
   cassandra://[USER@]HOST[:PORT][,HOST...]/KEYSPACE[?dc=..&tls=..&ca=..]
   scylla://...                       Same syntax as cassandra://
   The default store is lseq/lseq.db in the user's data directory.
 
 Watermarks:
-  A watermark records the last reserved ID, so that a database crash or restore is detected before
-  IDs are reissued. Each store keeps its own. For a cluster, this host also keeps a copy in
-  lseq/watermarks in the user's state directory. --watermark-store accepts another store,
-  postgres://USER@HOST/DATABASE or mysql://USER@HOST/DATABASE (also MariaDB).
+  A watermark is a second record of the last reserved ID. It reveals a crash or a restore only if
+  it survives, and the store's own watermarks are restored together with the store. For a cluster,
+  this host also keeps a copy in lseq/watermarks in the user's state directory. A watermark store
+  keeps them in a second database: postgres://USER@HOST/DATABASE, mysql://USER@HOST/DATABASE (also
+  MariaDB) or another store. `lseq status` shows what your store survives.
 
 Environment (flags override the environment, which overrides the configuration file):
   LSEQ_STORE                         Store URL

@@ -20,21 +20,37 @@ const GROUPS: [(&str, &[&str]); 4] = [
 
 /// Returns the definition of the command line, with its help pages laid out.
 pub(crate) fn command() -> Command {
-    let command = summarize(Cli::command());
+    let command = show_watermark_store_in_init(summarize(Cli::command()));
     let template = template(&command);
     command.help_template(template)
 }
 
-/// Leaves the text that follows the options, such as JSON formats, to `--help`.
-fn summarize(command: Command) -> Command {
-    let command = match command.get_after_help().cloned() {
-        Some(details) => command.after_help(None).after_long_help(details),
-        None => command,
-    };
+/// Keeps the examples in `-h`, and leaves the other text that follows the options to `--help`.
+fn summarize(mut command: Command) -> Command {
+    if let Some(details) = command.get_after_help().map(ToString::to_string) {
+        command = match details.split("\n\n").find(|text| text.starts_with("Examples:")) {
+            Some(examples) => command.after_help(examples.to_owned()),
+            None => command.after_help(None),
+        };
+        command = command.after_long_help(details);
+    }
     command.mut_subcommands(summarize)
 }
 
-/// Returns the template of the top-level page, because clap cannot group subcommands.
+/// Adds `--watermark-store` to the summary of `init`, where it chooses the protection. A
+/// subcommand's own copy of a global option takes the place of the inherited one.
+fn show_watermark_store_in_init(cli: Command) -> Command {
+    let option = cli.get_arguments().find(|option| option.get_id() == "watermark_store").cloned();
+    cli.mut_subcommands(|command| match &option {
+        Some(option) if command.get_name() == "init" => {
+            command.arg(option.clone().hide_short_help(false))
+        }
+        _ => command,
+    })
+}
+
+/// Returns the template of the top-level page, because clap cannot group subcommands. It does
+/// not wrap a template either, so the summary of each command must be short.
 fn template(cli: &Command) -> StyledStr {
     let header = cli.get_styles().get_header();
     let literal = cli.get_styles().get_literal();

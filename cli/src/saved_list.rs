@@ -12,7 +12,7 @@ use serde_json::{Deserializer, Value};
 
 const NIL_NODE: &str = "00000000-0000-0000-0000-000000000000";
 
-/// A name, and either its state or the reason why it was listed as corrupt or rolled back.
+/// A name, and either its state or the reason why it was listed as corrupt or behind.
 pub(crate) type Entry = (SequenceName, Result<SavedSequence, StoreError>);
 
 /// Parses a series of JSON objects or arrays of objects. Unknown keys are ignored.

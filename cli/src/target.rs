@@ -23,8 +23,7 @@ impl TargetArgs {
 
     /// Validates the name and the key without connecting.
     pub(crate) fn parse(&self) -> Result<Target, Error> {
-        let name = SequenceName::new(self.name.as_str())?;
-        Ok(Target { name, key: self.key.as_deref().map(Key::new).transpose()? })
+        Target::parse(&self.name, self.key.as_deref())
     }
 }
 
@@ -35,6 +34,10 @@ pub(crate) struct Target {
 }
 
 impl Target {
+    pub(crate) fn parse(name: &str, key: Option<&str>) -> Result<Self, Error> {
+        Ok(Self { name: SequenceName::new(name)?, key: key.map(Key::new).transpose()? })
+    }
+
     /// Splits a combined name. An existing ordinary sequence with that name takes precedence.
     pub(crate) async fn resolve(self, catalog: &Catalog) -> Result<Self, Error> {
         if self.key.is_some() {

@@ -59,35 +59,79 @@ fn print_mistake(error: &clap::Error) {
 
 /// Returns a hint for an unknown word whose intent is clear. clap only suggests similar spellings.
 fn alternative(error: &clap::Error, path: &str) -> Option<String> {
-    let advance = format!(
-        "a sequence can only move forward; {} makes it continue after ID",
-        Suggestion::Advance("NAME")
-    );
     if let Some(ContextValue::String(name)) = error.get(ContextKind::InvalidSubcommand) {
-        return match name.as_str() {
-            "next" | "nextval" | "incr" | "reserve" => {
-                Some(format!("{} allocates the next ID", Suggestion::Alloc("NAME")))
-            }
-            "setval" => Some(advance),
-            name => is_compiled_out(name)
-                .then(|| "`cargo install --locked --path cli` installs every subcommand".into()),
-        };
+        return alternative_command(name, path);
     }
 
-    let ContextValue::String(option) = error.get(ContextKind::InvalidArg)? else { return None };
-    match (path, option.as_str()) {
-        (" alloc", "-n") => Some(COUNT_HINT.into()),
-        (" alloc", "--range" | "--block <N>" | "--workers <N>")
-            if error.kind() == ErrorKind::ArgumentConflict =>
-        {
-            Some(COUNT_HINT.into())
+    let ContextValue::String(argument) = error.get(ContextKind::InvalidArg)? else { return None };
+    let is_conflict = error.kind() == ErrorKind::ArgumentConflict;
+    let hint = match (path, argument.as_str()) {
+        (" alloc", "-n") => COUNT_HINT,
+        (" alloc", "--range" | "--block <N>" | "--workers <N>") if is_conflict => COUNT_HINT,
+        (" alloc", count) if count.parse::<u64>().is_ok() => COUNT_HINT,
+        (" alter", "--start" | "--restart") => return Some(advance_hint()),
+        (" alter", "--increment" | "--strict" | "--per-key") => {
+            "only the bounds of a sequence can change; `lseq alter --help` shows details"
         }
-        (" alter", "--start" | "--restart") => Some(advance),
-        (" alter", "--increment" | "--strict" | "--per-key") => Some(
-            "only the bounds of a sequence can change; `lseq alter --help` shows details".into(),
+        (" serve", "--port" | "-p" | "--host" | "--bind" | "--listen") => {
+            "each protocol has its own address: pass --http, --redis or --postgres, as in \
+             `--http 127.0.0.1:8080`"
+        }
+        (_, "--independent-store") => "pass `--watermark-store URL`, or set LSEQ_WATERMARK_STORE",
+        // clap would suggest `-- --dry-run`, which takes it for a name and runs the command.
+        (_, "--dry-run") if error.kind() == ErrorKind::UnknownArgument => {
+            if has_dry_run(path) {
+                "nothing was changed; put `--dry-run` after the name of the subcommand"
+            } else {
+                "nothing was changed; this command has no dry run"
+            }
+        }
+        _ => return None,
+    };
+    Some(hint.to_owned())
+}
+
+fn alternative_command(name: &str, path: &str) -> Option<String> {
+    // `lease delete` and `migrate restore` are not about sequences.
+    let is_nested = path.starts_with(" lease") || path.starts_with(" migrate");
+
+    let hint = match name {
+        _ if is_nested => return None,
+        "next" | "nextval" | "incr" | "reserve" => {
+            format!("{} allocates the next ID", Suggestion::Alloc("NAME"))
+        }
+        "setval" => advance_hint(),
+        "delete" | "remove" | "rm" => {
+            "`lseq drop` takes a sequence out of service; `lseq drop --help` shows details"
+                .to_owned()
+        }
+        "restore" | "repair" => format!(
+            "{} shows what was lost and how to recover it, and `--from FILE` adds a backup; see \
+             docs/guides/recovery.md",
+            Suggestion::Recover
         ),
-        _ => None,
-    }
+        _ if is_compiled_out(name) => {
+            "`cargo install --locked --path cli` installs every subcommand".to_owned()
+        }
+        _ => return None,
+    };
+    Some(hint)
+}
+
+/// Returns whether the subcommand at `path` accepts `--dry-run`.
+fn has_dry_run(path: &str) -> bool {
+    let cli = Cli::command();
+    let command = path.split_whitespace().try_fold(&cli, clap::Command::find_subcommand);
+    command.is_some_and(|command| {
+        command.get_arguments().any(|option| option.get_long() == Some("dry-run"))
+    })
+}
+
+fn advance_hint() -> String {
+    format!(
+        "a sequence can only move forward; {} makes it continue after ID",
+        Suggestion::Advance("NAME")
+    )
 }
 
 /// Returns whether `name` is a subcommand whose Cargo feature is disabled.

@@ -8,7 +8,7 @@ pub(crate) struct WatermarkFlags {
     /// Directory for this host's watermarks, or `off` [env: LSEQ_WATERMARK_DIR]
     #[arg(long, value_name = "DIR", global = true, hide_short_help = true)]
     watermark_dir: Option<String>,
-    /// Also keep watermarks in this watermark store [env: LSEQ_WATERMARK_STORE]
+    /// Second database that records reservations [env: LSEQ_WATERMARK_STORE]
     #[arg(long, value_name = "URL", global = true, hide_short_help = true)]
     watermark_store: Option<String>,
     /// Name under which the store's watermarks are kept [env: LSEQ_WATERMARK_SCOPE]

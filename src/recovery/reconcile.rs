@@ -108,6 +108,31 @@ pub async fn reconcile(
     Reconciliation::new(catalog, Mode::Repair).reconcile(on_progress).await
 }
 
+/// What one or more comparisons have changed.
+#[derive(Debug, Default)]
+pub struct Reconciled {
+    /// The sequences whose row or keys were repaired from the watermark store.
+    pub repaired: BTreeSet<SequenceName>,
+    /// The sequences whose row or keys were copied to the watermark store.
+    pub copied: BTreeSet<SequenceName>,
+}
+
+/// Like [`reconcile`], but adds the changes of both databases to `report`.
+#[boxed]
+pub(super) async fn reconcile_into(
+    report: &mut Reconciled,
+    catalog: &Catalog,
+    on_progress: &mut (dyn FnMut(u64) + Send),
+) -> Result<(), Error> {
+    let run = Reconciliation::new(catalog, Mode::Repair);
+    report.copied.extend(run.reconcile(on_progress).await?);
+
+    // Each comparison has a handle of its own, which has therefore seen only its repairs.
+    let repairs = run.catalog.store.auto_recoveries();
+    report.repaired.extend(repairs.into_iter().map(|repair| repair.sequence));
+    Ok(())
+}
+
 /// Like [`reconcile`], for a client with heartbeats. After an outage, it continues with the request
 /// that failed. Also returns when it began or last continued.
 #[boxed]

@@ -37,6 +37,8 @@ pub(crate) struct Args {
     yes: bool,
     /// Recreate a dropped or lost sequence; stop all its clients first
     ///
+    /// Prefer `lseq recover`, which finds the last reserved ID by itself.
+    ///
     /// A dropped sequence keeps its definition. If the row or the whole store was lost, the
     /// definition comes from the flags. A missing SQLite file is created.
     #[arg(long, conflicts_with = "key")]

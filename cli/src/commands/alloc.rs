@@ -71,7 +71,7 @@ pub(crate) struct Args {
     #[arg(long)]
     yes: bool,
     /// Append each ID to this history file before printing it, for `lseq check`
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", hide_short_help = true)]
     history: Option<PathBuf>,
 }
 

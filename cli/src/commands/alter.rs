@@ -13,7 +13,10 @@ use crate::definition::Column;
 /// definitions. Restart any clients that expect the old one. The bounds of a per-key sequence
 /// apply to all its keys.
 #[derive(Debug, clap::Args)]
-#[command(after_help = r#"With --json:
+#[command(after_help = r#"Examples:
+  lseq alter orders --type bigint  Widen a 32-bit sequence, after widening its column
+
+With --json:
   {"sequence":..,"before":DEFINITION,"after":DEFINITION,"changed":..} with DEFINITION
   {"start_value":..,"increment_by":..,"min_value":..,"max_value":..,"strict":..}."#)]
 #[command(group = clap::ArgGroup::new("bound").required(true).multiple(true))]

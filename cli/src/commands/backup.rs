@@ -26,7 +26,10 @@ use crate::{definition, lost_writes, target};
 /// their later reservations. The file appears only when it is complete. An existing file is never
 /// replaced, and a store that has lost writes is refused.
 #[derive(Debug, clap::Args)]
-#[command(after_help = r#"With --json, unless FILE is `-`: {"file":..,"sequences":..,"keys":..}."#)]
+#[command(after_help = r#"Examples:
+  lseq backup ids.jsonl
+
+With --json, unless FILE is `-`: {"file":..,"sequences":..,"keys":..}."#)]
 pub(crate) struct Args {
     /// The file to create, or `-` for standard output
     file: PathBuf,

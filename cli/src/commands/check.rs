@@ -23,6 +23,9 @@ use crate::progress::Progress;
 /// invalid or if a clean result cannot be printed.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
+Examples:
+  lseq check web-1.jsonl web-2.jsonl
+
 With --json: {\"violations\":[{\"property\":..,\"sequence\":..,\"problem\":..,
 \"operations\":[{\"operation\":..,\"client\":..,\"generator\":..,\"file\":..,\"line\":..}]}],
 \"found\":{..},\"torn\":[..],\"unlocated\":[..],\"summary\":{..}}.

@@ -14,12 +14,15 @@ use crate::report::on_the_same_store;
 ///
 /// All further reservations fail, and running servers refuse the sequence within 5 seconds. Other
 /// clients can issue buffered IDs until their next reservation. The row is kept to prevent
-/// duplicates: `lseq advance --recreate` can reuse the name, but only beyond the old value. The drop
-/// is also kept with the watermarks, so that it holds after a restore.
+/// duplicates, and the watermarks record the drop too. A per-key sequence is dropped with all its
+/// keys.
 ///
-/// A per-key sequence is dropped with all its keys, and `lseq recover --revive` brings it back.
+/// `lseq recover NAME --revive` shows how to bring a sequence back, after its last reserved ID.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "With --json: the `lseq status` object, with \"retired\":true.")]
+#[command(after_help = "Examples:
+  lseq drop orders --yes
+
+With --json: the `lseq status NAME` object, with \"retired\":true.")]
 pub(crate) struct Args {
     /// Sequence name
     name: String,

@@ -27,7 +27,10 @@ const RESUME: &str = "resolve the problem and run the command again; no key move
 ///
 /// Stop the system that issued these IDs first, and do not use the keys until the import ends.
 #[derive(Debug, clap::Args)]
-#[command(after_help = r#"With --json:
+#[command(after_help = r#"Examples:
+  lseq import invoices counters.csv --dry-run
+
+With --json:
   {"sequence":..,"changed":..,"dry_run":..,"total":..,"missing":..,"behind":..,"failed":..,
   "examples":[{"key":..,"before":..,"evidence":..,"after":..}],"errors":[..]}.
 The missing keys are created and those behind are advanced. Both lists have at most 10 entries."#)]

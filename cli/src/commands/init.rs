@@ -1,6 +1,7 @@
 //! `lseq init`
 
 mod advice;
+mod next_step;
 mod preview;
 mod protection;
 #[cfg(feature = "sql")]
@@ -16,26 +17,23 @@ use lamport_seq::store::cql::{Replication, Schema, SchemaPlan};
 use lamport_seq_doctor::{Finding, before_use};
 use serde_json::json;
 
-use self::advice::NextStep;
+use self::advice::Readiness;
+use self::next_step::NextStep;
 use self::protection::{ProtectionArgs, Request};
 use crate::connection::{self, IfMissing};
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
-use crate::report::on_the_same_store;
 use crate::runner::Runner;
 
 /// Schema changes need agreement from all nodes, and a busy Cassandra node that misses one pulls it
 /// only after a minute.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(120);
 
-const FIRST_SEQUENCE_NOTE: &str = if cfg!(feature = "migrate") {
-    "to add sequences, see `lseq create --help`, or `lseq migrate --help` for existing IDs"
-} else {
-    "to add sequences, see `lseq create --help`"
-};
-
-/// Initialize the store: create the keyspace and tables, or the SQLite file
+/// Set up a store, or repair it from its watermark store
+///
+/// Creates the keyspace and tables, or the SQLite file, and sets the protection. If the store or
+/// its watermark store has lost writes, restores them from the other, and reports that.
 ///
 /// Prints a summary; -v also prints each CQL statement. Safe to repeat: existing objects are left
 /// unchanged. A step that times out is retried until --timeout, which is two minutes by default.
@@ -49,6 +47,7 @@ const FIRST_SEQUENCE_NOTE: &str = if cfg!(feature = "migrate") {
 #[command(after_help = r#"Examples:
   lseq init --store sqlite:ids.db
   lseq init --store cassandra://10.0.0.1/ids --rf 3 --protection skip-ahead
+  lseq init --store cassandra://10.0.0.1/ids --rf 3 --watermark-store postgres://lseq@db/ids
 
 With --json:
   {"statement":"CQL","dry_run":..} for each statement.
@@ -60,7 +59,7 @@ pub(crate) struct Args {
     protection: ProtectionArgs,
     /// Write missing creation records, and adopt an existing `counters` table with the columns
     /// (name text, node uuid, value bigint)
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     adopt: bool,
     /// Print the statements and describe a change of protection, without changing anything
     #[arg(long)]
@@ -101,6 +100,10 @@ struct Found {
     was_initialized: bool,
     /// The `lseq doctor` findings that do not depend on table contents.
     findings: Vec<Finding>,
+    /// Whether the file or the keyspace was missing.
+    is_new: bool,
+    /// The step that follows from the schema alone.
+    next_step: Option<NextStep>,
 }
 
 impl Args {
@@ -120,7 +123,7 @@ impl Args {
             _ => None,
         };
 
-        let Found { was_initialized, findings } = match settings.url.strip_prefix("sqlite:") {
+        let found = match settings.url.strip_prefix("sqlite:") {
             Some(path) => self.file(context, settings.clone(), Path::new(path))?,
             None => self.tables(context, &settings, &request)?,
         };
@@ -134,18 +137,42 @@ impl Args {
             table.create(context.printer, self.dry_run)?;
         }
 
-        if request.is_empty() {
-            return Ok(());
-        }
-        if !self.dry_run {
-            protection::apply(context, &settings, &request)?;
-        } else if was_initialized {
-            preview::of_change(context, &settings, &request)?;
+        let next_step = if request.is_empty() {
+            found.next_step
         } else {
-            preview::of_new_store(context, &request);
+            self.protect(context, &settings, &request, &found)?
+        };
+        if let Some(step) = next_step
+            && !self.dry_run
+        {
+            step.print(context);
         }
-        advice::on_protection(context, &settings, &findings, &request, self.dry_run);
         Ok(())
+    }
+
+    /// Applies or previews a request that concerns the protection.
+    fn protect(
+        &self,
+        context: &Context,
+        settings: &Settings,
+        request: &Request,
+        found: &Found,
+    ) -> anyhow::Result<Option<NextStep>> {
+        let mut next_step = None;
+        if !self.dry_run {
+            let reconciled = protection::apply(context, settings, request)?;
+            next_step = NextStep::after(request, found, &reconciled);
+        } else if found.was_initialized {
+            preview::of_change(context, settings, request)?;
+        } else {
+            preview::of_new_store(context, request);
+        }
+
+        match advice::on_protection(context, settings, &found.findings, request, self.dry_run) {
+            // The warning has said what to do. A removal needs its restart in any case.
+            Readiness::NeedsProtection if !request.is_removal => Ok(None),
+            _ => Ok(next_step),
+        }
     }
 
     fn file(&self, context: &Context, settings: Settings, path: &Path) -> anyhow::Result<Found> {
@@ -172,10 +199,9 @@ impl Args {
         let object = json!({ "file": path.to_string_lossy(), "created": created });
         let text = format!("{what}: {}", path.display());
         super::check_output(context.printer.answer(text, &object), !self.dry_run)?;
-        if created {
-            context.printer.note(FIRST_SEQUENCE_NOTE);
-        }
-        Ok(Found { was_initialized: existed, findings: Vec::new() })
+
+        let next_step = created.then_some(NextStep::AddSequence);
+        Ok(Found { was_initialized: existed, findings: Vec::new(), is_new: !existed, next_step })
     }
 
     fn tables(
@@ -208,19 +234,21 @@ impl Args {
         let applied = self.apply(context, &runner, &schema, &plan);
 
         // A missing protection matters most, so it comes first, unless the command will change it.
-        let next_step = if applied.is_ok() && request.is_empty() {
+        let readiness = if applied.is_ok() && request.is_empty() {
             advice::on_protection(context, settings, &findings, request, self.dry_run)
         } else {
-            NextStep::UseStore
+            Readiness::Ready
         };
         // These may also explain a failure.
         advice::on_cluster(context, &findings);
         plan.notes().iter().for_each(|note| context.printer.note(note));
         applied?;
 
-        self.conclude(context, &plan, request, next_step);
+        self.note_if_unchanged(context, &plan, request);
         let was_initialized = plan.statements().next().is_none();
-        Ok(Found { was_initialized, findings })
+        let needs_check = !was_initialized && readiness == Readiness::Ready;
+        let next_step = needs_check.then_some(NextStep::CheckStore);
+        Ok(Found { was_initialized, findings, is_new: makes_keyspace(&plan), next_step })
     }
 
     fn apply(
@@ -258,14 +286,7 @@ impl Args {
         super::check_output(outcome, !self.dry_run)
     }
 
-    /// Says that the schema is unchanged, or what to do with the new one.
-    fn conclude(
-        &self,
-        context: &Context,
-        plan: &SchemaPlan,
-        request: &Request,
-        next_step: NextStep,
-    ) {
+    fn note_if_unchanged(&self, context: &Context, plan: &SchemaPlan, request: &Request) {
         let printer = context.printer;
         let is_empty = plan.statements().next().is_none();
 
@@ -275,12 +296,6 @@ impl Args {
             printer.note("the schema is up to date; nothing was changed");
         } else if self.dry_run {
             printer.note("nothing was changed: this was a dry run");
-        } else if next_step == NextStep::UseStore {
-            let next = format!("next, check the cluster with {}", Suggestion::Doctor);
-            printer.note(&on_the_same_store(&next, context));
-            if makes_keyspace(plan) {
-                printer.note(FIRST_SEQUENCE_NOTE);
-            }
         }
     }
 

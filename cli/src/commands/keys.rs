@@ -17,7 +17,10 @@ use crate::{key_list, lost_writes, target};
 /// Scans all rows of the store, and also works on a dropped sequence. The list is not a snapshot,
 /// and is complete only if the command exits with 0, which it does not if a key has lost writes.
 #[derive(Debug, clap::Args)]
-#[command(after_help = r#"With --json:
+#[command(after_help = r#"Examples:
+  lseq keys invoices --limit 10
+
+With --json:
   {"sequence":..,"key":..,"value":..} for each key, or {"sequence":..,"key":..,"corrupt":..}."#)]
 pub(crate) struct Args {
     /// Per-key sequence name

@@ -18,8 +18,11 @@ use crate::lost_writes;
 /// lost writes as behind. Both cause exit code 1. A per-key sequence appears once; `lseq keys`
 /// lists its keys.
 #[derive(Debug, clap::Args)]
-#[command(after_help = r#"With --json:
-One object per sequence, as `lseq status` prints, or {"sequence":..,"corrupt":..}."#)]
+#[command(after_help = r#"Examples:
+  lseq list --prefix order
+
+With --json:
+One object per sequence, as `lseq status NAME` prints, or {"sequence":..,"corrupt":..}."#)]
 pub(crate) struct Args {
     /// List only sequences whose names start with this prefix
     #[arg(long, value_name = "TEXT")]

@@ -75,8 +75,8 @@ impl Command {
         match self {
             Self::Import(_) | Self::Keys(_) => true,
             Self::Alloc(alloc::Args { target, .. })
-            | Self::Status(status::Args { target, .. })
             | Self::Advance(advance::Args { target, .. }) => target.has_key(),
+            Self::Status(args) => args.key.is_some(),
             _ => false,
         }
     }

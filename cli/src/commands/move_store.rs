@@ -14,6 +14,7 @@ use serde_json::json;
 use super::init::{self, ReplicationArgs};
 use crate::connection::{self, Connection, IfMissing};
 use crate::context::Context;
+use crate::dry_run::DryRunByDefault;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::key_report::{Console, counted};
@@ -31,7 +32,10 @@ use crate::{duration, lost_writes};
 /// configuration keys.
 #[expect(clippy::doc_markdown, reason = "doc comments are help text")]
 #[derive(Debug, clap::Args)]
-#[command(after_help = r#"With --json, one object per sequence:
+#[command(after_help = r#"Examples:
+  lseq move --to cassandra://10.0.0.1/ids --rf 3  Preview a move to a cluster
+
+With --json, one object per sequence:
   {"sequence":..,"value":..,"keys":..,"retired":..,"changed":..,"dry_run":..}.
 value is null for a per-key sequence, and keys is null for any other."#)]
 pub(crate) struct Args {
@@ -41,6 +45,8 @@ pub(crate) struct Args {
     /// Move the sequences
     #[arg(long)]
     execute: bool,
+    #[command(flatten)]
+    dry_run: DryRunByDefault,
     #[command(flatten)]
     replication: ReplicationArgs,
     /// Time for running servers to report lost writes [default: 5s on a cluster without
@@ -82,8 +88,8 @@ impl Args {
             transfer.sequences().iter().try_for_each(|sequence| self.print(context, sequence));
         super::check_output(printed, self.execute)?;
         context.printer.note(if self.execute {
-            "the sequences are dropped in the old store; restart all clients with the URL of the new \
-             one, and back it up, because no client host has evidence for it yet"
+            "the sequences have moved; restart all clients with the URL of the new store, and back \
+             it up, because no client host has evidence for it yet"
         } else {
             "nothing was changed: this was a dry run; pass --execute to apply it"
         });

@@ -1,20 +1,28 @@
 //! `lseq status`
 
+mod store;
+
 use lamport_seq::__private::text::visible_name;
 use lamport_seq::__private::{admin, widening_hint};
-use lamport_seq::{Error, SequenceInfo};
+use lamport_seq::{Error, SequenceInfo, SequenceName};
 use serde_json::{Value, json};
 
+use crate::connection::Connection;
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::target::{Target, TargetArgs};
+use crate::target::Target;
 use crate::{definition, lost_writes};
 
 /// The fullness at which `lseq status` warns of exhaustion.
 const WARN_PERCENT: f64 = 90.0;
 
-/// Show the current value, definition and usage of a sequence
+/// Show the store's protection, or the state of a sequence
 ///
+/// Without a name, shows the store, its protection, and what a crash or a restore would do. Exits
+/// with 1 if the store has no protection although a crash can lose reservations, or if this client
+/// lacks the required watermark store. It does not examine the sequences; `lseq doctor` does.
+///
+/// With a name, shows the current value, definition and usage of that sequence.
 /// `used` is the share of the sequence's own IDs that is reserved. `full` also counts the values
 /// before its start, so it shows how full a migrated column is. Warns at 90% full. The last writer
 /// is shown as a tag, which each generator picks at random when it opens.
@@ -23,9 +31,15 @@ const WARN_PERCENT: f64 = 90.0;
 /// watermark location is missing or cannot be read.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"Examples:
+  lseq status         Show the store and its protection
   lseq status orders  Show the last reserved ID and how many remain
 
-With --json:
+With --json, for the store:
+  {"store":..,"protection":..,"allow_unsafe_keys":..,"watermark_store":..,"crash":..,"restore":..}.
+protection is independent, skip-ahead or off. crash is repaired, synced, skips-ahead or unsafe.
+restore is repaired or needs-recovery. watermark_store is null unless the protection requires one.
+
+With --json, for a sequence:
   {"sequence":..,"value":..,"node":..,"tag":..,"start_value":..,"increment_by":..,
   "min_value":..,"max_value":..,"strict":..,"defined":..,"retired":..,"remaining":..,
   "used_percent":..,"full_percent":..}.
@@ -33,19 +47,26 @@ tag is null until the first reservation; defined is false in an adopted table. A
 A per-key sequence adds "per_key":true and shows the state of an unused key.
 A sequence or key that has lost writes adds "rolled_back", which describes the evidence."#)]
 pub(crate) struct Args {
-    #[command(flatten)]
-    pub(super) target: TargetArgs,
+    /// Sequence name, or NAME:KEY for a key of a per-key sequence [default: show the store]
+    name: Option<String>,
+    /// Key of a per-key sequence
+    #[arg(long, allow_negative_numbers = true, requires = "name")]
+    pub(super) key: Option<String>,
     /// Exit with 1 if more than this percentage of the sequence's IDs is used
     #[arg(long, value_name = "PERCENT", value_parser = percent, allow_negative_numbers = true)]
+    #[arg(requires = "name")]
     fail_above: Option<f64>,
     /// Exit with 1 if the column is fuller than this percentage; recommended for alerts
     #[arg(long, value_name = "PERCENT", value_parser = percent, allow_negative_numbers = true)]
+    #[arg(requires = "name")]
     fail_full_above: Option<f64>,
 }
 
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
-        let target = self.target.parse()?;
+        let Some(name) = &self.name else { return store::run(context) };
+
+        let target = Target::parse(name, self.key.as_deref())?;
         let connection = context.connect()?;
         let target = connection.wait(target.resolve(&connection.catalog()))?;
         let name = target.name.clone();
@@ -61,7 +82,12 @@ impl Args {
         }
 
         let object = definition::merge([target.object(), state(&info)]);
-        let shown = context.printer.answer(text(&target, &info), &object);
+        let mut text = text(&target, &info);
+        if info.retired && !context.printer.is_json() {
+            text = format!("{text}\nstate        {}", retired_state(&connection, &name));
+        }
+        let shown = context.printer.answer(text, &object);
+
         lost_writes::check(&connection, &info)?;
         lost_writes::check_locations(&connection)?;
 
@@ -99,6 +125,17 @@ impl Args {
     }
 }
 
+/// Says why a sequence is out of service. A move drops the row too, so that is the answer if the
+/// evidence of a move cannot be read.
+fn retired_state(connection: &Connection, name: &SequenceName) -> &'static str {
+    match connection.wait(connection.client().catalog().evidence(name)) {
+        // This store may be either the source or the target of that move.
+        Ok(evidence) if evidence.is_moving => "in an unfinished move",
+        Ok(evidence) if evidence.moved_to().is_some() => "moved to another store",
+        _ => "dropped",
+    }
+}
+
 fn percent(text: &str) -> Result<f64, String> {
     let percent = text.strip_suffix('%').unwrap_or(text).trim().parse::<f64>();
     match percent {
@@ -118,9 +155,8 @@ fn text(target: &Target, info: &SequenceInfo) -> String {
     let name = visible_name(target.name.as_str());
     let key = target.key.as_ref().map(|key| format!("\nkey          {key}")).unwrap_or_default();
     let origin = if info.defined { "" } else { " (not stored: an adopted table)" };
-    let state = if info.retired { "\nstate        dropped" } else { "" };
     if info.per_key {
-        return format!("sequence     {name}\ndefinition   {definition} per-key{state}");
+        return format!("sequence     {name}\ndefinition   {definition} per-key");
     }
 
     let value = timestamp.value;
@@ -130,7 +166,7 @@ fn text(target: &Target, info: &SequenceInfo) -> String {
     format!(
         "sequence     {name}{key}\nvalue        {value}\nlast writer  {writer}\n\
          definition   {definition}{origin}\nremaining    {remaining}\nused         {used}\n\
-         full         {full}{state}"
+         full         {full}"
     )
 }
 

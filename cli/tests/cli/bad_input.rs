@@ -221,6 +221,14 @@ fn words_from_other_databases_lead_to_the_right_command() {
         ("`lseq advance --above ID NAME`", "alter orders --start 5000"),
         ("`lseq advance --above ID NAME`", "alter orders --restart=5000"),
         ("only the bounds", "alter orders --strict"),
+        ("`--count N`", "alloc orders 10"),
+        ("`lseq recover`", "restore"),
+        ("`lseq drop --help`", "delete orders"),
+        ("`--watermark-store URL`", "init --independent-store sqlite:other.db"),
+        ("has no dry run", "create orders --dry-run"),
+        ("after the name of the subcommand", "--dry-run init"),
+        #[cfg(feature = "serve")]
+        ("`--http 127.0.0.1:8080`", "serve --port 8080"),
     ] {
         env.fails(2, hint, &command.split(' ').collect::<Vec<_>>());
     }

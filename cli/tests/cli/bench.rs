@@ -145,7 +145,7 @@ fn default_output_is_a_table() {
     );
     assert!(lines[1].starts_with("noop ") && lines[2].starts_with("buffered "), "{shown}");
     assert_snapshot!(lines[4..].join("\n"), @"
-    Protection: none
+    Protection: off
     --- exit 0
     note: dropped temporary sequence mine; its row remains in the store
     ");

@@ -28,11 +28,31 @@ fn help_pages(flag: &str) -> Vec<(String, String)> {
 #[test]
 fn short_help_fits_on_a_screen() {
     for (page, help) in help_pages("-h") {
-        assert!(help.lines().count() <= 40, "{page} has too many lines:\n{help}");
+        let options = help.split("\nExamples:").next().unwrap();
+        assert!(options.lines().count() <= 40, "{page} has too many lines:\n{help}");
         assert!(help.lines().all(|line| line.chars().count() <= 100), "{page}:\n{help}");
         assert!(!help.contains("{\""), "{page} shows a JSON format:\n{help}");
         assert!(help.contains("see more with '--help'"), "{page}:\n{help}");
     }
+}
+
+#[test]
+fn short_help_has_an_example_and_the_common_options() {
+    let obvious = ["completions", "man", "lease status", "lease list", "lease break"];
+    for (page, help) in help_pages("-h") {
+        let is_obvious = obvious.iter().any(|name| page.ends_with(name));
+        assert!(is_obvious || help.contains("\nExamples:\n  lseq "), "{page}:\n{help}");
+    }
+
+    let init = TestEnv::bare().ok(&["init", "-h"]);
+    assert!(init.contains("--watermark-store <URL>") && !init.contains("--adopt"), "{init}");
+}
+
+#[test]
+fn the_list_of_commands_fits_in_80_columns() {
+    let help = TestEnv::bare().ok(&["-h"]);
+    let (commands, _) = help.split_once("\nOptions:").unwrap();
+    assert!(commands.lines().all(|line| line.len() <= 80), "{commands}");
 }
 
 #[test]
@@ -73,7 +93,10 @@ fn help_is_also_a_command() {
 #[test]
 fn examples_that_need_no_cluster_work_as_printed() {
     let env = TestEnv::with_sequence(&["orders"]);
-    for command in ["init", "create", "alloc", "status", "advance"] {
+    for command in [
+        "init", "create", "alloc", "status", "advance", "list", "backup", "recover", "alter",
+        "drop",
+    ] {
         let help = env.ok(&[command, "--help"]);
         let lines = help.split_once("Examples:\n").unwrap().1.lines();
         let examples = lines.map_while(|line| line.strip_prefix("  lseq ")?.split("  ").next());

@@ -19,8 +19,7 @@ fn summary_replaces_the_statements_unless_they_are_requested() {
     created tables: shop.counters, shop.sequences, shop.lseq_meta, shop.leases, shop.watermarks, shop.notices, shop.reservations
     the schema is complete
     --- exit 0
-    note: next, check the cluster with `lseq doctor`
-    note: to add sequences, see `lseq create --help`, or `lseq migrate --help` for existing IDs
+    note: next, check the store with `lseq doctor`
     ");
     let statements = env.ok(&["init", "--rf", "3", "--dry-run"]);
     assert!(env.ok(&["init", "--rf", "3", "-v"]).starts_with(&statements));
@@ -36,7 +35,7 @@ fn advice(cluster: Cluster, options: &[&str]) -> String {
     let env = TestEnv::bare().with("LSEQ_STORE", &running.url());
     let shown = env.run(&[&["init", "--rf=3"], options].concat());
     let (_, errors) = shown.split_once("--- exit 0\n").unwrap();
-    let routine = ["note: next, ", "note: to add sequences", "note: nothing was changed"];
+    let routine = ["note: next, ", "note: nothing was changed"];
     errors.split_inclusive('\n').filter(|it| !routine.iter().any(|r| it.starts_with(r))).collect()
 }
 
@@ -150,4 +149,36 @@ fn a_forgotten_client_is_told_to_remove_its_setting() {
         assert_contains!(with_server_gone("status"), ADVICE);
     }
     assert_eq!(env.without("LSEQ_WATERMARK_STORE").run(&["alloc", "orders"]), "3\n");
+}
+
+#[test]
+fn a_new_store_with_a_protection_ends_with_one_next_step() {
+    let env = TestEnv::embedded().with("LSEQ_WATERMARK_STORE", "sqlite:other.db");
+    let shown = env.run(&["init", "--protection=independent"]);
+
+    assert_contains!(shown.lines().last().unwrap(), "note: next, add a sequence");
+    assert_eq!(shown.matches("next,").count(), 1, "{shown}");
+    assert!(!shown.contains("restart"), "{shown}");
+}
+
+#[test]
+fn a_repair_names_the_sequences_that_it_has_restored() {
+    let env = with_independent_store();
+    env.ok(&["alloc", "orders"]);
+    env.ok(&["alloc", "tickets", "--key=a", "--create", "--count=2"]);
+    assert!(!env.run(&["init"]).contains("restored"));
+
+    let file = rusqlite::Connection::open(env.path("ids.db")).unwrap();
+    file.execute("UPDATE counters SET value = 1 WHERE value = 2", []).unwrap();
+    drop(file);
+    assert_contains!(env.run(&["init"]), "restored 1 sequence from the watermark store: `tickets`");
+
+    std::fs::remove_file(env.path("ids.db")).unwrap();
+    assert_snapshot!(env.run(&["init"]), @"
+    created: [FOLDER]/ids.db
+    --- exit 0
+    note: restored 2 sequences from the watermark store: `orders`, `tickets`
+    note: every client must claim its IDs in the watermark store
+    note: next, check the store with `lseq doctor`
+    ");
 }

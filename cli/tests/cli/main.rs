@@ -9,6 +9,7 @@ mod check;
 mod concurrency;
 mod create;
 mod doctor;
+mod dry_run;
 mod env;
 mod explain;
 mod failures;
@@ -41,6 +42,7 @@ mod sequences;
 mod serve;
 mod servers;
 mod settings;
+mod store_status;
 mod watermarks;
 #[cfg(feature = "migrate")]
 mod write_skew;

@@ -12,7 +12,7 @@ fn init_is_idempotent() {
     assert_snapshot!(env.run(&["init"]), @"
     created: [FOLDER]/ids.db
     --- exit 0
-    note: to add sequences, see `lseq create --help`, or `lseq migrate --help` for existing IDs
+    note: next, add a sequence: see `lseq create --help`, or `lseq migrate --help` for existing IDs
     ");
     assert!(exists(&env.path("ids.db")));
     assert_snapshot!(env.run(&["init", "--json"]), @r#"{"file":"[FOLDER]/ids.db","created":false}"#);

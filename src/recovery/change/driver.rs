@@ -1,6 +1,5 @@
 //! Reads what the databases have recorded about a store's protection, and takes the planned steps.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tokio::time::sleep;
@@ -17,20 +16,19 @@ use crate::evidence::{
     Journal, Kind, name_of,
 };
 use crate::recovery::apply;
-use crate::recovery::reconcile::reconcile;
+use crate::recovery::reconcile::{Reconciled, reconcile_into};
 use crate::runtime::boxed;
 use crate::store::WatermarkStore;
-use crate::values::SequenceName;
 
-/// Gives the store the `wanted` protection, or else completes its own. Returns how many sequences
-/// were copied from the store to the watermark store. `on_progress` receives the rows done.
+/// Gives the store the `wanted` protection, or else completes its own. Returns what the store and
+/// the watermark store have received from each other. `on_progress` receives the rows done.
 #[boxed]
 pub async fn change_protection(
     catalog: &Catalog,
     wanted: Option<Declaration>,
     former: Former<Arc<dyn WatermarkStore>>,
     on_progress: &mut (dyn FnMut(u64) + Send),
-) -> Result<usize, Error> {
+) -> Result<Reconciled, Error> {
     let old = with_former(catalog, &former);
     let declarations = old.with_journal(Journal::read_declarations).await?;
     old.with_journal(|journal| journal.stop_if_removal_is_lost(declarations)).await?;
@@ -40,7 +38,7 @@ pub async fn change_protection(
         tracing::debug!(?step, "changing the store's protection");
         driver.take(step, on_progress).await?;
     }
-    if driver.has_lost_writes { Err(checks::lost_writes(catalog)) } else { Ok(driver.filled.len()) }
+    if driver.has_lost_writes { Err(checks::lost_writes(catalog)) } else { Ok(driver.reconciled) }
 }
 
 /// Fails if [`change_protection`] would refuse the request, as far as reads can show that.
@@ -110,7 +108,7 @@ async fn prepare(
         watch: None,
         heartbeat: Entry { tag: run, ..Entry::default() },
         has_lost_writes: false,
-        filled: BTreeSet::new(),
+        reconciled: Reconciled::default(),
     };
     Ok((driver, steps))
 }
@@ -146,7 +144,7 @@ struct Driver {
     watch: Option<Admission>,
     heartbeat: Entry,
     has_lost_writes: bool,
-    filled: BTreeSet<SequenceName>,
+    reconciled: Reconciled,
 }
 
 impl Driver {
@@ -188,7 +186,7 @@ impl Driver {
             }
             ChangeStep::Repair(side) => {
                 let catalog = &self.assuming(side, Declaration::Independent);
-                reconcile(catalog, on_progress).await?;
+                reconcile_into(&mut self.reconciled, catalog, on_progress).await?;
                 checks::check_no_stop(catalog).await?;
             }
             ChangeStep::CheckKeys => checks::check_keys(new).await?,
@@ -218,7 +216,7 @@ impl Driver {
             }
             ChangeStep::Fill => {
                 let catalog = self.assuming(Side::New, Declaration::Independent);
-                self.filled.extend(reconcile(&catalog, on_progress).await?);
+                reconcile_into(&mut self.reconciled, &catalog, on_progress).await?;
             }
             ChangeStep::Decide(side, choice) => {
                 self.entry = self
@@ -235,7 +233,7 @@ impl Driver {
                 new.with_journal(|journal| journal.spread_declaration(entry)).await?;
             }
             ChangeStep::AwaitClients => self.await_clients().await?,
-            ChangeStep::Reconcile => self.filled.extend(reconcile(new, on_progress).await?),
+            ChangeStep::Reconcile => reconcile_into(&mut self.reconciled, new, on_progress).await?,
         }
         Ok(())
     }

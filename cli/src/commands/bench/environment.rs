@@ -2,11 +2,11 @@
 
 use std::time::SystemTime;
 
-use lamport_seq::__private::Declaration;
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq_bench::{Fact, cluster, machine};
 
 use crate::connection::Connection;
+use crate::protection;
 
 const PROTECTION: &str = "Protection";
 /// The facts that affect the results most, and are therefore printed with the table.
@@ -25,7 +25,7 @@ pub(super) fn facts(connection: Option<&Connection>) -> Vec<Fact> {
     let origins = store.watermark_origins();
     let locations: Vec<_> = origins.iter().map(|origin| &*origin.location).collect();
     facts.push(("Store", store.location().to_owned()));
-    facts.push((PROTECTION, protection(store.declaration()).to_owned()));
+    facts.push((PROTECTION, protection::name(store.declaration()).to_owned()));
     facts.push(("Watermarks", locations.join(", ")));
 
     if let Some(store) = store.downcast::<CqlStore>() {
@@ -39,12 +39,4 @@ pub(super) fn caption(facts: &[Fact]) -> Option<String> {
     let shown = facts.iter().filter(|(name, _)| IN_CAPTION.contains(name));
     let shown: Vec<_> = shown.map(|(name, value)| format!("{name}: {value}")).collect();
     (!shown.is_empty()).then(|| shown.join("; "))
-}
-
-fn protection(declaration: Declaration) -> &'static str {
-    match declaration {
-        Declaration::Independent => "independent",
-        Declaration::Skip { .. } => "skip-ahead",
-        _ => "none",
-    }
 }

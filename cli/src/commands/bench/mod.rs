@@ -103,6 +103,9 @@ pub(crate) struct Args {
 }
 
 const AFTER_HELP: &str = "\
+Examples:
+  lseq bench --clients 1,4 --html report.html
+
 With --json: one object for each mode and number of clients:
 {\"mode\":..,\"clients\":..,\"callers\":..,\"ids_per_second\":..,\"reservations_per_second\":..,
 \"conflicts\":..,\"unknown\":..,\"waits\":..,\"failed\":..,\"late\":..,\"slowest_share\":..,

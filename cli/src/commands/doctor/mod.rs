@@ -12,12 +12,14 @@ use lamport_seq_doctor::{Level, NO_ANSWER, Options, Report, examine_with_data};
 use serde_json::json;
 
 use super::Context;
+use crate::connection::Connection;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::{OutputError, Printer};
+use crate::protection;
 use crate::scan::{ScanArgs, progress_bar};
 
-/// Check a store for risks of duplicate IDs or outages, and suggest fixes
+/// Check a store for risks of duplicate IDs or outages
 ///
 /// Queries each node, compares the replicas, and checks each row against its watermarks and
 /// reservation records. --scan also checks the application's data. The command writes only a
@@ -26,6 +28,10 @@ use crate::scan::{ScanArgs, progress_bar};
 /// `unseen`, with the privilege it needs. docs/reference/doctor.md explains each finding.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
+Examples:
+  lseq doctor     Check the store
+  lseq doctor -q  Print only the findings, as for cron
+
 Exits with 0 if no finding reaches the --fail-on level, 1 if one does, a scan is incomplete or the
 store cannot be examined, and 4 if no node responds.
 
@@ -43,7 +49,7 @@ pub(crate) struct Args {
     accept: Vec<String>,
     /// Assume that every server runs with --auto-recover; `auto_recover = true` under `[serve]` in
     /// the configuration file does the same
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     auto_recover: bool,
     /// Write the findings to this file in the Prometheus text format
     #[arg(long, value_name = "FILE")]
@@ -52,7 +58,7 @@ pub(crate) struct Args {
     #[arg(long)]
     all: bool,
     /// Read every key, and report keys that look like spellings of one another
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     key_spellings: bool,
     #[command(flatten)]
     scan: ScanArgs,
@@ -84,7 +90,7 @@ impl From<FailOn> for Level {
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let accepted = accept::all(&self.accept, context)?;
-        let (location, mut report) = match self.examine(context) {
+        let (connection, mut report) = match self.examine(context) {
             Ok(examined) => examined,
             Err(error) => {
                 // Replace the previous run's metrics so that they are not taken as current.
@@ -98,7 +104,7 @@ impl Args {
 
         report.accept(&accepted);
         text::add_store_options(&mut report, context);
-        let printed = print(&report, &location, context);
+        let printed = print(&report, &connection, context);
         if let Some(instructions) = accept::instructions(&report, self.fail_on.into()) {
             context.printer.note(&instructions);
         }
@@ -110,7 +116,7 @@ impl Args {
         super::verdict(printed, !has_failed, found)
     }
 
-    fn examine(&self, context: &Context) -> anyhow::Result<(String, Report)> {
+    fn examine(&self, context: &Context) -> anyhow::Result<(Connection, Report)> {
         let columns = self.scan.columns(context)?.into_iter().collect();
         let connection = context.connect_existing()?;
 
@@ -123,7 +129,7 @@ impl Args {
         let progress = progress_bar(context.printer);
         let report =
             connection.wait(examine_with_data(&connection.store, options, columns, progress))?;
-        Ok((connection.store.location().to_owned(), report))
+        Ok((connection, report))
     }
 
     fn write_metrics(&self, metrics: &str) -> Result<(), Failure> {
@@ -131,11 +137,27 @@ impl Args {
     }
 }
 
-fn print(report: &Report, location: &str, context: &Context) -> Result<(), OutputError> {
+fn print(report: &Report, connection: &Connection, context: &Context) -> Result<(), OutputError> {
     if context.printer.is_json() {
         let lines = report.findings.iter().map(|finding| json!(finding));
         return Printer::objects(lines.chain([json!(report.verdict())]));
     }
-    let text = text::render(report, location, context.printer.is_quiet(), context.verbose > 0);
+
+    let is_quiet = context.printer.is_quiet();
+    let mut text = text::render(report, is_quiet, context.verbose > 0);
+    if !is_quiet {
+        text = format!("{}\n{text}", heading(report, connection));
+    }
     context.printer.answer(text, &json!(null))
+}
+
+/// Describes the store. One that is too damaged to show its protection still gets its report.
+fn heading(report: &Report, connection: &Connection) -> String {
+    let protection = protection::read(connection).map_or("unknown", protection::name);
+    let location = connection.store.location();
+
+    match report.subject.as_str() {
+        "" => format!("{location}: protection {protection}"),
+        subject => format!("{location}: {subject}, protection {protection}"),
+    }
 }

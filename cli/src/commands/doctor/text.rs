@@ -16,10 +16,9 @@ pub(super) fn add_store_options(report: &mut Report, context: &Context) {
 }
 
 /// Renders the report. `quiet` keeps only findings; `verbose` adds nodes and passed checks.
-pub(super) fn render(report: &Report, location: &str, quiet: bool, verbose: bool) -> String {
+pub(super) fn render(report: &Report, quiet: bool, verbose: bool) -> String {
     let mut lines = Vec::new();
     if !quiet {
-        lines.push(format!("{location}: {}", report.subject));
         lines.extend(report.scans.iter().map(|scan| format!("scanned {scan}")));
     }
     if verbose {

@@ -19,7 +19,7 @@ use crate::failure::Failure;
 use crate::printer::{OutputError, Printer};
 use crate::target::Target;
 
-/// Show which client issued an ID and when, or why an ID is missing
+/// Show which client issued an ID and when, or why it is missing
 ///
 /// For a range, lists the IDs that were never issued. With --used, lists the IDs that the
 /// application lacks and whether each was issued. The report relies on best-effort records written
@@ -27,6 +27,9 @@ use crate::target::Target;
 /// clocks.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
+Examples:
+  lseq explain orders 1  Show who issued ID 1
+
 Exits with 0 if every listed ID is explained, and with 1 if any is unexplained or duplicated.
 Duplicates are listed first, followed by IDs that are in use but were never issued.
 

@@ -32,11 +32,11 @@ pub(super) fn on_cluster(context: &Context, findings: &[Finding]) {
     }
 }
 
-/// What the operator should do after the command.
+/// Whether the operator must choose a protection before using the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum NextStep {
-    ChooseProtection,
-    UseStore,
+pub(super) enum Readiness {
+    NeedsProtection,
+    Ready,
 }
 
 /// Warns if the store's protection does not cover a crash, a node change or one of its sequences.
@@ -46,13 +46,13 @@ pub(super) fn on_protection(
     findings: &[Finding],
     request: &Request,
     is_dry_run: bool,
-) -> NextStep {
+) -> Readiness {
     let mut risks = findings.iter().filter(|finding| depends_on_protection(finding));
     // On ScyllaDB, this finding is only advice, because a crash loses no reservation.
     let loses_writes = risks.clone().any(|risk| risk.id == CRASH && risk.level == Level::Danger);
     let node_change = risks.find(|risk| risk.id != CRASH);
     if !loses_writes && node_change.is_none() {
-        return NextStep::UseStore;
+        return Readiness::Ready;
     }
 
     // A protection that cannot be read counts as none.
@@ -64,7 +64,7 @@ pub(super) fn on_protection(
 
     if protection == Declaration::None && loses_writes {
         ask_for_protection(context, is_dry_run);
-        return NextStep::ChooseProtection;
+        return Readiness::NeedsProtection;
     }
 
     if let Some(finding) = node_change
@@ -84,7 +84,7 @@ pub(super) fn on_protection(
     {
         skip_obstacles::warn_of_all(context, &connection, protection);
     }
-    NextStep::UseStore
+    Readiness::Ready
 }
 
 fn ask_for_protection(context: &Context, is_dry_run: bool) {

@@ -88,11 +88,10 @@ fn consequences(
 }
 
 /// Returns the options that select a protection.
-fn name(protection: Declaration) -> &'static str {
+fn name(protection: Declaration) -> String {
+    let name = crate::protection::name(protection);
     match protection {
-        Declaration::Independent => "`independent`",
-        Declaration::Skip { allows_keys: false } => "`skip-ahead`",
-        Declaration::Skip { allows_keys: true } => "`skip-ahead` with --allow-unsafe-keys",
-        _ => "`off`",
+        Declaration::Skip { allows_keys: true } => format!("`{name}` with --allow-unsafe-keys"),
+        _ => format!("`{name}`"),
     }
 }

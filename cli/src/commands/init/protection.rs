@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use lamport_seq::__private::admin::{self, Former};
+use lamport_seq::__private::admin::{self, Former, Reconciled};
 use lamport_seq::__private::settings::{Config, Independent, Settings, read_password};
 use lamport_seq::__private::text;
 use lamport_seq::recovery::Declaration;
@@ -17,6 +17,7 @@ use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::key_report::counted;
+use crate::printer::Printer;
 use crate::progress::Progress;
 
 const UNREAD: &str = "the old watermark store was not read; if the store has lost writes too, \
@@ -29,20 +30,21 @@ pub(super) struct ProtectionArgs {
     #[arg(long, value_name = "KIND", value_enum)]
     protection: Option<Protection>,
     /// With `--protection skip-ahead`, accept that a crash can repeat the numbers of keys
-    #[arg(long, requires = "protection")]
+    #[arg(long, requires = "protection", hide_short_help = true)]
     allow_unsafe_keys: bool,
     /// Copy the watermark store at this URL to --watermark-store, which replaces it. Pass `lost`
     /// if the old database is permanently gone
-    #[arg(long, value_name = "URL", conflicts_with = "protection")]
+    #[arg(long, value_name = "URL", conflicts_with = "protection", hide_short_help = true)]
     replace_watermark_store: Option<String>,
     /// Read the password of the old watermark store from this file [default: that of the new one]
     #[arg(long, value_name = "FILE", requires = "replace_watermark_store")]
+    #[arg(hide_short_help = true)]
     old_password_file: Option<PathBuf>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 enum Protection {
-    /// Claim every range in the watermark store
+    /// Record every reservation in the watermark store too
     Independent,
     /// Skip ahead after a crash of the cluster
     #[value(alias = "skip")]
@@ -188,7 +190,7 @@ pub(super) fn apply(
     context: &Context,
     settings: &Settings,
     request: &Request,
-) -> anyhow::Result<()> {
+) -> anyhow::Result<Reconciled> {
     let printer = context.printer;
     let wanted = request.wanted;
     let gives_up = request.gives_up_former();
@@ -206,7 +208,7 @@ pub(super) fn apply(
         has_work |= file.store.location() != store.store.location();
     }
     if !has_work {
-        return Ok(());
+        return Ok(Reconciled::default());
     }
 
     let (connection, former) = request.connect(context, settings)?;
@@ -215,13 +217,10 @@ pub(super) fn apply(
     let mut progress = Progress::new(printer, "{spinner} {human_pos} {msg}, {per_sec}");
     let mut update = |rows| progress.update(rows, rows, "rows compared");
     let change = admin::change_protection(&catalog, wanted, former, &mut update);
-    let filled = connection.wait(change).map_err(unfinished)?;
+    let reconciled = connection.wait(change).map_err(unfinished)?;
     drop(progress);
 
-    if filled > 0 {
-        let sequences = counted(filled as u64, "sequence");
-        printer.note(&format!("copied {sequences} to the watermark store"));
-    }
+    report(&reconciled, printer);
     match (connection.store.declaration(), created) {
         (Declaration::Independent, _) => {
             printer.note("every client must claim its IDs in the watermark store");
@@ -237,20 +236,28 @@ pub(super) fn apply(
         _ => printer.note("each client follows its own settings after lost writes"),
     }
 
-    if request.is_removal {
-        printer.note(
-            "restart the clients one at a time without LSEQ_WATERMARK_STORE, and take a new \
-             snapshot of the store",
-        );
-    } else if request.is_replacement {
-        printer.note("restart the clients one at a time with the new settings");
-    } else if wanted == Some(Declaration::Independent) {
-        printer.note(
-            "if clients are running without it, set LSEQ_WATERMARK_STORE and restart them one at \
-             a time",
-        );
+    Ok(reconciled)
+}
+
+/// Says what each database has received from the other.
+fn report(Reconciled { repaired, copied }: &Reconciled, printer: Printer) {
+    const MAX_NAMES: usize = 10;
+
+    if !repaired.is_empty() {
+        let mut names: Vec<_> =
+            repaired.iter().take(MAX_NAMES).map(|name| format!("`{name}`")).collect();
+        if repaired.len() > MAX_NAMES {
+            names.push(format!("and {} more", repaired.len() - MAX_NAMES));
+        }
+        let sequences = counted(repaired.len() as u64, "sequence");
+        printer
+            .note(&format!("restored {sequences} from the watermark store: {}", names.join(", ")));
     }
-    Ok(())
+
+    if !copied.is_empty() {
+        let sequences = counted(copied.len() as u64, "sequence");
+        printer.note(&format!("copied {sequences} to the watermark store"));
+    }
 }
 
 /// Describes the effect of `--protection skip-ahead` on this store.

@@ -11,12 +11,16 @@ use clap::Subcommand;
 use crate::context::Context;
 use crate::exit::Exit;
 
-/// Run a command on one host at a time, for cron jobs, migrations or leader election
+/// Run a command on one host at a time
+///
+/// Use it for cron jobs, migrations or leader election.
 ///
 /// A lease has one holder and expires if that holder crashes. See docs/guides/leases.md for the
 /// guarantees and their limits.
 #[derive(Debug, Subcommand)]
 #[command(disable_help_subcommand = true)]
+#[command(after_help = "Examples:
+  lseq lease run leader -- server --port 8080")]
 pub(crate) enum Command {
     Run(run::Args),
     Status(status::Args),

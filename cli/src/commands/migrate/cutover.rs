@@ -20,6 +20,9 @@ use crate::failure::Failure;
 /// gets an error. MySQL, MariaDB and SQLite tables accept only rows with explicit IDs from then on.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
+Examples:
+  lseq migrate cutover plan.toml --source postgres://shop@db/shop
+
 Exits with 1 if any check fails, or a table stays open because it is in use or may be.
 With --json: {\"sequence\":..,\"statements\":[..],\"tables\":[..],\"furthest\":..,\"filled_by\":..,
 \"dry_run\":..} for each sequence. Inserts into those tables fail from now on. A table that a trigger

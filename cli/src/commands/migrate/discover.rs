@@ -32,6 +32,9 @@ use crate::printer::Printer;
 /// gives it a sequence.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
+Examples:
+  lseq migrate discover --source postgres://shop@db/shop -o plan.toml
+
 Exits with 1 if a column cannot be read or migrated, or a key, counter or routine needs a decision.
 The plan is still written, with those problems marked MISSING.
 With --json, prints one object per sequence, and writes the plan only if -o is given:
@@ -55,9 +58,11 @@ pub(crate) struct Args {
     rows: Option<String>,
     /// How the shards, one for each --source, divide their IDs
     #[arg(long, value_name = "HOW", value_parser = ["interleaved", "ranges"])]
+    #[arg(hide_short_help = true)]
     shards: Option<String>,
     /// Without --rows, the weakest fence to use; `table` rejects rows with target IDs
     #[arg(long, value_name = "KIND", default_value = "counter", value_parser = ["counter", "table"])]
+    #[arg(hide_short_help = true)]
     fence: String,
     /// These keys take their IDs from this sequence, counter table or auto-increment column
     /// (repeatable)
@@ -69,7 +74,7 @@ pub(crate) struct Args {
     ///
     /// In JPA, this is the largest allocation size of any entity. A larger number is safe, but
     /// `extend` and `rollback` skip that many IDs.
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", hide_short_help = true)]
     pool_size: Option<NonZeroU32>,
     /// Give these keys strict sequences, whose IDs follow the order of requests (repeatable)
     ///
@@ -79,6 +84,7 @@ pub(crate) struct Args {
     strict: Vec<String>,
     /// These keys take their IDs from a clock, which may issue them up to the given ID (repeatable)
     #[arg(long = "clock", value_name = "KEYS=LAST_ID", value_parser = parse_clock)]
+    #[arg(hide_short_help = true)]
     clocks: Vec<(String, i64)>,
     /// These keys are generated in another way, such as max(id) + 1, or are unrelated to a planned
     /// table of the same name (repeatable)

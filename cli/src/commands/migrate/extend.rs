@@ -18,6 +18,9 @@ use crate::duration;
 /// plan, and moves the source's counter and fence to that range. Commit the plan afterward.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
+Examples:
+  lseq migrate extend plan.toml --source postgres://shop@db/shop
+
 Exits with 1 if any sequence cannot be extended, or you have to move its generator yourself.
 With --json: {\"sequence\":..,\"first\":..,\"last\":..,\"statements\":[..],\"dry_run\":..}
 for each extended sequence.")]

@@ -18,6 +18,9 @@ use crate::duration;
 /// boundary. The plan must have been seeded into the selected store.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
+Examples:
+  lseq migrate fence plan.toml --source postgres://shop@db/shop
+
 Exits with 1 if any sequence cannot be fenced; the others are still processed.
 With --json: {\"sequence\":..,\"statements\":[..],\"tables\":[..],\"left\":..,\"days_left\":..,
 \"dry_run\":..} for each sequence. Inserts into those tables fail at the boundary; days_left is null

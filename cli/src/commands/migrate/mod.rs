@@ -22,15 +22,21 @@ use self::outcome::Outcome;
 use self::source::SourceArgs;
 use super::Context;
 use crate::connection::{Connection, IfMissing};
+use crate::dry_run::DryRunByDefault;
 use crate::duration;
 use crate::runner::Runner;
 
-/// Migrate auto-increment columns from PostgreSQL, MySQL, MariaDB or SQLite
+/// Migrate auto-increment columns from a SQL database
+///
+/// The source can be PostgreSQL, MySQL, MariaDB or SQLite.
 ///
 /// `discover` writes a plan file to review and commit; all other steps read it. See
 /// docs/guides/moving-to-cassandra.md for a walkthrough.
 #[derive(Debug, Subcommand)]
 #[command(disable_help_subcommand = true)]
+#[command(after_help = "Examples:
+  lseq migrate discover --source postgres://shop@db/shop -o plan.toml
+  lseq migrate seed plan.toml --source postgres://shop@db/shop")]
 pub(crate) enum Command {
     Discover(Box<discover::Args>),
     Seed(seed::Args),
@@ -88,9 +94,11 @@ impl PlanArgs {
 /// Options for steps that modify the source.
 #[derive(Clone, Copy, Debug, clap::Args)]
 struct ChangeArgs {
-    /// Apply the changes (the default is a dry run)
+    /// Apply the changes
     #[arg(long)]
     execute: bool,
+    #[command(flatten)]
+    dry_run: DryRunByDefault,
     /// How long to keep trying to lock each table or counter
     ///
     /// Each attempt holds up the application for at most a hundredth of this, or half a second.
@@ -99,7 +107,7 @@ struct ChangeArgs {
 }
 
 impl From<ChangeArgs> for Change {
-    fn from(ChangeArgs { execute, lock_timeout }: ChangeArgs) -> Self {
+    fn from(ChangeArgs { execute, lock_timeout, .. }: ChangeArgs) -> Self {
         Self { execute, lock_timeout }
     }
 }

@@ -14,6 +14,9 @@ use super::{ChangeArgs, Context, Outcome, PlanArgs, RETRY_HINT, note_locks, scri
 /// run `lseq recover` first.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
+Examples:
+  lseq migrate rollback plan.toml --source postgres://shop@db/shop
+
 Exits with 1 if any sequence cannot be rolled back; its source stays fenced or closed, and the
 others are still processed.
 With --json: {\"sequence\":..,\"reserved\":..,\"statements\":[..],\"dry_run\":..}

@@ -6,6 +6,7 @@ use serde_json::json;
 
 use super::{Context, Outcome, PlanArgs, RETRY_HINT};
 use crate::connection::{Connection, IfMissing};
+use crate::dry_run::DryRunByDefault;
 use crate::printer::Printer;
 use crate::skip_obstacles;
 
@@ -16,6 +17,9 @@ use crate::skip_obstacles;
 /// other store.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
+Examples:
+  lseq migrate seed plan.toml --source postgres://shop@db/shop
+
 Exits with 1 if any sequence cannot be seeded; the others are still processed.
 With --json: {\"sequence\":..,\"change\":..,\"start_value\":..,\"furthest\":..,\
 \"moved\":..,\"dry_run\":..}
@@ -23,17 +27,19 @@ for each seeded sequence; change is created, advanced or none.")]
 pub(crate) struct Args {
     #[command(flatten)]
     plan: PlanArgs,
-    /// Apply the changes (the default is a dry run)
+    /// Apply the changes
     #[arg(long)]
     execute: bool,
+    #[command(flatten)]
+    dry_run: DryRunByDefault,
     /// Take over unused sequences that an earlier plan for the same database created, and
     /// this plan's own sequences after `lseq recover` has restored or moved them
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     adopt: bool,
     /// Restore sequences whose row is missing, for example after an interrupted creation
     ///
     /// Only safe if they have issued no ID at or after the planned start.
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     recreate: bool,
 }
 

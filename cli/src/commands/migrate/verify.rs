@@ -17,6 +17,9 @@ use crate::failure::Failure;
 /// in the source.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
+Examples:
+  lseq migrate verify plan.toml --source postgres://shop@db/shop
+
 Prints each problem and exits with 1 if there are any.
 With --json: {\"sequence\":..,\"value\":..,\"furthest\":..} for each verified sequence, and
 {\"sequence\":..,\"value\":..,\"target\":..} for each target table.")]

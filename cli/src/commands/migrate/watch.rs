@@ -17,6 +17,9 @@ use crate::duration;
 /// partitions.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
+Examples:
+  lseq migrate watch plan.toml --source postgres://shop@db/shop
+
 With --json: {\"sequence\":..,\"furthest\":..,\"left\":..,\"per_day\":..,\"days_left\":..}
 for each sequence; days_left is null while the source is idle.")]
 pub(crate) struct Args {

@@ -7,12 +7,13 @@ use clap::builder::Resettable;
 use lamport_seq::recovery::{RecoveryOptions, Source};
 
 use crate::definition::DefinitionArgs;
+use crate::dry_run::DryRunByDefault;
 use crate::duration;
 use crate::failure::Failure;
 use crate::key_list::KeyListArgs;
 use crate::scan::ScanArgs;
 
-/// Recover sequences after a crash, a restore or the loss of a store
+/// Recover sequences after a crash, a restore or a lost store
 ///
 /// Compares each sequence and key with its watermarks, its reservation records and any evidence you
 /// add, and moves it past that evidence. If the evidence may be incomplete, it also scans the
@@ -23,7 +24,11 @@ use crate::scan::ScanArgs;
 /// sequences that have lost writes. The command is safe to repeat or interrupt. See
 /// docs/guides/recovery.md for the procedure.
 #[derive(Debug, clap::Args)]
-#[command(after_help = r#"With --json, one object per sequence:
+#[command(after_help = r#"Examples:
+  lseq recover                         Review the evidence and the proposed changes
+  lseq recover --incomplete --execute  Recover with a margin, if evidence may be lost
+
+With --json, one object per sequence:
   {"sequence":..,"action":..,"before":..,"after":..,"next":..,"margin":..,"changed":..,
   "dry_run":..,"definition":..,"may_be_incomplete":..,"sources":[..],
   "evidence":[{"kind":..,"source":..,"value":..,"contradicts":..}],
@@ -42,11 +47,13 @@ pub(crate) struct Args {
     /// Apply the proposed changes
     #[arg(long)]
     pub(super) execute: bool,
+    #[command(flatten)]
+    dry_run: DryRunByDefault,
     /// Copy this host's evidence of lost writes to the store, so that all clients refuse and a
     /// recovery on any host finds it; advances nothing
     #[arg(long, conflicts_with_all = [
         "execute", "from", "keys", "without_keys", "all_keys", "above", "margin", "key_margin",
-        "revive", "yes", "complete", "incomplete",
+        "revive", "yes", "complete", "incomplete", "dry_run",
     ])]
     pub(super) publish: bool,
     /// Every client host has published, all clients have used an intact watermark store since the
@@ -62,7 +69,7 @@ pub(crate) struct Args {
     pub(super) from: Vec<PathBuf>,
     /// Use the IDs that a migration plan gives its source as evidence; can be repeated
     #[cfg(feature = "migrate")]
-    #[arg(long, value_name = "PLAN", conflicts_with = "publish")]
+    #[arg(long, value_name = "PLAN", conflicts_with = "publish", hide_short_help = true)]
     pub(super) migration: Vec<PathBuf>,
     /// Use a CSV file of keys and their last IDs as evidence for a per-key sequence; `-` reads
     /// standard input; can be repeated
@@ -110,7 +117,7 @@ pub(crate) struct Args {
     #[command(flatten)]
     pub(super) scan: ScanArgs,
     /// Do not scan the columns in the configuration file, even if the evidence may be incomplete
-    #[arg(long, conflicts_with = "scan")]
+    #[arg(long, conflicts_with = "scan", hide_short_help = true)]
     pub(super) no_scan: bool,
     #[command(flatten)]
     pub(super) definition: DefinitionArgs,

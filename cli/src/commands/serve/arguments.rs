@@ -29,6 +29,10 @@ const MIB: u64 = 1 << 20;
 /// client examples, and docs/guides/production.md for deployment.
 #[derive(Debug, Default, clap::Args)]
 #[command(after_help = "\
+Examples:
+  lseq serve                        Serve all three protocols on loopback
+  lseq serve --http 127.0.0.1:8080  Serve only HTTP, on another port
+
 Environment: LSEQ_SERVE_PASSWORD, or LSEQ_SERVE_PASSWORD_FILE to read the password from a file.
 
 The same options can be set in the --config file:
@@ -73,7 +77,7 @@ pub(crate) struct Args {
     require_tls: bool,
     /// Recover sequences after a crash of the store, without an operator; see
     /// docs/reference/without-protection.md
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     auto_recover: bool,
     /// Serve only this sequence, including its keys; can be repeated [default: all]
     #[arg(long, value_name = "NAME")]

@@ -17,7 +17,7 @@ fn a_healthy_file() {
     let env = TestEnv::embedded();
     env.ok(&["create", "orders"]);
     assert_snapshot!(env.run(&["doctor"]), @"
-    sqlite:[FOLDER]/ids.db: 1 sequence
+    sqlite:[FOLDER]/ids.db: 1 sequence, protection off
     healthy: all 7 checks ran
     ");
     assert_snapshot!(env.run(&["doctor", "--json"]), @r#"{"verdict":"healthy","danger":0,"outage":0,"unseen":0,"advice":0,"accepted":[],"checks":7}"#);
@@ -34,7 +34,7 @@ fn a_healthy_file() {
 fn finding_exits_with_1() {
     let env = nearly_full();
     assert_snapshot!(env.run(&["doctor"]), @"
-    sqlite:[FOLDER]/ids.db: 1 sequence
+    sqlite:[FOLDER]/ids.db: 1 sequence, protection off
     outage  exhaustion: orders reaches its limit of 100 in 16 h at its average rate
             if the ID column can hold a wider range that no other source uses: `lseq alter --max N orders`
     1 outage; all 7 checks ran
@@ -111,7 +111,7 @@ fn metrics_error_does_not_hide_a_missing_store() {
 fn accepted_finding_is_listed_but_does_not_fail() {
     let env = nearly_full();
     assert_snapshot!(env.run(&["doctor", "--accept", "exhaustion"]), @"
-    sqlite:[FOLDER]/ids.db: 1 sequence
+    sqlite:[FOLDER]/ids.db: 1 sequence, protection off
     healthy: all 7 checks ran; accepted: exhaustion
     ");
     let verdict = env.ok(&["doctor", "--accept", "exhaustion", "--json"]);
@@ -216,7 +216,7 @@ fn rows_and_creation_records_are_compared() {
     )
     .unwrap();
     assert_snapshot!(env.run(&["doctor"]), @"
-    sqlite:[FOLDER]/ids.db: 2 sequences
+    sqlite:[FOLDER]/ids.db: 2 sequences, protection off
     outage  missing-row: lost was created, but the row is missing: allocation fails
             review `lseq recover`, then follow docs/guides/recovery.md
     outage  unborn-row: unborn has a row but no creation record: clients refuse to open it
@@ -244,7 +244,7 @@ fn damage_to_new_sequences_is_reported() {
     .unwrap();
     drop(file);
     assert_snapshot!(env.run(&["doctor"]), @"
-    sqlite:[FOLDER]/ids.db: 1 sequence
+    sqlite:[FOLDER]/ids.db: 1 sequence, protection off
     outage  missing-row: a was created, but the row is missing: allocation fails
             review `lseq recover`, then follow docs/guides/recovery.md
     outage  corrupt-row: the row of b is corrupt: its value is -5, but its IDs start at 1; allocation fails

@@ -1,0 +1,168 @@
+//! `lseq status` without a name: the store's protection, and what follows from it.
+//!
+//! The descriptions summarize `docs/guarantee.md`, and must never promise more than that page.
+
+use lamport_seq::__private::{Declaration, Suggestion, admin};
+use lamport_seq::Error;
+use lamport_seq::store::WatermarkKind;
+use lamport_seq::store::cql::CqlStore;
+use serde_json::{Value, json};
+
+use crate::connection::Connection;
+use crate::context::Context;
+use crate::failure::Failure;
+use crate::protection;
+use crate::report::on_the_same_store;
+
+pub(super) fn run(context: &Context) -> anyhow::Result<()> {
+    let connection = context.connect_existing()?;
+    let status = StoreStatus::read(&connection)?;
+    let shown = context.printer.answer(status.text(), &status.object());
+
+    if status.crash == Effect::Unsafe {
+        let message = "a crash can cause duplicate IDs until you choose a protection";
+        let hint = format!(
+            "with the cluster alone, run {}; with a SQL database, run {}",
+            Suggestion::Protect,
+            Suggestion::AddIndependentStore
+        );
+        return Err(Failure::refused(message).hint(hint).into());
+    }
+
+    let note = format!(
+        "docs/guarantee.md states the conditions and limits; {} checks the store and its sequences",
+        Suggestion::Doctor
+    );
+    context.printer.note(&on_the_same_store(&note, context));
+
+    // Checked last, so that a closed pipe cannot mask a missing protection.
+    Ok(shown?)
+}
+
+/// What a failure of the store does to its sequences.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Effect {
+    Repaired,
+    Synced,
+    SkipsAhead,
+    NeedsRecovery,
+    Unsafe,
+}
+
+impl Effect {
+    fn id(self) -> &'static str {
+        match self {
+            Self::Repaired => "repaired",
+            Self::Synced => "synced",
+            Self::SkipsAhead => "skips-ahead",
+            Self::NeedsRecovery => "needs-recovery",
+            Self::Unsafe => "unsafe",
+        }
+    }
+
+    fn description(self) -> &'static str {
+        match self {
+            Self::Repaired => "no duplicate IDs, unless the watermark store loses the same writes",
+            Self::Synced => "loses no reservation, because each one is synced to disk",
+            Self::SkipsAhead => {
+                "sequences skip ahead, and small ones stop; some crashes can still cause duplicates"
+            }
+            Self::NeedsRecovery => {
+                "can cause duplicate IDs unless you recover the store before clients reserve"
+            }
+            Self::Unsafe => "can cause duplicate IDs",
+        }
+    }
+}
+
+struct StoreStatus {
+    location: String,
+    is_cluster: bool,
+    protection: Declaration,
+    /// `None` unless the protection requires a watermark store.
+    watermark_store: Option<String>,
+    crash: Effect,
+}
+
+impl StoreStatus {
+    fn read(connection: &Connection) -> Result<Self, Error> {
+        let store = &connection.store;
+        let catalog = connection.client().catalog();
+        let protection = protection::read(connection)?;
+
+        let mut watermark_store = None;
+        if protection == Declaration::Independent {
+            // The configured database protects nothing if it is another one, or has been emptied.
+            connection.wait(admin::check_admission(&catalog))?;
+            let mut origins = store.watermark_origins().into_iter();
+            let origin = origins.find(|origin| origin.kind == WatermarkKind::Independent);
+            watermark_store = origin.map(|origin| origin.location.to_string());
+        }
+
+        let crash = match protection {
+            Declaration::Independent => Effect::Repaired,
+            _ if !connection.wait(admin::can_lose_reservations(&catalog)) => Effect::Synced,
+            Declaration::Skip { .. } => Effect::SkipsAhead,
+            _ => Effect::Unsafe,
+        };
+
+        Ok(Self {
+            location: store.location().to_owned(),
+            is_cluster: store.downcast::<CqlStore>().is_some(),
+            protection,
+            watermark_store,
+            crash,
+        })
+    }
+
+    fn restore(&self) -> Effect {
+        match self.protection {
+            Declaration::Independent => Effect::Repaired,
+            _ => Effect::NeedsRecovery,
+        }
+    }
+
+    fn node_change(&self) -> &'static str {
+        match self.protection {
+            Declaration::Independent => Effect::Repaired.description(),
+            _ => "stop the clients first, unless docs/guarantee.md lists the change as safe",
+        }
+    }
+
+    fn allows_unsafe_keys(&self) -> bool {
+        self.protection == Declaration::Skip { allows_keys: true }
+    }
+
+    fn text(&self) -> String {
+        let mut lines = Vec::new();
+        let mut add = |label: &str, text: &str| lines.push(format!("{label:<17}{text}"));
+
+        add("store", &self.location);
+        add("protection", protection::name(self.protection));
+        if let Some(location) = &self.watermark_store {
+            add("watermark store", location);
+        }
+
+        add("crash", self.crash.description());
+        if self.crash == Effect::SkipsAhead && self.allows_unsafe_keys() {
+            add("keys", "a crash can repeat the numbers of per-key sequences");
+        }
+        add("restore", self.restore().description());
+        if self.is_cluster {
+            add("node change", self.node_change());
+        }
+
+        lines.join("\n")
+    }
+
+    fn object(&self) -> Value {
+        json!({
+            "store": self.location,
+            "protection": protection::name(self.protection),
+            "allow_unsafe_keys": self.allows_unsafe_keys(),
+            "watermark_store": self.watermark_store,
+            "crash": self.crash.id(),
+            "restore": self.restore().id(),
+        })
+    }
+}

@@ -1,0 +1,98 @@
+//! What `lseq status` says about a store.
+
+use insta::assert_snapshot;
+use test_support::assert_contains;
+use test_support::mock_cql::{Cluster, SAFE};
+use tokio::runtime::Runtime;
+
+use crate::env::{TestEnv, closed_pipe};
+
+fn with_watermark_store() -> TestEnv {
+    let env = TestEnv::embedded().with("LSEQ_WATERMARK_STORE", "sqlite:other.db");
+    env.ok(&["init", "--protection=independent"]);
+    env
+}
+
+#[test]
+fn a_file_survives_a_crash_but_not_a_restore() {
+    let env = TestEnv::with_sequence(&["orders"]);
+    assert_snapshot!(env.run(&["status", "-q"]), @"
+    store            sqlite:[FOLDER]/ids.db
+    protection       off
+    crash            loses no reservation, because each one is synced to disk
+    restore          can cause duplicate IDs unless you recover the store before clients reserve
+    ");
+
+    env.ok(&["init", "--protection=skip-ahead"]);
+    assert_snapshot!(env.run(&["status", "--json", "-q"]), @r#"{"store":"sqlite:[FOLDER]/ids.db","protection":"skip-ahead","allow_unsafe_keys":false,"watermark_store":null,"crash":"synced","restore":"needs-recovery"}"#);
+    assert_contains!(env.ok(&["doctor"]), "1 sequence, protection skip-ahead\n");
+}
+
+#[test]
+fn a_watermark_store_is_named_and_nothing_is_written() {
+    let env = with_watermark_store();
+    let files = || ["ids.db", "other.db"].map(|file| std::fs::read(env.path(file)).unwrap());
+    let before = files();
+
+    assert_snapshot!(env.run(&["status", "-q"]), @"
+    store            sqlite:[FOLDER]/ids.db
+    protection       independent
+    watermark store  sqlite:[FOLDER]/other.db
+    crash            no duplicate IDs, unless the watermark store loses the same writes
+    restore          no duplicate IDs, unless the watermark store loses the same writes
+    ");
+    assert!(files() == before);
+}
+
+#[test]
+fn nothing_is_promised_without_the_required_databases() {
+    let env = with_watermark_store().without("LSEQ_WATERMARK_STORE");
+    env.ok(&["init", "--store=sqlite:unrelated.db"]);
+
+    for option in [
+        "--json",
+        "--watermark-store=sqlite:unrelated.db",
+        "--watermark-store=sqlite:missing.db",
+        "--store=sqlite:missing.db",
+    ] {
+        let shown = env.run(&["status", option]);
+        assert!(shown.starts_with("--- exit 1\n"), "{option}: {shown}");
+    }
+    assert!(!env.path("missing.db").exists());
+    assert!(TestEnv::bare().run(&["status"]).starts_with("--- exit 1\n"));
+}
+
+#[test]
+fn a_cluster_that_can_lose_reservations_needs_a_protection() {
+    let cluster = Cluster::with_tables().each(|node| {
+        node.settings(&SAFE);
+        node.settings(&[("commitlog_sync", "periodic")]);
+    });
+    let runtime = Runtime::new().unwrap();
+    let running = runtime.block_on(cluster.start());
+    let env = TestEnv::bare().with("LSEQ_STORE", &running.url());
+
+    assert_contains!(
+        env.run(&["status"]),
+        "crash            can cause duplicate IDs\n",
+        "node change      stop the clients",
+        "--- exit 1",
+        "`lseq init --protection skip-ahead`"
+    );
+    assert_contains!(env.run_into(closed_pipe(), &["status"]), "--- exit 1");
+}
+
+/// An alert whose sequence name is an unset variable must not pass.
+#[test]
+fn options_for_a_sequence_require_its_name() {
+    for option in ["--key=a", "--fail-above=50", "--fail-full-above=50"] {
+        TestEnv::bare().fails(2, "<NAME>", &["status", option]);
+    }
+}
+
+#[test]
+fn a_moved_sequence_is_not_called_dropped() {
+    let env = TestEnv::with_sequence(&["orders"]);
+    env.ok(&["move", "--to=sqlite:new.db", "--execute"]);
+    assert_contains!(env.ok(&["status", "orders"]), "state        moved to another store\n");
+}
