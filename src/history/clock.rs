@@ -47,8 +47,8 @@ fn time_namespace() -> Option<String> {
     match std::fs::read_link("/proc/self/ns/time") {
         Ok(namespace) => Some(namespace.to_string_lossy().into_owned()),
         Err(_) if Path::new("/proc/self/ns/mnt").is_symlink() => {
-            let other = !Path::new("/proc/self/ns/time").is_symlink();
-            other.then(|| "none".to_owned())
+            let is_unsupported = !Path::new("/proc/self/ns/time").is_symlink();
+            is_unsupported.then(|| "none".to_owned())
         }
         Err(_) => None,
     }

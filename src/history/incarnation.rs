@@ -49,7 +49,8 @@ impl Incarnation {
     /// Call this before sending the write. Call [`Operation::ok`] only if this generator owns the
     /// range, and before issuing any of its IDs.
     pub fn reserve(&self, old: i64, target: LamportTimestamp) -> Operation {
-        let (generator, attempt, value) = (self.generator, target.node, target.value);
+        let generator = self.generator;
+        let LamportTimestamp { value, node: attempt } = target;
         self.recorder.begin(|operation, time| {
             Event::Reserve(Reserve { generator, operation, attempt, old, value, time })
         })
@@ -82,18 +83,18 @@ impl Incarnation {
     }
 
     fn given(&self, how: How, id: i64, to: Option<i64>, began: u64, time: u64) -> Give {
-        let (generator, duration) = (self.generator, time.saturating_sub(began));
-        Give { generator, local: 0, id, to, how, duration, time }
+        let duration = time.saturating_sub(began);
+        Give { generator: self.generator, local: 0, id, to, how, duration, time }
     }
 
     /// Records that only IDs beyond `seen` will be issued. Requires exclusive access to the
     /// generator.
     pub fn observe(&self, seen: LamportTimestamp, began: u64) {
-        let (generator, id) = (self.generator, seen.value);
+        let generator = self.generator;
         let attempt = (!seen.node.is_nil()).then_some(seen.node);
         self.recorder.write(|time| {
             let duration = time.saturating_sub(began);
-            Event::Observe(Observe { generator, id, attempt, duration, time })
+            Event::Observe(Observe { generator, id: seen.value, attempt, duration, time })
         });
     }
 

@@ -122,6 +122,13 @@ pub(super) struct Line<'a> {
     long: bool,
 }
 
+/// What followed the first [`MAX_LINE_BYTES`] bytes of a line.
+struct Skipped {
+    has_newline: bool,
+    /// Whether it had any byte other than NUL.
+    has_text: bool,
+}
+
 impl Lines<'_> {
     /// Returns the next non-blank line and the total number of bytes read.
     pub(super) fn next(&mut self) -> Result<Option<(Line<'_>, u64)>, HistoryError> {
@@ -135,15 +142,20 @@ impl Lines<'_> {
                 break read;
             }
         };
+
         let number = self.number;
         let mut complete = self.text.pop_if(|last| *last == b'\n').is_some();
         let mut long = !complete && read == MAX_LINE_BYTES;
         let length = self.text.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
         self.text.truncate(length);
+
         // Read the rest only if this may be a NUL-padded event or a torn line.
         if long && (is_event(&self.text) || is_event_prefix(&self.text)) {
-            (complete, long) = self.skip_line().map_err(|error| self.source.unreadable(error))?;
+            let skipped = self.skip_line().map_err(|error| self.source.unreadable(error))?;
+            complete = skipped.has_newline;
+            long = skipped.has_text;
         }
+
         let line = Line { source: self.source, number, text: &self.text, complete, long };
         Ok(Some((line, self.bytes)))
     }
@@ -159,10 +171,13 @@ impl Lines<'_> {
         if read == 0 {
             return Ok(0);
         }
+
         let Some(number) = self.number.checked_add(1) else {
             return Err(self.source.malformed(u32::MAX, "the file has too many lines; split it"));
         };
-        (self.number, self.bytes) = (number, self.bytes + read);
+        self.number = number;
+        self.bytes += read;
+
         if self.text.starts_with(UTF8_BOM) {
             self.text.drain(..UTF8_BOM.len());
         }
@@ -172,17 +187,19 @@ impl Lines<'_> {
         Ok(read)
     }
 
-    /// Skips the rest of a line. Returns whether it had a newline and whether it had non-NUL bytes.
-    fn skip_line(&mut self) -> io::Result<(bool, bool)> {
-        let (mut more, mut rest) = (false, Vec::new());
+    /// Skips the rest of a line.
+    fn skip_line(&mut self) -> io::Result<Skipped> {
+        let mut has_text = false;
+        let mut rest = Vec::new();
         loop {
             rest.clear();
             let read = (&mut self.input).take(MAX_LINE_BYTES).read_until(b'\n', &mut rest)?;
             self.bytes += read as u64;
-            let complete = rest.pop_if(|last| *last == b'\n').is_some();
-            more |= rest.iter().any(|byte| *byte != 0);
-            if complete || read == 0 {
-                return Ok((complete, more));
+
+            let has_newline = rest.pop_if(|last| *last == b'\n').is_some();
+            has_text |= rest.iter().any(|byte| *byte != 0);
+            if has_newline || read == 0 {
+                return Ok(Skipped { has_newline, has_text });
             }
         }
     }
@@ -195,11 +212,13 @@ impl<'a> Line<'a> {
         if self.long {
             return Err(malformed("the line is too long for an event"));
         }
+
         let event =
             serde_json::from_slice(self.text).map_err(|error| malformed(&self.problem(&error)))?;
         if has_array(self.text) {
             return Err(malformed("unexpected array in an event"));
         }
+
         match event {
             Event::Process(process) if process.format != FORMAT => {
                 let format = process.format;
@@ -235,17 +254,22 @@ fn is_event_prefix(text: &[u8]) -> bool {
 
 /// Returns whether possibly incomplete JSON has an array. Serde would accept one as a struct.
 fn has_array(json: &[u8]) -> bool {
-    let (mut in_string, mut escaped) = (false, false);
-    json.contains(&b'[')
-        && json.iter().any(|byte| {
-            let is_plain = !std::mem::take(&mut escaped);
-            match byte {
-                b'"' if is_plain => in_string = !in_string,
-                b'\\' => escaped = is_plain,
-                _ => {}
-            }
-            *byte == b'[' && !in_string
-        })
+    if !json.contains(&b'[') {
+        return false;
+    }
+
+    let mut in_string = false;
+    let mut escaped = false;
+    for byte in json {
+        let is_plain = !std::mem::take(&mut escaped);
+        match byte {
+            b'"' if is_plain => in_string = !in_string,
+            b'\\' => escaped = is_plain,
+            b'[' if !in_string => return true,
+            _ => {}
+        }
+    }
+    false
 }
 
 /// Truncates and sanitizes a parser error, which can quote arbitrary input.

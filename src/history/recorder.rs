@@ -73,6 +73,7 @@ impl Recorder {
             }
             TryLockError::Error(error) => error,
         })?;
+
         // Terminate any torn line left by an earlier run.
         let before: &[u8] = if ends_torn(&mut file)? { b"\n" } else { b"" };
         Self::start(Box::new(file), before, process, Box::new(host_time))
@@ -102,6 +103,7 @@ impl Recorder {
         let mut output = Output { out, lines: before.to_vec(), last: 0 };
         output.add(&Event::Process(process))?;
         output.flush()?;
+
         let numbers = || AtomicU32::new(1);
         Ok(Self(Arc::new(Inner {
             clock,
@@ -155,7 +157,8 @@ impl Recorder {
 
     /// Records that a sequence's bounds are about to be widened.
     pub fn alter(&self, sequence: &str, wanted: &Definition) {
-        let (min_value, max_value) = (wanted.min_value(), wanted.max_value());
+        let min_value = wanted.min_value();
+        let max_value = wanted.max_value();
         self.write(|time| {
             Event::Alter(Alter { sequence: sequence.into(), min_value, max_value, time })
         });
@@ -188,10 +191,13 @@ impl Recorder {
         if self.failure().is_some() {
             return;
         }
+
         let time = self.now().max(output.last);
         output.last = time;
-        let written =
-            events(time).into_iter().try_for_each(|e| output.add(&e)).and_then(|()| output.flush());
+        let written = events(time)
+            .into_iter()
+            .try_for_each(|event| output.add(&event))
+            .and_then(|()| output.flush());
         if let Err(error) = written {
             self.fail(error);
         }
@@ -253,7 +259,8 @@ impl Operation {
     }
 
     fn end<'a>(self, why: Option<&'a str>, end: impl FnOnce(End<'a>) -> Event<'a>) {
-        let (operation, why) = (self.number, why.map(Into::into));
+        let operation = self.number;
+        let why = why.map(Into::into);
         self.recorder.write(|time| end(End { operation, why, time }));
     }
 }

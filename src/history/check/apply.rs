@@ -1,10 +1,10 @@
 //! Validates events and applies them to the ledger.
 
+use super::checker::{Issued, Stopped, Update};
 use super::ledger::{
     FaultWindow, Generator, Ledger, Location, Pending, ProcessScope, Run, Sequence, index,
 };
 use super::reservations::{Ids, Outcome, Reservation, Reservations};
-use super::step::{Issued, Step, Stopped};
 use crate::history::event::{
     Advance, Alter, End, Event, Give, Nemesis, Observe, Open, Process, Reserve,
 };
@@ -25,16 +25,17 @@ impl<T: Into<String>> From<T> for InvalidEvent {
 }
 
 impl Ledger {
-    /// Applies an event and returns the corresponding step for the checkers.
-    pub(super) fn apply(&mut self, line: u32, event: &Event<'_>) -> Result<Step, InvalidEvent> {
+    /// Applies an event and returns the resulting update for the checkers.
+    pub(super) fn apply(&mut self, line: u32, event: &Event<'_>) -> Result<Update, InvalidEvent> {
         if let Event::Process(process) = event {
-            return self.process(process).map(|()| Step::Nothing);
+            return self.process(process).map(|()| Update::Nothing);
         }
         let Some(process) = self.current.process else {
             return Err(MISSING_HEADER.into());
         };
         let at = Location { process, line };
         self.advance_time(event)?;
+
         match event {
             Event::Give(give) => self.give(line, give),
             Event::Reserve(reserve) => self.reserve(line, reserve),
@@ -46,21 +47,21 @@ impl Ledger {
             Event::Advance(Advance { generator, id, time }) => {
                 let generator = self.generator(*generator)?;
                 let floor = self.position(generator, *id);
-                Ok(Step::Advance { generator, floor, ended: *time, at })
+                Ok(Update::Advance { generator, floor, ended: *time, at })
             }
             Event::Stop(stop) => {
                 let generator = self.generator(stop.generator)?;
-                Ok(Step::Stop(Stopped { generator, cause: stop.cause, time: stop.time, at }))
+                Ok(Update::Stop(Stopped { generator, cause: stop.cause, time: stop.time, at }))
             }
             Event::Close(close) => {
-                Ok(Step::Close { generator: self.generator(close.generator)?, at })
+                Ok(Update::Close { generator: self.generator(close.generator)?, at })
             }
             Event::Alter(Alter { sequence, min_value, max_value, .. }) => {
                 self.alters.push((sequence.as_ref().into(), *min_value, *max_value));
-                Ok(Step::Nothing)
+                Ok(Update::Nothing)
             }
             Event::Nemesis(nemesis) => self.nemesis(at, nemesis),
-            Event::Process(_) => Ok(Step::Nothing),
+            Event::Process(_) => Ok(Update::Nothing),
         }
     }
 
@@ -69,9 +70,11 @@ impl Ledger {
         if let Some(other) = self.runs.insert(process.run, file) {
             return Err(InvalidEvent::Twice(other));
         }
+
         let clock = (process.boot_id.to_string(), process.time_namespace.to_string());
         let next = index(self.clocks.len());
         let clock = *self.clocks.entry(clock).or_insert(next);
+
         self.current =
             ProcessScope { process: Some(index(self.processes.len())), ..ProcessScope::default() };
         self.processes.push(Run { file, client: process.client.as_ref().into(), clock });
@@ -94,30 +97,33 @@ impl Ledger {
         Ok(())
     }
 
-    fn open(&mut self, at: Location, open: &Open<'_>) -> Result<Step, InvalidEvent> {
+    fn open(&mut self, at: Location, open: &Open<'_>) -> Result<Update, InvalidEvent> {
         let sequence = self.sequence(open);
-        if self.sequences[sequence as usize].is_ascending()
-            != (open.definition.increment_by.get() > 0)
-        {
+        let is_ascending = open.definition.increment_by.get() > 0;
+        if self.sequences[sequence as usize].is_ascending() != is_ascending {
             let name = &open.sequence;
             let problem =
                 format!("`{name}` changed direction; check each store's history separately");
             return Err(problem.into());
         }
+
         let next = self.registers;
         let register = *self.current.registers.entry((open.handle, sequence)).or_insert(next);
         self.registers = self.registers.max(register.saturating_add(1));
+
         let generator = index(self.generators.len());
         if self.current.generators.insert(open.generator, generator).is_some() {
             return Err(format!("generator {} is already open", open.generator).into());
         }
         self.current.latest = None;
+
         let Sequence { definition: known, min_step, .. } = &mut self.sequences[sequence as usize];
         known.min_value = known.min_value.min(open.definition.min_value);
         known.max_value = known.max_value.max(open.definition.max_value);
         if open.definition.increment_by != known.increment_by {
             *min_step = 1;
         }
+
         self.generators.push(Generator {
             number: open.generator,
             at,
@@ -128,26 +134,35 @@ impl Ledger {
             opened: open.time,
             reservations: Reservations::default(),
         });
-        Ok(Step::Open { generator })
+        Ok(Update::Open { generator })
     }
 
-    fn reserve(&mut self, line: u32, reserve: &Reserve) -> Result<Step, InvalidEvent> {
+    fn reserve(&mut self, line: u32, reserve: &Reserve) -> Result<Update, InvalidEvent> {
         let generator = self.generator(reserve.generator)?;
-        let (old, last) =
-            (self.position(generator, reserve.old), self.position(generator, reserve.value));
+        let old = self.position(generator, reserve.old);
+        let last = self.position(generator, reserve.value);
         if old >= last {
             return Err("the reservation does not advance the value".into());
         }
+
         let reservation = index(self.reservations.len());
-        let (begin, sent) = (reserve.time, line);
-        let attempted = Reservation::sent(generator, (old, last), begin, sent);
+        let attempted = Reservation {
+            generator,
+            outcome: Outcome::Open,
+            issued: false,
+            old,
+            last,
+            begin: reserve.time,
+            end: u64::MAX,
+            sent: line,
+        };
         self.generators[generator as usize].reservations.sent(reservation, &attempted);
         self.reservations.push(attempted);
         self.begin_operation(reserve.operation, Pending::Reservation(reservation))?;
-        Ok(Step::Sent { reservation, attempt: reserve.attempt })
+        Ok(Update::Sent { reservation, attempt: reserve.attempt })
     }
 
-    fn nemesis(&mut self, at: Location, nemesis: &Nemesis<'_>) -> Result<Step, InvalidEvent> {
+    fn nemesis(&mut self, at: Location, nemesis: &Nemesis<'_>) -> Result<Update, InvalidEvent> {
         let sequence = nemesis.sequence.as_deref().map(Into::into);
         self.begin_operation(nemesis.operation, Pending::FaultWindow(self.faults.len()))?;
         self.faults.push(FaultWindow {
@@ -158,7 +173,7 @@ impl Ledger {
             ended: u64::MAX,
             failed: false,
         });
-        Ok(Step::Nothing)
+        Ok(Update::Nothing)
     }
 
     fn begin_operation(&mut self, operation: u64, pending: Pending) -> Result<(), InvalidEvent> {
@@ -168,7 +183,7 @@ impl Ledger {
         }
     }
 
-    fn end(&mut self, end: &End<'_>, outcome: Outcome) -> Result<Step, InvalidEvent> {
+    fn end(&mut self, end: &End<'_>, outcome: Outcome) -> Result<Update, InvalidEvent> {
         match self.current.pending.remove(&end.operation) {
             None => Err(format!("operation {} is not pending", end.operation).into()),
             Some(Pending::FaultWindow(window)) => {
@@ -176,53 +191,53 @@ impl Ledger {
                 // A fault with an unknown outcome may take effect at any later time.
                 window.ended = if outcome == Outcome::Info { u64::MAX } else { end.time };
                 window.failed = outcome == Outcome::Fail;
-                Ok(Step::Nothing)
+                Ok(Update::Nothing)
             }
             Some(Pending::Reservation(number)) => {
                 let reservation = &mut self.reservations[number as usize];
                 reservation.end(outcome, end.time);
                 let generator = &mut self.generators[reservation.generator as usize];
                 generator.reservations.ended(number, reservation);
-                Ok(Step::Ended { reservation: number })
+                Ok(Update::Ended { reservation: number })
             }
         }
     }
 
-    fn give(&mut self, line: u32, give: &Give) -> Result<Step, InvalidEvent> {
+    fn give(&mut self, line: u32, give: &Give) -> Result<Update, InvalidEvent> {
         let generator = self.generator(give.generator)?;
-        let to = give.to.unwrap_or(give.id);
-        let (first, last) = (self.position(generator, give.id), self.position(generator, to));
+        let first = self.position(generator, give.id);
+        let last = self.position(generator, give.to.unwrap_or(give.id));
         if first > last {
             return Err("the range runs against the sequence's direction".into());
         }
+
         let own = &self.generators[generator as usize].reservations;
         let origin = own.of(Ids { first, last, line }, &self.reservations);
         let unambiguous = origin.is_some_and(|origin| origin.unambiguous);
         let reservation = origin.map(|origin| origin.reservation);
         // IDs prove that a reservation was applied only if no other one could contain them.
-        if let Some(reservation) = reservation.filter(|_| unambiguous) {
+        if unambiguous && let Some(reservation) = reservation {
             self.reservations[reservation as usize].give(give.time);
         }
-        let (begin, end) = (give.time.saturating_sub(give.duration), give.time);
-        let local = give.local;
-        Ok(Step::Give(Issued {
+
+        Ok(Update::Give(Issued {
             generator,
-            local,
+            local: give.local,
             first,
             last,
             reservation,
             unambiguous,
-            begin,
-            end,
+            begin: give.time.saturating_sub(give.duration),
+            end: give.time,
             line,
         }))
     }
 
-    fn observe(&mut self, at: Location, observe: &Observe) -> Result<Step, InvalidEvent> {
+    fn observe(&mut self, at: Location, observe: &Observe) -> Result<Update, InvalidEvent> {
         let generator = self.generator(observe.generator)?;
         let floor = self.position(generator, observe.id);
         let began = observe.time.saturating_sub(observe.duration);
-        Ok(Step::Observe { generator, floor, attempt: observe.attempt, began, at })
+        Ok(Update::Observe { generator, floor, attempt: observe.attempt, began, at })
     }
 
     fn generator(&mut self, number: u32) -> Result<u32, InvalidEvent> {
@@ -231,6 +246,7 @@ impl Ledger {
         {
             return Ok(generator);
         }
+
         let Some(&generator) = self.current.generators.get(&number) else {
             return Err(format!("generator {number} was not opened").into());
         };
@@ -243,6 +259,7 @@ impl Ledger {
         if let Some(&number) = self.names.get(open.sequence.as_ref()) {
             return number;
         }
+
         let number = index(self.sequences.len());
         let name: Box<str> = open.sequence.as_ref().into();
         self.names.insert(name.clone(), number);

@@ -15,16 +15,21 @@ pub(super) struct Boundaries {
 
 impl Boundaries {
     pub(super) fn of(ledger: &Ledger) -> Self {
-        let (mut common, mut own) = (Times::default(), HashMap::<u32, Times>::new());
-        let boundaries = ledger.faults.iter().filter(|t| !t.failed && t.fault.begins_epoch());
+        let mut common = Times::default();
+        let mut own = HashMap::<u32, Times>::new();
+
+        let boundaries =
+            ledger.faults.iter().filter(|window| !window.failed && window.fault.begins_epoch());
         for boundary in boundaries {
             let clock = ledger.clock_of(boundary.at);
             match boundary.sequence.as_ref().map(|name| ledger.names.get(name)) {
                 None => common.add(clock, boundary),
                 Some(Some(sequence)) => own.entry(*sequence).or_default().add(clock, boundary),
+                // No generator has opened the affected sequence.
                 Some(None) => {}
             }
         }
+
         common.sort();
         own.values_mut().for_each(Times::sort);
         Self { common, own }
@@ -89,11 +94,15 @@ impl Epochs<'_> {
     pub(super) fn reservation(&self, number: u32) -> Option<u32> {
         let Reservation { generator, begin, end, .. } = self.ledger.reservations[number as usize];
         let clock = self.ledger.clock_of(self.ledger.generators[generator as usize].at);
-        let (mut epoch, mut after) = (0, 0);
+
+        let mut epoch = 0;
+        let mut after = 0;
         for times in self.boundaries() {
             let (ended, began) = times.around(clock, begin, end);
-            (epoch, after) = (epoch + ended, after + began);
+            epoch += ended;
+            after += began;
         }
+
         let all: usize = self.boundaries().map(|times| times.count).sum();
         (epoch + after == all).then(|| index(epoch))
     }

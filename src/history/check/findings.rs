@@ -60,11 +60,16 @@ impl Findings {
                 finding.witnesses.sort_by_key(|witness| witness.at);
             }
         }
+
         let violations = self.kept.into_iter().map(|finding| Violation {
             property: finding.property,
             sequence: ledger.sequence_of(finding.witnesses[0].generator).name.to_string(),
             problem: finding.problem,
-            operations: finding.witnesses.into_iter().map(|w| ledger.shown(w)).collect(),
+            operations: finding
+                .witnesses
+                .into_iter()
+                .map(|witness| ledger.shown(witness))
+                .collect(),
         });
         Report { violations: violations.collect(), ..self.report }
     }

@@ -20,6 +20,7 @@ pub(super) fn locate(sources: &[Source], ledger: &Ledger, findings: &mut Finding
         if unresolved.is_empty() {
             continue;
         }
+
         // Sort in reverse so that `pop` yields the earliest line.
         unresolved.sort_by_key(|witness| std::cmp::Reverse(witness.at.line));
         let read = search(source, ledger, unresolved);
@@ -30,6 +31,7 @@ pub(super) fn locate(sources: &[Source], ledger: &Ledger, findings: &mut Finding
     }
 }
 
+/// Reads `source` once, and resolves each witness while the lines that it may be on go by.
 fn search(
     source: &Source,
     ledger: &Ledger,
@@ -45,6 +47,7 @@ fn search(
         if near.is_empty() {
             continue;
         }
+
         if let Ok(Event::Give(give)) = line.event() {
             for witness in &mut near {
                 let number = ledger.generators[witness.generator as usize].number;
@@ -56,6 +59,7 @@ fn search(
                 }
             }
         }
+
         near.retain(|witness| {
             witness.unresolved.is_some_and(|unresolved| unresolved.until > line.number)
         });

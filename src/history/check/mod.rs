@@ -1,6 +1,7 @@
 //! The history checker.
 
 mod apply;
+mod checker;
 mod epochs;
 mod findings;
 mod ledger;
@@ -9,7 +10,6 @@ mod overlaps;
 mod report;
 mod reservations;
 mod rules;
-mod step;
 mod summary;
 mod timeline;
 
@@ -19,9 +19,9 @@ mod script;
 pub use self::report::{Property, Report, Shown, Summary, Torn, Unlocated, Violation};
 
 use self::apply::InvalidEvent;
+use self::checker::Checker;
 use self::findings::Findings;
 use self::ledger::Ledger;
-use self::step::Checker;
 use super::event::Event;
 use super::read::{HistoryError, Line, Source};
 
@@ -118,15 +118,22 @@ impl<'a> Driver<'a> {
     fn new(options: Options<'a>, progress: Progress) -> Self {
         let mut checkers: Vec<Box<dyn Checker>> = vec![Box::new(summary::Tally)];
         checkers.extend(rules::all(!options.allow_unexplained_stops));
-        let (ledger, findings) = (Ledger::default(), Findings::default());
-        Self { ledger, checkers, findings, progress, on_progress: options.progress }
+        Self {
+            ledger: Ledger::default(),
+            checkers,
+            findings: Findings::default(),
+            progress,
+            on_progress: options.progress,
+        }
     }
 
     fn read(&mut self, source: &Source) -> Result<(), HistoryError> {
         self.ledger.begin_file(source.name());
         let mut lines = source.lines()?;
-        let (before, mut reported) = (self.progress.bytes, 0);
+        let earlier_bytes = self.progress.bytes;
+        let mut reported = 0;
         let mut torn = TornLines::default();
+
         while let Some((line, bytes)) = lines.next()? {
             let event = match line.event() {
                 Ok(event) => event,
@@ -138,12 +145,15 @@ impl<'a> Driver<'a> {
                     continue;
                 }
             };
+
+            // A crash explains a torn line only if the next event begins a new run.
             if matches!(event, Event::Process(_)) {
                 torn.accept(source, &mut self.findings);
             }
             torn.refuse()?;
             self.check_event(source, line.number, &event)?;
-            self.progress.bytes = before + bytes;
+
+            self.progress.bytes = earlier_bytes + bytes;
             if bytes - reported >= PROGRESS_INTERVAL {
                 reported = bytes;
                 self.report_progress();
@@ -160,7 +170,7 @@ impl<'a> Driver<'a> {
         event: &Event<'_>,
     ) -> Result<(), HistoryError> {
         self.progress.events += 1;
-        let step = self.ledger.apply(line, event).map_err(|invalid| match invalid {
+        let update = self.ledger.apply(line, event).map_err(|invalid| match invalid {
             InvalidEvent::Inconsistent(problem) => source.malformed(line, problem),
             InvalidEvent::Twice(other) => HistoryError::Twice {
                 file: source.name().to_owned(),
@@ -168,8 +178,9 @@ impl<'a> Driver<'a> {
                 other: self.ledger.files[other as usize].clone(),
             },
         })?;
+
         for checker in &mut self.checkers {
-            checker.step(&self.ledger, &step, &mut self.findings);
+            checker.check(&self.ledger, &update, &mut self.findings);
         }
         Ok(())
     }
@@ -186,6 +197,7 @@ impl<'a> Driver<'a> {
             // Consuming the checkers frees each one's memory before the next runs.
             checker.finish(&self.ledger, &mut self.findings);
         }
+
         locate::locate(sources, &self.ledger, &mut self.findings);
         self.findings.summary().events = self.progress.events;
         self.findings.into_report(&self.ledger)

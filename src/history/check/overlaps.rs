@@ -14,7 +14,8 @@ pub(super) fn overlaps<T>(
     for epoch in items.chunk_by(|one, other| interval(one).0 == interval(other).0) {
         let mut rightmost = &epoch[0];
         for item in &epoch[1..] {
-            let ((_, first, last), (.., end)) = (interval(item), interval(rightmost));
+            let (_, first, last) = interval(item);
+            let (.., end) = interval(rightmost);
             if first <= end {
                 found(rightmost, item, first);
             }

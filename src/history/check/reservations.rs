@@ -32,11 +32,6 @@ pub(super) struct Reservation {
 }
 
 impl Reservation {
-    pub(super) fn sent(generator: u32, (old, last): (i64, i64), begin: u64, sent: u32) -> Self {
-        let (outcome, issued, end) = (Outcome::Open, false, u64::MAX);
-        Self { generator, outcome, issued, old, last, begin, end, sent }
-    }
-
     pub(super) fn end(&mut self, outcome: Outcome, time: u64) {
         self.outcome = outcome;
         // S3: an abandoned write may still be applied later.
@@ -91,23 +86,38 @@ pub(super) struct Reservations {
     unknown: BTreeSet<UnknownKey>,
 }
 
-/// `(log2 of the length, old, last, index)`. Among equal ranges, the oldest sorts first.
-type UnknownKey = (u32, i64, i64, u32);
+/// Sorts ranges by their size class and then by position. Among equal ones, the oldest is first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct UnknownKey {
+    /// The binary logarithm of the length, rounded down.
+    size_class: u32,
+    old: i64,
+    last: i64,
+    number: u32,
+}
 
-fn unknown_key(number: u32, Reservation { old, last, .. }: &Reservation) -> UnknownKey {
-    (last.abs_diff(*old).ilog2(), *old, *last, number)
+impl UnknownKey {
+    fn new(number: u32, reservation: &Reservation) -> Self {
+        let Reservation { old, last, .. } = *reservation;
+        Self { size_class: last.abs_diff(old).ilog2(), old, last, number }
+    }
+
+    /// Returns the lowest key of the ranges in a size class that start at `old`.
+    fn lowest(size_class: u32, old: i64) -> Self {
+        Self { size_class, old, last: i64::MIN, number: 0 }
+    }
 }
 
 impl Reservations {
     pub(super) fn sent(&mut self, number: u32, reservation: &Reservation) {
-        self.unknown.insert(unknown_key(number, reservation));
+        self.unknown.insert(UnknownKey::new(number, reservation));
     }
 
     pub(super) fn ended(&mut self, number: u32, reservation: &Reservation) {
         if reservation.outcome == Outcome::Info {
             return;
         }
-        self.unknown.remove(&unknown_key(number, reservation));
+        self.unknown.remove(&UnknownKey::new(number, reservation));
         if reservation.outcome == Outcome::Ok {
             self.own(number, reservation);
         }
@@ -119,6 +129,7 @@ impl Reservations {
         if before.is_some_and(|(_, (other, _))| *other > last) {
             return;
         }
+
         let inside = |(_, (other, _)): &(&i64, &(i64, u32))| *other <= last;
         while let Some((&other, _)) = self.owned.range(old..).next().filter(inside) {
             self.owned.remove(&other);
@@ -131,31 +142,47 @@ impl Reservations {
     ///
     /// The oldest is the conservative choice: if any candidate was applied, it may have been too.
     pub(super) fn of(&self, issued: Ids, all: &[Reservation]) -> Option<Origin> {
-        let matches = |number: u32| all[number as usize].contains(issued);
+        // IDs usually come from the newest reservation, which saves the search.
         let newest = self.owned.last_key_value().filter(|(old, _)| **old < issued.first);
-        let owned = newest.or_else(|| self.owned.range(..issued.first).next_back());
-        if let Some((_, (_, reservation))) = owned.filter(|(_, (_, number))| matches(*number)) {
-            return Some(Origin { reservation: *reservation, unambiguous: true });
+        let nearest = newest.or_else(|| self.owned.range(..issued.first).next_back());
+        if let Some((_, &(_, reservation))) = nearest
+            && all[reservation as usize].contains(issued)
+        {
+            return Some(Origin { reservation, unambiguous: true });
         }
+        self.oldest_unknown(issued, all)
+    }
+
+    /// Searches each size class, and visits only the ranges that start near enough to `issued`.
+    fn oldest_unknown(&self, issued: Ids, all: &[Reservation]) -> Option<Origin> {
         let mut oldest: Option<Origin> = None;
-        let mut at = (0, i64::MIN, i64::MIN, 0);
-        while let Some(&(bits, old, last, number)) = self.unknown.range(at..).next() {
-            // Ranges of this size class that start before `nearest` are too short to match.
-            let nearest = issued.last.saturating_sub_unsigned(u64::MAX >> (63 - bits));
-            at = if old < nearest {
-                (bits, nearest, i64::MIN, 0)
-            } else if old >= issued.first {
-                (bits + 1, i64::MIN, i64::MIN, 0)
-            } else {
-                if matches(number) {
-                    let reservation = oldest.map_or(number, |other| other.reservation.min(number));
-                    let alike = self.unknown.range((bits, old, last, number)..).nth(1);
-                    let unambiguous = oldest.is_none()
-                        && alike.is_none_or(|next| next.2 != last || next.1 != old);
-                    oldest = Some(Origin { reservation, unambiguous });
-                }
-                (bits, old, last, u32::MAX)
-            };
+        let mut cursor = UnknownKey::lowest(0, i64::MIN);
+        while let Some(&key) = self.unknown.range(cursor..).next() {
+            let UnknownKey { size_class, old, last, number } = key;
+
+            // Ranges of this size class that start before `earliest` are too short to match.
+            let max_length = u64::MAX >> (63 - size_class);
+            let earliest = issued.last.saturating_sub_unsigned(max_length);
+            if old < earliest {
+                cursor = UnknownKey::lowest(size_class, earliest);
+                continue;
+            }
+            if old >= issued.first {
+                cursor = UnknownKey::lowest(size_class + 1, i64::MIN);
+                continue;
+            }
+
+            if all[number as usize].contains(issued) {
+                let next = self.unknown.range(key..).nth(1);
+                let is_repeated = next.is_some_and(|next| next.old == old && next.last == last);
+                oldest = Some(Origin {
+                    reservation: oldest.map_or(number, |other| other.reservation.min(number)),
+                    unambiguous: oldest.is_none() && !is_repeated,
+                });
+            }
+
+            // Later attempts at the same range cannot be the oldest.
+            cursor = UnknownKey { number: u32::MAX, ..key };
         }
         oldest
     }

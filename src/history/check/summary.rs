@@ -1,24 +1,24 @@
 //! Computes the counts in a report's summary.
 
+use super::checker::{Checker, Update};
 use super::findings::Findings;
 use super::ledger::Ledger;
 use super::reservations::Outcome;
-use super::step::{Checker, Step};
 
 #[derive(Debug, Default)]
 pub(super) struct Tally;
 
 impl Checker for Tally {
-    fn step(&mut self, ledger: &Ledger, step: &Step, findings: &mut Findings) {
+    fn check(&mut self, ledger: &Ledger, update: &Update, findings: &mut Findings) {
         let summary = findings.summary();
-        match step {
-            Step::Give(issued) => {
+        match update {
+            Update::Give(issued) => {
                 summary.gives += 1;
                 let more = steps(ledger, issued.generator, issued.first, issued.last);
                 summary.ids = summary.ids.saturating_add(more).saturating_add(1);
             }
-            Step::Observe { .. } | Step::Advance { .. } => summary.observed += 1,
-            Step::Stop(_) => summary.stops += 1,
+            Update::Observe { .. } | Update::Advance { .. } => summary.observed += 1,
+            Update::Stop(_) => summary.stops += 1,
             _ => {}
         }
     }
@@ -28,18 +28,20 @@ impl Checker for Tally {
         summary.processes = ledger.processes.len() as u64;
         summary.generators = ledger.generators.len() as u64;
         summary.sequences = ledger.sequences.len() as u64;
+
         for reservation in &ledger.reservations {
             match reservation.outcome {
                 Outcome::Ok => {
-                    let (old, last) = (reservation.old, reservation.last);
                     summary.reserved += 1;
-                    let ids = steps(ledger, reservation.generator, old, last);
+                    let ids =
+                        steps(ledger, reservation.generator, reservation.old, reservation.last);
                     summary.reserved_ids = summary.reserved_ids.saturating_add(ids);
                 }
                 Outcome::Fail => summary.failed += 1,
                 Outcome::Open | Outcome::Info => summary.unknown += 1,
             }
         }
+
         for window in &ledger.faults {
             *summary.faults.entry(window.fault.to_string()).or_default() += 1;
         }

@@ -50,6 +50,8 @@ pub(super) fn inversions(
         timelines.entry(clock).or_default().calls = calls;
     }
     timelines.values_mut().for_each(Timeline::sort);
+
+    // Sweep each clock until it needs an edge whose source another clock has yet to reach.
     let mut carried = vec![Carried::NotYet; edges.len()];
     let mut ready: Vec<u32> = timelines.keys().rev().copied().collect();
     // Blocked clocks, and the edge that each is waiting for.
@@ -63,6 +65,7 @@ pub(super) fn inversions(
                 None => waiting.remove(&clock),
             };
         }
+
         // Any clock still blocked is waiting on a cycle of contradictory edges. Ignore one edge.
         let Some((clock, edge)) = waiting.pop_first() else { return };
         carried[edge] = Carried::Latest(None);

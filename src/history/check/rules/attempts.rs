@@ -2,10 +2,10 @@
 
 use uuid::Uuid;
 
+use crate::history::check::checker::{Checker, Update};
 use crate::history::check::findings::Findings;
 use crate::history::check::ledger::Ledger;
 use crate::history::check::report::Property;
-use crate::history::check::step::{Checker, Step};
 
 #[derive(Debug, Default)]
 pub(super) struct Attempts {
@@ -13,8 +13,8 @@ pub(super) struct Attempts {
 }
 
 impl Checker for Attempts {
-    fn step(&mut self, _: &Ledger, step: &Step, _: &mut Findings) {
-        if let Step::Sent { reservation, attempt } = *step {
+    fn check(&mut self, _: &Ledger, update: &Update, _: &mut Findings) {
+        if let Update::Sent { reservation, attempt } = *update {
             self.sent.push((attempt, reservation));
         }
     }

@@ -1,10 +1,10 @@
 //! Every ID is within the bounds and reachable from the start value. Only the bounds may change.
 
+use crate::history::check::checker::{Checker, Issued, Table, Update};
 use crate::history::check::findings::Findings;
 use crate::history::check::ledger::{Generator, Ledger, Sequence, index};
 use crate::history::check::report::Property;
 use crate::history::check::reservations::Outcome;
-use crate::history::check::step::{Checker, Issued, Step, Table};
 use crate::history::event::Shape;
 
 /// A generator's lowest and highest IDs. They are checked last, since the bounds may be widened.
@@ -20,10 +20,10 @@ pub(super) struct Bounds {
 }
 
 impl Checker for Bounds {
-    fn step(&mut self, ledger: &Ledger, step: &Step, findings: &mut Findings) {
-        match *step {
-            Step::Open { generator } => check_definition(ledger, generator, findings),
-            Step::Give(issued) => {
+    fn check(&mut self, ledger: &Ledger, update: &Update, findings: &mut Findings) {
+        match *update {
+            Update::Open { generator } => check_definition(ledger, generator, findings),
+            Update::Give(issued) => {
                 let extremes = self.extremes.at(issued.generator);
                 let extremes = extremes.get_or_insert(Extremes { lowest: issued, highest: issued });
                 if issued.first < extremes.lowest.first {
@@ -51,6 +51,7 @@ impl Checker for Bounds {
                 outside(ledger, &highest, findings);
             }
         }
+
         for (number, reservation) in ledger.reservations.iter().enumerate() {
             let sequence = ledger.sequence_of(reservation.generator);
             if reservation.outcome == Outcome::Ok && !sequence.contains(reservation.last) {
@@ -94,7 +95,7 @@ fn check_grid(ledger: &Ledger, issued: &Issued, findings: &mut Findings) {
         return;
     }
     findings.add(Property::Bounds, || {
-        let (start, step) = (sequence.definition.start_value, sequence.definition.increment_by);
+        let Shape { start_value: start, increment_by: step, .. } = sequence.definition;
         let shown = ledger.issue_witness(issued);
         (format!("{} is not reachable from {start} in steps of {step}", shown.operation), [shown])
     });

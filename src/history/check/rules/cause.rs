@@ -2,10 +2,10 @@
 
 use std::collections::HashMap;
 
+use crate::history::check::checker::{Checker, Stopped, Update};
 use crate::history::check::findings::Findings;
 use crate::history::check::ledger::{FaultWindow, Ledger};
 use crate::history::check::report::Property;
-use crate::history::check::step::{Checker, Step, Stopped};
 use crate::history::fault::Fault;
 
 #[derive(Debug, Default)]
@@ -14,8 +14,8 @@ pub(super) struct Causes {
 }
 
 impl Checker for Causes {
-    fn step(&mut self, _: &Ledger, step: &Step, _: &mut Findings) {
-        if let Step::Stop(stop) = *step {
+    fn check(&mut self, _: &Ledger, update: &Update, _: &mut Findings) {
+        if let Update::Stop(stop) = *update {
             self.stops.push(stop);
         }
     }
@@ -56,11 +56,14 @@ impl<'a> Faults<'a> {
         let mut faults = Self::default();
         for FaultWindow { fault, sequence, began, at, failed, .. } in &ledger.faults {
             let sequence = sequence.as_ref().map(|name| ledger.names.get(name));
-            if *failed || sequence == Some(None) || matches!(fault, Fault::Other(_)) {
+            let is_never_opened = sequence == Some(None);
+            if *failed || is_never_opened || matches!(fault, Fault::Other(_)) {
                 continue;
             }
+
             let kinds = faults.0.entry(sequence.flatten().copied()).or_default();
-            let (clock, began) = (ledger.clock_of(*at), *began);
+            let clock = ledger.clock_of(*at);
+            let began = *began;
             match kinds.iter_mut().find(|kind| kind.fault == fault) {
                 None => kinds.push(Kind { fault, clock, began, elsewhere: false }),
                 Some(kind) if kind.clock != clock => kind.elsewhere = true,

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use crate::history::check::checker::{Checker, Issued, Update};
 use crate::history::check::findings::Findings;
 use crate::history::check::ledger::{Ledger, index};
 use crate::history::check::report::Property;
 use crate::history::check::reservations::{Outcome, Reservation};
-use crate::history::check::step::{Checker, Issued, Step};
 
 #[derive(Debug, Default)]
 pub(super) struct Explained {
@@ -18,22 +18,23 @@ pub(super) struct Explained {
 }
 
 impl Checker for Explained {
-    fn step(&mut self, ledger: &Ledger, step: &Step, findings: &mut Findings) {
-        match step {
-            Step::Give(issued) => match issued.reservation {
-                None => report(ledger, issued, findings),
-                Some(number) => {
-                    if ledger.reservations[number as usize].outcome != Outcome::Open {
-                        return;
-                    }
-                    if issued.unambiguous {
-                        self.dependent.entry(number).or_insert(*issued);
-                    } else {
-                        self.ambiguous.entry(number).or_default().push(*issued);
-                    }
+    fn check(&mut self, ledger: &Ledger, update: &Update, findings: &mut Findings) {
+        match update {
+            Update::Give(issued) => {
+                let Some(number) = issued.reservation else {
+                    return report(ledger, issued, findings);
+                };
+                if ledger.reservations[number as usize].outcome != Outcome::Open {
+                    return;
                 }
-            },
-            Step::Ended { reservation } => {
+
+                if issued.unambiguous {
+                    self.dependent.entry(number).or_insert(*issued);
+                } else {
+                    self.ambiguous.entry(number).or_default().push(*issued);
+                }
+            }
+            Update::Ended { reservation } => {
                 let dependent = self.dependent.remove(reservation);
                 if ledger.reservations[*reservation as usize].outcome != Outcome::Fail {
                     self.ambiguous.remove(reservation);
@@ -57,7 +58,9 @@ impl Checker for Explained {
 
 /// Returns the latest reservation that contains unexplained IDs, which must be a failed one.
 fn failed_reservation(ledger: &Ledger, issued: &Issued) -> Option<u32> {
-    let contains = |r: &Reservation| r.generator == issued.generator && r.contains(issued.ids());
+    let contains = |reservation: &Reservation| {
+        reservation.generator == issued.generator && reservation.contains(issued.ids())
+    };
     ledger.reservations.iter().rposition(contains).map(index)
 }
 

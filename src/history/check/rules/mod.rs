@@ -12,7 +12,7 @@ mod stop;
 mod unique;
 mod watermarks;
 
-use super::step::Checker;
+use super::checker::Checker;
 
 /// Returns all checkers. Stops are checked for a cause only if `explained_stops` is set.
 pub(super) fn all(explained_stops: bool) -> Vec<Box<dyn Checker>> {

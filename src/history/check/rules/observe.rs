@@ -1,9 +1,9 @@
 //! IDs issued after an observation, or after an advance on the same handle, are beyond it (S14).
 
+use crate::history::check::checker::{Checker, Issued, Table, Update};
 use crate::history::check::findings::Findings;
 use crate::history::check::ledger::{Ledger, Location};
 use crate::history::check::report::Property;
-use crate::history::check::step::{Checker, Issued, Step, Table};
 
 /// A position at or below which no more IDs may be issued.
 #[derive(Clone, Copy, Debug)]
@@ -26,24 +26,34 @@ pub(super) struct Observations {
 }
 
 impl Checker for Observations {
-    fn step(&mut self, ledger: &Ledger, step: &Step, findings: &mut Findings) {
-        match *step {
-            Step::Observe { generator, floor, at, .. } => {
+    fn check(&mut self, ledger: &Ledger, update: &Update, findings: &mut Findings) {
+        match *update {
+            Update::Observe { generator, floor, at, .. } => {
                 let own = self.own.at(generator);
                 if own.is_none_or(|own| floor > own.position) {
-                    let (position, what) = (floor, "observe");
-                    *own = Some(Floor { position, what, since: 0, by: generator, at });
+                    *own = Some(Floor {
+                        position: floor,
+                        what: "observe",
+                        since: 0,
+                        by: generator,
+                        at,
+                    });
                 }
             }
-            Step::Advance { generator, floor, ended, at } => {
+            Update::Advance { generator, floor, ended, at } => {
                 let register = ledger.generators[generator as usize].register;
                 let shared = self.shared.at(register);
                 if shared.last().is_none_or(|last| floor > last.position) {
-                    let (position, what) = (floor, "advance");
-                    shared.push(Floor { position, what, since: ended, by: generator, at });
+                    shared.push(Floor {
+                        position: floor,
+                        what: "advance",
+                        since: ended,
+                        by: generator,
+                        at,
+                    });
                 }
             }
-            Step::Give(issued) => self.give(ledger, &issued, findings),
+            Update::Give(issued) => self.give(ledger, &issued, findings),
             _ => {}
         }
     }
@@ -56,6 +66,7 @@ impl Observations {
         let own = self.own.at(issued.generator).as_ref().filter(not_beyond);
         let shared = self.shared.at(register);
         let binding = shared[..shared.partition_point(|floor| floor.since < issued.begin)].last();
+
         let Some(floor) = own.or(binding.filter(not_beyond)) else { return };
         findings.add(Property::Observe, || {
             let id = ledger.sequence_of(issued.generator).id(floor.position);

@@ -4,10 +4,10 @@
 
 use std::collections::HashMap;
 
+use crate::history::check::checker::{Checker, Issued, Table, Update};
 use crate::history::check::findings::Findings;
 use crate::history::check::ledger::Ledger;
 use crate::history::check::report::Property;
-use crate::history::check::step::{Checker, Issued, Step, Table};
 
 #[derive(Debug, Default)]
 pub(super) struct Order {
@@ -16,11 +16,12 @@ pub(super) struct Order {
 }
 
 impl Checker for Order {
-    fn step(&mut self, ledger: &Ledger, step: &Step, findings: &mut Findings) {
-        let Step::Give(issued) = step else { return };
+    fn check(&mut self, ledger: &Ledger, update: &Update, findings: &mut Findings) {
+        let Update::Give(issued) = update else { return };
         if ledger.is_strict(issued.generator) {
             return;
         }
+
         let latest = match issued.local {
             0 => self.latest.at(issued.generator),
             local => self.locally.entry((issued.generator, local)).or_default(),
@@ -30,6 +31,7 @@ impl Checker for Order {
                 ledger.issued_after(issued, ledger.issue_witness(&before))
             });
         }
+
         // Compare later IDs with the high-water mark, not with a misplaced ID.
         if latest.is_none_or(|before| issued.last > before.last) {
             *latest = Some(*issued);

@@ -2,12 +2,12 @@
 //!
 //! A reservation with an unknown outcome is ignored unless IDs were issued from it.
 
+use crate::history::check::checker::Checker;
 use crate::history::check::epochs::Boundaries;
 use crate::history::check::findings::Findings;
 use crate::history::check::ledger::{Ledger, index};
 use crate::history::check::overlaps::overlaps;
 use crate::history::check::report::Property;
-use crate::history::check::step::Checker;
 
 #[derive(Debug, Default)]
 pub(super) struct Ranges;
@@ -29,17 +29,23 @@ impl Checker for Ranges {
             if !reservation.is_claimed() {
                 continue;
             }
+
             let number = index(number);
             match boundaries.epochs(ledger, sequence).reservation(number) {
                 Some(epoch) => {
-                    let (old, last) = (reservation.old, reservation.last);
-                    claimed[sequence as usize].push(Claimed { epoch, old, last, number });
+                    claimed[sequence as usize].push(Claimed {
+                        epoch,
+                        old: reservation.old,
+                        last: reservation.last,
+                        number,
+                    });
                 }
                 None => findings.summary().unplaced += 1,
             }
         }
+
         for (sequence, claimed) in claimed.iter_mut().enumerate() {
-            let interval = |it: &Claimed| (it.epoch, it.old.saturating_add(1), it.last);
+            let interval = |range: &Claimed| (range.epoch, range.old.saturating_add(1), range.last);
             overlaps(claimed, interval, |one, other, position| {
                 findings.add(Property::Ranges, || {
                     let id = ledger.sequences[sequence].id(position);

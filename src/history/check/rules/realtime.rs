@@ -8,12 +8,12 @@ use std::collections::{BTreeMap, HashMap};
 
 use uuid::Uuid;
 
+use crate::history::check::checker::{Checker, Issued, Update};
 use crate::history::check::epochs::{Boundaries, Epochs};
 use crate::history::check::findings::Findings;
 use crate::history::check::ledger::{Generator, Ledger};
 use crate::history::check::report::Property;
 use crate::history::check::reservations::{Ids, Outcome, Reservation};
-use crate::history::check::step::{Checker, Issued, Step};
 use crate::history::check::timeline::{Call, Edge, Moment, inversions};
 
 #[derive(Debug, Default)]
@@ -26,21 +26,21 @@ pub(super) struct RealTime {
 }
 
 impl Checker for RealTime {
-    fn step(&mut self, ledger: &Ledger, step: &Step, _: &mut Findings) {
-        match *step {
-            Step::Give(issued) if ledger.is_strict(issued.generator) => {
+    fn check(&mut self, ledger: &Ledger, update: &Update, _: &mut Findings) {
+        match *update {
+            Update::Give(issued) if ledger.is_strict(issued.generator) => {
                 let Issued { generator, first, last, begin, end, line, reservation, .. } = issued;
                 let Some(reservation) = reservation else { return };
                 let Generator { sequence, at, .. } = ledger.generators[generator as usize];
                 let calls = self.issued.entry((sequence, ledger.clock_of(at))).or_default();
                 calls.push(Call { begin, end, first, last, reservation, line });
             }
-            Step::Sent { reservation, attempt }
+            Update::Sent { reservation, attempt }
                 if ledger.is_strict(ledger.reservations[reservation as usize].generator) =>
             {
                 self.attempts.insert(attempt, reservation);
             }
-            Step::Observe { generator, attempt: Some(attempt), began, at, .. }
+            Update::Observe { generator, attempt: Some(attempt), began, at, .. }
                 if ledger.is_strict(generator) =>
             {
                 let sequence = ledger.generators[generator as usize].sequence;
@@ -57,6 +57,7 @@ impl Checker for RealTime {
             1 => HashMap::new(),
             _ => self.edges(ledger, &boundaries),
         };
+
         while let Some(entry) = self.issued.first_entry() {
             let sequence = entry.key().0;
             let edges = edges.remove(&sequence).unwrap_or_default();
@@ -90,6 +91,7 @@ impl RealTime {
                 by_epoch.entry(0).or_default().insert(clock, calls);
                 continue;
             }
+
             for call in calls {
                 let Call { first, last, line, reservation, .. } = call;
                 let generator = ledger.reservations[reservation as usize].generator;
@@ -116,27 +118,42 @@ impl RealTime {
             clock: clock(reservation.generator),
             time: reservation.begin,
         };
-        let reservations = || ledger.reservations.iter().filter(|r| is_checked(r.generator));
+        let reservations =
+            || ledger.reservations.iter().filter(|reservation| is_checked(reservation.generator));
+
         // Within an epoch, at most one attempt sets the row to any given value.
-        let done = reservations().filter(|reservation| reservation.outcome == Outcome::Ok);
-        let took: HashMap<(u32, i64), Moment> =
-            done.map(|r| ((sequence(r.generator), r.last), sent(r))).collect();
-        let reads = reservations().map(|r| (sequence(r.generator), r.old, sent(r)));
-        let opened = (0..).zip(&ledger.generators).filter(|(number, _)| is_checked(*number));
-        let opened = opened.map(|(number, g)| {
-            (g.sequence, g.value, Moment { clock: clock(number), time: g.opened })
-        });
-        let read = reads.chain(opened).filter_map(|(sequence, value, to)| {
-            Some((sequence, Edge { from: *took.get(&(sequence, value))?, to }))
-        });
-        let observed = self.observed.iter().filter_map(|(sequence, attempt, to)| {
-            let from = sent(&ledger.reservations[*self.attempts.get(attempt)? as usize]);
-            Some((*sequence, Edge { from, to: *to }))
-        });
+        let mut writes = HashMap::new();
+        for reservation in reservations().filter(|reservation| reservation.outcome == Outcome::Ok) {
+            writes.insert((sequence(reservation.generator), reservation.last), sent(reservation));
+        }
+
         let mut edges: HashMap<u32, Vec<Edge>> = HashMap::new();
-        for (sequence, edge) in read.chain(observed) {
-            if edge.from.clock != edge.to.clock {
-                edges.entry(sequence).or_default().push(edge);
+        let mut add_edge = |sequence: u32, from: Moment, to: Moment| {
+            if from.clock != to.clock {
+                edges.entry(sequence).or_default().push(Edge { from, to });
+            }
+        };
+
+        // A reservation or an open follows the write of the value that it has read.
+        for reservation in reservations() {
+            let sequence = sequence(reservation.generator);
+            if let Some(&written) = writes.get(&(sequence, reservation.old)) {
+                add_edge(sequence, written, sent(reservation));
+            }
+        }
+        for (number, generator) in (0..).zip(&ledger.generators) {
+            if is_checked(number)
+                && let Some(&written) = writes.get(&(generator.sequence, generator.value))
+            {
+                let opened = Moment { clock: clock(number), time: generator.opened };
+                add_edge(generator.sequence, written, opened);
+            }
+        }
+
+        // An observation follows the attempt that its timestamp names.
+        for &(sequence, attempt, observed) in &self.observed {
+            if let Some(&number) = self.attempts.get(&attempt) {
+                add_edge(sequence, sent(&ledger.reservations[number as usize]), observed);
             }
         }
         edges
@@ -150,7 +167,9 @@ fn report(ledger: &Ledger, sequence: u32, before: &Call, after: &Call, findings:
             let generator = ledger.reservations[call.reservation as usize].generator;
             ledger.witness(generator, call.line, format!("give {}", id(call.first)))
         };
-        let (first, last) = (id(after.first), id(before.last));
+
+        let first = id(after.first);
+        let last = id(before.last);
         let problem =
             format!("{first} was issued by a call that began after {last} had been issued");
         (problem, [shown(before), shown(after)])

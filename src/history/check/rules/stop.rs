@@ -1,9 +1,9 @@
 //! No ID, even a buffered one, is issued by a stopped handle or a closed generator (S5).
 
+use crate::history::check::checker::{Checker, Issued, Stopped, Table, Update};
 use crate::history::check::findings::Findings;
 use crate::history::check::ledger::{Ledger, Location};
 use crate::history::check::report::Property;
-use crate::history::check::step::{Checker, Issued, Step, Stopped, Table};
 
 #[derive(Debug, Default)]
 pub(super) struct Stops {
@@ -13,16 +13,16 @@ pub(super) struct Stops {
 }
 
 impl Checker for Stops {
-    fn step(&mut self, ledger: &Ledger, step: &Step, findings: &mut Findings) {
-        match *step {
-            Step::Stop(stopped) => {
+    fn check(&mut self, ledger: &Ledger, update: &Update, findings: &mut Findings) {
+        match *update {
+            Update::Stop(stopped) => {
                 let register = ledger.generators[stopped.generator as usize].register;
                 self.stopped.at(register).get_or_insert(stopped);
             }
-            Step::Close { generator, at } => {
+            Update::Close { generator, at } => {
                 self.closed.at(generator).get_or_insert(at);
             }
-            Step::Give(issued) => self.give(ledger, &issued, findings),
+            Update::Give(issued) => self.give(ledger, &issued, findings),
             _ => {}
         }
     }

@@ -3,13 +3,13 @@
 //! Consecutive IDs from one reservation are merged into a run, so memory grows with the number of
 //! reservations rather than IDs.
 
+use crate::history::check::checker::{Checker, Issued, Table, Update};
 use crate::history::check::epochs::Boundaries;
 use crate::history::check::findings::Findings;
 use crate::history::check::ledger::{Ledger, Unresolved, Witness, index};
 use crate::history::check::overlaps::overlaps;
 use crate::history::check::report::Property;
 use crate::history::check::reservations::Ids;
-use crate::history::check::step::{Checker, Issued, Step, Table};
 
 #[derive(Debug, Default)]
 pub(super) struct Unique {
@@ -32,21 +32,24 @@ struct Run {
 const NONE: u32 = u32::MAX;
 
 impl Checker for Unique {
-    fn step(&mut self, ledger: &Ledger, step: &Step, _: &mut Findings) {
-        let Step::Give(issued) = step else { return };
+    fn check(&mut self, ledger: &Ledger, update: &Update, _: &mut Findings) {
+        let Update::Give(issued) = update else { return };
         let Issued { generator, first, last, line, .. } = *issued;
         let sequence = ledger.generators[generator as usize].sequence;
         let scope = issued.reservation.unwrap_or(NONE);
         let runs = self.runs.at(sequence);
         let latest = self.latest.at(generator);
+
         let step = ledger.generators[generator as usize].definition.increment_by;
         if let Some(run) = latest.map(|latest| &mut runs[latest as usize])
             && run.scope == scope
             && run.last.checked_add_unsigned(step.get().unsigned_abs()) == Some(first)
         {
-            (run.last, run.until) = (last, line);
+            run.last = last;
+            run.until = line;
             return;
         }
+
         *latest = Some(index(runs.len()));
         runs.push(Run { first, last, generator, scope, from: line, until: line });
     }
@@ -60,6 +63,7 @@ impl Checker for Unique {
                 let reservation = (run.scope != NONE).then_some(run.scope);
                 run.scope = epochs.scope(run.generator, reservation, run.ids());
             }
+
             // Runs can share an ID only if they have the same remainder modulo the increment.
             let step = ledger.sequences[sequence as usize].min_step;
             let grid = |run: &Run| run.first.abs_diff(i64::MIN) % step;

@@ -5,11 +5,11 @@
 
 use std::collections::HashMap;
 
+use crate::history::check::checker::{Checker, Issued, Table, Update};
 use crate::history::check::findings::Findings;
 use crate::history::check::ledger::{Ledger, Witness};
 use crate::history::check::report::Property;
 use crate::history::check::reservations::Outcome;
-use crate::history::check::step::{Checker, Issued, Step, Table};
 
 /// The highest position that a handle has seen, and the event that proves it.
 #[derive(Clone, Copy, Debug)]
@@ -36,22 +36,22 @@ pub(super) struct Watermarks {
 }
 
 impl Checker for Watermarks {
-    fn step(&mut self, ledger: &Ledger, step: &Step, _: &mut Findings) {
-        match *step {
-            Step::Open { generator } => {
+    fn check(&mut self, ledger: &Ledger, update: &Update, _: &mut Findings) {
+        match *update {
+            Update::Open { generator } => {
                 let position = ledger.generators[generator as usize].value;
                 self.raise(ledger, generator, position, Evidence::Open(generator));
             }
-            Step::Sent { reservation, .. } => {
+            Update::Sent { reservation, .. } => {
                 let sent = &ledger.reservations[reservation as usize];
                 let register = ledger.generators[sent.generator as usize].register;
-                if let Some(watermark) =
-                    self.watermarks.at(register).filter(|m| sent.old < m.position)
+                if let Some(watermark) = *self.watermarks.at(register)
+                    && sent.old < watermark.position
                 {
                     self.suspects.insert(reservation, watermark);
                 }
             }
-            Step::Ended { reservation } => {
+            Update::Ended { reservation } => {
                 let ended = &ledger.reservations[reservation as usize];
                 if ended.outcome == Outcome::Ok {
                     self.raise(ledger, ended.generator, ended.last, Evidence::Done(reservation));
@@ -59,7 +59,7 @@ impl Checker for Watermarks {
                     self.suspects.remove(&reservation);
                 }
             }
-            Step::Give(issued) => {
+            Update::Give(issued) => {
                 let Some(reservation) = issued.reservation else { return };
                 let reserved = ledger.reservations[reservation as usize].last;
                 let position = if issued.unambiguous { reserved } else { issued.last };
@@ -77,9 +77,11 @@ impl Checker for Watermarks {
             if !claimed.is_claimed() || watermark.evidence.is_invalid(ledger) {
                 continue;
             }
+
             findings.add(Property::Marks, || {
                 let id = |position| ledger.sequence_of(claimed.generator).id(position);
-                let (old, seen) = (id(claimed.old), id(watermark.position));
+                let old = id(claimed.old);
+                let seen = id(watermark.position);
                 let problem = format!("a reservation starts from {old}, behind watermark {seen}");
                 (problem, [watermark.evidence.witness(ledger), ledger.reserve_witness(number)])
             });

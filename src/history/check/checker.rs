@@ -9,7 +9,7 @@ use crate::history::fault::Cause;
 
 /// An event expressed in ledger indexes and positions.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Step {
+pub(super) enum Update {
     /// The event only updated the ledger.
     Nothing,
     Open {
@@ -80,7 +80,7 @@ pub(super) struct Stopped {
 /// A checker sees each process's events in order, one process at a time, then the complete ledger.
 pub(super) trait Checker {
     /// Checks one event.
-    fn step(&mut self, _ledger: &Ledger, _step: &Step, _findings: &mut Findings) {}
+    fn check(&mut self, _ledger: &Ledger, _update: &Update, _findings: &mut Findings) {}
 
     /// Runs the checks that need the whole history.
     fn finish(&mut self, _ledger: &Ledger, _findings: &mut Findings) {}
@@ -114,7 +114,8 @@ impl Ledger {
     /// Creates a witness for a `give` event.
     pub(super) fn issue_witness(&self, issued: &Issued) -> Witness {
         let sequence = self.sequence_of(issued.generator);
-        let (first, last) = (sequence.id(issued.first), sequence.id(issued.last));
+        let first = sequence.id(issued.first);
+        let last = sequence.id(issued.last);
         let more = if first == last { String::new() } else { format!(" to {last}") };
         self.witness(issued.generator, issued.line, format!("give {first}{more}"))
     }
