@@ -56,7 +56,8 @@ impl Default for SimulatedClock {
 impl SimulatedClock {
     /// Creates a clock without drift whose wall time starts on 2026-12-01.
     pub fn new() -> Self {
-        let (start, elapsed) = (Instant::now(), Duration::ZERO);
+        let start = Instant::now();
+        let elapsed = Duration::ZERO;
         let state = ClockState { set_at: start, elapsed, rate: 1.0, wall_offset: INITIAL_TIME };
         Self { start, state: Mutex::new(state) }
     }

@@ -26,7 +26,8 @@ pub async fn a_register_denies_absence(store: &dyn Store) {
 
 /// Checks that an existing creation record is kept when `replaces` is `None`.
 pub async fn the_first_birth_stays(store: &dyn Store) {
-    let (name, first) = (fresh_name("first creation record"), fresh_uuid());
+    let name = fresh_name("first creation record");
+    let first = fresh_uuid();
     assert_eq!(write_birth(store, &name, first, None).await, Swapped::Applied);
     assert_not_applied(write_birth(store, &name, fresh_uuid(), None).await, None);
     assert_eq!(read_birth(store, &name).await, Some(first), "creation record was overwritten");
@@ -34,8 +35,9 @@ pub async fn the_first_birth_stays(store: &dyn Store) {
 
 /// Checks that a creation record is replaced when `replaces` matches, as recreation requires.
 pub async fn a_birth_is_replaced_by_who_knows_it(store: &dyn Store) {
-    let (name, first, second) =
-        (fresh_name("replaced creation record"), fresh_uuid(), fresh_uuid());
+    let name = fresh_name("replaced creation record");
+    let first = fresh_uuid();
+    let second = fresh_uuid();
     assert_eq!(write_birth(store, &name, first, None).await, Swapped::Applied);
     assert_eq!(write_birth(store, &name, second, Some(first)).await, Swapped::Applied);
     assert_eq!(read_birth(store, &name).await, Some(second), "creation record was not replaced");
@@ -43,7 +45,8 @@ pub async fn a_birth_is_replaced_by_who_knows_it(store: &dyn Store) {
 
 /// Checks that a creation record is kept when `replaces` does not match.
 pub async fn a_birth_is_not_replaced_by_who_knows_another(store: &dyn Store) {
-    let (name, first) = (fresh_name("kept creation record"), fresh_uuid());
+    let name = fresh_name("kept creation record");
+    let first = fresh_uuid();
     assert_eq!(write_birth(store, &name, first, None).await, Swapped::Applied);
     assert_not_applied(write_birth(store, &name, fresh_uuid(), Some(fresh_uuid())).await, None);
     assert_eq!(read_birth(store, &name).await, Some(first), "creation record was overwritten");

@@ -41,7 +41,8 @@ fn applied(call: &str, result: Result<Swapped, StoreError>) -> bool {
 
 /// Checks that a write with an expired deadline only takes effect if it reports `Applied`.
 pub async fn a_passed_deadline_changes_nothing_unsaid(store: &dyn Store) {
-    let (name, row) = (fresh_name("late insertion"), fresh_row());
+    let name = fresh_name("late insertion");
+    let row = fresh_row();
     let result = within_grace("insert", store.insert(&name, &row, expired())).await;
     let expected = applied("insert", result).then_some(row);
     assert_eq!(
@@ -50,7 +51,8 @@ pub async fn a_passed_deadline_changes_nothing_unsaid(store: &dyn Store) {
         "row contradicts the result of an expired insert"
     );
 
-    let (name, created) = (fresh_name("late creation record"), fresh_uuid());
+    let name = fresh_name("late creation record");
+    let created = fresh_uuid();
     let result =
         within_grace("write_birth", store.write_birth(&name, created, None, expired())).await;
     let expected = applied("write_birth", result).then_some(created);
@@ -81,11 +83,13 @@ pub async fn a_read_ends_by_its_deadline(store: &dyn Store) {
             assert!(error.is_transient(), "{call} after its deadline is {kind:?}: {error}");
         }
     }
+
     let (name, _) = inserted(store, "late reads", fresh_row()).await;
     allowed("read", within_grace("read", store.read(&name, expired())).await);
     allowed("read_birth", within_grace("read_birth", store.read_birth(&name, expired())).await);
     allowed("list", within_grace("list", store.list(None, 10, expired())).await);
     allowed("check", within_grace("check", store.check(expired())).await);
+
     match within_grace("confirm_absent", store.confirm_absent(&name, expired())).await {
         Ok(absent) => assert!(!absent, "reported absent despite a row"),
         error => allowed("confirm_absent", error),
@@ -113,6 +117,7 @@ async fn settled(store: &dyn Store, name: &SequenceName, old: Row, new: Row) -> 
         let Some(found) = found.filter(|found| *found == old || *found == new) else {
             panic!("row is {found:?} after a canceled swap, expected {old:?} or {new:?}");
         };
+
         let change = Change::Move { to: at(new.timestamp.value + 1) };
         match swap(store, name, &found, change).await {
             Swapped::Applied => return found.changed(change),

@@ -32,23 +32,35 @@ async fn read(store: &dyn Store, name: &SequenceName) -> Option<LeaseRow> {
     expect_read(|deadline| store.read_lease(name, deadline), "read_lease").await
 }
 
+/// The outcome that a case requires of a write.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Outcome {
+    Applied,
+    Rejected,
+}
+
 /// Sends `change` and asserts its outcome and the resulting row.
 async fn expect(
     store: &dyn Store,
     name: &SequenceName,
     change: &LeaseChange,
-    applied: bool,
+    outcome: Outcome,
     after: Option<&LeaseRow>,
 ) {
     let swapped = expect_ok(store.swap_lease(name, change, deadline()).await, "swap_lease");
-    assert_eq!(swapped == Swapped::Applied, applied, "{change:?} is {swapped:?}");
+    assert_eq!(
+        swapped == Swapped::Applied,
+        outcome == Outcome::Applied,
+        "{change:?} is {swapped:?}"
+    );
     assert_eq!(read(store, name).await.as_ref(), after, "wrong row after {change:?}");
 }
 
 /// Grants a lease under an unused name.
 async fn granted(store: &dyn Store, label: &str) -> (SequenceName, LeaseRow) {
-    let (name, row) = (fresh_name(label), held(7));
-    expect(store, &name, &grant(None, &row), true, Some(&row)).await;
+    let name = fresh_name(label);
+    let row = held(7);
+    expect(store, &name, &grant(None, &row), Outcome::Applied, Some(&row)).await;
     (name, row)
 }
 
@@ -56,9 +68,11 @@ async fn granted(store: &dyn Store, label: &str) -> (SequenceName, LeaseRow) {
 pub async fn a_lease_without_a_row_is_granted_once(store: &dyn Store) {
     let name = fresh_name("first grant");
     assert_eq!(read(store, &name).await, None, "an unused name has a lease");
-    let (first, second) = (held(7), held(8));
-    expect(store, &name, &grant(None, &first), true, Some(&first)).await;
-    expect(store, &name, &grant(None, &second), false, Some(&first)).await;
+
+    let first = held(7);
+    let second = held(8);
+    expect(store, &name, &grant(None, &first), Outcome::Applied, Some(&first)).await;
+    expect(store, &name, &grant(None, &second), Outcome::Rejected, Some(&first)).await;
 }
 
 /// Checks that a takeover requires the observed token, node and renewal.
@@ -70,11 +84,12 @@ pub async fn a_lease_is_taken_over_only_as_it_was_seen(store: &dyn Store) {
         LeaseRow { node: fresh_uuid(), ..row.clone() },
         LeaseRow { renewal: fresh_uuid(), ..row.clone() },
     ] {
-        expect(store, &name, &grant(Some(&seen), &next), false, Some(&row)).await;
+        expect(store, &name, &grant(Some(&seen), &next), Outcome::Rejected, Some(&row)).await;
     }
-    expect(store, &name, &grant(Some(&row), &next), true, Some(&next)).await;
+    expect(store, &name, &grant(Some(&row), &next), Outcome::Applied, Some(&next)).await;
+
     let missing = fresh_name("take over nothing");
-    expect(store, &missing, &grant(Some(&row), &next), false, None).await;
+    expect(store, &missing, &grant(Some(&row), &next), Outcome::Rejected, None).await;
 }
 
 /// Checks that repeated renewals change only the `renewal` column.
@@ -84,26 +99,29 @@ pub async fn a_renewal_changes_the_renewal_alone(store: &dyn Store) {
         let renewal = fresh_uuid();
         let change = renew(&row, renewal);
         row.renewal = renewal;
-        expect(store, &name, &change, true, Some(&row)).await;
+        expect(store, &name, &change, Outcome::Applied, Some(&row)).await;
     }
 }
 
 /// Checks that a delayed renewal is rejected after a release or a new grant.
 pub async fn a_renewal_of_another_grant_is_not_applied(store: &dyn Store) {
     let (name, old) = granted(store, "late renewal").await;
-    let (freed, next) = (free(8), held(9));
-    expect(store, &name, &release(&old, &freed), true, Some(&freed)).await;
-    expect(store, &name, &renew(&old, fresh_uuid()), false, Some(&freed)).await;
-    expect(store, &name, &grant(Some(&freed), &next), true, Some(&next)).await;
+    let freed = free(8);
+    let next = held(9);
+    expect(store, &name, &release(&old, &freed), Outcome::Applied, Some(&freed)).await;
+    expect(store, &name, &renew(&old, fresh_uuid()), Outcome::Rejected, Some(&freed)).await;
+
+    expect(store, &name, &grant(Some(&freed), &next), Outcome::Applied, Some(&next)).await;
     for late in [
         old,
         LeaseRow { fencing_token: 7, ..next.clone() },
         LeaseRow { node: fresh_uuid(), ..next.clone() },
     ] {
-        expect(store, &name, &renew(&late, fresh_uuid()), false, Some(&next)).await;
+        expect(store, &name, &renew(&late, fresh_uuid()), Outcome::Rejected, Some(&next)).await;
     }
+
     let missing = fresh_name("renewal of nothing");
-    expect(store, &missing, &renew(&next, fresh_uuid()), false, None).await;
+    expect(store, &missing, &renew(&next, fresh_uuid()), Outcome::Rejected, None).await;
 }
 
 /// Checks that a delayed release does not free the next holder's lease.
@@ -112,20 +130,23 @@ pub async fn a_release_frees_its_own_grant_alone(store: &dyn Store) {
     // A renewal must not prevent the holder from releasing.
     let renewal = fresh_uuid();
     let renewed = LeaseRow { renewal, ..old.clone() };
-    expect(store, &name, &renew(&old, renewal), true, Some(&renewed)).await;
-    let (freed, next) = (free(8), held(9));
-    expect(store, &name, &release(&old, &freed), true, Some(&freed)).await;
-    expect(store, &name, &grant(Some(&freed), &next), true, Some(&next)).await;
-    expect(store, &name, &release(&old, &free(10)), false, Some(&next)).await;
+    expect(store, &name, &renew(&old, renewal), Outcome::Applied, Some(&renewed)).await;
+
+    let freed = free(8);
+    let next = held(9);
+    expect(store, &name, &release(&old, &freed), Outcome::Applied, Some(&freed)).await;
+    expect(store, &name, &grant(Some(&freed), &next), Outcome::Applied, Some(&next)).await;
+    expect(store, &name, &release(&old, &free(10)), Outcome::Rejected, Some(&next)).await;
+
     let missing = fresh_name("release of nothing");
-    expect(store, &missing, &release(&old, &freed), false, None).await;
+    expect(store, &missing, &release(&old, &freed), Outcome::Rejected, None).await;
 }
 
 /// Checks that a peek returns the current or an earlier version of the lease.
 pub async fn a_peek_at_a_lease_shows_what_was_there(store: &dyn Store) {
     let (name, first) = granted(store, "peek at a lease").await;
     let second = held(i64::MAX);
-    expect(store, &name, &grant(Some(&first), &second), true, Some(&second)).await;
+    expect(store, &name, &grant(Some(&first), &second), Outcome::Applied, Some(&second)).await;
     let found = expect_ok(store.peek_lease(&name, deadline()).await, "peek_lease");
     let versions = [None, Some(first), Some(second)];
     assert!(versions.contains(&found), "peek returned {found:?}, which was never written");
@@ -141,6 +162,7 @@ pub async fn of_racing_grants_one_is_applied(store: &dyn Store) {
         read(store, &name).await
     };
     let seen = concurrently(8, |contender| race(&contenders[contender as usize]));
+
     let winner = read(store, &name).await;
     assert!(winner.as_ref().is_some_and(|winner| contenders.contains(winner)), "{winner:?}");
     assert!(seen.iter().all(|seen| *seen == winner), "contenders disagree about the winner");
@@ -154,11 +176,13 @@ pub async fn a_listing_shows_every_lease(store: &dyn Store) {
     }
     let row = expect_ok(store.read(&left[0].0, deadline()).await, "read");
     assert_eq!(row, None, "granting a lease created a sequence");
+
     let mut last = None;
     loop {
         let page = store.list_leases(last.as_ref(), 2, deadline()).await;
         let page = expect_ok(page, "list_leases");
         assert!(page.len() <= 2, "a page of 2 has {} leases", page.len());
+
         let Some(end) = page.last() else { break };
         last = Some(end.name.clone());
         left.retain(|(name, row)| {

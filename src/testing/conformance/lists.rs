@@ -26,7 +26,8 @@ async fn page(store: &dyn Store, after: Option<&SequenceName>, limit: u32) -> Ve
 
 /// Reads every page and returns the rows whose names are in `among`.
 async fn walk(store: &dyn Store, limit: u32, among: &BTreeMap<SequenceName, Row>) -> Vec<Listed> {
-    let (mut listed, mut after) = (Vec::new(), None);
+    let mut listed = Vec::new();
+    let mut after = None;
     loop {
         let page = page(store, after.as_ref(), limit).await;
         let Some(last) = page.last() else {
@@ -49,6 +50,7 @@ pub async fn a_listing_shows_every_register(store: &dyn Store) {
             let again = shown.insert(name.clone(), row);
             assert_eq!(again, None, "`{name}` is listed twice in pages of {limit}");
         }
+
         let expected: BTreeMap<_, _> =
             rows.iter().map(|(name, row)| (name.clone(), Ok(*row))).collect();
         assert_eq!(shown, expected, "wrong rows with page size {limit}");
@@ -78,6 +80,7 @@ pub async fn a_page_follows_the_one_before(store: &dyn Store) {
             "the page after `{}` includes its cursor",
             entry.name
         );
+
         let next =
             rest.iter().find(|other| rows.contains_key(&other.name)).map(|other| &other.name);
         // In a large store, a full page may end before this case's next row.

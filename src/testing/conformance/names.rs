@@ -49,6 +49,7 @@ pub async fn names_are_registers_of_their_own(store: &dyn Store) {
         names.push(name(format!("{unique}{text}")));
         names.push(name(format!("{text}{unique}")));
     }
+
     let room = 255 - unique.len();
     names.push(name(format!("{unique}{}", "x".repeat(room))));
     names.push(name(format!("{unique}{}y", "x".repeat(room - 1))));
@@ -56,7 +57,8 @@ pub async fn names_are_registers_of_their_own(store: &dyn Store) {
 
     let mut expected = Vec::new();
     for (value, name) in (1..).zip(&names) {
-        let (row, created) = (fresh_row(), fresh_uuid());
+        let row = fresh_row();
+        let created = fresh_uuid();
         assert_eq!(
             write_birth(store, name, created, None).await,
             Swapped::Applied,
@@ -65,6 +67,7 @@ pub async fn names_are_registers_of_their_own(store: &dyn Store) {
         assert_eq!(insert(store, name, &row).await, Swapped::Applied, "the row of `{name}`");
         expected.push((created, apply(store, name, &row, move_to(value)).await));
     }
+
     for (name, (created, row)) in names.iter().zip(expected) {
         assert_eq!(read_birth(store, name).await, Some(created), "the creation record of `{name}`");
         assert_eq!(read(store, name).await, Some(row), "the row of `{name}`");

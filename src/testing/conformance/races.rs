@@ -26,7 +26,8 @@ struct Outcome<T> {
 
 impl<T: PartialEq + std::fmt::Debug + Copy> Outcome<T> {
     fn of(results: Vec<(T, Result<Swapped, StoreError>)>) -> Self {
-        let (mut applied, mut unknown) = (Vec::new(), Vec::new());
+        let mut applied = Vec::new();
+        let mut unknown = Vec::new();
         for (wrote, result) in results {
             match result {
                 Ok(Swapped::Applied) => applied.push(wrote),
@@ -102,26 +103,35 @@ pub async fn of_racing_insertions_one_is_applied(store: &dyn Store) {
 pub async fn no_applied_swap_is_lost(store: &dyn Store) {
     const SWAPS_PER_CALLER: usize = 8;
     let (name, _) = &inserted(store, "counting", fresh_row()).await;
+
     let taken = concurrently(4, async |_| {
-        let (mut mine, mut unknown, give_up_at) = (Vec::new(), 0, deadline());
-        while mine.len() < SWAPS_PER_CALLER {
-            assert!(Instant::now() < give_up_at, "only {} swaps were applied in time", mine.len());
+        let mut applied = Vec::new();
+        let mut unknown = 0;
+        let give_up_at = deadline();
+        while applied.len() < SWAPS_PER_CALLER {
+            assert!(
+                Instant::now() < give_up_at,
+                "only {} swaps were applied in time",
+                applied.len()
+            );
             let row = held(read(store, name).await);
             let to = at(row.timestamp.value + 1);
             match store.swap(name, &row, Change::Move { to }, deadline()).await {
-                Ok(Swapped::Applied) => mine.push(to.value),
+                Ok(Swapped::Applied) => applied.push(to.value),
                 Ok(Swapped::NotApplied { .. }) => {}
                 Err(error) if error.kind() == StoreErrorKind::NotApplied => {}
                 Err(error) if error.kind() == StoreErrorKind::Unknown => unknown += 1,
                 Err(error) => panic!("a swap failed, {:?}: {error}", error.kind()),
             }
         }
-        (mine, unknown)
+        (applied, unknown)
     });
+
     let unknown: usize = taken.iter().map(|(_, unknown)| unknown).sum();
-    let values: Vec<_> = taken.into_iter().flat_map(|(mine, _)| mine).collect();
+    let values: Vec<_> = taken.into_iter().flat_map(|(applied, _)| applied).collect();
     let distinct: BTreeSet<_> = values.iter().collect();
     assert_eq!(distinct.len(), values.len(), "a value was reserved twice: {values:?}");
+
     let reached = usize::try_from(held(read(store, name).await).timestamp.value).unwrap_or(0);
     assert!(
         (values.len()..=values.len() + unknown).contains(&reached),
@@ -133,7 +143,9 @@ pub async fn no_applied_swap_is_lost(store: &dyn Store) {
 /// Checks that a read that starts after an applied swap returns that swap or a later one.
 pub async fn an_applied_swap_is_seen_at_once(store: &dyn Store) {
     let (ref name, first) = inserted(store, "seen at once", fresh_row()).await;
-    let (acknowledged, writing) = (AtomicI64::new(first.timestamp.value), AtomicBool::new(true));
+    let acknowledged = AtomicI64::new(first.timestamp.value);
+    let writing = AtomicBool::new(true);
+
     let read_fresh = async |known: Row| {
         let before = acknowledged.load(Ordering::SeqCst).max(known.timestamp.value);
         let row = held(read(store, name).await);
@@ -141,6 +153,7 @@ pub async fn an_applied_swap_is_seen_at_once(store: &dyn Store) {
         assert!(seen >= before, "stale read: got {seen} after {before} was applied or read");
         row
     };
+
     concurrently(4, async |caller| {
         let mut row = first;
         if caller == 0 {

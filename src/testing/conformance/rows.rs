@@ -36,6 +36,7 @@ pub async fn an_inserted_register_is_read_back(store: &dyn Store) {
         let (name, _) = inserted(store, "definition", row).await;
         assert_eq!(read(store, &name).await, Some(row), "the row of {definition}");
     }
+
     for value in [i64::MIN, i64::MIN + 1, -1, 0, i64::MAX - 1, i64::MAX] {
         let row = Row { timestamp: at(value), ..fresh_row() };
         let (name, _) = inserted(store, "value", row).await;

@@ -161,12 +161,14 @@ pub(super) fn concurrently<T: Send, F: Future<Output = T>>(
     callers: u32,
     call: impl Fn(u32) -> F + Sync,
 ) -> Vec<T> {
-    let (runtime, start) = (Handle::current(), Barrier::new(callers as usize));
+    let runtime = Handle::current();
+    let start = Barrier::new(callers as usize);
     let run = |caller| {
         start.wait();
         runtime.block_on(call(caller))
     };
     let run = &run;
+
     tokio::task::block_in_place(|| {
         thread::scope(|scope| {
             let threads: Vec<_> =

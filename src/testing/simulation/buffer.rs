@@ -45,8 +45,8 @@ impl SharedBuffer {
             boot_id: "simulated".into(),
             time_namespace: "simulated".into(),
         };
-        let (clock, writer) =
-            (clock.clone(), BufferWriter { buffer: self.clone(), process: self.contents().ended });
+        let clock = clock.clone();
+        let writer = BufferWriter { buffer: self.clone(), process: self.contents().ended };
         Recorder::to_writer(writer, process, move || clock.next())
             .expect("writing to memory cannot fail")
     }

@@ -43,6 +43,7 @@ pub(super) async fn run_client(
         }
         let handle = StoreHandle::new(connection.clone());
         let generators = open(&sim, &handle, &recorder).await;
+
         if sim.rng.happens(150) {
             connection.panic(100);
         }
@@ -50,12 +51,14 @@ pub(super) async fn run_client(
             run(&sim, &connection, &generators).await;
         }
         connection.panic(0);
+
         if sim.is_healed() {
             for generator in &generators {
                 check_progress(&sim, &name, generator).await;
             }
             return;
         }
+
         if sim.rng.happens(400) {
             for generator in &generators {
                 generator.sequence.close();
@@ -76,6 +79,7 @@ async fn open(sim: &Arc<Simulation>, handle: &StoreHandle, recorder: &Recorder) 
     for _ in 0..sim.rng.number(1..=3) {
         let number = usize::try_from(sim.rng.number(0..=last)).unwrap_or_default();
         let (name, definition) = &sim.sequences[number];
+
         let builder = Sequence::open(handle, name.clone());
         let builder = match sim.rng.number(0..=2) {
             _ if definition.is_strict() => builder,
@@ -87,6 +91,7 @@ async fn open(sim: &Arc<Simulation>, handle: &StoreHandle, recorder: &Recorder) 
             .timeout(sim.rng.millis(300..=10_000))
             .entropy(Arc::new(sim.rng.clone()))
             .record(recorder);
+
         loop {
             match builder.clone().await {
                 Ok(sequence) => break generators.push(Generator { number, sequence }),
@@ -110,10 +115,12 @@ async fn run(sim: &Arc<Simulation>, connection: &SimulatedConnection, generators
             callers.spawn(call(sim.clone(), generator.clone()));
         }
     }
+
     let until = (Instant::now() + sim.rng.millis(200..=15_000)).min(sim.heals_at);
     if sim.rng.happens(200) {
         connection.pause(Instant::now() + sim.rng.millis(10..=12_000));
     }
+
     let all = async { while callers.join_next().await.is_some() {} };
     // Callers that are still running at the deadline are aborted.
     drop(tokio::time::timeout_at(until, all).await);
@@ -124,6 +131,7 @@ async fn call(sim: Arc<Simulation>, generator: Generator) {
     let Generator { number, sequence } = generator;
     let mut local = sequence.local();
     let rng = &sim.rng;
+
     while !sim.is_healed() {
         let call = async {
             match rng.number(0..=99) {
@@ -146,6 +154,7 @@ async fn call(sim: Arc<Simulation>, generator: Generator) {
             }
             Ok(())
         };
+
         match call.await {
             Err(error) if is_final(&error) => return,
             Ok(()) if rng.happens(300) => tokio::time::sleep(rng.millis(0..=50)).await,
@@ -186,6 +195,7 @@ async fn check_progress(sim: &Simulation, client: &str, generator: &Generator) {
             Err(error) => last = Some(error),
         }
     }
+
     let name = generator.sequence.name();
     sim.report_stuck(format!(
         "{client} got no ID from `{name}` within {RECOVERY_TIMEOUT:?} after faults ended: {last:?}"

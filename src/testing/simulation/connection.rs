@@ -147,10 +147,12 @@ impl SimulatedConnection {
             tokio::time::sleep(Duration::from_millis(1)).await;
             return Err(StoreError::new(StoreErrorKind::NotApplied, "request rejected"));
         }
+
         let (sender, receiver) = oneshot::channel();
-        let partitioned_until = self.state().partitioned_until;
-        if let Some(request) = request.filter(|_| partitioned_until <= Some(Instant::now())) {
-            let (servers, to_copy) = (self.0.servers.clone(), self.state().options.to_copy);
+        let is_connected = self.state().partitioned_until <= Some(Instant::now());
+        if is_connected && let Some(request) = request {
+            let servers = self.0.servers.clone();
+            let to_copy = self.state().options.to_copy;
             // Use a separate task so that the request arrives even if the caller is dropped.
             runtime::spawn(async move {
                 tokio::time::sleep(request).await;
@@ -162,6 +164,7 @@ impl SimulatedConnection {
                 }
             });
         }
+
         let until = deadline.min(Instant::now() + REQUEST_TIMEOUT);
         match tokio::time::timeout_at(until, receiver).await {
             Ok(Ok(done)) => done,
@@ -186,7 +189,8 @@ impl Store for SimulatedConnection {
 
     fn watermarks(&self) -> Option<Arc<dyn WatermarkStore>> {
         let upkeep = self.state().options.upkeep?;
-        let (storage, recent) = (self.0.servers.memory.clone(), RecentKeys::default());
+        let storage = self.0.servers.memory.clone();
+        let recent = RecentKeys::default();
         Some(Arc::new(SimulatedWatermarks { connection: self.clone(), storage, recent, upkeep }))
     }
 
@@ -274,12 +278,14 @@ impl Store for SimulatedConnection {
         row: &'a Row,
         deadline: Instant,
     ) -> StoreFuture<'a, Swapped> {
-        let (name, row) = (name.clone(), *row);
+        let name = name.clone();
+        let row = *row;
         self.call(deadline, move |servers| async move {
             let inserted = servers.memory.insert(&name, &row, Instant::now()).await?;
             if inserted == Swapped::Applied {
                 servers.save_version(&name);
             }
+
             if row.is_key() {
                 servers.count(match inserted {
                     Swapped::Applied if Instant::now() > deadline => "key inserted late",
@@ -305,7 +311,9 @@ impl Store for SimulatedConnection {
             // `resume_unwind` skips the panic hook, so injected panics are not printed.
             std::panic::resume_unwind(Box::new("injected store panic"));
         }
-        let (name, expected) = (name.clone(), *expected);
+
+        let name = name.clone();
+        let expected = *expected;
         self.call(
             deadline,
             move |servers| async move { servers.swap(&name, &expected, change).await },
@@ -368,7 +376,8 @@ impl Store for SimulatedConnection {
         change: &'a LeaseChange,
         deadline: Instant,
     ) -> StoreFuture<'a, Swapped> {
-        let (name, change) = (name.clone(), change.clone());
+        let name = name.clone();
+        let change = change.clone();
         self.call(deadline, |servers| async move { servers.swap_lease(&name, &change).await })
     }
 

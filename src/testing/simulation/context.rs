@@ -34,9 +34,15 @@ impl Simulation {
         sequences: Vec<(SequenceName, Definition)>,
         duration: Duration,
     ) -> Self {
-        let (clock, stuck, timestamps) = Default::default();
-        let heals_at = Instant::now() + duration;
-        Self { rng, store, clock, sequences, heals_at, stuck, timestamps }
+        Self {
+            rng,
+            store,
+            clock: LogicalClock::default(),
+            sequences,
+            heals_at: Instant::now() + duration,
+            stuck: Mutex::default(),
+            timestamps: Mutex::default(),
+        }
     }
 
     pub(super) fn is_healed(&self) -> bool {

@@ -57,16 +57,21 @@ impl Location {
 /// and raise. `upkeep` applies to the store's `own` location.
 pub(super) fn attach(
     connection: &SimulatedConnection,
-    (own, upkeep): (&Location, Upkeep),
+    own: &Location,
+    upkeep: Upkeep,
     host: Option<&Location>,
     independent: Option<&Location>,
 ) -> (StoreHandle, Vec<Location>) {
     connection.enable_watermarks(upkeep);
     let reach = |location: &Location| {
-        let (storage, recent) = (location.storage.clone(), location.recent.clone());
-        let (connection, upkeep) = (connection.clone(), Upkeep::Immediate);
-        Arc::new(SimulatedWatermarks { connection, storage, recent, upkeep })
+        Arc::new(SimulatedWatermarks {
+            connection: connection.clone(),
+            storage: location.storage.clone(),
+            recent: location.recent.clone(),
+            upkeep: Upkeep::Immediate,
+        })
     };
+
     let mut options = WatermarkOptions::default();
     if let Some(host) = host {
         options = options.host(reach(host));
@@ -74,6 +79,7 @@ pub(super) fn attach(
     if let Some(independent) = independent {
         options = options.independent(reach(independent));
     }
+
     // A coalesced location may lag, so a monitor does not rely on it.
     let own = (upkeep != Upkeep::Coalesced).then_some(own);
     let locations = [own, host, independent].into_iter().flatten().cloned().collect();

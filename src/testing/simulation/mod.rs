@@ -103,9 +103,10 @@ impl fmt::Display for Run {
 ///
 /// Panics if a Tokio runtime cannot be created.
 pub fn run(seed: u64) -> Run {
-    let (buffers, mut stuck, happened) = in_virtual_time(simulate(seed));
+    let Recorded { buffers, mut stuck, happened } = in_virtual_time(simulate(seed));
     let histories: Vec<_> =
         buffers.into_iter().map(|(name, buffer)| (name, buffer.text())).collect();
+
     let source = |(name, text): &(String, Vec<u8>)| Source::bytes(name.clone(), text.clone());
     let sources: Vec<_> = histories.iter().map(source).collect();
     let report = check(&sources, Options::default()).unwrap_or_else(|error| {
@@ -115,9 +116,14 @@ pub fn run(seed: u64) -> Run {
     Run { seed, histories, report, stuck, happened }
 }
 
-async fn simulate(
-    seed: u64,
-) -> (Vec<(String, SharedBuffer)>, Vec<String>, BTreeMap<&'static str, u64>) {
+/// The parts of a [`Run`] that exist before its histories are checked.
+struct Recorded {
+    buffers: Vec<(String, SharedBuffer)>,
+    stuck: Vec<String>,
+    happened: BTreeMap<&'static str, u64>,
+}
+
+async fn simulate(seed: u64) -> Recorded {
     let rng = Chance::new(seed);
     let store = SimulatedStore::new(rng.clone());
     let sequences = (0..rng.number(1..=2)).map(|number| sequence(&rng, number)).collect();
@@ -130,21 +136,25 @@ async fn simulate(
     if let Err(error) = operator.create().await {
         sim.report_stuck(format!("cannot create a sequence: {error}"));
     }
+
     let mut tasks = JoinSet::new();
     tasks.spawn(operator::inject_network_faults(sim.clone()));
     tasks.spawn(operator.work());
+
     // Most runs keep no durable watermarks, which would hide violations of S4 to S7.
     let has_watermarks = rng.happens(300);
     for number in 1..=rng.number(1..=4) {
-        let (name, buffer) = (format!("client{number}"), SharedBuffer::default());
+        let name = format!("client{number}");
+        let buffer = SharedBuffer::default();
         buffers.push((name.clone(), buffer.clone()));
         let keeps_watermarks = has_watermarks && rng.happens(700);
         tasks.spawn(client::run_client(sim.clone(), name, buffer, keeps_watermarks));
     }
+
     // This limit exceeds every timeout in the simulation, so only a hang reaches it.
     finish(tasks, sim.heals_at + Duration::from_secs(600), |message| sim.report_stuck(message))
         .await;
-    (buffers, sim.stuck(), sim.store.happened())
+    Recorded { buffers, stuck: sim.stuck(), happened: sim.store.happened() }
 }
 
 /// Returns a sequence with a random direction, increment and size.
@@ -152,6 +162,7 @@ fn sequence(rng: &Chance, number: u64) -> (SequenceName, Definition) {
     let strides = [1, 1, 1, 3, -1, -2, 10];
     let stride = rng.choose(&strides).copied().unwrap_or(1);
     let mut builder = Definition::builder().increment_by(stride).strict(rng.happens(200));
+
     // Make some sequences small enough to be exhausted.
     if rng.happens(250) {
         let ids = i64::try_from(rng.number(5..=300)).unwrap_or(5);
@@ -161,6 +172,7 @@ fn sequence(rng: &Chance, number: u64) -> (SequenceName, Definition) {
             builder.min_value(ids * stride)
         };
     }
+
     let definition = builder.build().unwrap_or_default();
     let name = SequenceName::try_from(format!("s{number}"));
     (name.expect("the name is valid"), definition)

@@ -57,18 +57,23 @@ impl Operator {
         // Half of the runs have no disasters, so that no client has a reason to stop.
         let mut disasters = [0, 0, 0, 1, 1, 2][usize::try_from(rng.number(0..=5)).unwrap_or(0)];
         let mut deleted = false;
+
         loop {
             tokio::time::sleep(rng.millis(500..=8000)).await;
             if sim.is_healed() {
                 return;
             }
+
             let Some((name, _)) = rng.choose(&sim.sequences) else { return };
             if disasters > 0 && rng.happens(400) {
                 disasters -= 1;
                 let Some(disaster) = rng.choose(&DISASTERS) else { return };
+
                 // Delete at most once. A delayed insert from recreation could undo a second
                 // deletion, which is a known limitation of S6.
-                if *disaster != Disaster::Deletion || !std::mem::replace(&mut deleted, true) {
+                let is_deletion = *disaster == Disaster::Deletion;
+                if !(is_deletion && deleted) {
+                    deleted |= is_deletion;
                     self.inject(*disaster, name).await;
                 }
             } else if rng.happens(700) {
@@ -87,6 +92,7 @@ impl Operator {
         let store = &self.sim.store;
         let past = store.past(name);
         let Some(last) = past.last() else { return };
+
         match disaster {
             Disaster::Restore => {
                 let Some(row) = self.sim.rng.choose(&past) else { return };
@@ -137,6 +143,7 @@ impl Operator {
         if self.sim.rng.happens(300) || definition.remaining(reserved) < 2 {
             return;
         }
+
         let advance = Advance::above(reserved).recreate(definition).max_jump(u64::MAX);
         for _ in 0..5 {
             let fault = self.fault(&Fault::Recreate, name);
@@ -160,9 +167,9 @@ impl Operator {
     async fn widen(&self, name: &SequenceName) {
         let Some(row) = self.sim.store.past(name).last().copied() else { return };
         let definition = row.definition();
-        let (min, max) = (definition.min_value(), definition.max_value());
-        let wider = (min.saturating_sub(50), max.saturating_add(50));
-        drop(self.catalog.alter(name.clone(), Some(wider.0), Some(wider.1)).await);
+        let min = definition.min_value().saturating_sub(50);
+        let max = definition.max_value().saturating_add(50);
+        drop(self.catalog.alter(name.clone(), Some(min), Some(max)).await);
     }
 }
 
@@ -193,9 +200,11 @@ pub(super) async fn inject_network_faults(sim: Arc<Simulation>) {
             },
         };
         sim.store.set_faults(faults);
+
         if rng.happens(150) {
             sim.store.go_away(Instant::now() + rng.millis(100..=15_000));
         }
+
         let until = Instant::now() + rng.millis(200..=6000);
         tokio::time::sleep_until(until.min(sim.heals_at)).await;
         if sim.is_healed() {

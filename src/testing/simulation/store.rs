@@ -74,8 +74,14 @@ struct FaultState {
 impl SimulatedStore {
     /// Creates an empty store without faults.
     pub fn new(rng: Chance) -> Self {
-        let (memory, copy, instance, epoch, state) = Default::default();
-        Self(Arc::new(Servers { memory, rng, copy, instance, epoch, state }))
+        Self(Arc::new(Servers {
+            memory: MemoryStore::default(),
+            rng,
+            copy: Mutex::default(),
+            instance: Mutex::default(),
+            epoch: Mutex::default(),
+            state: Mutex::default(),
+        }))
     }
 
     /// Creates a connection for one client.
@@ -212,6 +218,7 @@ impl Servers {
             let rejected = Swapped::NotApplied { found: row.map(|row| row.timestamp) };
             return Ok(if admitted { Swapped::Applied } else { rejected });
         }
+
         let swapped = self.memory.swap(name, expected, change, now).await?;
         if swapped == Swapped::Applied {
             self.save_version(name);
@@ -253,11 +260,10 @@ impl Servers {
     pub(super) fn delivery(&self) -> Delivery {
         let FaultState { faults, outage_until, slow_responses, .. } = *self.state();
         let Faults { request_lost, answer_lost, late, slow, refused } = faults;
-        let short = || self.rng.millis(0..=5);
         if outage_until.is_some_and(|until| Instant::now() < until) {
-            let lost = Delivery { request: None, response: None, refused: false };
-            return if self.rng.happens(500) { lost } else { Delivery { refused: true, ..lost } };
+            return if self.rng.happens(500) { Delivery::LOST } else { Delivery::REFUSED };
         }
+
         let happens = |event, rate| {
             let happens = rate > 0 && self.rng.happens(rate);
             if happens {
@@ -266,11 +272,13 @@ impl Servers {
             happens
         };
         if happens("refused", refused) {
-            return Delivery { request: None, response: None, refused: true };
+            return Delivery::REFUSED;
         }
         if happens("request lost", request_lost) {
-            return Delivery { request: None, response: None, refused: false };
+            return Delivery::LOST;
         }
+
+        let short = || self.rng.millis(0..=5);
         let mut delivery =
             Delivery { request: Some(short()), response: Some(short()), refused: false };
         if happens("answer lost", answer_lost) {
@@ -296,4 +304,9 @@ pub(super) struct Delivery {
     pub(super) request: Option<Duration>,
     pub(super) response: Option<Duration>,
     pub(super) refused: bool,
+}
+
+impl Delivery {
+    const LOST: Self = Self { request: None, response: None, refused: false };
+    const REFUSED: Self = Self { refused: true, ..Self::LOST };
 }

@@ -47,7 +47,9 @@ pub fn watermark_location(
     connection: SimulatedConnection,
     storage: &MemoryStore,
 ) -> Arc<dyn WatermarkStore> {
-    let (storage, recent, upkeep) = (storage.clone(), RecentKeys::default(), Upkeep::Immediate);
+    let storage = storage.clone();
+    let recent = RecentKeys::default();
+    let upkeep = Upkeep::Immediate;
     Arc::new(SimulatedWatermarks { connection, storage, recent, upkeep })
 }
 
@@ -65,7 +67,9 @@ impl WatermarkStore for SimulatedWatermarks {
         if self.connection.hides(scope) {
             return Box::pin(async { Ok(Vec::new()) });
         }
-        let (storage, scope, name) = (self.storage.clone(), scope.to_owned(), name.clone());
+        let storage = self.storage.clone();
+        let scope = scope.to_owned();
+        let name = name.clone();
         self.connection.call(deadline, |_| async move {
             storage.read_watermarks(&scope, &name, Instant::now()).await
         })
@@ -78,7 +82,9 @@ impl WatermarkStore for SimulatedWatermarks {
         watermark: DurableWatermark,
         deadline: Instant,
     ) -> StoreFuture<'a, ()> {
-        let (storage, scope, name) = (self.storage.clone(), scope.to_owned(), name.clone());
+        let storage = self.storage.clone();
+        let scope = scope.to_owned();
+        let name = name.clone();
         let recent = self.recent.clone();
         self.connection.call(deadline, |_| async move {
             if watermark.row.is_key() {
@@ -93,7 +99,8 @@ impl WatermarkStore for SimulatedWatermarks {
         scope: &'a str,
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<SequenceName>> {
-        let (storage, scope) = (self.storage.clone(), scope.to_owned());
+        let storage = self.storage.clone();
+        let scope = scope.to_owned();
         self.connection.call(deadline, |_| async move {
             storage.list_watermarks(&scope, Instant::now()).await
         })
@@ -105,7 +112,9 @@ impl WatermarkStore for SimulatedWatermarks {
         after: Option<&'a SequenceName>,
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<(SequenceName, DurableWatermark)>> {
-        let (storage, scope, after) = (self.storage.clone(), scope.to_owned(), after.cloned());
+        let storage = self.storage.clone();
+        let scope = scope.to_owned();
+        let after = after.cloned();
         self.connection.call(deadline, |_| async move {
             storage.scan_watermarks(&scope, after.as_ref(), Instant::now()).await
         })
@@ -136,15 +145,21 @@ impl WatermarkStore for SimulatedWatermarks {
 
 impl Claims for SimulatedWatermarks {
     fn claim<'a>(&'a self, claim: &'a Claim<'a>, deadline: Instant) -> StoreFuture<'a, Claimed> {
-        let (storage, Claim { from, watermark, .. }) = (self.storage.clone(), claim.clone());
-        let (scope, name) = (claim.scope.to_owned(), claim.name.clone());
+        let storage = self.storage.clone();
+        let Claim { from, watermark, .. } = claim.clone();
+        let scope = claim.scope.to_owned();
+        let name = claim.name.clone();
         let write = self.connection.call(deadline, move |_| async move {
             let stored = storage.read_watermarks(&scope, &name, deadline).await?;
-            if stored.iter().any(|it| it.position() > from && it.lineage() == watermark.lineage()) {
+            let has_passed = |other: &DurableWatermark| {
+                other.position() > from && other.lineage() == watermark.lineage()
+            };
+            if stored.iter().any(has_passed) {
                 return Ok(false);
             }
             storage.raise_watermark(&scope, &name, watermark, deadline).await.map(|()| true)
         });
+
         Box::pin(async move {
             if !write.await? {
                 return Ok(None);

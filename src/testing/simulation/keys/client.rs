@@ -65,12 +65,14 @@ pub(super) async fn run_client(scenario: Arc<Scenario>, history: SharedBuffer) {
     } else {
         Host::Protected(sim.rng.choose(&scenario.hosts).filter(|_| sim.rng.happens(700)))
     };
+
     while !sim.is_healed() {
         let connection = scenario.connect();
         let Ok(process) = Process::start(&scenario, &connection, host, &history).await else {
             sleep(sim.rng.millis(10..=500)).await;
             continue;
         };
+
         let end = Instant::now() + sim.rng.millis(5..=5000);
         if end >= sim.heals_at {
             process.run_until(sim.heals_at).await;
@@ -99,6 +101,7 @@ pub(super) async fn use_every_key(scenario: &Scenario, history: &SharedBuffer) {
     if scenario.loss == Some(Loss::Keys) {
         recover_completely(scenario, None).await;
     }
+
     match Process::start(scenario, &scenario.connect(), Host::Protected(None), history).await {
         Ok(mut process) => {
             process.locations.extend(scenario.hosts.iter().cloned());
@@ -117,6 +120,17 @@ fn lost_key(stop: &Stop) -> Option<(Key, i64)> {
     Some((Key::new(key).ok()?, *seen))
 }
 
+/// Tells the monitor if a stop has kept a process from opening the sequence.
+fn note_refusal(scenario: &Scenario, error: &Error) {
+    let Error::Stopped(stop) = error else { return };
+    scenario.monitor.stopped(stop);
+    scenario.count(match stop.cause {
+        StopCause::KeyRolledBack { .. } => "refusal for a recent key",
+        StopCause::AwaitingRecovery => "refusal for a mark",
+        _ => "refusal for a lost parent",
+    });
+}
+
 impl<'a> Process<'a> {
     async fn start(
         scenario: &'a Scenario,
@@ -125,14 +139,19 @@ impl<'a> Process<'a> {
         history: &SharedBuffer,
     ) -> Result<Self, Error> {
         let rng = &scenario.sim.rng;
-        let ((handle, locations), host) = match host {
-            Host::Unprotected => ((StoreHandle::new(connection.clone()), Vec::new()), None),
-            Host::Protected(host) => (scenario.attach(connection, host), host),
+        let (handle, locations) = match host {
+            Host::Unprotected => (StoreHandle::new(connection.clone()), Vec::new()),
+            Host::Protected(host) => scenario.attach(connection, host),
         };
-        let keys_behind = || host.map(|host| scenario.recent_keys_behind(host)).unwrap_or_default();
+        let keys_behind = || match host {
+            Host::Protected(Some(host)) => scenario.recent_keys_behind(host),
+            _ => Vec::new(),
+        };
+
         let mut follower = JoinSet::new();
         follower.spawn(Follower::with_entropy(&handle, Arc::new(rng.clone())).await.run());
         let recorder = history.recorder("client", rng.uuid(), &scenario.sim.clock);
+
         // A short timeout abandons writes that are still in flight.
         let is_hasty = !scenario.is_reliable && !scenario.sim.is_healed() && rng.happens(600);
         let behind = keys_behind();
@@ -142,35 +161,29 @@ impl<'a> Process<'a> {
             .entropy(Arc::new(rng.clone()))
             .record(&recorder)
             .await
-            .inspect_err(|error| {
-                if let Error::Stopped(stop) = error {
-                    scenario.monitor.stopped(stop);
-                    scenario.count(match stop.cause {
-                        StopCause::KeyRolledBack { .. } => "refusal for a recent key",
-                        StopCause::AwaitingRecovery => "refusal for a mark",
-                        _ => "refusal for a lost parent",
-                    });
-                }
-            })?;
+            .inspect_err(|error| note_refusal(scenario, error))?;
+
+        // A key that was behind both before and after the open must have prevented it.
         if let Some(key) = keys_behind().into_iter().find(|key| behind.contains(key)) {
             scenario.monitor.report(format!("the sequence opened although key {key} is behind"));
         }
-        let (busy, has_stopped, in_doubt) = Default::default();
+
         Ok(Self {
             scenario,
             handle,
             locations,
             sequence,
-            busy,
-            has_stopped,
-            in_doubt,
+            busy: Mutex::default(),
+            has_stopped: AtomicBool::default(),
+            in_doubt: Mutex::default(),
             _follower: follower,
         })
     }
 
     /// Starts calls until `end`, and waits for the last of them.
     async fn run_until(&self, end: Instant) {
-        let (scenario, rng) = (self.scenario, &self.scenario.sim.rng);
+        let scenario = self.scenario;
+        let rng = &self.scenario.sim.rng;
         let caller = |_| async {
             while Instant::now() < end {
                 let in_doubt = lock(&self.in_doubt).first().copied().filter(|_| rng.happens(200));
@@ -215,7 +228,8 @@ impl<'a> Process<'a> {
     }
 
     async fn call(&self, key: u64) -> Result<(), Error> {
-        let (scenario, result) = (self.scenario, self.allocate(key).await);
+        let scenario = self.scenario;
+        let result = self.allocate(key).await;
         match &result {
             Err(Error::Stopped(stop)) => {
                 scenario.monitor.stopped(stop);
@@ -250,9 +264,11 @@ impl<'a> Process<'a> {
     }
 
     async fn allocate(&self, key: u64) -> Result<(), Error> {
-        let (scenario, name) = (self.scenario, key.to_string());
+        let scenario = self.scenario;
+        let name = key.to_string();
         let was_stopped = self.has_stopped.load(Ordering::Relaxed);
         let call = scenario.monitor.begin(key, was_stopped, self.enter(key));
+
         let generator = self.sequence.key(&name).await?;
         let before = generator.statistics();
         if lock(&self.in_doubt).remove(&key) && before == Statistics::default() && !was_stopped {
@@ -264,11 +280,14 @@ impl<'a> Process<'a> {
         } else {
             self.sequence.next_id(&name).await.map(|id| vec![id])
         };
-        match (&result, generator.statistics().unknown > before.unknown) {
-            (Ok(_), false) => scenario.monitor.resolved(&call),
-            (Err(_), true) => lock(&self.in_doubt).extend([key]),
-            _ => {}
+
+        let had_unknown_outcome = generator.statistics().unknown > before.unknown;
+        if result.is_ok() && !had_unknown_outcome {
+            scenario.monitor.resolved(&call);
+        } else if result.is_err() && had_unknown_outcome {
+            lock(&self.in_doubt).insert(key);
         }
+
         for id in result? {
             scenario.monitor.issued(&call, id);
             scenario.count(if was_stopped { "ID after resuming" } else { "ID" });

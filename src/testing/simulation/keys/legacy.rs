@@ -20,13 +20,17 @@ pub(super) async fn run_client(scenario: Arc<Scenario>) {
 
 /// Sends the statements of S6 directly, because the current library refuses these names.
 async fn create(scenario: &Scenario, key: u64) -> Result<(), StoreError> {
-    let (store, name, identity) = (scenario.connect(), row_name(key), scenario.sim.rng.uuid());
+    let store = scenario.connect();
+    let name = row_name(key);
+    let identity = scenario.sim.rng.uuid();
     let deadline = Instant::now() + REQUEST_TIMEOUT;
+
     if !store.confirm_absent(&name, deadline).await?
         || store.write_birth(&name, identity, None, deadline).await? != Swapped::Applied
     {
         return Ok(());
     }
+
     sleep(scenario.sim.rng.millis(0..=500)).await;
     match store.insert(&name, &Row::unused(scenario.definition, identity), deadline).await? {
         Swapped::Applied => scenario.monitor.created_ordinary(key),

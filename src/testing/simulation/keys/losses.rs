@@ -20,6 +20,7 @@ pub(super) async fn lose_writes_and_recover(scenario: Arc<Scenario>) {
         } else {
             restore_backup(&scenario).await;
         }
+
         sleep(rng.millis(0..=2000)).await;
         // This may fail under faults, and may lack the evidence of a host.
         let _operator = scenario.operator.lock().await;
@@ -30,10 +31,13 @@ pub(super) async fn lose_writes_and_recover(scenario: Arc<Scenario>) {
 
 /// Loses the latest writes of one key. The store's watermarks survive.
 async fn crash(scenario: &Scenario) {
-    let (store, rng) = (&scenario.sim.store, &scenario.sim.rng);
+    let store = &scenario.sim.store;
+    let rng = &scenario.sim.rng;
     sleep(rng.millis(200..=500)).await;
     let key = scenario.pick_key();
-    let (name, lost) = (row_name(key), if rng.happens(500) { 1 } else { 3 });
+    let name = row_name(key);
+    let lost = if rng.happens(500) { 1 } else { 3 };
+
     scenario.monitor.lost_writes(key);
     match store.past(&name).into_iter().rev().nth(lost) {
         Some(row) => store.restore(&name, row),
@@ -47,6 +51,7 @@ async fn restore_backup(scenario: &Scenario) {
     let Scenario { sim, monitor, .. } = scenario;
     let backup: Vec<_> = monitor.keys().into_iter().map(|key| (key, scenario.row(key))).collect();
     sleep(sim.rng.millis(200..=1000)).await;
+
     for key in monitor.keys() {
         let saved = backup.iter().find(|(saved, _)| *saved == key).and_then(|(_, row)| *row);
         if saved != scenario.row(key) {
@@ -57,6 +62,7 @@ async fn restore_backup(scenario: &Scenario) {
             }
         }
     }
+
     scenario.own.lose_data();
     scenario.count("backup restored");
 }
@@ -70,6 +76,7 @@ pub(super) async fn recover_completely(scenario: &Scenario, listed: Option<(Key,
         }
         run(scenario, Command::Execute(listed.clone()), None).await
     };
+
     let mut result = procedure().await;
     // A follower's mark blocks a recovery that was planned before it. The next plan sees the mark.
     if let Err(Error::RecoveryBlocked { .. }) = result {
@@ -95,6 +102,7 @@ async fn run(scenario: &Scenario, command: Command, host: Option<&Location>) -> 
     if let Command::Execute(Some((key, id))) = &command {
         values.add(key, *id)?;
     }
+
     let mut recovery =
         catalog.plan_key_recovery(super::SEQUENCE, &options, values, |_, _| ()).await?;
     match command {

@@ -96,6 +96,7 @@ async fn simulate(seed: u64) -> Run {
     } else if scenario.loss == Some(Loss::Keys) {
         tasks.spawn(losses::lose_writes_and_recover(scenario.clone()));
     }
+
     let histories: Vec<_> = (0..sim.rng.number(2..=3)).map(|_| SharedBuffer::default()).collect();
     for history in &histories {
         tasks.spawn(client::run_client(scenario.clone(), history.clone()));
@@ -115,9 +116,14 @@ fn check_histories(histories: &[SharedBuffer], monitor: &Monitor) {
     let sources: Vec<_> = numbered
         .map(|(number, history)| Source::bytes(format!("client{number}"), history.text()))
         .collect();
+
     match check(&sources, Options::default()) {
         Ok(report) if report.summary.ids == 0 => monitor.report("no ID was recorded".to_owned()),
-        Ok(report) => report.violations.iter().for_each(|it| monitor.report(it.to_string())),
+        Ok(report) => {
+            for violation in &report.violations {
+                monitor.report(violation.to_string());
+            }
+        }
         Err(error) => monitor.report(format!("cannot check the history: {error}")),
     }
 }
@@ -137,6 +143,7 @@ impl Scenario {
         let increment = rng.choose(&[1, 1, 3, -1]).copied().unwrap_or(1);
         let definition = Definition::builder().increment_by(increment).strict(true).build();
         let losses = [None, Some(Loss::Table), Some(Loss::Keys)];
+
         Self {
             monitor: Monitor::new(store.clone()),
             own: Location::new(store.servers().memory.clone()),
@@ -162,7 +169,7 @@ impl Scenario {
         host: Option<&Location>,
     ) -> (StoreHandle, Vec<Location>) {
         let upkeep = if self.sim.rng.happens(500) { Upkeep::Coalesced } else { Upkeep::Immediate };
-        attach(connection, (&self.own, upkeep), host, self.independent.as_ref())
+        attach(connection, &self.own, upkeep, host, self.independent.as_ref())
     }
 
     fn row(&self, key: u64) -> Option<Row> {
@@ -171,7 +178,8 @@ impl Scenario {
 
     /// Returns the keys that `host` raised last and whose rows are behind an ID that it has issued.
     fn recent_keys_behind(&self, host: &Location) -> Vec<u64> {
-        let (recent, mut keys) = (host.recent.names(), self.monitor.keys());
+        let recent = host.recent.names();
+        let mut keys = self.monitor.keys();
         keys.retain(|key| {
             let value = || self.row(*key).map_or(0, |row| row.timestamp.value.unsigned_abs());
             recent.contains(&row_name(*key)) && value() < host.protected(*key)
@@ -182,7 +190,8 @@ impl Scenario {
     /// Picks a key. Most callers want the newest, which changes four times per second. Rarely used
     /// keys stay absent for long enough that a late insert can be applied.
     fn pick_key(&self) -> u64 {
-        let (rng, newest) = (&self.sim.rng, (self.start.elapsed() * 4).as_secs());
+        let rng = &self.sim.rng;
+        let newest = (self.start.elapsed() * 4).as_secs();
         match rng.number(0..=4) {
             0 => rng.number(0..=newest + 20),
             1 | 2 => rng.number(0..=2),

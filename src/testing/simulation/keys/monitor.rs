@@ -106,6 +106,7 @@ impl Monitor {
         let known = state.keys.entry(call.key).or_default();
         let is_duplicate = !known.issued.insert(id.unsigned_abs());
         call.snapshot.protect(id.unsigned_abs());
+
         let problem = if call.was_stopped && !state.is_recovery_started {
             "after a stop"
         } else if call.mark.is_some() && call.mark == self.mark() {
@@ -148,7 +149,8 @@ impl Monitor {
 
     /// Checks that every key whose calls were all resolved has consecutive IDs.
     pub(super) fn check_gaps(&self, definition: Definition) {
-        let (state, step) = (&mut *lock(&self.state), definition.increment_by().unsigned_abs());
+        let state = &mut *lock(&self.state);
+        let step = definition.increment_by().unsigned_abs();
         for (key, known) in state.keys.iter().filter(|(_, known)| known.unresolved == 0) {
             self.store.servers().count("key checked for gaps");
             if (0..).zip(&known.issued).any(|(index, id)| *id != 1 + index * step) {

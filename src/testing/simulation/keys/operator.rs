@@ -38,6 +38,7 @@ pub(super) async fn inject_faults(scenario: Arc<Scenario>) {
 pub(super) async fn truncate_and_recover(scenario: Arc<Scenario>) {
     let Scenario { sim, monitor, .. } = &*scenario;
     sleep(sim.rng.millis(200..=1500)).await;
+
     // Recover to exactly the lost values, since a margin could hide a duplicate.
     let mut lost = Vec::new();
     for key in monitor.keys() {
@@ -45,6 +46,7 @@ pub(super) async fn truncate_and_recover(scenario: Arc<Scenario>) {
         sim.store.delete(&row_name(key));
     }
     sim.store.delete(&parent_name());
+
     // Surviving watermarks could hide a violation of S22.
     if sim.rng.happens(700) {
         scenario.own.lose_data();
@@ -54,14 +56,20 @@ pub(super) async fn truncate_and_recover(scenario: Arc<Scenario>) {
 
     sleep(sim.rng.millis(0..=1000)).await;
     monitor.recovery_started();
-    while !recover(&scenario, &lost).await.unwrap_or(false) {
+    while !matches!(recover(&scenario, &lost).await, Ok(Followers::Notified)) {
         scenario.count("recovery repeated");
         sleep(sim.rng.millis(10..=500)).await;
     }
 }
 
-/// Recovers the sequence and returns whether its followers were notified.
-async fn recover(scenario: &Scenario, lost: &[(u64, i64)]) -> Result<bool, Error> {
+/// Whether a recovery has reached the clients that follow the store.
+enum Followers {
+    Notified,
+    NotNotified,
+}
+
+/// Advances the `lost` keys to their former values, and restores the parent row.
+async fn recover(scenario: &Scenario, lost: &[(u64, i64)]) -> Result<Followers, Error> {
     let catalog = catalog(scenario, None);
     let keys = &catalog.keys_unchecked(SEQUENCE, scenario.definition).await?;
     let advances = lost.iter().map(|(key, value)| async move {
@@ -69,5 +77,6 @@ async fn recover(scenario: &Scenario, lost: &[(u64, i64)]) -> Result<bool, Error
     });
     try_join_all(advances).await?;
     keys.restore().await?;
-    Ok(catalog.notice_error().is_none())
+
+    Ok(if catalog.notice_error().is_none() { Followers::Notified } else { Followers::NotNotified })
 }

@@ -35,6 +35,7 @@ pub(super) async fn run_client(sim: Arc<Simulation>, number: u64) {
             sim.monitor.released(number);
         }
     }
+
     let (process, _) = start(&sim, number);
     match timeout(RECOVERY_TIMEOUT, process.acquire().into_future()).await {
         Ok(Ok(lease)) => drop(lease.release().await),
@@ -47,8 +48,10 @@ pub(super) async fn run_client(sim: Arc<Simulation>, number: u64) {
 
 /// Starts a process with random clock drift and skew.
 fn start(sim: &Arc<Simulation>, number: u64) -> (Process, SimulatedConnection) {
-    let (rng, connection) = (&sim.rng, sim.store.connect());
+    let rng = &sim.rng;
+    let connection = sim.store.connect();
     let clock = sim.clock();
+
     // Any two clock rates differ by less than 10% (L10). Favor the extremes.
     let permille = match rng.number(0..=3) {
         0 => 955,
@@ -59,6 +62,7 @@ fn start(sim: &Arc<Simulation>, number: u64) -> (Process, SimulatedConnection) {
     if !sim.has_disasters {
         clock.set_time_of_day(clock.time_of_day() + rng.millis(0..=600_000));
     }
+
     let store = StoreHandle::with_clock(connection.clone(), clock);
     (Process { sim: sim.clone(), number, store }, connection)
 }
@@ -74,13 +78,15 @@ impl Process {
     }
 
     async fn work(&self, connection: &SimulatedConnection) {
-        let (sim, rng) = (&self.sim, &self.sim.rng);
+        let sim = &self.sim;
+        let rng = &self.sim.rng;
         while !sim.is_healed() {
             let builder = match rng.number(0..=2) {
                 0 => self.acquire().no_wait(),
                 1 => self.acquire().wait(rng.millis(0..=30_000)),
                 _ => self.acquire(),
             };
+
             // Cancel some acquisitions while they are in progress.
             let cancel_after =
                 if rng.happens(200) { rng.millis(0..=50) } else { RECOVERY_TIMEOUT * 10 };
@@ -95,9 +101,11 @@ impl Process {
 
     /// Updates the resource under the lease, then releases or drops the lease.
     async fn hold(&self, lease: Lease, connection: &SimulatedConnection) {
-        let (monitor, rng) = (&self.sim.monitor, &self.sim.rng);
+        let monitor = &self.sim.monitor;
+        let rng = &self.sim.rng;
         let lease = Arc::new(lease);
         monitor.granted(self.number, &lease);
+
         for _ in 0..rng.number(0..=20) {
             let until = Instant::now() + rng.millis(100..=40_000);
             match rng.number(0..=19) {
@@ -105,6 +113,7 @@ impl Process {
                 1 => connection.cut_off(until),
                 _ => {}
             }
+
             // Check for expiry only half of the time. A pause can still follow the check.
             if rng.happens(500) && lease.remaining().is_zero() {
                 monitor.count("lease lost");
@@ -114,6 +123,7 @@ impl Process {
                 break;
             }
         }
+
         monitor.released(self.number);
         if let Ok(lease) = Arc::try_unwrap(lease)
             && rng.happens(700)
@@ -126,17 +136,20 @@ impl Process {
 
     /// Increments the counter with a delay between read and write. Returns whether to continue.
     async fn write(&self, fencing_token: i64) -> bool {
-        let (monitor, rng) = (&self.sim.monitor, &self.sim.rng);
+        let monitor = &self.sim.monitor;
+        let rng = &self.sim.rng;
         sleep(rng.millis(0..=20)).await;
         // L9: one call raises the fence and reads.
         let Ok(read) = monitor.counter.enter(fencing_token).map(|counter| *counter) else {
             return false;
         };
+
         let max_pause_ms = if rng.happens(100) { 40_000 } else { 500 };
         sleep(rng.millis(0..=max_pause_ms)).await;
         if rng.happens(50) {
             // Leave a delayed write in flight without waiting for it.
-            let (sim, time) = (self.sim.clone(), rng.millis(0..=20_000));
+            let sim = self.sim.clone();
+            let time = rng.millis(0..=20_000);
             tokio::spawn(async move {
                 sleep(time).await;
                 sim.monitor.write(fencing_token, read);

@@ -103,6 +103,7 @@ async fn simulate(seed: u64) -> Run {
         rng,
     });
     sim.store.servers().enable_slow_responses();
+
     let mut tasks = JoinSet::new();
     tasks.spawn(nemesis::inject_network_faults(sim.clone()));
     tasks.spawn(nemesis::inject_disasters(sim.clone()));
@@ -111,11 +112,13 @@ async fn simulate(seed: u64) -> Run {
     for number in 1..=sim.rng.number(2..=4) {
         tasks.spawn(client::run_client(sim.clone(), number));
     }
+
     // This limit exceeds every timeout in the simulation, so only a hang reaches it.
     finish(tasks, sim.heals_at + Duration::from_secs(3600), |message| {
         sim.monitor.violation(message);
     })
     .await;
+
     let mut happened = sim.store.happened();
     happened.extend(sim.monitor.happened());
     Run { seed, violations: sim.monitor.violations(), happened }

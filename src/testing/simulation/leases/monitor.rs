@@ -102,6 +102,7 @@ impl Monitor {
         let found = std::mem::replace(&mut *counter, read + 1);
         drop(counter);
         self.count("write accepted");
+
         if found != read {
             let message =
                 format!("lost update: token {fencing_token} read {read} but overwrote {found}");
@@ -109,6 +110,7 @@ impl Monitor {
         }
         true
     }
+
     /// Checks mutual exclusion periodically until `end`.
     pub(super) async fn watch(&self, end: Instant) {
         while Instant::now() < end {

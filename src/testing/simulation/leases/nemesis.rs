@@ -26,6 +26,7 @@ pub(super) async fn inject_network_faults(sim: Arc<Simulation>) {
             refused: rate(),
         };
         sim.store.set_faults(if rng.happens(400) { Faults::default() } else { faults });
+
         if rng.happens(100) {
             sim.store.go_away(Instant::now() + rng.millis(100..=30_000));
         }
@@ -40,6 +41,7 @@ pub(super) async fn inject_disasters(sim: Arc<Simulation>) {
     if !sim.has_disasters {
         return;
     }
+
     loop {
         sleep(rng.millis(1_000..=60_000)).await;
         // The final progress check must run without disasters.
@@ -50,6 +52,7 @@ pub(super) async fn inject_disasters(sim: Arc<Simulation>) {
         if sim.monitor.last_grant().is_some_and(|ago| ago < Duration::from_millis(50)) {
             continue;
         }
+
         sim.monitor.allow_overlap(MAX_OVERLAP);
         match rng.number(0..=2) {
             0 => sim.store.tamper_lease(&sim.lease, None),

@@ -24,7 +24,8 @@ pub(super) struct Process<'a> {
 /// Starts and kills one process after another until faults end.
 pub(super) async fn run_client(scenario: Arc<Scenario>) {
     let rng = &scenario.sim.rng;
-    let (is_legacy, host) = (rng.happens(250), rng.choose(&scenario.hosts));
+    let is_legacy = rng.happens(250);
+    let host = rng.choose(&scenario.hosts);
     while !scenario.sim.is_healed() {
         let process = if is_legacy {
             scenario.count("start without watermarks");
@@ -35,6 +36,7 @@ pub(super) async fn run_client(scenario: Arc<Scenario>) {
         } else {
             Process::new(&scenario, host)
         };
+
         // The timeout is the crash, which can interrupt any step.
         drop(timeout(rng.millis(5..=3000), process.run()).await);
         process.connection.kill();
@@ -48,7 +50,7 @@ impl<'a> Process<'a> {
         let upkeep =
             if scenario.sim.rng.happens(500) { Upkeep::Coalesced } else { Upkeep::Immediate };
         let (handle, locations) =
-            attach(&connection, (&scenario.cluster, upkeep), host, scenario.independent.as_ref());
+            attach(&connection, &scenario.cluster, upkeep, host, scenario.independent.as_ref());
         Self { scenario, connection, handle, locations }
     }
 
@@ -83,15 +85,18 @@ impl<'a> Process<'a> {
             Ok(sequence) => sequence,
             Err(error) => return self.fail(&error, &snapshot, "refusal on open").await,
         };
+
         loop {
             sleep(sim.rng.millis(0..=200)).await;
-            let (result, fresh) = if sim.rng.happens(300) {
-                (sequence.next_id().await.map(|id| vec![id]), None)
+            let mut fresh = None;
+            let result = if sim.rng.happens(300) {
+                sequence.next_id().await.map(|id| vec![id])
             } else {
                 // `reserve` always starts a new reservation, and burns the buffer.
-                let fresh = self.snapshot();
-                (sequence.reserve(sim.rng.number(1..=3)).await.map(Vec::from_iter), Some(fresh))
+                fresh = Some(self.snapshot());
+                sequence.reserve(sim.rng.number(1..=3)).await.map(Vec::from_iter)
             };
+
             match result {
                 Ok(ids) => {
                     snapshot = fresh.unwrap_or(snapshot);

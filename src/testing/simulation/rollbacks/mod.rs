@@ -50,11 +50,13 @@ async fn simulate(seed: u64) -> Run {
     let rng = Chance::new(seed);
     let store = SimulatedStore::new(rng.clone());
     store.servers().enable_slow_responses();
+
     let name: SequenceName = "orders".parse().expect("the name is valid");
     let increment = rng.choose(&[1, 1, 3, -1, -2]).copied().unwrap_or(1);
     let definition = Definition::builder().increment_by(increment).strict(rng.happens(200));
     let definition = definition.build().expect("the definition is valid");
     let sequences = vec![(name.clone(), definition)];
+
     let sim = Arc::new(Simulation::new(rng.clone(), store, sequences, rng.millis(2_000..=8_000)));
     let scenario = Arc::new(Scenario {
         sim: sim.clone(),
@@ -66,6 +68,7 @@ async fn simulate(seed: u64) -> Run {
         hosts: Default::default(),
         is_reliable: rng.happens(400),
     });
+
     let monitor = &scenario.monitor;
     if let Err(error) = operator::create(&scenario).await {
         monitor.report(format!("cannot create the sequence: {error}"));
@@ -80,6 +83,7 @@ async fn simulate(seed: u64) -> Run {
         tasks.spawn(client::run_client(scenario.clone()));
     }
     finish(tasks, sim.heals_at + Duration::from_secs(600), |message| monitor.report(message)).await;
+
     // Let delayed requests arrive.
     tokio::time::sleep(Duration::from_secs(60)).await;
     if let Err(error) = operator::check_recovery(&scenario).await {

@@ -24,7 +24,8 @@ impl Monitor {
 
     /// Checks an ID whose reservation began after `snapshot`.
     pub(super) fn issued(&self, id: i64, snapshot: &Snapshot) {
-        let (mut state, protected) = (lock(&self.0), snapshot.protected());
+        let mut state = lock(&self.0);
+        let protected = snapshot.protected();
         if id.unsigned_abs() <= protected {
             let problem =
                 format!("ID {id} was issued despite evidence up to magnitude {protected}");

@@ -38,6 +38,7 @@ fn roll_back(scenario: &Scenario) {
     // A crash loses only the last few writes, while a restore can lose any number.
     let oldest = if sim.rng.happens(500) { past.len().saturating_sub(4) } else { 0 };
     let Some(row) = sim.rng.choose(&past[oldest..]) else { return };
+
     monitor.lost_writes();
     sim.store.restore(name, *row);
     if sim.rng.happens(500) {
@@ -50,7 +51,8 @@ fn roll_back(scenario: &Scenario) {
 
 /// Recovers the sequence with the smallest margin, since a larger one could hide a duplicate.
 async fn recover(scenario: &Scenario, host: Option<&Location>) -> Result<(), Error> {
-    let (catalog, options) = (catalog(scenario, host), RecoveryOptions::default().margin(1));
+    let catalog = catalog(scenario, host);
+    let options = RecoveryOptions::default().margin(1);
     let plan = catalog.plan_recovery(scenario.name.clone(), &options).await?;
     catalog.recover(&plan).await
 }
