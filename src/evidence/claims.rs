@@ -1,4 +1,10 @@
 //! Claims in the watermark store of a store that has declared it (S29).
+//!
+//! A claim's condition tests one watermark: that of the row's *lineage*, which is its identity in
+//! one instance of the store. It cannot exclude a client that uses a recreated sequence or recreated
+//! tables, or an operator who is dropping the sequence. So each of them first writes, and then reads
+//! what the others write. Of two that overlap, at least one therefore sees the other, and a client
+//! that does so burns its range.
 
 use std::time::Duration;
 
@@ -7,77 +13,183 @@ use tokio::time::Instant;
 use super::journal::{Entry, Kind};
 use super::location::Location;
 use super::registration::wrong_store;
-use super::{Decisions, Locations, WatermarkKind, WatermarkReport, WatermarkState};
+use super::{Decisions, Instances, Locations, WatermarkKind, WatermarkReport, WatermarkState};
 use crate::runtime::boxed;
 use crate::store::watermark::Claim;
-use crate::store::{DurableWatermark, Row, StoreError, Upkeep};
+use crate::store::{DurableWatermark, Row, StoreError, StoreIdentity, Upkeep};
 use crate::values::SequenceName;
 
 /// How long others wait for the claim of a confirmed write. Overtaking it would leave a gap.
 pub(crate) const CLAIM_WAIT: Duration = Duration::from_secs(2);
 
+/// Whether a client may issue a range that it has won in the row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[must_use]
+pub(crate) enum Ownership {
+    /// No other client can issue these IDs.
+    Owned,
+    /// That is not certain, so this client never issues them.
+    Burned,
+}
+
+/// What one of the reads after a claim looks for.
+#[derive(Clone, Copy)]
+enum Subject {
+    /// A journal entry that can stop the sequence.
+    Decision(Kind),
+    /// The watermarks of the sequence or, for a key, of its parent row.
+    Sequence,
+    /// The watermarks of the key in another store instance.
+    KeyElsewhere,
+}
+
+/// The reads that follow the commit of a claim.
+#[derive(Default)]
+struct Reads<'a> {
+    /// The scopes and names, in the form of [`Claim::reads`].
+    requests: Vec<(String, &'a SequenceName)>,
+    /// The subject of each request.
+    subjects: Vec<Subject>,
+}
+
+impl<'a> Reads<'a> {
+    fn plan(
+        location: &Location,
+        state: &'a WatermarkState,
+        identity: &StoreIdentity,
+        instances: &Instances,
+    ) -> Self {
+        let parent = state.parent_name();
+        let sequence = parent.unwrap_or(&state.name);
+        let stores = || instances.related.iter().map(|instance| identity.with_instance(*instance));
+        let mut reads = Self::default();
+
+        for store in stores() {
+            for kind in [Kind::Drop, Kind::Margin] {
+                if let Some(scope) = kind.scope(WatermarkKind::Independent, &store) {
+                    reads.add(Subject::Decision(kind), scope, sequence);
+                }
+            }
+        }
+
+        // A sequence has one scope for all instances, and a key has one for each.
+        reads.add(Subject::Sequence, location.scope(identity, None), sequence);
+        if parent.is_some() {
+            for other in stores().filter(|store| store != identity) {
+                reads.add(Subject::KeyElsewhere, location.scope(&other, parent), &state.name);
+            }
+        }
+        reads
+    }
+
+    fn add(&mut self, subject: Subject, scope: String, name: &'a SequenceName) {
+        self.requests.push((scope, name));
+        self.subjects.push(subject);
+    }
+}
+
+/// The results of the [`Reads`], by subject.
+#[derive(Default)]
+struct Findings {
+    decisions: Vec<(Kind, Entry)>,
+    sequence: Vec<DurableWatermark>,
+    key_elsewhere: Vec<DurableWatermark>,
+}
+
+impl Findings {
+    fn new(subjects: &[Subject], responses: Vec<Vec<DurableWatermark>>) -> Self {
+        let mut findings = Self::default();
+        for (subject, found) in subjects.iter().zip(responses) {
+            match *subject {
+                Subject::Decision(kind) => {
+                    let entries = found.iter().map(|stored| (kind, Entry::decode(kind, stored)));
+                    findings.decisions.extend(entries);
+                }
+                Subject::Sequence => findings.sequence.extend(found),
+                Subject::KeyElsewhere => findings.key_elsewhere.extend(found),
+            }
+        }
+        findings
+    }
+
+    /// Returns whether the sequence may have been dropped or stopped since `known` was read.
+    fn has_new_decision(&self, known: &Decisions) -> bool {
+        self.decisions.iter().any(|(kind, entry)| known.precede(*kind, *entry))
+    }
+
+    /// Returns whether the sequence is used in a store instance that the reads have not covered.
+    fn has_new_instance(&self, known: &Instances) -> bool {
+        self.sequence.iter().any(|watermark| !known.related.contains(&watermark.instance))
+    }
+
+    /// Returns whether the watermark is missing by which clients in other instances learn of this
+    /// one. They would not find the claim of a key without it.
+    fn lacks_own_instance(&self, known: &Instances) -> bool {
+        self.sequence.iter().all(|watermark| watermark.instance != known.current)
+    }
+}
+
 impl Locations {
-    /// Claims the IDs between two rows, and returns whether this client owns them. `decisions` are
-    /// those that allowed the attempt.
-    ///
-    /// The condition covers one lineage. Clients that disagree on the lineage, and an operator who
-    /// drops the sequence, each write and then read, so at least one of them sees the other.
+    /// Claims the IDs after `old` and up to `new`. `decisions` are those that allowed the attempt.
     #[boxed]
     pub(crate) async fn claim(
         &self,
         state: &WatermarkState,
-        (old, new): (&Row, &Row),
+        old: &Row,
+        new: &Row,
         parent_row: Option<Row>,
         decisions: &Decisions,
         deadline: Instant,
-    ) -> Result<bool, StoreError> {
+    ) -> Result<Ownership, StoreError> {
         let (identity, instances) = &self.instances_of(state, deadline).await?;
         let location = self.prepare(state, parent_row, deadline).await?;
-        let (name, parent) = (&state.name, state.parent_name());
-        let root = parent.unwrap_or(name);
-        let related = || instances.related.iter().map(|it| identity.with_instance(*it));
+        let parent = state.parent_name();
 
-        let kinds = [Kind::Drop, Kind::Margin];
-        let scopes = |it| kinds.map(|kind| kind.scope(WatermarkKind::Independent, &it));
-        let mut reads: Vec<_> = related().flat_map(scopes).flatten().map(|it| (it, root)).collect();
-        reads.push((location.scope(identity, None), root));
-        if parent.is_some() {
-            let others = related().filter(|it| it != identity);
-            reads.extend(others.map(|it| (location.scope(&it, parent), name)));
-        }
-        let watermark = DurableWatermark::new(*new, identity.instance);
-        let from = DurableWatermark::new(*old, identity.instance).position();
-        let claim =
-            Claim { scope: &location.scope(identity, parent), name, from, watermark, reads };
-        let found = location.claim(&claim, deadline).await?;
-        let Some(found) = found.filter(|found| found.len() == claim.reads.len()) else {
-            return Ok(false);
+        let Reads { requests, subjects } = Reads::plan(location, state, identity, instances);
+        let claim = Claim {
+            scope: &location.scope(identity, parent),
+            name: &state.name,
+            from: DurableWatermark::new(*old, identity.instance).position(),
+            watermark: DurableWatermark::new(*new, identity.instance),
+            reads: requests,
+        };
+        let found = match location.claim(&claim, deadline).await? {
+            Some(responses) if responses.len() == subjects.len() => {
+                Findings::new(&subjects, responses)
+            }
+            // The condition has failed, or the response is incomplete.
+            _ => return Ok(Ownership::Burned),
         };
 
-        let (entries, watermarks) = found.split_at(kinds.len() * instances.related.len());
-        let has_new_decision =
-            entries.iter().zip(kinds.into_iter().cycle()).any(|(found, kind)| {
-                found.iter().any(|it| decisions.precede(kind, Entry::decode(kind, it)))
-            });
-        let has_new_instance =
-            watermarks[0].iter().any(|it| !instances.related.contains(&it.instance));
-        // Without it, clients in other instances would not find this key.
-        let is_linked = watermarks[0].iter().any(|it| it.instance == identity.instance);
-        let mut rivals = watermarks.iter().skip(usize::from(parent.is_some())).flatten();
-        let is_taken = rivals.any(|it| it.lineage() != watermark.lineage() && it.is_beyond(old));
-        Ok(is_linked && !has_new_decision && !has_new_instance && !is_taken)
+        // The claim is committed. Now rule out what its condition could not.
+        let rivals = if parent.is_some() { &found.key_elsewhere } else { &found.sequence };
+        let is_taken_in_other_lineage = rivals
+            .iter()
+            .any(|rival| rival.lineage() != claim.watermark.lineage() && rival.is_beyond(old));
+        if is_taken_in_other_lineage
+            || found.has_new_decision(decisions)
+            || found.has_new_instance(instances)
+            || found.lacks_own_instance(instances)
+        {
+            return Ok(Ownership::Burned);
+        }
+        Ok(Ownership::Owned)
     }
 
     /// Returns whether the client that wrote `row` may be about to claim it.
     pub(crate) fn awaits_claim(&self, report: &WatermarkReport, row: &Row) -> bool {
-        // Other watermarks are raised after the claim, unless they are written with the row.
-        let is_early = self.own().is_some_and(|own| own.upkeep() == Upkeep::Transactional);
-        let mut raised = report
+        if !self.claims() || row.timestamp.node.is_nil() {
+            return false;
+        }
+
+        // Any watermark shows that the claim is over, except one that is written with the row.
+        let is_written_with_row =
+            self.own().is_some_and(|own| own.upkeep() == Upkeep::Transactional);
+        let is_over = report
             .applicable(Some(row))
-            .filter(|it| !is_early || it.origin.kind != WatermarkKind::Store);
-        self.claims()
-            && !row.timestamp.node.is_nil()
-            && !raised.any(|it| it.watermark.has_reached(row))
+            .filter(|found| !is_written_with_row || found.origin.kind != WatermarkKind::Store)
+            .any(|found| found.watermark.has_reached(row));
+        !is_over
     }
 
     /// Returns whether the watermark store knows `name` as a sequence, rather than as a key.

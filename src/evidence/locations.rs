@@ -34,6 +34,13 @@ pub(crate) enum Urgency {
     Immediate,
 }
 
+/// A key whose watermark was among the last to be raised.
+pub(crate) struct RecentKey {
+    pub(crate) key: KeyWatermark,
+    /// Whether the watermark may come from a clone of this store.
+    pub(crate) may_be_clone: bool,
+}
+
 /// The watermark locations of a store handle.
 #[derive(Debug)]
 pub(crate) struct Locations {
@@ -270,23 +277,25 @@ impl Locations {
         state.attribute(instances, is_raised);
     }
 
-    /// Returns the keys of `parent` that this handle and its host raised most recently, and for
-    /// each whether its watermark may come from a clone.
+    /// Returns the keys of `parent` that this handle and its host raised most recently.
     #[boxed]
     pub(crate) async fn recent_keys(
         &self,
         parent: &WatermarkState,
         deadline: Instant,
-    ) -> Result<Vec<(KeyWatermark, bool)>, StoreError> {
+    ) -> Result<Vec<RecentKey>, StoreError> {
         let (identity, instances) = self.instances_of(parent, deadline).await?;
-        let mut keys = Vec::from_iter(parent.last_key().map(|key| (key, false)));
+        let mut keys =
+            Vec::from_iter(parent.last_key().map(|key| RecentKey { key, may_be_clone: false }));
+
         for location in self.all.iter().filter(|at| at.origin.kind == WatermarkKind::Host) {
             for instance in &instances.related {
                 let may_be_clone = instances.may_be_clone(*instance);
                 let scope = location.scope(&identity.with_instance(*instance), Some(&parent.name));
                 for name in location.recent(&scope, deadline).await? {
                     for watermark in location.read(&scope, &name, deadline).await? {
-                        keys.push((KeyWatermark { name: name.clone(), watermark }, may_be_clone));
+                        let key = KeyWatermark { name: name.clone(), watermark };
+                        keys.push(RecentKey { key, may_be_clone });
                     }
                 }
             }

@@ -34,7 +34,7 @@ mod watch;
 
 pub use self::checkpoint::MIN_IDS_TO_SKIP;
 pub(crate) use self::checkpoint::{MARGIN_IDS, NotOnDisk};
-pub(crate) use self::claims::CLAIM_WAIT;
+pub(crate) use self::claims::{CLAIM_WAIT, Ownership};
 pub(crate) use self::decisions::Decisions;
 pub use self::declaration::Declaration;
 pub(crate) use self::declaration::{Access, DECLARATION_LIFETIME, disputed, refused};
@@ -47,7 +47,7 @@ pub(crate) use self::instances::Instances;
 pub(crate) use self::journal::{
     Choice, DeclarationEntry, Declarations, Entry, Journal, Kind, name_of,
 };
-pub(crate) use self::locations::{Locations, Urgency};
+pub(crate) use self::locations::{Locations, RecentKey, Urgency};
 pub use self::options::WatermarkOptions;
 pub(crate) use self::registration::wrong_store;
 pub(crate) use self::repair::{Repair, RepairWrite};
@@ -56,5 +56,5 @@ pub use self::report::{
 };
 pub(crate) use self::room::Room;
 pub use self::skip_obstacle::SkipObstacle;
-pub(crate) use self::state::{KeyWatermark, WatermarkState};
+pub(crate) use self::state::{Announcement, KeyWatermark, WatermarkState};
 pub(crate) use self::verdict::Verdict;

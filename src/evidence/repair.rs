@@ -97,6 +97,13 @@ pub(crate) enum RepairWrite {
 }
 
 impl RepairWrite {
+    pub(crate) fn sets_timestamp(&self) -> bool {
+        matches!(
+            self,
+            Self::Insert(_) | Self::Change(_, Change::Move { .. } | Change::Revive { .. })
+        )
+    }
+
     /// Returns the next write that brings `row` and its `creation` record to `goal`. It never moves
     /// a row backward or narrows its bounds, and only a revival changes its identity.
     pub(crate) fn toward(goal: Row, row: Option<Row>, creation: Option<Uuid>) -> Option<Self> {

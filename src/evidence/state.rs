@@ -46,8 +46,13 @@ struct Inner {
     lost_keys: Vec<KeyWatermark>,
 }
 
-/// The watermarks behind a notice of a loss, and whether all locations had them.
-type Announcement = (Vec<DurableWatermark>, bool);
+/// What a notice of a loss was posted for.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Announcement {
+    pub(crate) watermarks: Vec<DurableWatermark>,
+    /// Whether all locations had them.
+    pub(crate) is_published: bool,
+}
 
 /// The watermark of one key.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -124,6 +129,11 @@ impl WatermarkState {
     /// Returns whether `row` was [noted](Self::set_claimed). That holds for one attempt only.
     pub(crate) fn take_claimed(&self, row: &Row) -> bool {
         lock(&self.inner).claimed.take() == Some(row.timestamp)
+    }
+
+    /// Discards the [note](Self::set_claimed), before an attempt that will not be claimed.
+    pub(crate) fn forget_claimed(&self) {
+        lock(&self.inner).claimed = None;
     }
 
     /// Decides when to write `watermark`. Defers it if it is claimed, or after a recent write.

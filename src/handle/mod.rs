@@ -29,7 +29,7 @@ use self::record_queue::RecordQueue;
 pub(crate) use self::record_writer::{RecordFields, RecordWriter};
 pub use self::recoveries::AutoRecovered;
 pub(crate) use self::recoveries::Recoveries;
-pub(crate) use self::sequence_state::SequenceState;
+pub(crate) use self::sequence_state::{SequenceState, WriteOrder};
 pub(crate) use self::task::Recover;
 use self::task::Task;
 pub use self::task::tasks_of;

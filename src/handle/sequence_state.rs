@@ -49,6 +49,16 @@ impl Progress {
     }
 }
 
+/// How an applied write relates to the rows that other generators on the handle have seen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum WriteOrder {
+    /// None has seen a later row.
+    Latest,
+    /// One has seen the row past the write. The row either advanced after the write or went back
+    /// before it, and the two cases look the same, so the range must not be used.
+    Overtaken,
+}
+
 impl SequenceState {
     pub(crate) fn new(sequence: SequenceName, location: Arc<str>) -> Self {
         let watermarks = WatermarkState::new(sequence.clone(), None);
@@ -273,29 +283,25 @@ impl SequenceState {
         self.row().map_or(row, |known| most_advanced(row, known))
     }
 
-    /// Checks an applied write from `old` to `new` (S4).
-    ///
-    /// Returns `false` if another generator has already seen the row past `new`. The row either
-    /// advanced after the write or regressed before it, so the caller must read it again.
-    pub(crate) fn check_write(&self, old: &Row, new: Row) -> Result<bool, Arc<Stop>> {
-        let is_beyond =
-            |a: &Row, b: &Row| old.definition().is_beyond(a.timestamp.value, b.timestamp.value);
-        let seen = {
-            let mut progress = lock(&self.progress);
-            let before = progress.known;
-            progress.raise(new);
-            before.filter(|known| is_beyond(known, old) && known.timestamp != new.timestamp)
-        };
-        match seen {
-            Some(known) if is_beyond(&known, &new) => Ok(false),
-            // Another generator saw the row between `old` and `new`, yet a write conditional on
-            // `old` succeeded, so the row regressed.
-            Some(known) => {
-                let (seen, found) = (known.timestamp, new.timestamp);
-                Err(self.stop(StopCause::Regressed { seen, found }))
-            }
-            None => Ok(true),
+    /// Checks an applied write from `old` to `new` against the position, and raises that (S4).
+    pub(crate) fn check_write(&self, old: &Row, new: Row) -> Result<WriteOrder, Arc<Stop>> {
+        let mut progress = lock(&self.progress);
+        let known = progress.known;
+        progress.raise(new);
+        drop(progress);
+
+        let Some(Row { timestamp: seen, .. }) = known else { return Ok(WriteOrder::Latest) };
+        let has_passed = |row: &Row| old.definition().is_beyond(seen.value, row.timestamp.value);
+        if !has_passed(old) || seen == new.timestamp {
+            return Ok(WriteOrder::Latest);
         }
+        if has_passed(&new) {
+            return Ok(WriteOrder::Overtaken);
+        }
+
+        // Another generator saw the row between `old` and `new`, yet a write conditional on `old`
+        // succeeded, so the row has gone back.
+        Err(self.stop(StopCause::Regressed { seen, found: new.timestamp }))
     }
 
     /// Continues from a repaired `row`, whose node and identity may be new (S30).

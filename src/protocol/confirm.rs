@@ -19,25 +19,24 @@ const MAX_CLOCK_SKEW: Duration = Duration::from_secs(60);
 const QUORUM_READ_TIMEOUT: Duration = Duration::from_millis(500);
 
 impl Protocol {
-    /// Checks that after an applied write, the row shows this attempt or a later value.
+    /// Checks that after an applied write, the row shows this attempt or a later value. If it does
+    /// not, this repairs the row where ranges are claimed, and otherwise stops the sequence.
     pub(super) async fn confirm_or_repair(
         &self,
         target: LamportTimestamp,
         retry: &mut Retry,
     ) -> Result<(), Error> {
         retry.add_doubt("the write was applied, but the confirming read failed");
-        let sent = self.state.row();
+        let known = self.state.row();
         let found = self.read_and_complete(retry).await?;
-        if self
-            .repair_if_lost(sent.as_ref(), found.as_ref(), retry.deadline)
-            .await
-            .map_err(Error::after_change)?
-            .is_some()
-        {
-            // S29: the claim decides who owns the range.
+
+        let repaired = self.repair_if_lost(known.as_ref(), found.as_ref(), retry.deadline).await;
+        if repaired.map_err(Error::after_change)?.is_some() {
+            // The write stays unconfirmed, and the claim alone decides who owns the range (S29).
             return Ok(());
         }
-        let found = self.state.check_confirmation(target, sent.as_ref(), found)?;
+
+        let found = self.state.check_confirmation(target, known.as_ref(), found)?;
         Ok(self.check_write_times(&found)?)
     }
 
@@ -54,13 +53,15 @@ impl Protocol {
         read.await.ok()?.ok()?
     }
 
-    /// Stops the sequence unless `value` and `node` have the same write time.
+    /// Stops the sequence unless `value` and `node` have the same write time. Every transaction
+    /// writes both, so different times show a write without a condition.
     pub(super) fn check_write_times(&self, row: &Row) -> Result<(), Arc<Stop>> {
         let Some(WriteTimes { value_us, node_us }) = row.written else { return Ok(()) };
         if value_us == node_us {
             self.warn_of_clock_skew(value_us.unwrap_or_default());
             return Ok(());
         }
+
         let at = |us: Option<i64>| {
             us.map_or_else(|| "never".to_owned(), |us| format!("{us} us after 1970"))
         };
@@ -70,7 +71,7 @@ impl Protocol {
 
     /// Warns once about a write time in the future. This is not a stop, because a node with a fast
     /// clock still writes valid rows. An unconditional write with a future timestamp shadows the
-    /// next write, which the cross-check detects.
+    /// next write, which the confirming read detects.
     fn warn_of_clock_skew(&self, written_us: i64) {
         let now = OsClock.time_of_day();
         let limit = i64::try_from((now + MAX_CLOCK_SKEW).as_micros()).unwrap_or(i64::MAX);

@@ -6,6 +6,7 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::Protocol;
+use super::protection::Opened;
 use super::retry::Retry;
 use crate::error::{Error, StopCause};
 use crate::evidence::{Urgency, Verdict};
@@ -32,17 +33,20 @@ impl Protocol {
         let missing_row_deadline =
             Instant::now() + deadline.saturating_duration_since(Instant::now()) / 2;
         let creation_grace = creation_grace(deadline);
+
         loop {
             let row = self.read_optional(deadline).await?;
             let creation = self.read_creation(deadline).await?;
+
             match (row, creation) {
+                (None, None) => return Ok(None),
                 (Some(row), Some(created)) => {
-                    let is_own = row.created.is_none_or(|own| own == created);
-                    if is_own || !backoff.wait(&self.rng, creation_grace).await {
+                    let identities_match = row.created.is_none_or(|own| own == created);
+                    if identities_match || !backoff.wait(&self.rng, creation_grace).await {
                         return self.check_identity(row, created).map(Some);
                     }
                 }
-                (None, None) => return Ok(None),
+                // Either the row was lost, or its creator has yet to insert it.
                 (None, Some(_)) => {
                     if !backoff.wait(&self.rng, missing_row_deadline).await {
                         return Err(self.state.describe(StopCause::Missing).into());
@@ -64,8 +68,8 @@ impl Protocol {
         // S6: an adopted row has no identity of its own. Its creation record is enough.
         match row.created {
             Some(created) if created != creation => {
-                let (seen, found) = (Some(creation), row.created);
-                Err(self.state.stop(StopCause::Recreated { seen, found }).into())
+                let cause = StopCause::Recreated { seen: Some(creation), found: row.created };
+                Err(self.state.stop(cause).into())
             }
             _ => Ok(row),
         }
@@ -80,15 +84,17 @@ impl Protocol {
     /// it now exists.
     pub(crate) async fn create(&self, row: Row, deadline: Instant) -> Result<Option<Row>, Error> {
         self.check_store_not_moved(deadline).await?;
+
         // S17: a watermark means that the sequence was either lost or created concurrently.
         let evidence = self.read_evidence(Urgency::Immediate, &mut Retry::until(deadline)).await?;
-        let mut evidence = self.attribute(evidence, Some(&row), false, deadline).await?;
+        let mut evidence = self.attribute(evidence, Some(&row), Opened::NotYet, deadline).await?;
         evidence.decisions = self.read_decisions(deadline).await?;
         if evidence.verdict(None) != Verdict::Continue
             && self.find_checked(deadline).await?.is_some()
         {
             return Ok(None);
         }
+
         self.create_unchecked(row, deadline).await
     }
 
@@ -102,13 +108,15 @@ impl Protocol {
     ) -> Result<Option<Row>, Error> {
         self.name().check_new()?;
         self.check_not_key(&mut Retry::until(deadline)).await?;
-        if !self.confirm_absent(deadline).await? {
+
+        if !self.is_absent_everywhere(deadline).await? {
             // The data may belong to a concurrent creation.
             return match self.find(deadline).await? {
                 Some(_) => Ok(None),
                 None => Err(self.state.describe(StopCause::Missing).into()),
             };
         }
+
         if self.write_new(&row, deadline).await? == Creator::Other {
             return Ok(None);
         }
@@ -116,18 +124,21 @@ impl Protocol {
         Ok(Some(row))
     }
 
-    /// S6: serial reads reach only a majority. If any replica has the sequence, it must not restart.
-    /// Claims prevent that too (S29), so with them a replica that does not respond is left out.
-    async fn confirm_absent(&self, deadline: Instant) -> Result<bool, Error> {
+    /// Returns whether no replica has the sequence. Serial reads reach only a majority, and a
+    /// sequence that any replica knows must not start again (S6).
+    async fn is_absent_everywhere(&self, deadline: Instant) -> Result<bool, Error> {
+        // Claims keep its IDs unique even then, so they can do without a replica that is down.
         if self.locations.claims() {
             match self.store.confirm_absent(self.name(), creation_grace(deadline)).await {
                 Ok(is_absent) => return Ok(is_absent),
                 Err(error) if error.is_transient() => {
                     return Ok(self.find(deadline).await?.is_none());
                 }
+                // The read below reports a permanent failure.
                 Err(_) => {}
             }
         }
+
         let mut retry = Retry::until(deadline);
         self.retry_read(&mut retry, |p, until| p.store.confirm_absent(p.name(), until)).await
     }
@@ -188,6 +199,8 @@ impl Protocol {
         if insert.await? == Swapped::Applied {
             return Ok(());
         }
+
+        // The existing row may be that of an earlier attempt whose response was lost.
         let found = self.read_optional(deadline).await?.and_then(|found| found.created);
         if found == row.created {
             return Ok(());
@@ -204,13 +217,11 @@ impl Protocol {
     }
 
     pub(crate) fn not_found(&self) -> Error {
-        let (sequence, location) = (self.name().clone(), self.state.location.clone());
-        Error::NotFound { sequence, location }
+        Error::NotFound { sequence: self.name().clone(), location: self.state.location.clone() }
     }
 
     pub(crate) fn not_adopted(&self) -> Error {
-        let (sequence, location) = (self.name().clone(), self.state.location.clone());
-        Error::NotAdopted { sequence, location }
+        Error::NotAdopted { sequence: self.name().clone(), location: self.state.location.clone() }
     }
 }
 

@@ -87,14 +87,19 @@ impl Parent {
         if !self.is_checked {
             return Ok(());
         }
-        let (needed, deadline) = (self.sent.load(Ordering::SeqCst) + 1, retry.deadline);
-        // S11: the holder's runtime may have stalled, so keep time for reading without the lock.
+
+        // A read that is already in flight may have been sent before the caller's write.
+        let first_usable_read = self.sent.load(Ordering::SeqCst) + 1;
+
+        // The holder's runtime may have stalled, so keep time for reading without the lock (S11).
+        let deadline = retry.deadline;
         let lock_timeout = deadline.saturating_duration_since(Instant::now()) / 2;
         let _guard = timeout(lock_timeout, self.reading.lock()).await;
         self.protocol.state.check()?;
-        if self.confirmed.load(Ordering::SeqCst) < needed {
+
+        if self.confirmed.load(Ordering::SeqCst) < first_usable_read {
             let number = self.sent.fetch_add(1, Ordering::SeqCst) + 1;
-            // S4: only a serial read can stop the sequence or widen its bounds.
+            // A quorum read may be stale, so only a serial one can stop or widen the sequence (S4).
             if !self.is_unchanged(deadline).await {
                 let row = self.protocol.read_or_repair(&mut retry).await;
                 self.protocol.publish_if_lost(row, deadline).await?;
@@ -119,18 +124,21 @@ impl Protocol {
     /// Interprets a stored row. S21: a missing key reads as unused, and a row serves either a key
     /// or an ordinary sequence, never both.
     pub(super) fn interpret(&self, found: Option<Row>) -> Result<Option<Row>, Error> {
-        match (&self.parent, found) {
+        let Some(parent) = &self.parent else {
             // If this handle has seen another row under the name, the caller stops instead (S4).
-            (None, Some(row)) if row.is_key() && self.state.row().is_none() => {
-                Err(Error::IsKey { name: self.name().clone() })
+            if found.is_some_and(|row| row.is_key()) && self.state.row().is_none() {
+                return Err(Error::IsKey { name: self.name().clone() });
             }
-            (None, found) => Ok(found),
-            (Some(parent), None) => Ok(Some(Row::absent_key(parent.definition()))),
-            (Some(_), Some(row)) if !row.is_key() => Err(self.name_taken()),
-            (Some(parent), Some(row)) => match parent.validate_key(row) {
-                Ok(row) => Ok(Some(row)),
-                Err(problem) => Err(self.state.stop(StopCause::Corrupt(problem)).into()),
-            },
+            return Ok(found);
+        };
+
+        let Some(row) = found else { return Ok(Some(Row::absent_key(parent.definition()))) };
+        if !row.is_key() {
+            return Err(self.name_taken());
+        }
+        match parent.validate_key(row) {
+            Ok(row) => Ok(Some(row)),
+            Err(problem) => Err(self.state.stop(StopCause::Corrupt(problem)).into()),
         }
     }
 
@@ -163,25 +171,31 @@ impl Protocol {
         self.read_or_repair(&mut Retry::until(deadline)).await
     }
 
-    /// Reads a key's watermarks and its row, and stops the sequence if they conflict (S17).
+    /// Reads a key's watermarks and its row. If they conflict, repairs the row or stops the
+    /// sequence (S17).
     pub(crate) async fn read_key(
         &self,
         deadline: Instant,
     ) -> Result<(Row, WatermarkReport), Error> {
         self.check_stop()?;
-        let (claims, retry) = (self.locations.claims(), &mut Retry::until(deadline));
+        let claims = self.locations.claims();
+
+        let retry = &mut Retry::until(deadline);
         let (evidence, mut row, is_sequence) = try_join3(
             self.read_evidence(Urgency::Immediate, retry),
             self.read_key_ignoring_watermarks(deadline),
             self.is_known_as_sequence(deadline),
         )
         .await?;
+
         if evidence.verdict(Some(&row)) != Verdict::Continue {
             // S17: only a read that follows the watermarks can show a loss.
             row = self.read_key_ignoring_watermarks(deadline).await?;
         } else if claims && !is_sequence && !self.locations.awaits_claim(&evidence, &row) {
+            // The key's first reservation need not repeat these reads.
             self.state.watermarks.set_claimed(&row);
         }
+
         let checked = self.repair_or_stop(&evidence, row, deadline).await;
         Ok((self.propagate_stop(checked, deadline).await?, evidence))
     }
@@ -227,6 +241,7 @@ impl Protocol {
     pub(crate) async fn check_not_key(&self, retry: &mut Retry) -> Result<(), Error> {
         let prefix = Key::split(self.name().as_str()).map(|(prefix, _)| SequenceName::new(prefix));
         let Some(Ok(parent)) = &prefix else { return Ok(()) };
+
         let created = self.retry_read(retry, |p, until| p.store.read_birth(parent, until)).await?;
         let is_per_key = match created {
             Some(created) => Row::is_per_key_identity(created),
@@ -239,6 +254,7 @@ impl Protocol {
                 read.await?.applicable(None).any(|found| found.watermark.row.is_per_key())
             }
         };
+
         if is_per_key {
             return Err(Error::IsKey { name: self.name().clone() });
         }

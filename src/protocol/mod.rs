@@ -14,18 +14,30 @@
 //!    be applied, and retry from the row just read. Under contention, this read also waits for a
 //!    turn, and is omitted if another client has written meanwhile.
 //!
-//! If the row is ever missing or behind what the client has seen, the client stops permanently.
-//! If the store has declared a watermark store, the client repairs the row instead, and owns IDs
-//! only once it has also claimed them there.
+//! # Why no ID is issued twice
+//!
+//! The store applies conditional writes one at a time, and each moves `value` forward. Of all writes
+//! that start from the same value, at most one is therefore applied, and the next range begins
+//! where that one ends. A client uses a range only with proof that its own write was the one.
+//!
+//! That argument fails if the store *loses writes*, as in a crash or a restore: the row goes back,
+//! and a second write from the same value succeeds. A client that notices this stops, but one that
+//! has just started cannot tell from the row. So the store's *protection* adds steps before and
+//! after the write. Each of these files explains why its steps suffice:
+//!
+//! - `protection/claim.rs`: the client must also win the range in a second database.
+//! - `protection/skip.rs`: after a crash, the row skips past all IDs that it may have lost.
+//!
+//! # Rules
 //!
 //! Uniqueness depends on the rules below. `docs/design.md` explains why each is needed, and code
 //! cites the rules it relies on.
 //!
 //! | Rule | Summary | Code |
 //! |---|---|---|
-//! | S1 | IDs are used only after an *applied* response, or a serial read that shows this exact attempt | here |
+//! | S1 | IDs are used only after an *applied* response, or a serial read that shows this exact attempt | `attempt.rs` |
 //! | S2 | Every attempt has its own UUID | `runtime/rng.rs` |
-//! | S3 | An unknown outcome is not a failure: the write may still be applied | here, and each store's error classification |
+//! | S3 | An unknown outcome is not a failure: the write may still be applied | `attempt.rs`, and each store's error classification |
 //! | S4 | The row never moves backward; a client that sees it do so stops | `handle/sequence_state.rs` |
 //! | S5 | A stop is permanent for all of the sequence's generators on the store handle | `handle/sequence_state.rs` |
 //! | S6 | A sequence is created once, and its row is never deleted | `create.rs` |
@@ -43,10 +55,10 @@
 //! | S18 | A confirmed reservation raises the durable watermarks before its IDs are issued | `protection/`, `evidence/locations.rs` |
 //! | S19 | A client that detects lost writes raises every durable watermark, and marks the parent row of a key | `protection/publish.rs`, `protection/lost_keys.rs` |
 //! | S20 | After a notice, a follower discards buffered IDs, and resumes only past everything it knew | `protection/follow/`, `store/notice.rs` |
-//! | S21 | A key's first reservation inserts its row, in the table of ordinary sequences | here, `keys.rs`, `store/key_row.rs` |
-//! | S22 | The parent row is checked after a key's write and before its IDs are issued | here, `keys.rs` |
+//! | S21 | A key's first reservation inserts its row, in the table of ordinary sequences | `attempt.rs`, `keys.rs`, `store/key_row.rs` |
+//! | S22 | The parent row is checked after a key's write and before its IDs are issued | `attempt.rs`, `keys.rs` |
 //! | S23 | Evicting a key loses no IDs and no stop | `keys.rs`, `sequence/per_key/` |
-//! | S24 | With automatic recovery, a reservation that overlaps a possible loss is burned | `protection/`, `evidence/guard.rs` |
+//! | S24 | With automatic recovery, a reservation that overlaps a possible loss is burned | `protection/skip.rs`, `evidence/guard.rs` |
 //! | S25 | After a possible loss, an ordinary sequence skips ahead before its next reservation | `recovery/automatic/` |
 //! | S26 | With a watermark store, a sequence continues from its watermarks | `recovery/automatic/`, `evidence/registration.rs` |
 //! | S27 | A drop, a move or an unfinished recovery in the journal stops a sequence, whatever its row shows | `evidence/journal/`, `protection/decisions.rs`, `catalog/dropping.rs` |
@@ -60,6 +72,7 @@
 //! | S35 | All clients claim in the same server of the watermark store | `evidence/server.rs`, `store/sql/pool.rs` |
 //! | S36 | A command succeeds only when what it has recorded is on disk | `catalog/disk.rs` |
 
+mod attempt;
 mod await_turn;
 mod confirm;
 mod create;
@@ -67,17 +80,18 @@ mod keys;
 mod outage;
 mod pending;
 mod protection;
+mod reads;
 mod request;
 mod retry;
 mod state;
 mod turns;
 
+use std::convert::Infallible;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
-use futures_util::future::join;
 use tokio::time::Instant;
 
+use self::attempt::Attempt;
 pub(crate) use self::create::{Creator, creation_grace};
 pub(crate) use self::keys::Parent;
 use self::pending::Pending;
@@ -89,11 +103,10 @@ pub(crate) use self::request::{Plan, Request};
 pub(crate) use self::retry::Retry;
 pub(crate) use self::state::Protocol;
 pub use self::state::Verify;
-use self::turns::is_congestion;
 use crate::error::Error;
 use crate::runtime::boxed;
-use crate::store::{Change, Row, StoreError, StoreErrorKind, StoreFuture, Swapped};
-use crate::values::{LamportTimestamp, Reservation};
+use crate::store::{Row, Swapped};
+use crate::values::{IdRange, LamportTimestamp, Reservation};
 
 impl Protocol {
     /// Reserves a range of IDs. `request` is called before each attempt to size it.
@@ -102,12 +115,25 @@ impl Protocol {
         request: impl Fn(&Row) -> Request,
         deadline: Instant,
     ) -> Result<Reservation, Error> {
-        let plan = |row: &Row| request(row).plan(&self.state, row);
+        let plan = |row: &Row| Ok(request(row).plan(&self.state, row)?.map(Ok));
+        let Ok(reservation) = self.reserve_planned::<Infallible>(plan, deadline).await?;
+        Ok(reservation)
+    }
+
+    /// Reserves the range that `plan` chooses, or returns its objection to reserving any.
+    async fn reserve_planned<E>(
+        &self,
+        plan: impl Fn(&Row) -> Result<Plan<Result<IdRange, E>>, Error>,
+        deadline: Instant,
+    ) -> Result<Result<Reservation, E>, Error> {
         self.raise_outstanding(deadline).await?;
         let moved = self.move_row(plan, Purpose::Reserve, deadline).await;
         let (range, timestamp) = self.propagate_stop(moved, deadline).await?;
-        self.counts.reservations.fetch_add(1, Ordering::Relaxed);
-        Ok(Reservation { range, node: timestamp.node })
+
+        if range.is_ok() {
+            self.counts.reservations.fetch_add(1, Ordering::Relaxed);
+        }
+        Ok(range.map(|range| Reservation { range, node: timestamp.node }))
     }
 
     /// Advances the row for an [operator](Purpose::Operator), replanning after each conflict.
@@ -130,6 +156,7 @@ impl Protocol {
     ) -> Result<(T, LamportTimestamp), Error> {
         let mut retry = Retry::until(deadline);
         let mut protection = Protection::new(self, purpose);
+
         // 1. Start from the last known row.
         let known = match self.state.row() {
             Some(known) => known,
@@ -137,6 +164,7 @@ impl Protocol {
         };
         self.turns.begin();
         let mut old = self.await_turn(known, &mut retry).await?;
+
         loop {
             old = protection.before_write(old, &mut retry).await?;
             // All clients that have waited for the same claim would otherwise write at once.
@@ -144,6 +172,7 @@ impl Protocol {
                 old = self.await_turn(old.row, &mut retry).await?;
                 continue;
             }
+
             // 2. Compute the new value.
             let (value, output, fields) = match plan(&old.row) {
                 Ok(Plan::Move { value, output, fields }) => (value, output, fields),
@@ -156,29 +185,16 @@ impl Protocol {
                     continue;
                 }
             };
-            // 3. Send the write. S2: every attempt gets a new UUID.
+
+            // 3 to 6. Write with a new UUID, so that no other write can pass for this one (S2).
             let new = LamportTimestamp::new(value, self.rng.attempt()?);
             let mut pending = Pending::begin(self, &old.row, new, fields);
             let attempt = match self.attempt(&old.row, new, &mut retry, &mut pending).await {
-                Ok(Attempt::Ours) => {
-                    let confirmed = Row { timestamp: new, ..old.row };
-                    let owned = protection.before_issue(&old.row, &confirmed, deadline).await;
-                    if owned.as_ref().is_err_and(Error::is_unknown) {
-                        self.counts.unknown.fetch_add(1, Ordering::Relaxed);
-                    }
-                    owned.map(|is_owned| {
-                        if is_owned {
-                            return Attempt::Ours;
-                        }
-                        retry
-                            .add_doubt("the write was applied, but its range could not be claimed");
-                        Attempt::ReadAgain
-                    })
-                }
+                Ok(Attempt::Ours) => self.protect(&protection, &old.row, new, &mut retry).await,
                 other => other,
             };
             pending.end(matches!(attempt, Ok(Attempt::Ours)));
-            // 4 to 6. Return the IDs if the client owns them, and otherwise retry.
+
             old = match attempt? {
                 Attempt::Ours => return Ok((output, new)),
                 Attempt::NotOurs { row } => {
@@ -197,235 +213,32 @@ impl Protocol {
         }
     }
 
-    /// Sends one conditional write and determines its outcome.
+    /// Runs steps 3 to 6, whose details are in `attempt.rs`.
     #[boxed]
     async fn attempt(
         &self,
-        row: &Row,
+        old: &Row,
         target: LamportTimestamp,
         retry: &mut Retry,
         pending: &mut Pending<'_>,
     ) -> Result<Attempt, Error> {
-        let name = &self.state.sequence;
-        let change = Change::Move { to: target };
-        let moved = row.changed(change);
+        // 3. Send the conditional write.
         let began = Instant::now();
-        // SQLite can write the reservation record in the same transaction; a cluster cannot.
-        let with_record = pending.swap_and_record(&*self.store, name, row, retry.deadline);
-        let swap = with_record.unwrap_or_else(|| {
-            // S21: the insert is a key's first reservation.
-            if row.is_absent_key() {
-                self.store.insert(name, &moved, retry.deadline)
-            } else {
-                self.store.swap(name, row, change, retry.deadline)
-            }
-        });
-        match swap.await {
-            Ok(Swapped::Applied) => {
-                self.outage.store_responded(&self.state);
-                // S1: the first proof of ownership. S4: an applied write raises the position.
-                if self.repairs() {
-                    self.state.raise(moved);
-                } else if !self.state.check_write(row, moved)? {
-                    retry.add_doubt(
-                        "the write was applied, but a later value was observed before its \
-                         response arrived",
-                    );
-                    self.counts.unknown.fetch_add(1, Ordering::Relaxed);
-                    return Ok(Attempt::ReadAgain);
-                }
-                if self.verify == Verify::Always || !self.is_in_service(row, retry.deadline).await {
-                    let parent = self.confirm_parent(retry.deadline);
-                    let (own, parent) = join(self.confirm_or_repair(target, retry), parent).await;
-                    let confirmed = own.and(parent);
-                    if confirmed.as_ref().is_err_and(Error::is_unknown) {
-                        self.counts.unknown.fetch_add(1, Ordering::Relaxed);
-                    }
-                    confirmed?;
-                }
-                self.turns.won(began.elapsed());
-                Ok(Attempt::Ours)
-            }
+        let response = self.send_write(old, target, pending, retry.deadline).await;
+
+        match response {
+            // 4. Applied: confirm it with a read.
+            Ok(Swapped::Applied) => self.confirm_applied(old, target, began, retry).await,
+            // 5. Not applied: another client has won the race.
             Ok(Swapped::NotApplied { found }) => {
                 pending.conflict();
-                self.outage.store_responded(&self.state);
-                retry.conflicts = retry.conflicts.saturating_add(1);
-                self.counts.conflicts.fetch_add(1, Ordering::Relaxed);
-                self.turns.lost(began.elapsed());
-                let found = found.inspect(|found| self.turns.saw(found.node, &self.rng));
-                // S1: never use a write that was reported as not applied.
-                Ok(match found.and_then(|found| hinted(row, found)) {
-                    Some(row) => Attempt::NotOurs { row },
-                    None => Attempt::ReadAgain,
-                })
+                Ok(self.concede(old, found, began.elapsed(), retry))
             }
+            // 6. Failed: if the outcome is unknown, look for this attempt in the row.
             Err(error) => {
                 pending.failed(error.kind());
-                self.read_back(error, began.elapsed(), row, target, retry).await
+                self.read_back(error, began.elapsed(), old, target, retry).await
             }
-        }
-    }
-
-    /// Determines the outcome of a write from `old` to `target`, which `took` this long to fail.
-    async fn read_back(
-        &self,
-        error: StoreError,
-        took: Duration,
-        old: &Row,
-        target: LamportTimestamp,
-        retry: &mut Retry,
-    ) -> Result<Attempt, Error> {
-        self.outage.failed(&error, &self.state);
-        let is_unknown = error.kind() == StoreErrorKind::Unknown;
-        retry.write_failed(error, &self.state)?;
-        if !is_unknown {
-            return Ok(Attempt::ReadAgain);
-        }
-        self.counts.unknown.fetch_add(1, Ordering::Relaxed);
-
-        // With Paxos v1, a serial read preempts other clients as a write does. If every client that
-        // has timed out read the row at once, they would all time out again.
-        let is_alone = self.turns.is_alone(old.timestamp.node, &self.rng);
-        let awaits_turn = is_congestion(took) && !is_alone && self.can_peek();
-        if awaits_turn {
-            self.turns.timed_out(took);
-            let row = self.poll_until_turn(*old, Some(target), retry).await?;
-            if row.timestamp != old.timestamp && row.timestamp != target {
-                // Another client has written since, so no read could prove ownership.
-                return Ok(Attempt::RetryNow { row });
-            }
-        }
-
-        // S3: the write may have been applied. Read the row, and use the range only under S1.
-        let read_began = Instant::now();
-        let found = self.read_or_repair(retry).await?;
-        if found.timestamp == target {
-            // S1: the second proof of ownership, a serial read of this attempt's UUID and value.
-            self.check_write_times(&found)?;
-            self.confirm_parent(retry.deadline).await?;
-            self.turns.won(read_began.elapsed());
-            return Ok(Attempt::Ours);
-        }
-
-        // S3: the write may still be applied later, so this attempt is never used.
-        if awaits_turn && self.turns.is_slow(read_began.elapsed()) {
-            self.turns.lost(read_began.elapsed());
-        } else if awaits_turn && found.timestamp == old.timestamp {
-            return Ok(Attempt::RetryNow { row: found });
-        }
-        Ok(Attempt::NotOurs { row: found })
-    }
-
-    /// Reads the row, retrying until the deadline, and checks it against the known row (S4).
-    #[boxed]
-    async fn read_or_repair(&self, retry: &mut Retry) -> Result<Row, Error> {
-        let sent = self.state.row();
-        let found = self.read_and_complete(retry).await?;
-        let row = self.check_read(sent.as_ref(), found, retry.deadline).await?;
-        // The writer of the first row that a client reads may be long gone.
-        if sent.is_some_and(|sent| sent.timestamp != row.timestamp) {
-            self.turns.saw(row.timestamp.node, &self.rng);
-        }
-        Ok(row)
-    }
-
-    async fn check_read(
-        &self,
-        sent: Option<&Row>,
-        found: Option<Row>,
-        deadline: Instant,
-    ) -> Result<Row, Error> {
-        if let Some(repaired) = self.repair_if_lost(sent, found.as_ref(), deadline).await? {
-            return Ok(repaired);
-        }
-        // S4: another client may have repaired a key before the claims ended, which renews its node.
-        if let Some((sent, found)) = sent.zip(found)
-            && found.is_key()
-            && found.timestamp.value == sent.timestamp.value
-            && self.state.watermarks.was_claimed()
-        {
-            let sent = Row { timestamp: found.timestamp, ..*sent };
-            let row = self.state.check_read(Some(&sent), Some(found))?;
-            self.state.continue_from(row);
-            return Ok(row);
-        }
-        Ok(self.state.check_read(sent, found)?)
-    }
-
-    /// Reads the row without checking it against the known row.
-    #[boxed]
-    pub(crate) async fn read_and_complete(&self, retry: &mut Retry) -> Result<Option<Row>, Error> {
-        loop {
-            let found = self.read_serially(retry).await?;
-            match found.filter(|row| row.created.is_none() && self.locations.claims()) {
-                Some(row) if self.complete(row, retry).await? => {
-                    retry.check(&self.state)?;
-                }
-                _ if self.awaited_skip(found.as_ref(), retry).await? => {}
-                _ => return self.interpret(found),
-            }
-        }
-    }
-
-    /// Retries a serial read of the row, which competes with the transactions of other clients.
-    async fn read_serially(&self, retry: &mut Retry) -> Result<Option<Row>, Error> {
-        loop {
-            let sent = Instant::now();
-            let error = match self.store.read(self.name(), retry.deadline).await {
-                Ok(found) => {
-                    self.outage.store_responded(&self.state);
-                    return Ok(found);
-                }
-                Err(error) => error,
-            };
-
-            let took = sent.elapsed();
-            if error.kind() == StoreErrorKind::Unknown && is_congestion(took) {
-                retry.slow_down(took);
-            }
-            self.outage.failed(&error, &self.state);
-            retry.read_failed(error, &self.state)?;
-            retry.wait(&self.rng, &self.state).await?;
-        }
-    }
-
-    /// Retries a read until it succeeds or the deadline passes.
-    pub(crate) async fn retry_read<'a, T>(
-        &'a self,
-        retry: &mut Retry,
-        read: impl Fn(&'a Self, Instant) -> StoreFuture<'a, T>,
-    ) -> Result<T, Error> {
-        let deadline = retry.deadline;
-        let response = self.retry_locations(retry, || read(self, deadline)).await?;
-        self.outage.store_responded(&self.state);
-        Ok(response)
-    }
-
-    /// Retries an idempotent write until the store responds or the deadline passes. Returns the
-    /// outcome of the last attempt.
-    ///
-    /// S3: even after *not applied*, an earlier attempt may have been applied, possibly late.
-    pub(crate) async fn write<'a>(
-        &'a self,
-        retry: &mut Retry,
-        write: impl Fn(&'a Self, Instant) -> StoreFuture<'a, Swapped>,
-    ) -> Result<Swapped, Error> {
-        loop {
-            match write(self, retry.deadline).await {
-                Ok(swapped) => return Ok(swapped),
-                Err(error) => retry.write_failed(error, &self.state)?,
-            }
-            retry.wait(&self.rng, &self.state).await?;
-        }
-    }
-
-    /// Reads a row that may not exist. A missing row is an error only if this handle has seen it.
-    pub(crate) async fn read_optional(&self, deadline: Instant) -> Result<Option<Row>, Error> {
-        let mut retry = Retry::until(deadline);
-        let sent = self.state.row();
-        match self.read_and_complete(&mut retry).await? {
-            None if sent.is_none() => Ok(None),
-            found => Ok(Some(self.check_read(sent.as_ref(), found, deadline).await?)),
         }
     }
 }
@@ -454,16 +267,4 @@ impl Start {
     fn known(row: Row) -> Self {
         Self { row, is_fresh: false }
     }
-}
-
-/// The outcome of one attempt.
-enum Attempt {
-    /// This client owns the range (S1).
-    Ours,
-    /// The attempt is abandoned. `row` is the latest state from a read or a hint (S4).
-    NotOurs { row: Row },
-    /// Like `NotOurs`, but the client has already waited for its turn.
-    RetryNow { row: Row },
-    /// The attempt is abandoned, and the row must be read before the next one.
-    ReadAgain,
 }

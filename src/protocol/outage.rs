@@ -29,14 +29,16 @@ impl Protocol {
 
     /// Returns the outage that the handle's heartbeats or this client's own requests have met.
     pub(crate) fn current_outage(&self) -> Option<Outage> {
-        self.handle.outage().or_else(|| {
-            let own = lock(&self.outage.current).as_deref().cloned()?;
-            if self.handle.has_outlasted(&own) {
-                self.outage.end_if(&self.state, |_| true);
-                return None;
-            }
-            Some(own)
-        })
+        if let Some(outage) = self.handle.outage() {
+            return Some(outage);
+        }
+
+        let own = lock(&self.outage.current).as_deref().cloned()?;
+        if self.handle.has_outlasted(&own) {
+            self.outage.end_if(&self.state, |_| true);
+            return None;
+        }
+        Some(own)
     }
 }
 
@@ -49,6 +51,7 @@ impl OutageTracker {
             let since = current.as_ref().map_or(last, |outage| outage.since);
             current.replace(Box::new(Outage { since, last, cause: cause.clone() })).is_none()
         };
+
         // Log outside the lock, because a subscriber may query the state. Operators alert on this
         // exact message, so it must not change.
         if is_first {

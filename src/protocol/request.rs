@@ -47,16 +47,21 @@ impl Request {
     pub(super) fn plan(&self, state: &SequenceState, row: &Row) -> Result<Plan<IdRange>, Error> {
         let definition = row.definition();
         let value = row.timestamp.value;
+
         let base = self.floor.map_or(value, |floor| definition.furthest(value, floor));
         let left = definition.remaining(base);
-        let Some(range) = definition.ids_after(base, self.wanted).filter(|_| left >= self.least)
-        else {
-            let (sequence, end) = (state.sequence.clone(), definition.end());
-            return Err(Error::Exhausted { sequence, end, left, wanted: self.least });
+        let range = match definition.ids_after(base, self.wanted) {
+            Some(range) if left >= self.least => range,
+            _ => {
+                let (sequence, end) = (state.sequence.clone(), definition.end());
+                return Err(Error::Exhausted { sequence, end, left, wanted: self.least });
+            }
         };
+
         // S12: skipped IDs count toward the jump as well as reserved ones.
         let ids = definition.remaining(value) - definition.remaining(range.last());
         state.check_jump(&definition, value, ids, self.max_jump)?;
+
         let kind = if definition.is_strict() { RecordKind::Among } else { RecordKind::Reserved };
         let given = if self.is_issued { range.last() } else { self.floor.unwrap_or(value) };
         let fields = RecordFields { kind, first: range.first(), given };

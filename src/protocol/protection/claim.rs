@@ -1,17 +1,50 @@
-//! Claims a confirmed range in the watermark store, which alone then makes it unique (S29).
+//! The steps around a write if the store declares a watermark store (S29).
+//!
+//! # Why a claim prevents a duplicate
+//!
+//! The watermark store is a second database, which keeps the end of the last claimed range. After
+//! its write to the row, a client *claims* the range there: one conditional write moves that
+//! watermark to the end of the range, provided that it has not passed the start. The client issues
+//! the IDs only after a definite response that this very write was committed.
+//!
+//! Suppose that the row goes back, and two clients both win 101 to 200 in it. The first claim moves
+//! the watermark to 200. The second requires it to be at most 100, and fails. The same holds for any
+//! two ranges that overlap, whenever the loss occurs and whether or not anybody notices it. The
+//! loser burns its range, moves the row up to the watermark (`repair.rs`) and tries again.
+//!
+//! If the watermark store loses writes instead, the row still grants each range only once, and the
+//! watermarks are raised to the rows again (S31). A duplicate needs both databases to lose the ID.
+//!
+//! Uniqueness therefore rests on the claim *after* the write. The steps before it avoid gaps and
+//! futile writes. `evidence/claims.rs` sends the claim, and covers recreated sequences and drops.
 
 use tokio::time::Instant;
 
-use super::Protection;
+use super::{Preparation, Protection};
 use crate::error::Error;
-use crate::evidence::{CLAIM_WAIT, MIN_RESTART, Urgency};
-use crate::protocol::Retry;
+use crate::evidence::{CLAIM_WAIT, MIN_RESTART, Ownership, Urgency};
+use crate::protocol::{Retry, Start};
 use crate::runtime::{Backoff, boxed};
 use crate::store::Row;
 use crate::values::LamportTimestamp;
 
+/// What the claims of one reservation need to remember.
+pub(super) struct State {
+    /// The last known state of the row before the first attempt.
+    initial: Option<LamportTimestamp>,
+    /// When the latest attempt was ready to write.
+    attempt_began: Instant,
+    wait: Option<Wait>,
+}
+
+impl State {
+    pub(super) fn new(known: Option<Row>) -> Self {
+        Self { initial: known.map(|row| row.timestamp), attempt_began: Instant::now(), wait: None }
+    }
+}
+
 /// A wait for the claim of another client's write.
-pub(super) struct Wait {
+struct Wait {
     write: LamportTimestamp,
     end: Instant,
     backoff: Backoff,
@@ -20,17 +53,124 @@ pub(super) struct Wait {
 }
 
 impl Protection<'_> {
-    /// Pauses and returns `true` if the writer of `row` has yet to claim it. A claim of the next
-    /// range would make that one fail, and leave a gap.
-    pub(super) async fn yields_to_claim(&mut self, row: &Row, deadline: Instant) -> bool {
+    /// Finds a row to write from whose next range can probably be claimed.
+    pub(super) async fn before_claimed_write(
+        &mut self,
+        start: Start,
+        retry: &mut Retry,
+    ) -> Result<Preparation, Error> {
+        let protocol = self.protocol;
+
+        // If the row is known to be claimed, the watermark store need not be read: the next claim
+        // fails if that has moved on. In an outage it is read anyway, because a write that cannot
+        // be claimed would leave a gap.
+        let is_claimed = protocol.state.watermarks.take_claimed(&start.row)
+            && protocol.current_outage().is_none();
+        if is_claimed {
+            self.refresh_evidence(&start.row, Urgency::Claimed, retry).await?;
+        } else {
+            self.gather_evidence(&start.row, retry).await?;
+        }
+        if self.has_new_declaration() {
+            return Ok(Preparation::Repeat(start));
+        }
+
+        let checked = self.check_or_repair(start, retry).await?;
+        let may_be_unclaimed = !is_claimed || checked.row.timestamp != start.row.timestamp;
+        if may_be_unclaimed && self.yield_to_claim(&checked.row, retry.deadline).await {
+            return Ok(Preparation::Repeat(Start::known(checked.row)));
+        }
+
+        self.claims.attempt_began = Instant::now();
+        Ok(Preparation::Ready(checked))
+    }
+
+    /// Claims the IDs from `old` to `new`.
+    #[boxed]
+    pub(super) async fn after_claimed_write(
+        &self,
+        old: &Row,
+        new: &Row,
+        deadline: Instant,
+    ) -> Result<Ownership, Error> {
+        let protocol = self.protocol;
+        let retry = &mut Retry::until(deadline);
+
+        if self.send_claim(old, new, retry).await? == Ownership::Burned {
+            // Show other clients that they need not wait for this claim.
+            protocol.raise_watermarks(new, deadline).await?;
+            // Deal with the likely causes before the next attempt: a loss, or a new decision.
+            protocol.root().repair(deadline).await?;
+            protocol.refresh_decisions(deadline).await?;
+            return Ok(Ownership::Burned);
+        }
+        let may_be_taken = self.may_be_taken_without_claim(new, retry).await?;
+
+        protocol.raise_at(Urgency::Claimed, new, deadline).await?;
+        // A client with rivals keeps reading their watermarks, which is cheaper than a conflict.
+        let had_no_rival = self.claims.initial == Some(old.timestamp);
+        if had_no_rival {
+            protocol.state.watermarks.set_claimed(new);
+        }
+        if may_be_taken {
+            return Ok(Ownership::Burned);
+        }
+
+        // An operator who has meanwhile left this watermark store may not see the claim (S34).
+        self.refresh_declaration(deadline).await?;
+        Ok(if self.has_new_declaration() { Ownership::Burned } else { Ownership::Owned })
+    }
+
+    /// Sends the claim until the watermark store responds. If a request without a response has
+    /// already stored it, the next one fails its condition, and the range is burned.
+    async fn send_claim(
+        &self,
+        old: &Row,
+        new: &Row,
+        retry: &mut Retry,
+    ) -> Result<Ownership, Error> {
+        let protocol = self.protocol;
+        let watermarks = &protocol.state.watermarks;
+        let decisions = &self.evidence.decisions;
+        let deadline = retry.deadline;
+
+        let send = || {
+            let parent_row = protocol.state.parent_row();
+            protocol.locations.claim(watermarks, old, new, parent_row, decisions, deadline)
+        };
+        let claimed = protocol.retry_locations(retry, send).await;
+        claimed.inspect_err(|_| watermarks.set_unraised(Some(*new)))
+    }
+
+    /// Returns whether a crash may have given the same range to a client of release 0.1.4, which
+    /// does not claim. An attempt that was faster than a node's restart rules that out, and so does
+    /// a row that still shows it.
+    async fn may_be_taken_without_claim(
+        &self,
+        new: &Row,
+        retry: &mut Retry,
+    ) -> Result<bool, Error> {
+        if self.claims.attempt_began.elapsed() < MIN_RESTART {
+            return Ok(false);
+        }
+        let found = self.protocol.read_and_complete(retry).await?;
+        Ok(found.is_none_or(|row| row.timestamp != new.timestamp))
+    }
+
+    /// Pauses and returns `true` if the writer of `row` has yet to claim it, and still has time to.
+    /// A claim of the next range would make that one fail, and leave a gap.
+    pub(super) async fn yield_to_claim(&mut self, row: &Row, deadline: Instant) -> bool {
         if !self.protocol.locations.awaits_claim(&self.evidence, row) {
             return false;
         }
-        // S13: keep half of the remaining time for the write.
+
+        // Keep half of the remaining time for the write.
         let now = Instant::now();
         let end = now + CLAIM_WAIT.min(deadline.saturating_duration_since(now) / 2);
-        self.wait.take_if(|wait| wait.write != row.timestamp);
-        let wait = self.wait.get_or_insert(Wait {
+
+        // A wait for the same write continues, and keeps its end.
+        self.claims.wait.take_if(|wait| wait.write != row.timestamp);
+        let wait = self.claims.wait.get_or_insert(Wait {
             write: row.timestamp,
             end,
             backoff: Backoff::default(),
@@ -39,50 +179,8 @@ impl Protection<'_> {
         wait.backoff.wait(&self.protocol.rng, wait.end).await
     }
 
-    /// Returns whether the client has waited for another client's claim. Each wait is reported once.
+    /// Returns whether the client has waited for another's claim. Each wait is reported once.
     pub(in crate::protocol) fn take_yielded(&mut self) -> bool {
-        self.wait.as_mut().is_some_and(|wait| std::mem::take(&mut wait.has_yielded))
-    }
-
-    /// Claims the IDs from `old` to `new`, and returns whether this client owns them.
-    #[boxed]
-    pub(super) async fn claim(
-        &self,
-        old: &Row,
-        new: &Row,
-        deadline: Instant,
-    ) -> Result<bool, Error> {
-        let (protocol, retry) = (self.protocol, &mut Retry::until(deadline));
-        let (state, decisions) = (&protocol.state, &self.evidence.decisions);
-        let send = || {
-            protocol.locations.claim(
-                &state.watermarks,
-                (old, new),
-                state.parent_row(),
-                decisions,
-                deadline,
-            )
-        };
-        let claimed = protocol.retry_locations::<bool>(retry, send).await;
-        if !claimed.inspect_err(|_| state.watermarks.set_unraised(Some(*new)))? {
-            // Other clients need not wait for this claim, and this one's view may be outdated.
-            protocol.raise_watermarks(new, deadline).await?;
-            protocol.root().repair(deadline).await?;
-            protocol.refresh_decisions(deadline).await?;
-            return Ok(false);
-        }
-        // A client of release 0.1.4 does not claim, so a crash may have let it take the range.
-        let is_owned = self.began.elapsed() < MIN_RESTART
-            || protocol
-                .read_and_complete(retry)
-                .await?
-                .is_some_and(|row| row.timestamp == new.timestamp);
-        protocol.raise_at(Urgency::Claimed, new, deadline).await?;
-        // A client with rivals reads their watermarks first, which is cheaper than a conflict.
-        if self.known == Some(old.timestamp) {
-            state.watermarks.set_claimed(new);
-        }
-        // S34: an operator who replaces the watermark store does not see a late claim.
-        Ok(is_owned && !self.has_new_declaration(deadline).await?)
+        self.claims.wait.as_mut().is_some_and(|wait| std::mem::take(&mut wait.has_yielded))
     }
 }

@@ -40,6 +40,7 @@ impl Protocol {
         let (root, sent) = (self.root(), Instant::now());
         let decisions = self.read_decisions(deadline).await?;
         root.state.watermarks.set_decisions(sent, &decisions);
+
         // The decisions bind this client even if it cannot publish them.
         let (own, until) =
             (decisions.without_clones(), deadline.min(Instant::now() + PUBLISH_TIMEOUT));
@@ -50,8 +51,7 @@ impl Protocol {
         Ok(decisions)
     }
 
-    /// Returns the decisions that allow or stop the next attempt. S29: a claim fails unless the
-    /// watermark store still agrees with them, so only the local locations are read again.
+    /// Returns the decisions that allow or stop the next attempt. Rapid attempts share a read.
     pub(super) async fn decisions_for_attempt(
         &self,
         deadline: Instant,
@@ -60,15 +60,19 @@ impl Protocol {
         if let Some(decisions) = state.recent_decisions() {
             return Ok(decisions);
         }
+
+        // A claim fails if the watermark store has a newer decision (S29), so only the local
+        // locations need to be read again.
         if let Some(known) = state.last_decisions().filter(Decisions::allow_claims) {
             let instances = self.instances(deadline).await?;
             let journal = self.locations.journal(deadline).of(&instances).local();
-            if Decisions::read(journal, self.root().name()).await.is_ok_and(|it| it.allow_claims())
-            {
+            let local = Decisions::read(journal, self.root().name()).await;
+            if local.is_ok_and(|decisions| decisions.allow_claims()) {
                 state.renew_decisions(sent);
                 return Ok(known);
             }
         }
+
         self.refresh_decisions(deadline).await
     }
 
@@ -141,6 +145,7 @@ impl Protocol {
         if !self.handle.has_independent_store() {
             return Ok(());
         }
+
         let (journal, retry) = (self.locations.journal(deadline), &mut Retry::until(deadline));
         let record = async {
             self.retry_locations(retry, || journal.check_settings(Access::Read)).await?;
@@ -162,6 +167,7 @@ impl Protocol {
         if entry.is_none_or(|entry| !entry.is_open) {
             return Ok(());
         }
+
         let name = self.name();
         let message =
             format!("its sequences were moved to another store, so `{name}` was not created");

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use super::position::CLONE_ADVICE;
 use crate::error::{Error, Stop, StopCause};
-use crate::evidence::KeyWatermark;
+use crate::evidence::{KeyWatermark, RecentKey};
 use crate::handle::SequenceState;
 use crate::protocol::{Protocol, Retry};
 use crate::runtime::boxed;
@@ -44,15 +44,19 @@ impl Protocol {
         deadline: Instant,
     ) -> Error {
         let Some(cause) = escalated(&stop) else { return stop.into() };
+
+        // Keep the key's furthest state for publishing, unless it may be that of a clone.
         let may_be_clone = stop.advice.as_deref() == Some(CLONE_ADVICE);
         let mut known = key.watermarks.evidence();
         known.extend(key.row().map(|row| DurableWatermark::new(row, uuid::Uuid::nil())));
-        let furthest = known.into_iter().max_by_key(DurableWatermark::position);
-        if let Some(watermark) = furthest.filter(|_| cause.is_loss() && !may_be_clone) {
-            self.state
-                .watermarks
-                .remember_lost_key(KeyWatermark { name: key.sequence.clone(), watermark });
+        if cause.is_loss()
+            && !may_be_clone
+            && let Some(watermark) = known.into_iter().max_by_key(DurableWatermark::position)
+        {
+            let lost = KeyWatermark { name: key.sequence.clone(), watermark };
+            self.state.watermarks.remember_lost_key(lost);
         }
+
         let error = Error::from(self.state.stop_with(cause, stop.advice.clone()));
         drop(self.publish_if_lost::<()>(Err(error.clone()), deadline).await);
         error
@@ -78,14 +82,17 @@ impl Protocol {
         if self.repairs() {
             return Ok(None);
         }
+
         let read = || self.locations.recent_keys(&self.state.watermarks, deadline);
-        let keys: Vec<(KeyWatermark, bool)> =
-            self.retry_locations(&mut Retry::until(deadline), read).await?;
-        let checks = keys.iter().map(|(key, _)| async move {
+        let keys: Vec<RecentKey> = self.retry_locations(&mut Retry::until(deadline), read).await?;
+        let checks = keys.iter().map(|RecentKey { key, .. }| async move {
             let mut retry = Retry::until(deadline);
             self.retry_read(&mut retry, |p, until| Box::pin(p.loss_of_key(key, until))).await
         });
-        for (cause, (key, may_be_clone)) in join_all(checks).await.into_iter().zip(&keys) {
+
+        for (cause, RecentKey { key, may_be_clone }) in
+            join_all(checks).await.into_iter().zip(&keys)
+        {
             if let Some(cause) = cause? {
                 let advice = may_be_clone.then(|| CLONE_ADVICE.to_owned());
                 return Ok(Some((key.clone(), self.state.describe_with_hint(cause, advice))));
@@ -110,7 +117,8 @@ impl Protocol {
         if !self.may_have_lost(key, deadline).await {
             return Ok(None);
         }
-        // S4: only a serial read can cause a stop.
+
+        // That read may be stale, so only a serial one can cause a stop (S4).
         match self.store.read(&key.name, deadline).await {
             Ok(row) if is_behind(row, key) => Ok(Some(StopCause::KeyRolledBack {
                 name: key.name.clone(),

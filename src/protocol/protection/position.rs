@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
+use super::Opened;
 use crate::error::{Error, Stop, StopCause};
 use crate::evidence::{SkipObstacle, Urgency, Verdict, WatermarkReport};
 use crate::protocol::{Protocol, Retry};
@@ -27,16 +28,18 @@ pub(crate) struct Position {
 }
 
 impl Protocol {
-    /// Reads the row and compares it with the evidence. Writes nothing, and stops no generator
-    /// because of lost writes.
+    /// Reads the row and compares it with the evidence. Lost writes are only reported: this moves
+    /// no row, and stops no generator because of them.
     #[boxed]
     pub(crate) async fn position(&self, deadline: Instant) -> Result<Position, Error> {
         let (row, evidence) = self.read_position(deadline).await?;
+
         let mut stop = self.compare(&evidence, row.as_ref());
         if evidence.verdict(row.as_ref()) == Verdict::DropLost {
             // A client also sees a drop that is in progress, so only an operator gets this advice.
             stop = stop.map(|stop| Arc::new(Stop { is_drop_lost: true, ..Stop::clone(&stop) }));
         }
+
         if stop.is_none() && row.is_some_and(|row| row.is_per_key()) {
             self.state.set_per_key(true);
             stop = self.lost_recent_key(deadline).await?.map(|(_, stop)| stop);
@@ -50,6 +53,7 @@ impl Protocol {
         let definition = position.row.map(|row| row.definition());
         let has_lost_bounds =
             definition.is_some_and(|it| position.evidence.decisions.widen(it) != it);
+
         if (position.stop.is_some() || has_lost_bounds) && self.repair(deadline).await?.is_some() {
             return self.position(deadline).await;
         }
@@ -60,35 +64,41 @@ impl Protocol {
         &self,
         deadline: Instant,
     ) -> Result<(Option<Row>, WatermarkReport), Error> {
-        let (is_open, mut retry) = (self.state.row().is_some(), Retry::until(deadline));
+        let opened = self.opened();
+        let mut retry = Retry::until(deadline);
+
         // S17: read the watermarks first, or a concurrent reservation would look like lost writes.
         let mut evidence = self.read_evidence(Urgency::Immediate, &mut retry).await?;
         let row = self.read_and_complete(&mut retry).await?;
+
         if self.parent.is_none() {
-            evidence = self.attribute(evidence, row.as_ref(), is_open, deadline).await?;
+            evidence = self.attribute(evidence, row.as_ref(), opened, deadline).await?;
             evidence.decisions = self.read_all_decisions(row, deadline).await?;
         }
         Ok((row, evidence))
     }
 
-    /// Returns the loss that a listed row shows. A listing may be stale, so a contradiction is
-    /// confirmed by a serial read.
+    /// Returns the stop that a client would report for a row from a listing. A listing may be
+    /// stale, so a contradiction is confirmed by a serial read.
     pub(crate) async fn diagnose_listed_row(
         &self,
         listed: &Row,
         deadline: Instant,
     ) -> Result<Option<Arc<Stop>>, Error> {
+        // The row of a per-key sequence does not show whether its keys have lost writes.
         if !listed.is_per_key() {
             let retry = &mut Retry::until(deadline);
             let mut evidence = self.read_evidence(Urgency::Immediate, retry).await?;
             if self.parent.is_none() {
-                evidence = self.attribute(evidence, Some(listed), true, deadline).await?;
+                evidence =
+                    self.attribute(evidence, Some(listed), Opened::Already, deadline).await?;
                 evidence.decisions = self.read_decisions(deadline).await?;
             }
             if self.compare(&evidence, Some(listed)).is_none() {
                 return Ok(None);
             }
         }
+
         Ok(self.position(deadline).await?.stop)
     }
 
@@ -103,6 +113,7 @@ impl Protocol {
         if evidence.decisions.without_clones().is_dropped() {
             self.handle.recoveries().request(self.root().name());
         }
+
         let state = if stop.sequence == *self.name() { &self.state } else { &self.root().state };
         Err(Error::Stopped(match row {
             Some(_) => state.stop_with(stop.cause.clone(), stop.advice.clone()),
@@ -115,19 +126,23 @@ impl Protocol {
     fn compare(&self, evidence: &WatermarkReport, row: Option<&Row>) -> Option<Arc<Stop>> {
         let verdict = evidence.verdict(row);
         let cause = verdict.problem(row)?;
+
+        // A per-key sequence gets another hint, even if only its watermarks are left.
         let ahead = || evidence.applicable(row).filter(|found| found.watermark.contradicts(row));
-        if row.is_some_and(Row::is_per_key) || ahead().any(|it| it.watermark.row.is_per_key()) {
+        if row.is_some_and(Row::is_per_key) || ahead().any(|found| found.watermark.row.is_per_key())
+        {
             self.state.set_per_key(true);
         }
-        let own = evidence.decisions.without_clones();
-        // A decision concerns all keys of a sequence.
-        let (state, may_be_clone) = match verdict {
-            Verdict::DropLost => (&self.root().state, !own.is_dropped()),
-            Verdict::InDoubt => (&self.root().state, !own.is_in_doubt()),
-            _ if !matches!(cause, StopCause::RolledBack { .. }) => (&self.state, false),
-            _ => (&self.state, ahead().all(|found| evidence.may_be_from_clone(found))),
-        };
 
+        let own_decisions = evidence.decisions.without_clones();
+        let may_be_clone = match verdict {
+            Verdict::DropLost => !own_decisions.is_dropped(),
+            Verdict::InDoubt => !own_decisions.is_in_doubt(),
+            _ => {
+                matches!(cause, StopCause::RolledBack { .. })
+                    && ahead().all(|found| evidence.may_be_from_clone(found))
+            }
+        };
         let advice = if may_be_clone {
             Some(CLONE_ADVICE)
         } else if cause == StopCause::AwaitingRecovery
@@ -137,6 +152,10 @@ impl Protocol {
         } else {
             None
         };
+
+        // A decision concerns all keys of a sequence.
+        let is_decision = matches!(verdict, Verdict::DropLost | Verdict::InDoubt);
+        let state = if is_decision { &self.root().state } else { &self.state };
         Some(state.describe_with_hint(cause, advice.map(str::to_owned)))
     }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::error::{Error, StopCause};
-use crate::evidence::Locations;
+use crate::evidence::{Announcement, Locations};
 use crate::handle::SequenceState;
 use crate::protocol::{Protocol, Retry};
 use crate::runtime::boxed;
@@ -48,37 +48,55 @@ pub(super) async fn publish(
     deadline: Instant,
 ) -> Result<(), StoreError> {
     let identity = &locations.identity_of(&state.watermarks, deadline).await?;
-    let (mut known, keys) = (state.watermarks.evidence(), state.watermarks.lost_keys());
-    if let Some(row) = state.row() {
-        DurableWatermark::new(row, identity.instance).merge_into(&mut known);
-    }
     let name = &state.sequence;
-    let own = known.iter().map(|known| (None, name, *known));
-    let of_keys = keys.iter().map(|key| {
-        (Some(name), &key.name, DurableWatermark::new(key.watermark.row, identity.instance))
-    });
+
+    let mut watermarks = state.watermarks.evidence();
+    let lost_keys = state.watermarks.lost_keys();
+    if let Some(row) = state.row() {
+        DurableWatermark::new(row, identity.instance).merge_into(&mut watermarks);
+    }
+
     // The evidence goes first, so that a recovery that finds the mark also finds its cause. A
     // location that hangs must leave time for the mark.
+    let needs_mark = !lost_keys.is_empty();
     let halfway = Instant::now() + deadline.saturating_duration_since(Instant::now()) / 2;
-    let until = if keys.is_empty() { deadline } else { halfway };
-    let writes = own.chain(of_keys).map(|(parent, name, watermark)| {
-        locations.raise_everywhere(identity, parent, name, watermark, until)
-    });
-    let mut raised: Result<(), _> = join_all(writes).await.into_iter().collect();
-    if !keys.is_empty() {
-        raised = raised.and(mark(store, state, deadline).await);
+    let until = if needs_mark { halfway } else { deadline };
+
+    let mut writes = Vec::new();
+    for watermark in &watermarks {
+        writes.push(locations.raise_everywhere(identity, None, name, *watermark, until));
     }
-    // S20: announce only news, or followers would answer each other's notices forever.
-    known.extend(keys.iter().map(|key| key.watermark));
-    let news = (known, raised.is_ok());
-    if !state.watermarks.has_announced(&news) {
-        match Notice::post(store, NoticeKind::Rollback, name, deadline).await {
-            Err(error) if error.is_transient() => return Err(error),
-            // Notices are optional, so a missing table or privilege is not a failure.
-            _ => state.watermarks.set_announced(news),
-        }
+    for key in &lost_keys {
+        let watermark = DurableWatermark::new(key.watermark.row, identity.instance);
+        writes.push(locations.raise_everywhere(identity, Some(name), &key.name, watermark, until));
     }
-    raised
+    let mut published: Result<(), _> = join_all(writes).await.into_iter().collect();
+    if needs_mark {
+        published = published.and(mark(store, state, deadline).await);
+    }
+
+    watermarks.extend(lost_keys.iter().map(|key| key.watermark));
+    let news = Announcement { watermarks, is_published: published.is_ok() };
+    announce(store, state, news, deadline).await?;
+    published
+}
+
+/// Notifies the followers, but only of news. They would otherwise answer each other forever (S20).
+async fn announce(
+    store: &dyn Store,
+    state: &SequenceState,
+    news: Announcement,
+    deadline: Instant,
+) -> Result<(), StoreError> {
+    if state.watermarks.has_announced(&news) {
+        return Ok(());
+    }
+    match Notice::post(store, NoticeKind::Rollback, &state.sequence, deadline).await {
+        Err(error) if error.is_transient() => return Err(error),
+        // Notices are optional, so a missing table or privilege is not a failure.
+        _ => state.watermarks.set_announced(news),
+    }
+    Ok(())
 }
 
 /// Marks the parent row that was known before the rolled-back key was read (S19). The write has
@@ -90,6 +108,8 @@ async fn mark(
 ) -> Result<(), StoreError> {
     let is_for_key =
         parent.check().is_err_and(|stop| matches!(stop.cause, StopCause::KeyRolledBack { .. }));
-    let Some(row) = parent.row().filter(|_| is_for_key) else { return Ok(()) };
-    store.swap(&parent.sequence, &row, row.mark(), deadline).await.map(drop)
+    if is_for_key && let Some(row) = parent.row() {
+        store.swap(&parent.sequence, &row, row.mark(), deadline).await?;
+    }
+    Ok(())
 }

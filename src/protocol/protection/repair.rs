@@ -19,6 +19,37 @@ use crate::store::{Change, DurableWatermark, Row, Swapped};
 /// A repair takes up to three writes. A row that ignores many more was written without a condition.
 const MAX_WRITES: u32 = 12;
 
+/// What a repair does about a sequence that was dropped.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum IfDropped {
+    Leave,
+    Repair,
+}
+
+/// The stored state of a sequence, and the row that the evidence calls for.
+struct Assessment {
+    row: Option<Row>,
+    /// The identity in the creation record, or that of `goal` if no record is to be restored.
+    creation: Option<Uuid>,
+    goal: Row,
+}
+
+/// Whether a client may repair a row by itself.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Approval {
+    Granted,
+    NeedsOperator,
+}
+
+/// The outcome of [`Protocol::complete`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::protocol) enum Completion {
+    /// A write was sent, so the row must be read again.
+    Sent,
+    /// The row is dropped, or is not known to have had an identity, like an adopted one.
+    NotNeeded,
+}
+
 impl Protocol {
     /// Returns whether this client repairs rows. An operator's recovery of keys has its own plan.
     pub(in crate::protocol) fn repairs(&self) -> bool {
@@ -53,7 +84,7 @@ impl Protocol {
     /// Returns the row once it has reached the watermarks and the last known position, as of this
     /// call. Returns `None` unless ranges are claimed and the sequence is in service.
     pub(crate) async fn repair(&self, deadline: Instant) -> Result<Option<Row>, Error> {
-        if self.repairs() { self.repair_if(|row| !row.retired, deadline).await } else { Ok(None) }
+        if self.repairs() { self.run_repair(IfDropped::Leave, deadline).await } else { Ok(None) }
     }
 
     /// Like [`repair`](Self::repair), but also gives a dropped sequence its final state (S31).
@@ -61,59 +92,52 @@ impl Protocol {
         &self,
         deadline: Instant,
     ) -> Result<Option<Row>, Error> {
-        self.repair_if(|_| true, deadline).await
+        self.run_repair(IfDropped::Repair, deadline).await
     }
 
-    /// Repairs the row if the result `is_wanted`.
+    /// Alternately reads the row and sends one write, until the row agrees with the evidence. Other
+    /// clients may be repairing it too, so each write is planned anew.
     #[boxed]
-    async fn repair_if(
+    async fn run_repair(
         &self,
-        is_wanted: fn(Row) -> bool,
+        if_dropped: IfDropped,
         deadline: Instant,
     ) -> Result<Option<Row>, Error> {
-        let (mut retry, mut writes, mut written) = (Retry::until(deadline), 0, None);
-        // S21: keys have no creation records.
-        let mut keeps_creation = self.parent.is_none();
-        while self.locations.claims() && writes < MAX_WRITES {
+        let mut retry = Retry::until(deadline);
+        let mut applied_writes = 0;
+        let mut own_timestamp = None;
+        // Keys have no creation records (S21).
+        let mut restores_creation = self.parent.is_none();
+
+        while self.locations.claims() && applied_writes < MAX_WRITES {
             let known = self.state.row();
-            let (row, evidence) = self.read_position(deadline).await?;
-            let creation = if keeps_creation { self.read_creation(deadline).await? } else { None };
-            let mut seen: Vec<_> =
-                evidence.applicable(row.as_ref()).map(|it| it.watermark).collect();
-            if keeps_creation && creation.is_none() && seen.is_empty() {
-                break;
-            }
-            seen.extend(known.map(|row| DurableWatermark::new(row, evidence.instance)));
-            let repair = Repair { row, seen, decisions: &evidence.decisions };
-            let Some(mut goal) = repair.goal(creation, self.rng.attempt()?) else { break };
-            if !is_wanted(goal) || !self.is_repairable(row.as_ref(), &evidence, deadline).await? {
-                break;
-            }
-            // An adopted row has no identity.
-            goal.created = Some(goal.created.map_or_else(|| self.rng.creation(), Ok)?);
+            let assessment = self.assess(known, restores_creation, if_dropped, deadline).await?;
+            let Some(Assessment { row, creation, goal }) = assessment else { break };
             self.widen_parent(&goal, deadline).await?;
-            let creation = if keeps_creation { creation } else { goal.created };
-            let own = row.filter(|row| Some(row.timestamp) == written);
-            // One move is enough. A clone can claim ranges faster than the row could follow.
-            let is_due = |write: &RepairWrite| {
-                own.is_none() || !matches!(write, RepairWrite::Change(_, Change::Move { .. }))
+
+            let moved_by_this_call = row.filter(|row| Some(row.timestamp) == own_timestamp);
+            let next_write = match RepairWrite::toward(goal, row, creation) {
+                // One move is enough. A clone can claim ranges faster than the row could follow.
+                Some(RepairWrite::Change(_, Change::Move { .. }))
+                    if moved_by_this_call.is_some() =>
+                {
+                    None
+                }
+                write => write,
             };
-            let Some(write) = RepairWrite::toward(goal, row, creation).filter(is_due) else {
+            let Some(write) = next_write else {
                 // Raising the watermarks to another client's write would burn its claim.
-                if let Some(row) = own {
+                if let Some(row) = moved_by_this_call {
                     self.raise_at(Urgency::Immediate, &row, deadline).await?;
                 }
-                return Ok(self.finish_repair(known, row, writes > 0));
+                return Ok(self.finish_repair(known, row, applied_writes));
             };
-            if matches!(
-                write,
-                RepairWrite::Insert(_)
-                    | RepairWrite::Change(_, Change::Move { .. } | Change::Revive { .. })
-            ) {
-                written = Some(goal.timestamp);
+
+            if write.sets_timestamp() {
+                own_timestamp = Some(goal.timestamp);
             }
             match self.send_repair(write, &mut retry).await {
-                Ok(Swapped::Applied) => writes += 1,
+                Ok(Swapped::Applied) => applied_writes += 1,
                 Ok(Swapped::NotApplied { .. }) => {
                     retry.conflicts += 1;
                     retry.wait(&self.rng, &self.state).await?;
@@ -122,8 +146,9 @@ impl Protocol {
                 Err(error @ Error::Refused { .. })
                     if matches!(write, RepairWrite::Creation { .. }) =>
                 {
-                    tracing::warn!(sequence = %self.name(), %error, "cannot restore the creation record");
-                    keeps_creation = false;
+                    let sequence = self.name();
+                    tracing::warn!(%sequence, %error, "cannot restore the creation record");
+                    restores_creation = false;
                 }
                 Err(error) => return Err(error),
             }
@@ -131,9 +156,48 @@ impl Protocol {
         Ok(None)
     }
 
+    /// Reads the row and its evidence, and derives what the row must show. Returns `None` if it
+    /// must not be repaired, and [may stop it](Self::approve_or_stop) in that case.
+    async fn assess(
+        &self,
+        known: Option<Row>,
+        restores_creation: bool,
+        if_dropped: IfDropped,
+        deadline: Instant,
+    ) -> Result<Option<Assessment>, Error> {
+        let (row, evidence) = self.read_position(deadline).await?;
+        let creation = if restores_creation { self.read_creation(deadline).await? } else { None };
+
+        let mut seen: Vec<_> =
+            evidence.applicable(row.as_ref()).map(|found| found.watermark).collect();
+        let is_unknown_sequence = restores_creation && creation.is_none() && seen.is_empty();
+        if is_unknown_sequence {
+            return Ok(None);
+        }
+        seen.extend(known.map(|row| DurableWatermark::new(row, evidence.instance)));
+
+        let repair = Repair { row, seen, decisions: &evidence.decisions };
+        let Some(mut goal) = repair.goal(creation, self.rng.attempt()?) else { return Ok(None) };
+        if goal.retired && if_dropped == IfDropped::Leave {
+            return Ok(None);
+        }
+        if self.approve_or_stop(row.as_ref(), &evidence, deadline).await? == Approval::NeedsOperator
+        {
+            return Ok(None);
+        }
+
+        // An adopted row has no identity.
+        if goal.created.is_none() {
+            goal.created = Some(self.rng.creation()?);
+        }
+        let creation = if restores_creation { creation } else { goal.created };
+        Ok(Some(Assessment { row, creation, goal }))
+    }
+
     /// Restores a widening that a key shows, but its parent row has lost.
     async fn widen_parent(&self, key: &Row, deadline: Instant) -> Result<(), Error> {
-        if let Some(parent) = self.parent.as_ref().filter(|it| it.definition() != key.definition())
+        if let Some(parent) = &self.parent
+            && parent.definition() != key.definition()
         {
             parent.protocol.record_bounds(key.definition(), deadline).await?;
             parent.protocol.repair(deadline).await?;
@@ -142,69 +206,87 @@ impl Protocol {
     }
 
     /// Gives a row that has only a timestamp its identity and definition back. A write that is
-    /// committed after a `TRUNCATE` leaves such a row. Returns `false` if it is an adopted row.
+    /// committed after a `TRUNCATE` leaves such a row.
     #[boxed]
     pub(in crate::protocol) async fn complete(
         &self,
         row: Row,
         retry: &mut Retry,
-    ) -> Result<bool, Error> {
-        let whole = match (&self.parent, self.state.row()) {
-            _ if row.retired => None,
-            (_, Some(known)) => Some(known),
-            (Some(parent), None) => {
-                let is_key = self.read_creation(retry.deadline).await?.is_none();
-                is_key.then(|| Row::absent_key(parent.definition()))
-            }
-            (None, None) => {
-                if self.read_creation(retry.deadline).await?.is_none() {
-                    self.check_not_key(retry).await?;
-                }
-                let evidence = self.read_evidence(Urgency::Immediate, retry).await?;
-                let watermarks = evidence.applicable(None).map(|it| it.watermark);
-                watermarks.max_by_key(DurableWatermark::position).map(|it| it.row)
-            }
+    ) -> Result<Completion, Error> {
+        if row.retired {
+            return Ok(Completion::NotNeeded);
+        }
+        let Some(Row { created: Some(created), definition, .. }) = self.earlier_row(retry).await?
+        else {
+            return Ok(Completion::NotNeeded);
         };
-        let Some(Row { created: Some(created), definition, .. }) = whole else { return Ok(false) };
+
         let change = Change::Revive { to: row.timestamp, created };
         self.send_repair(RepairWrite::Change(Row { definition, ..row }, change), retry).await?;
-        Ok(true)
+        Ok(Completion::Sent)
     }
 
-    /// Returns whether the row can be repaired without an operator. If neither database has
+    /// Returns an earlier state of the row, from memory, a key's parent or the watermarks.
+    async fn earlier_row(&self, retry: &mut Retry) -> Result<Option<Row>, Error> {
+        if let Some(known) = self.state.row() {
+            return Ok(Some(known));
+        }
+
+        // Keys have no creation records (S21).
+        let may_be_key = self.read_creation(retry.deadline).await?.is_none();
+        if let Some(parent) = &self.parent {
+            return Ok(may_be_key.then(|| Row::absent_key(parent.definition())));
+        }
+        if may_be_key {
+            self.check_not_key(retry).await?;
+        }
+
+        let evidence = self.read_evidence(Urgency::Immediate, retry).await?;
+        let watermarks = evidence.applicable(None).map(|found| found.watermark);
+        Ok(watermarks.max_by_key(DurableWatermark::position).map(|furthest| furthest.row))
+    }
+
+    /// Decides whether the row can be repaired without an operator. If neither database has
     /// everything that this host knows, other hosts may know more, so the sequence is stopped.
-    async fn is_repairable(
+    async fn approve_or_stop(
         &self,
         row: Option<&Row>,
         evidence: &WatermarkReport,
         deadline: Instant,
-    ) -> Result<bool, Error> {
+    ) -> Result<Approval, Error> {
         let is_stopped = |row: &Row| {
             matches!(evidence.verdict(Some(row)), Verdict::Marked | Verdict::DropLost)
                 || row.validate().is_err()
         };
         if evidence.decisions.is_in_doubt() || row.is_some_and(is_stopped) {
-            return Ok(false);
+            return Ok(Approval::NeedsOperator);
         }
-        // The store's own table proves nothing: release 0.1.4 publishes burned ranges there (S19).
-        let hosts = evidence.applicable(row).filter(|it| it.origin.kind == WatermarkKind::Host);
-        let lost =
-            hosts.map(|it| it.watermark).filter(|it| row.is_none_or(|row| it.is_beyond(row)));
-        let Some(lost) = lost.max_by_key(DurableWatermark::position) else { return Ok(true) };
 
-        // The watermark store is raised first, so it must be read last.
+        // Find the furthest state that this host has and the row has lost. The store's own table
+        // proves nothing, because release 0.1.4 publishes burned ranges there.
+        let lost = evidence
+            .applicable(row)
+            .filter(|found| found.origin.kind == WatermarkKind::Host)
+            .map(|found| found.watermark)
+            .filter(|watermark| row.is_none_or(|row| watermark.is_beyond(row)))
+            .max_by_key(DurableWatermark::position);
+        let Some(lost) = lost else { return Ok(Approval::Granted) };
+
+        // The watermark store is raised before the host. If it lacks that state now, it has lost
+        // writes too, and an open margin entry stops the sequence for all clients.
         let root = &self.root().state.watermarks;
         let rows = [(self.name().clone(), lost.row)];
         let read = || self.locations.unrecorded(root, &rows, deadline);
         let is_recorded = self.retry_locations(&mut Retry::until(deadline), read).await?.is_empty();
         if !is_recorded {
             self.root().open_entry(Kind::Margin, Uuid::nil(), deadline).await?;
-            return Ok(false);
+            return Ok(Approval::NeedsOperator);
         }
 
         // Another client of this host may just have stopped the sequence and published that very
         // watermark. A repair would then erase the only proof that the store has lost writes.
-        Ok(!self.read_decisions(deadline).await?.is_in_doubt())
+        let decisions = self.read_decisions(deadline).await?;
+        Ok(if decisions.is_in_doubt() { Approval::NeedsOperator } else { Approval::Granted })
     }
 
     /// Sends one write of a repair.
@@ -224,26 +306,33 @@ impl Protocol {
         .await
     }
 
+    /// Makes the generators continue from the row that the repair has `found` last, if they can.
     fn finish_repair(
         &self,
         known: Option<Row>,
         found: Option<Row>,
-        has_written: bool,
+        applied_writes: u32,
     ) -> Option<Row> {
-        // S10: a generator cannot continue under another definition.
-        let is_same_kind = |row: &Row| {
-            known.is_none_or(|known| {
-                let old = known.definition();
-                known.is_per_key() == row.is_per_key()
-                    && row.definition().widens_to(&old.widest(&row.definition()))
-            })
-        };
-        let row = found.filter(is_same_kind)?;
+        let row = found?;
+        if known.is_some_and(|known| !is_same_kind(&known, &row)) {
+            // A generator cannot continue under another definition (S10).
+            return None;
+        }
+
         self.state.continue_from(row);
-        if has_written {
+        if applied_writes > 0 {
             self.handle.recoveries().add_recovered(self.root().name(), 0);
-            tracing::warn!(sequence = %self.name(), "the store had lost writes, and was repaired from the watermark store");
+            tracing::warn!(
+                sequence = %self.name(),
+                "the store had lost writes, and was repaired from the watermark store"
+            );
         }
         Some(row)
     }
+}
+
+/// Returns whether two rows define the same kind of sequence, apart from its bounds.
+fn is_same_kind(known: &Row, found: &Row) -> bool {
+    let widest = known.definition().widest(&found.definition());
+    known.is_per_key() == found.is_per_key() && found.definition().widens_to(&widest)
 }

@@ -2,11 +2,8 @@
 //!
 //! After the write, the same wait would also hold up every client that reserves next.
 
-use std::sync::atomic::Ordering;
-
 use tokio::time::{Instant, sleep};
 
-use super::Purpose;
 use crate::error::Error;
 use crate::evidence::{NotOnDisk, POLL_INTERVAL, Room};
 use crate::handle::SequenceState;
@@ -31,14 +28,7 @@ impl Protocol {
                 Err(objection) => Plan::Keep(Err(objection)),
             })
         };
-        self.raise_outstanding(deadline).await?;
-        let moved = self.move_row(plan, Purpose::Reserve, deadline).await;
-        let (range, timestamp) = self.propagate_stop(moved, deadline).await?;
-
-        if range.is_ok() {
-            self.counts.reservations.fetch_add(1, Ordering::Relaxed);
-        }
-        Ok(range.map(|range| Reservation { range, node: timestamp.node }))
+        self.reserve_planned(plan, deadline).await
     }
 
     /// Waits until there is the `needed` room beyond the row's present value, and calls `on_wait`
@@ -52,26 +42,33 @@ impl Protocol {
         deadline: Instant,
         on_wait: &(dyn Fn() + Sync),
     ) {
-        let guard = self.handle.active_guard(self.rng.entropy());
-        let awaited = async {
-            // Take the era before the read, so that a crash that loses the value outdates it.
-            let mut retry = Retry::until(deadline);
-            let era = self.ask_guard(&mut retry, || guard.admit(Some(self.name()))).await;
-            let Ok(Some(era)) = era else { return Err(NotOnDisk) };
-
-            let known = self.state.row();
-            let row = self.store.read(self.name(), deadline).await;
-            let Ok(Some(row)) = row else { return Err(NotOnDisk) };
-            // A row that was restored or revived since must get no checkpoint from this client.
-            let is_same = known.is_some_and(|known| known.created == row.created);
-            if !is_same || SequenceState::shows_loss(known.as_ref(), Some(&row)) {
-                return Err(NotOnDisk);
-            }
-
-            guard.await_room(needed, era, self.name(), &row, on_wait).await
-        };
-        if awaited.await.is_err() {
+        if self.try_await_room(needed, deadline, on_wait).await.is_err() {
             sleep(POLL_INTERVAL).await;
         }
+    }
+
+    async fn try_await_room(
+        &self,
+        needed: Room,
+        deadline: Instant,
+        on_wait: &(dyn Fn() + Sync),
+    ) -> Result<(), NotOnDisk> {
+        // Note the era before the read, so that a crash that loses the value ends that era.
+        let guard = self.handle.active_guard(self.rng.entropy());
+        let mut retry = Retry::until(deadline);
+        let era = self.ask_guard(&mut retry, || guard.admit(Some(self.name()))).await;
+        let Ok(Some(era)) = era else { return Err(NotOnDisk) };
+
+        let known = self.state.row();
+        let row = self.store.read(self.name(), deadline).await;
+        let Ok(Some(row)) = row else { return Err(NotOnDisk) };
+
+        // A row that was restored or revived since must get no checkpoint from this client.
+        let is_same = known.is_some_and(|known| known.created == row.created);
+        if !is_same || SequenceState::shows_loss(known.as_ref(), Some(&row)) {
+            return Err(NotOnDisk);
+        }
+
+        guard.await_room(needed, era, self.name(), &row, on_wait).await
     }
 }

@@ -42,6 +42,7 @@ impl Audit {
             self.queue = store.tracked_names().into();
             self.is_sweeping = std::mem::take(&mut self.is_sweep_requested);
         }
+
         let count = self.queue.len().min(if self.is_sweeping { SWEEP_BATCH } else { 1 });
         let sample: BTreeSet<_> =
             self.queue.drain(..count).chain(store.locations().last_raised()).collect();
@@ -57,21 +58,30 @@ impl Audit {
 /// Returns whether a running sequence needs a serial read. S4: a peek may be stale, so it never
 /// causes a stop by itself.
 async fn is_suspect(handle: &StoreHandle, name: &SequenceName) -> bool {
-    let running = handle.tracked(name).filter(|state| state.check().is_ok());
-    let Some((state, row)) = running.and_then(|state| state.row().map(|row| (state, row))) else {
+    let Some(state) = handle.tracked(name) else { return false };
+    if state.check().is_err() {
         return false;
-    };
+    }
+    let Some(row) = state.row() else { return false };
+
     // A parent row never moves, so its latest key stands in for it.
     let last_key = state.watermarks.last_key();
-    let (name, known) = last_key.as_ref().map_or((name, row), |key| (&key.name, key.watermark.row));
+    let (name, known) = match &last_key {
+        Some(key) => (&key.name, key.watermark.row),
+        None => (name, row),
+    };
+
     let (store, deadline) = (handle.store(), Instant::now() + POLL_TIMEOUT);
     let found = match store.peek(name, deadline) {
         Some(peek) => peek.await.map(|found| found.map(|timestamp| Row { timestamp, ..known })),
         None => store.read(name, deadline).await,
     };
-    if let (Ok(Some(row)), None) = (&found, &last_key) {
+    if last_key.is_none()
+        && let Ok(Some(row)) = &found
+    {
         state.set_sampled(row.timestamp);
     }
+
     match found {
         Ok(Some(row)) if row.is_awaiting_recovery() => true,
         Ok(row) => DurableWatermark::new(known, uuid::Uuid::nil()).contradicts(row.as_ref()),

@@ -55,6 +55,7 @@ pub(super) enum Outcome {
     Retry,
 }
 
+/// Brings the generators of one sequence into line with the store, and publishes any loss.
 #[boxed]
 pub(super) async fn check(
     store: &StoreHandle,
@@ -69,6 +70,7 @@ pub(super) async fn check(
     let Ok(rng) = ClientRng::draw(entropy) else { return Outcome::Retry };
     let mut protocol = Protocol::new(store, name, rng, Verify::Always);
     let deadline = Instant::now() + CHECK_TIMEOUT;
+
     let mut result = protocol.refresh(reason, deadline).await;
     if reason.is_from_operator() && matches!(result, Err(Error::Stopped(_))) {
         result = protocol.resume(store, deadline).await;
@@ -78,8 +80,10 @@ pub(super) async fn check(
             result = protocol.check_recent_keys(deadline).await;
         }
     }
+
     // S19: publish even an old stop, because a restore may have erased its evidence.
     let result = protocol.publish_if_lost(result, deadline).await;
+
     // S27: the loss may include a drop that only this host remembers.
     if reason == Reason::Loss
         && matches!(result, Err(Error::Stopped(_)))
@@ -87,6 +91,7 @@ pub(super) async fn check(
     {
         return Outcome::Retry;
     }
+
     match result {
         Err(Error::Stopped(stop)) if stop.cause.is_loss() => Outcome::Lost,
         Ok(()) | Err(Error::Stopped(_) | Error::NotAdopted { .. } | Error::IsKey { .. }) => {
@@ -100,16 +105,21 @@ impl Protocol {
     /// Checks the row of a running sequence. After a notice, also discards its buffered IDs.
     async fn refresh(&self, reason: Reason, deadline: Instant) -> Result<(), Error> {
         self.state.check()?;
+
         let mut floor = None;
         if reason == Reason::Advance {
             let journal = self.locations.journal(deadline);
             floor = journal.read(Kind::Floor, self.name()).await.ok().flatten();
         }
         let checked = self.find_unpublished(deadline).await;
+
         // If the read failed, the remembered row still covers every buffered ID.
-        if let Some(row) = self.state.row().filter(|_| reason != Reason::Suspicion) {
+        if let Some(row) = self.state.row()
+            && reason != Reason::Suspicion
+        {
             self.discard(&row, floor.map(|entry| entry.to_floor(&row)));
         }
+
         // A concurrent reservation may have stopped the sequence.
         self.state.check()?;
         checked.map(drop)
@@ -119,12 +129,16 @@ impl Protocol {
     /// in flight (S14).
     fn discard(&self, row: &Row, floor: Option<i64>) {
         let value = row.timestamp.value;
-        let floor =
-            floor.filter(|floor| row.definition().is_beyond(value, *floor)).unwrap_or(value);
+        let floor = match floor {
+            Some(floor) if row.definition().is_beyond(value, floor) => floor,
+            _ => value,
+        };
+
         // S15: a strict sequence has no buffer, so a floor could only cause a needless gap.
         if !row.definition().is_strict() {
             self.state.raise_floor(floor, row);
-            tracing::info!(sequence = %self.name(), through = floor, "discarded buffered IDs after a notice");
+            let sequence = self.name();
+            tracing::info!(%sequence, through = floor, "discarded buffered IDs after a notice");
         }
     }
 
@@ -133,10 +147,13 @@ impl Protocol {
     async fn resume(&self, store: &StoreHandle, deadline: Instant) -> Result<(), Error> {
         let Err(stop) = self.state.check() else { return Ok(()) };
         let mut retry = Retry::until(deadline);
-        // S17: read the watermarks before the row.
+
+        // Read the watermarks first, or a concurrent reservation would look like a loss (S17).
         let mut evidence = self.read_evidence(Urgency::Immediate, &mut retry).await?;
         evidence.decisions = self.refresh_decisions(deadline).await?;
         let found = self.read_and_complete(&mut retry).await?;
+
+        // A row that is only behind fails further down, with a warning that says so.
         let is_usable = |row: &Row| {
             let verdict = evidence.verdict(Some(row));
             matches!(verdict, Verdict::Continue | Verdict::Behind(_)) && row.validate().is_ok()
@@ -145,6 +162,7 @@ impl Protocol {
             return Err(stop.into());
         };
         let (sequence, value) = (self.name(), row.timestamp.value);
+
         // S20: a notice about other keys does not show that the rolled-back one is recovered.
         if let StopCause::KeyRolledBack { name, seen, .. } = &stop.cause {
             let key = self.retry_read(&mut retry, |p, until| p.store.read(name, until)).await?;
@@ -153,6 +171,7 @@ impl Protocol {
                 return Err(stop.into());
             }
         }
+
         if !self.is_recovered(&row, &stop.cause, &evidence) {
             tracing::warn!(
                 %sequence,
@@ -162,6 +181,7 @@ impl Protocol {
             );
             return Err(stop.into());
         }
+
         store.resume(&self.state, row);
         tracing::info!(%sequence, value, "the sequence has resumed");
         Ok(())
@@ -184,12 +204,15 @@ impl Protocol {
             StopCause::Gone(_) => false,
             _ => true,
         };
+
+        // A sequence that now runs in the other direction would return to its old IDs.
         let mut known = self.state.watermarks.evidence();
         known.extend(remembered.map(|old| DurableWatermark::new(old, evidence.instance)));
         let direction = |row: &Row| row.definition().increment_by().signum();
         let is_passed = |old: &DurableWatermark| {
             direction(&old.row) == direction(row) && !old.contradicts(Some(row))
         };
+
         is_resolved
             && known.iter().all(is_passed)
             && evidence.verdict(Some(row)) == Verdict::Continue

@@ -86,8 +86,14 @@ impl Follower {
     /// Like [`new`](Self::new), but draws retry delays from `entropy`.
     #[boxed]
     pub(crate) async fn with_entropy(store: &StoreHandle, entropy: Arc<dyn Entropy>) -> Self {
-        let (inbox, audit, pending, recovery) = Default::default();
-        let mut follower = Self { store: store.clone(), entropy, inbox, audit, pending, recovery };
+        let mut follower = Self {
+            store: store.clone(),
+            entropy,
+            inbox: Inbox::default(),
+            audit: Audit::default(),
+            pending: BTreeMap::new(),
+            recovery: None,
+        };
         follower.poll().await;
         follower
     }
@@ -125,10 +131,12 @@ impl Follower {
             self.enqueue(name, reason);
         }
         let mut changed = self.check_pending().await;
+
         // S25: the skip repairs the rows that a crash has set back, so they need not stop.
         if self.store.guard().may_skip_soon() {
             return changed;
         }
+
         let suspects = self.audit.suspects(&self.store).await;
         if !suspects.is_empty() {
             for name in suspects {
@@ -151,6 +159,7 @@ impl Follower {
                 (check(store, &name, reason, entropy.clone()).await, name)
             })
             .buffer_unordered(CONCURRENCY);
+
         let mut changed = Vec::new();
         while let Some((outcome, name)) = checks.next().await {
             if outcome == Outcome::Lost {

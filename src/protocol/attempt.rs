@@ -1,0 +1,206 @@
+//! Sends one conditional write, and decides whether this client has won its range.
+//!
+//! There are only two proofs (S1): an *applied* response or, after an unknown outcome, a serial read
+//! that shows the attempt's UUID and value. Without one, the range is never used.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use futures_util::future::join;
+use tokio::time::Instant;
+
+use super::pending::Pending;
+use super::protection::Protection;
+use super::turns::is_congestion;
+use super::{Protocol, Retry, Verify, hinted};
+use crate::error::Error;
+use crate::evidence::Ownership;
+use crate::handle::WriteOrder;
+use crate::store::{Change, Row, StoreError, StoreErrorKind, StoreFuture, Swapped};
+use crate::values::LamportTimestamp;
+
+/// The outcome of one attempt.
+pub(super) enum Attempt {
+    /// This client has won the range.
+    Ours,
+    /// The attempt is abandoned. `row` is the latest state from a read or a hint.
+    NotOurs { row: Row },
+    /// Like `NotOurs`, but the client has already waited for its turn.
+    RetryNow { row: Row },
+    /// The attempt is abandoned, and the row must be read before the next one.
+    ReadAgain,
+}
+
+impl Protocol {
+    /// Moves the row to `target`, on condition that it is still `old`.
+    pub(super) async fn send_write(
+        &self,
+        old: &Row,
+        target: LamportTimestamp,
+        pending: &mut Pending<'_>,
+        deadline: Instant,
+    ) -> Result<Swapped, StoreError> {
+        let name = self.name();
+        let change = Change::Move { to: target };
+
+        // SQLite can write the reservation record in the same transaction; a cluster cannot.
+        if let Some(write) = pending.swap_and_record(&*self.store, name, old, deadline) {
+            return write.await;
+        }
+        // A key has no row until its first reservation inserts one (S21).
+        if old.is_absent_key() {
+            return self.store.insert(name, &old.changed(change), deadline).await;
+        }
+        self.store.swap(name, old, change, deadline).await
+    }
+
+    /// Checks that nothing contradicts an *applied* response, the first proof of ownership.
+    pub(super) async fn confirm_applied(
+        &self,
+        old: &Row,
+        target: LamportTimestamp,
+        began: Instant,
+        retry: &mut Retry,
+    ) -> Result<Attempt, Error> {
+        self.outage.store_responded(&self.state);
+
+        let moved = old.changed(Change::Move { to: target });
+        if self.repairs() {
+            // Even if the row had gone back before this write, the claim keeps the IDs unique.
+            self.state.raise(moved);
+        } else if self.state.check_write(old, moved)? == WriteOrder::Overtaken {
+            retry.add_doubt(
+                "the write was applied, but a later value was observed before its response arrived",
+            );
+            self.counts.unknown.fetch_add(1, Ordering::Relaxed);
+            return Ok(Attempt::ReadAgain);
+        }
+
+        let needs_serial_read =
+            self.verify == Verify::Always || !self.is_in_service(old, retry.deadline).await;
+        if needs_serial_read {
+            let parent = self.confirm_parent(retry.deadline);
+            let (own, parent) = join(self.confirm_or_repair(target, retry), parent).await;
+            own.and(parent).inspect_err(|error| self.count_if_unknown(error))?;
+        }
+
+        self.turns.won(began.elapsed());
+        Ok(Attempt::Ours)
+    }
+
+    /// Abandons a write that was *not applied*. `found` is the winner's write, if the store tells.
+    pub(super) fn concede(
+        &self,
+        old: &Row,
+        found: Option<LamportTimestamp>,
+        took: Duration,
+        retry: &mut Retry,
+    ) -> Attempt {
+        self.outage.store_responded(&self.state);
+        retry.conflicts = retry.conflicts.saturating_add(1);
+        self.counts.conflicts.fetch_add(1, Ordering::Relaxed);
+        self.turns.lost(took);
+
+        let Some(found) = found else { return Attempt::ReadAgain };
+        self.turns.saw(found.node, &self.rng);
+        match hinted(old, found) {
+            Some(row) => Attempt::NotOurs { row },
+            None => Attempt::ReadAgain,
+        }
+    }
+
+    /// Determines the outcome of a write from `old` to `target`, which `took` this long to fail.
+    pub(super) async fn read_back(
+        &self,
+        error: StoreError,
+        took: Duration,
+        old: &Row,
+        target: LamportTimestamp,
+        retry: &mut Retry,
+    ) -> Result<Attempt, Error> {
+        self.outage.failed(&error, &self.state);
+        let is_unknown = error.kind() == StoreErrorKind::Unknown;
+        retry.write_failed(error, &self.state)?;
+        if !is_unknown {
+            return Ok(Attempt::ReadAgain);
+        }
+        self.counts.unknown.fetch_add(1, Ordering::Relaxed);
+
+        // With Paxos v1, a serial read preempts other clients as a write does. If every client that
+        // has timed out read the row at once, they would all time out again.
+        let is_alone = self.turns.is_alone(old.timestamp.node, &self.rng);
+        let awaits_turn = is_congestion(took) && !is_alone && self.can_peek();
+        if awaits_turn {
+            self.turns.timed_out(took);
+            let row = self.poll_until_turn(*old, Some(target), retry).await?;
+            if row.timestamp != old.timestamp && row.timestamp != target {
+                // Another client has written since, so no read could prove ownership.
+                return Ok(Attempt::RetryNow { row });
+            }
+        }
+
+        // The write may have been applied (S3). Only its own UUID in the row proves that, because a
+        // later value could have followed another client's write instead.
+        let read_began = Instant::now();
+        let found = self.read_or_repair(retry).await?;
+        if found.timestamp == target {
+            // S1: the second proof of ownership, a serial read of this attempt's UUID and value.
+            self.check_write_times(&found)?;
+            self.confirm_parent(retry.deadline).await?;
+            self.turns.won(read_began.elapsed());
+            return Ok(Attempt::Ours);
+        }
+
+        // S3: the write may still be applied later, so this attempt is never used.
+        if awaits_turn && self.turns.is_slow(read_began.elapsed()) {
+            self.turns.lost(read_began.elapsed());
+        } else if awaits_turn && found.timestamp == old.timestamp {
+            return Ok(Attempt::RetryNow { row: found });
+        }
+        Ok(Attempt::NotOurs { row: found })
+    }
+
+    /// Runs the steps that the `protection` adds after a confirmed write. They may burn the range.
+    pub(super) async fn protect(
+        &self,
+        protection: &Protection<'_>,
+        old: &Row,
+        target: LamportTimestamp,
+        retry: &mut Retry,
+    ) -> Result<Attempt, Error> {
+        let confirmed = Row { timestamp: target, ..*old };
+        let ownership = protection.after_write(old, &confirmed, retry.deadline).await;
+
+        match ownership.inspect_err(|error| self.count_if_unknown(error))? {
+            Ownership::Owned => Ok(Attempt::Ours),
+            Ownership::Burned => {
+                retry.add_doubt("the write was applied, but its range could not be claimed");
+                Ok(Attempt::ReadAgain)
+            }
+        }
+    }
+
+    fn count_if_unknown(&self, error: &Error) {
+        if error.is_unknown() {
+            self.counts.unknown.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
+    /// Retries an idempotent write until the store responds or the deadline passes. Returns the
+    /// outcome of the last attempt.
+    ///
+    /// S3: even after *not applied*, an earlier attempt may have been applied, possibly late.
+    pub(crate) async fn write<'a>(
+        &'a self,
+        retry: &mut Retry,
+        write: impl Fn(&'a Self, Instant) -> StoreFuture<'a, Swapped>,
+    ) -> Result<Swapped, Error> {
+        loop {
+            match write(self, retry.deadline).await {
+                Ok(swapped) => return Ok(swapped),
+                Err(error) => retry.write_failed(error, &self.state)?,
+            }
+            retry.wait(&self.rng, &self.state).await?;
+        }
+    }
+}

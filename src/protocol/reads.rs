@@ -1,0 +1,144 @@
+//! Reads of the row. Each of these builds on the one before it:
+//!
+//! 1. `read_serially` only reads, and retries.
+//! 2. `read_and_complete` may also restore a partial row's other columns, or wait for a skip.
+//! 3. `read_or_repair` also compares the row with the last known one. If it has gone back, the
+//!    client repairs it where ranges are claimed (S30), and otherwise stops the sequence (S4).
+
+use tokio::time::Instant;
+
+use super::protection::Completion;
+use super::turns::is_congestion;
+use super::{Protocol, Retry};
+use crate::error::Error;
+use crate::runtime::boxed;
+use crate::store::{Row, StoreErrorKind, StoreFuture};
+
+impl Protocol {
+    /// Retries a serial read of the row, which competes with the transactions of other clients.
+    async fn read_serially(&self, retry: &mut Retry) -> Result<Option<Row>, Error> {
+        loop {
+            let sent = Instant::now();
+            let error = match self.store.read(self.name(), retry.deadline).await {
+                Ok(found) => {
+                    self.outage.store_responded(&self.state);
+                    return Ok(found);
+                }
+                Err(error) => error,
+            };
+
+            let took = sent.elapsed();
+            if error.kind() == StoreErrorKind::Unknown && is_congestion(took) {
+                retry.slow_down(took);
+            }
+            self.outage.failed(&error, &self.state);
+            retry.read_failed(error, &self.state)?;
+            retry.wait(&self.rng, &self.state).await?;
+        }
+    }
+
+    /// Reads the row, and returns it even if it has gone back. Before that, it may write to
+    /// [complete](Self::complete) a partial row, or wait for a skip that is due.
+    #[boxed]
+    pub(crate) async fn read_and_complete(&self, retry: &mut Retry) -> Result<Option<Row>, Error> {
+        loop {
+            let found = self.read_serially(retry).await?;
+
+            if let Some(row) = found
+                && row.created.is_none()
+                && self.locations.claims()
+                && self.complete(row, retry).await? == Completion::Sent
+            {
+                retry.check(&self.state)?;
+            } else if self.needs_skip(found.as_ref()) {
+                self.await_skip(retry).await?;
+            } else {
+                return self.interpret(found);
+            }
+        }
+    }
+
+    /// Reads the row. If it has gone back, repairs it or stops the sequence.
+    #[boxed]
+    pub(super) async fn read_or_repair(&self, retry: &mut Retry) -> Result<Row, Error> {
+        // Other generators may advance the known row during the read, which is no contradiction.
+        let known = self.state.row();
+        let found = self.read_and_complete(retry).await?;
+        let row = self.check_or_repair(known.as_ref(), found, retry.deadline).await?;
+
+        // Only a change shows a rival: the writer of the first row that is read may be long gone.
+        if known.is_some_and(|known| known.timestamp != row.timestamp) {
+            self.turns.saw(row.timestamp.node, &self.rng);
+        }
+        Ok(row)
+    }
+
+    /// Like [`read_or_repair`](Self::read_or_repair), but a row that this handle has never seen may
+    /// be missing.
+    pub(crate) async fn read_optional(&self, deadline: Instant) -> Result<Option<Row>, Error> {
+        let known = self.state.row();
+        let found = self.read_and_complete(&mut Retry::until(deadline)).await?;
+        if known.is_none() && found.is_none() {
+            return Ok(None);
+        }
+        self.check_or_repair(known.as_ref(), found, deadline).await.map(Some)
+    }
+
+    /// Compares the row that a read has `found` with the one that was `known` when it was sent.
+    async fn check_or_repair(
+        &self,
+        known: Option<&Row>,
+        found: Option<Row>,
+        deadline: Instant,
+    ) -> Result<Row, Error> {
+        if let Some(repaired) = self.repair_if_lost(known, found.as_ref(), deadline).await? {
+            return Ok(repaired);
+        }
+
+        // Another node at the same value normally shows a loss (S4). But that is also how a key
+        // looks if another client repaired it while ranges were claimed.
+        if let Some(known) = known
+            && let Some(found) = found
+            && found.is_key()
+            && found.timestamp.value == known.timestamp.value
+            && self.state.watermarks.was_claimed()
+        {
+            let with_new_node = Row { timestamp: found.timestamp, ..*known };
+            let row = self.state.check_read(Some(&with_new_node), Some(found))?;
+            self.state.continue_from(row);
+            return Ok(row);
+        }
+
+        Ok(self.state.check_read(known, found)?)
+    }
+
+    /// Retries a read until it succeeds or the deadline passes.
+    pub(crate) async fn retry_read<'a, T>(
+        &'a self,
+        retry: &mut Retry,
+        read: impl Fn(&'a Self, Instant) -> StoreFuture<'a, T>,
+    ) -> Result<T, Error> {
+        let deadline = retry.deadline;
+        let response = self.retry_locations(retry, || read(self, deadline)).await?;
+        self.outage.store_responded(&self.state);
+        Ok(response)
+    }
+
+    /// Retries a request to the watermark locations. Unlike in [`retry_read`](Self::retry_read),
+    /// success does not end an outage, because what has failed may not have been contacted.
+    pub(super) async fn retry_locations<'a, T>(
+        &self,
+        retry: &mut Retry,
+        mut request: impl FnMut() -> StoreFuture<'a, T>,
+    ) -> Result<T, Error> {
+        loop {
+            let error = match request().await {
+                Ok(response) => return Ok(response),
+                Err(error) => error,
+            };
+            self.outage.failed(&error, &self.state);
+            retry.read_failed(error, &self.state)?;
+            retry.wait(&self.rng, &self.state).await?;
+        }
+    }
+}
