@@ -4,10 +4,10 @@ use tokio::time::Instant;
 
 use super::{Catalog, inventory};
 use crate::error::Error;
-use crate::evidence::{Declaration, POLL_TIMEOUT, SkipObstacle};
+use crate::evidence::{Declaration, Durability, POLL_TIMEOUT, SkipObstacle};
 use crate::handle::StoreHandle;
 use crate::runtime::{boxed, deadline};
-use crate::store::{Listed, Nodes};
+use crate::store::Listed;
 use crate::values::SequenceName;
 
 /// Reads the store's protection, even if the catalog lacks the settings that it requires.
@@ -25,12 +25,8 @@ pub async fn read_protection(catalog: &Catalog) -> Result<Declaration, Error> {
 /// Returns whether a crash can lose reservations. That is assumed if no node responds.
 #[boxed]
 pub async fn can_lose_reservations(catalog: &Catalog) -> bool {
-    let unknown = Nodes::default();
     let deadline = Instant::now() + catalog.timeout;
-    let Some(poll) = catalog.store.store().nodes(&unknown, deadline) else { return false };
-
-    let responses: Vec<_> = poll.await.all.into_values().flatten().collect();
-    responses.is_empty() || responses.iter().any(|node| !node.sync_period.is_zero())
+    Durability::of(&**catalog.store.store(), deadline).await != Durability::Synced
 }
 
 /// Lists the sequences that would have to skip ahead under `protection` but cannot, by name.

@@ -1,7 +1,8 @@
 //! Holds back the IDs that a skip would not pass, until their reservation is on disk (S33).
 //!
 //! A crash never sets a row back behind a value that is on disk, so the skip passes every ID within
-//! the margin of that value. Clients share such values in the journal.
+//! the margin of that value. A value is on disk once the nodes have kept running for one *sync
+//! time* after it was written. Clients share such values in the journal, as *checkpoints*.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -26,17 +27,27 @@ const RENEWAL_STEP: u64 = MARGIN_IDS / 100;
 /// How many seconds a view may be behind the nodes' clocks, given its age and its rounding.
 const VIEW_AGE: i64 = 4;
 
+/// What a checkpoint proves at the time of a view.
+#[derive(Clone, Copy)]
+pub(super) struct OnDisk {
+    /// The latest value that is on disk.
+    pub(super) value: i64,
+    /// Whether a later value is on its way there.
+    has_pending: bool,
+}
+
 impl Checkpoint {
-    /// Returns the latest value that is on disk, and whether a later one is on its way there.
-    pub(super) fn on_disk(self, view: &View) -> (i64, bool) {
-        let age = u64::try_from(view.time - VIEW_AGE - self.time).unwrap_or(0);
-        // A crash may have lost the pending value, and kept this entry.
+    pub(super) fn on_disk(self, view: &View) -> OnDisk {
+        // A crash since the checkpoint may have lost the pending value, and kept this entry.
         if self.time <= view.disturbed + VIEW_AGE {
-            (self.synced, false)
-        } else if Duration::from_secs(age) >= view.sync_time {
-            (self.pending, false)
+            return OnDisk { value: self.synced, has_pending: false };
+        }
+
+        let age = u64::try_from(view.time - VIEW_AGE - self.time).unwrap_or(0);
+        if Duration::from_secs(age) >= view.sync_time {
+            OnDisk { value: self.pending, has_pending: false }
         } else {
-            (self.synced, self.pending != self.synced)
+            OnDisk { value: self.synced, has_pending: self.pending != self.synced }
         }
     }
 }
@@ -70,7 +81,8 @@ impl SyncProgress {
         }
     }
 
-    /// Returns the latest confirmed value that `view` shows to be on disk, and forgets earlier ones.
+    /// Returns the latest confirmed value that `view` shows to be on disk, and forgets earlier
+    /// ones.
     pub(super) fn latest_on_disk(&mut self, era: Era, view: &View) -> Option<i64> {
         self.pending.retain(|confirmed| confirmed.era == era);
         let latest = self.pending.iter().rposition(|confirmed| view.is_synced(confirmed.time))?;
@@ -96,6 +108,7 @@ impl Guard {
         if self.max_wait().is_zero() {
             return Ok(());
         }
+
         if let Some(checkpoint) = self.read_checkpoint(name, row).await {
             // A skip needs this value to tell a lost range, which this client may just have read,
             // from a restore.
@@ -143,9 +156,9 @@ impl Guard {
         on_wait: &(dyn Fn() + Sync),
     ) -> Result<(), NotOnDisk> {
         let value = row.timestamp.value;
-        let unsynced = |synced| row.definition().ids_between(synced, value);
+        let ids_beyond = |synced| row.definition().ids_between(synced, value);
         let mut synced = self.synced_behind(name, row);
-        if self.max_wait().is_zero() || unsynced(synced) <= RENEWAL_IDS.min(limit) {
+        if self.max_wait().is_zero() || ids_beyond(synced) <= RENEWAL_IDS.min(limit) {
             return Ok(());
         }
 
@@ -153,15 +166,16 @@ impl Guard {
         self.with_progress(name, |progress| progress.add(row.definition(), confirmed));
 
         let end = Instant::now() + self.max_wait();
-        if unsynced(synced) > limit {
+        if ids_beyond(synced) > limit {
             // After a slow write, the view may be too old to judge the checkpoint.
             self.await_view(end).await;
         }
 
+        // A row within the limit still renews the checkpoint once, so later ones need not wait.
         let mut on_wait = Some(on_wait);
         while Instant::now() < end && !self.is_outdated(era) {
             synced = self.renew_checkpoint(name, row, confirmed, synced).await;
-            if unsynced(synced) <= limit {
+            if ids_beyond(synced) <= limit {
                 return Ok(());
             }
             if let Some(on_wait) = on_wait.take() {
@@ -172,8 +186,8 @@ impl Guard {
         Err(NotOnDisk)
     }
 
-    /// Returns the furthest value up to `row` that is on disk, given that `known` is. Tells the other
-    /// clients if their checkpoint lags.
+    /// Returns the furthest value up to `row` that is on disk, given that `known` is. Tells the
+    /// other clients if their checkpoint lags.
     async fn renew_checkpoint(
         &self,
         name: &SequenceName,
@@ -185,22 +199,22 @@ impl Guard {
         let checkpoint = self.read_checkpoint(name, row).await;
         let Some(view) = self.view(confirmed.era) else { return known };
 
-        let (shared, has_pending) = checkpoint.map_or((known, false), |it| it.on_disk(&view));
+        let shared = match checkpoint {
+            Some(checkpoint) => checkpoint.on_disk(&view),
+            None => OnDisk { value: known, has_pending: false },
+        };
         let own = if view.is_synced(confirmed.time) {
             Some(confirmed.value)
         } else {
             self.with_progress(name, |progress| progress.latest_on_disk(confirmed.era, &view))
         };
-        let synced = own
-            .into_iter()
-            .chain([shared])
-            .filter(|value| has_reached(row, *value))
-            .fold(known, |furthest, value| definition.furthest(furthest, value));
+        let synced = furthest_reached(row, known, [own, Some(shared.value)]);
         self.raise_synced(name, row, synced);
 
-        let is_news = definition.ids_between(shared, synced) >= RENEWAL_STEP;
+        // Save only when it helps, since a new pending value must wait for a whole sync time again.
+        let is_news = definition.ids_between(shared.value, synced) >= RENEWAL_STEP;
         let needs_pending =
-            !has_pending && definition.ids_between(synced, confirmed.value) > RENEWAL_IDS;
+            !shared.has_pending && definition.ids_between(synced, confirmed.value) > RENEWAL_IDS;
         if is_news || needs_pending || view.is_synced(confirmed.time) {
             self.save_checkpoint(name, row, synced, &view).await;
         }
@@ -260,9 +274,15 @@ impl Guard {
     }
 }
 
+/// Returns the furthest of `known` and the `candidates` that `row` [has reached](has_reached).
+pub(super) fn furthest_reached(row: &Row, known: i64, candidates: [Option<i64>; 2]) -> i64 {
+    let reached = candidates.into_iter().flatten().filter(|value| has_reached(row, *value));
+    reached.fold(known, |furthest, value| row.definition().furthest(furthest, value))
+}
+
 /// Returns whether `row` is at or beyond `value`. A value further on may be from before a restore,
 /// and then says nothing about the disks.
-pub(super) fn has_reached(row: &Row, value: i64) -> bool {
+fn has_reached(row: &Row, value: i64) -> bool {
     !row.definition().is_beyond(value, row.timestamp.value)
 }
 

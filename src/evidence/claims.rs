@@ -1,10 +1,10 @@
 //! Claims in the watermark store of a store that has declared it (S29).
 //!
 //! A claim's condition tests one watermark: that of the row's *lineage*, which is its identity in
-//! one instance of the store. It cannot exclude a client that uses a recreated sequence or recreated
-//! tables, or an operator who is dropping the sequence. So each of them first writes, and then reads
-//! what the others write. Of two that overlap, at least one therefore sees the other, and a client
-//! that does so burns its range.
+//! one instance of the store. It cannot exclude a client that uses a recreated sequence or
+//! recreated tables, or an operator who is dropping the sequence. So each of them first writes, and
+//! then reads what the others write. Of two that overlap, at least one therefore sees the other,
+//! and a client that does so burns its range.
 
 use std::time::Duration;
 
@@ -202,7 +202,7 @@ impl Locations {
         // A client that lacks the watermark store is refused by the check of its settings.
         let Some(location) = self.independent() else { return Ok(false) };
         let scope = location.scope(&self.identity(deadline).await?, None);
-        Ok(location.read(&scope, name, deadline).await?.iter().any(|it| !it.row.is_key()))
+        Ok(location.read(&scope, name, deadline).await?.iter().any(|found| !found.row.is_key()))
     }
 
     /// Raises only the watermark store to `row`.

@@ -29,6 +29,7 @@ impl Decisions {
     ) -> Result<Self, StoreError> {
         let (drop, margin) =
             try_join(journal.find(Kind::Drop, name), journal.find(Kind::Margin, name)).await?;
+
         // A move drops the sequence, so most sequences need no further read.
         let departure =
             if drop.is_some() { journal.find(Kind::Departure, name).await? } else { None };
@@ -49,8 +50,10 @@ impl Decisions {
             journal.read(Kind::Bounds, name),
         )
         .await?;
+
         // A row in service has arrived, even if a second run of its move has reopened the entry.
-        let arrival = arrival.filter(|it| !it.entry.is_open || row.is_none_or(|row| row.retired));
+        let arrival =
+            arrival.filter(|found| !found.entry.is_open || row.is_none_or(|row| row.retired));
         Ok(Self { arrival, bounds: bounds.filter(|_| decisions.is_complete), ..decisions })
     }
 
@@ -64,15 +67,22 @@ impl Decisions {
         let departure = journal.publish(Kind::Departure, name, self.departure).await;
         let drop = journal.publish(Kind::Drop, name, self.drop).await;
         let arrival = journal.publish(Kind::Arrival, name, self.arrival).await;
-        departure.and(drop).and(arrival).and(journal.publish(Kind::Margin, name, self.margin).await)
+        let margin = journal.publish(Kind::Margin, name, self.margin).await;
+
+        // One failure does not cancel the other writes.
+        departure.and(drop).and(arrival).and(margin)
     }
 
     /// Removes the entries that may come from a clone, which must not affect other clients (S19).
     pub(crate) fn without_clones(self) -> Self {
-        let [drop, departure, margin, arrival] =
-            [self.drop, self.departure, self.margin, self.arrival]
-                .map(|found| found.filter(|found| !found.may_be_from_clone));
-        Self { drop, departure, margin, arrival, ..self }
+        let own = |found: Option<Found>| found.filter(|found| !found.may_be_from_clone);
+        Self {
+            drop: own(self.drop),
+            departure: own(self.departure),
+            margin: own(self.margin),
+            arrival: own(self.arrival),
+            ..self
+        }
     }
 
     /// Returns whether the store lacks an entry that stops the sequence.
@@ -115,9 +125,9 @@ impl Decisions {
     /// Returns whether `seen` is the result of the latest revival, which the dropped `row` has
     /// therefore lost. The entry alone proves nothing, because it is written before the row.
     pub(super) fn is_lost_revival(&self, row: &Row, seen: &Row) -> bool {
-        let identity = self.revival().filter(|_| self.is_complete).map(|entry| entry.tag);
-        row.retired
-            && identity.is_some_and(|it| seen.created == Some(it) && row.created != Some(it))
+        let Some(revival) = self.revival() else { return false };
+        let identity = Some(revival.tag);
+        self.is_complete && row.retired && seen.created == identity && row.created != identity
     }
 
     /// Returns whether the sequence has arrived or returned since the store wrote `entry`.
@@ -165,6 +175,7 @@ impl Decisions {
         self.margin.is_some_and(|found| !found.entry.is_open && !found.is_in_store)
     }
 
+    /// Returns whether the sequence is stopped until a recovery has moved it by a margin.
     pub(crate) fn is_in_doubt(&self) -> bool {
         open(self.margin).is_some()
     }

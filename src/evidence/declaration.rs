@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::future::try_join;
 use tokio::time::Instant;
 
-use super::journal::{Choice, DeclarationEntry, Declarations, Journal, Kind};
+use super::journal::{Choice, DeclarationEntry, Declarations, Found, Journal, Kind};
 use super::locations::Locations;
 use super::removal::shows_removal;
 use crate::error::Suggestion;
@@ -45,21 +45,29 @@ pub(super) struct Declared {
     entry: Option<DeclarationEntry>,
     /// When the client last began to check its settings.
     began: Option<Instant>,
-    /// When the latest successful check began, and what it was for.
-    passed: Option<(Instant, Access)>,
+    /// The latest successful check.
+    passed: Option<Check>,
     /// What was declared at that check.
     accepted: Option<Choice>,
     /// Whether the watermark store had been removed when it last failed. Only hints use this.
     pub(super) has_seen_removal: bool,
 }
 
+/// One check of a client's settings against the declaration.
+#[derive(Clone, Copy, Debug)]
+struct Check {
+    began: Instant,
+    access: Access,
+}
+
 impl Declared {
-    /// Returns whether the caller must check. One caller does so early, so that others need not wait.
+    /// Returns whether the caller must check. One caller does so early, so that others need not
+    /// wait.
     fn begin_check(&mut self, access: Access, interval: Duration) -> bool {
-        let is_valid = self
-            .passed
-            .is_some_and(|(at, checked)| at.elapsed() < DECLARATION_LIFETIME && checked >= access);
-        let is_due = !is_valid || self.began.is_none_or(|at| at.elapsed() >= interval);
+        let is_valid = self.passed.is_some_and(|check| {
+            check.began.elapsed() < DECLARATION_LIFETIME && check.access >= access
+        });
+        let is_due = !is_valid || self.began.is_none_or(|began| began.elapsed() >= interval);
         if is_due {
             self.began = Some(Instant::now());
         }
@@ -80,14 +88,28 @@ impl Declared {
         Ok(self.entry)
     }
 
+    /// Ends a `check` that has found the settings to agree with `entry`. Fails if that is
+    /// suspended.
+    fn pass(&mut self, check: Check, entry: DeclarationEntry) -> Result<(), StoreError> {
+        if entry.is_suspended {
+            return Err(self.fail(suspended(), None));
+        }
+        self.passed = Some(check);
+        self.accepted = Some(entry.choice);
+        Ok(())
+    }
+
     /// Ends a check with `error`. If only a later declaration has made the settings wrong, callers
     /// may retry, because a restarted client can serve them.
     fn fail(&mut self, error: StoreError, required: Option<DeclarationEntry>) -> StoreError {
         self.expire();
-        let is_outdated = self
-            .accepted
-            .zip(required)
-            .is_some_and(|(old, it)| it.is_suspended || it.choice != old);
+
+        let is_outdated = match (self.accepted, required) {
+            (Some(accepted), Some(required)) => {
+                required.is_suspended || required.choice != accepted
+            }
+            _ => false,
+        };
         if !is_outdated || error.is_transient() {
             return error;
         }
@@ -117,7 +139,7 @@ impl Locations {
 
     /// Returns the locations of the other spellings of the watermark store's URL.
     pub(super) fn other_spellings(&self) -> &[String] {
-        self.independent().map_or(&[], |it| it.store.other_spellings())
+        self.independent().map_or(&[], |location| location.store.other_spellings())
     }
 
     /// Returns whether ranges must be claimed in the watermark store (S29).
@@ -140,15 +162,16 @@ impl<'a> Journal<'a> {
         self.check_every(DECLARATION_LIFETIME * 3 / 4, Access::Reserve)
     }
 
+    /// Checks the settings, unless a check is still valid and one has begun within `interval`.
     #[boxed]
     async fn check_every(&'a self, interval: Duration, access: Access) -> Result<(), StoreError> {
         let Locations { assumed, declared, .. } = self.locations;
         if assumed.is_some() {
+            // This is the operator who is changing the declaration.
             return Ok(());
         }
 
         let began = Instant::now();
-        let name = &Kind::Protection.name();
         if self.locations.has_new_server() {
             lock(declared).expire();
         }
@@ -156,10 +179,13 @@ impl<'a> Journal<'a> {
             return Ok(());
         }
 
-        // Without a declaration, only clients that start later need the registered store.
-        let checked = lock(declared).passed.map(|(_, checked)| checked);
-        let access = checked.map_or(access, |checked| checked.max(access));
-        let is_first = checked != Some(access);
+        // This check replaces the previous one, so it must cover at least the same access.
+        let previous_access = lock(declared).passed.map(|check| check.access);
+        let access = previous_access.map_or(access, |previous| previous.max(access));
+
+        // Unlike a declaration, a registration binds only the clients that start after it.
+        let is_first = previous_access != Some(access);
+        let name = &Kind::Registration.name();
         let registration =
             async { if is_first { self.find(Kind::Registration, name).await } else { Ok(None) } };
         let read = try_join(self.read_declarations(), registration);
@@ -167,56 +193,73 @@ impl<'a> Journal<'a> {
 
         self.stop_if_removal_is_lost(found).await?;
         let entry = lock(declared).remember(found)?;
-        let claimed = entry.filter(|entry| entry.choice.is_independent());
-        let registered = registration.map(|it| it.entry).filter(|entry| entry.is_open);
-        if let Some(required) = claimed.or(registered.map(DeclarationEntry::decode)) {
-            let checked = if claimed.is_some_and(|it| !it.is_suspended) {
-                self.check_server(&required.choice, access).await
-            } else {
-                self.check_registered(&required.choice, access).await
-            };
-            checked.map_err(|error| lock(declared).fail(error, claimed))?;
-        }
+        self.check_watermark_store(entry, registration, access).await?;
 
         if access == Access::Reserve {
-            // A running client does not read the registration again, but sees the claims end.
-            let has_claimed = lock(declared).accepted.is_some_and(Choice::is_independent);
-            let now_skips = has_claimed && entry.is_some_and(|it| it.choice.is_skip());
-            if claimed.is_none() && (now_skips || registration.as_ref().is_some_and(shows_removal))
-            {
-                self.warn_of_removal();
-            }
-
-            // Only the store's own entry shows that the registration has ended here, not in a clone.
-            let registration = registration.filter(|it| it.entry.is_open || it.is_in_store);
-            // This client is protected even if it cannot write every location.
-            drop(self.publish(Kind::Registration, name, registration).await);
-            match entry {
-                // The suspension may be that of a clone, which must not reach the original.
-                Some(entry) if entry.is_suspended => {
-                    drop(
-                        self.write_unless_later(self.locations.own(), entry.time - 1, entry).await,
-                    );
-                }
-                Some(entry) if found.common_time < Some(entry.time) => {
-                    drop(self.write_declaration(entry).await);
-                }
-                _ => {}
-            }
+            self.warn_if_removed(entry.unwrap_or_default().choice, registration);
+            self.copy_to_locations(entry, found.common_time, registration).await;
         }
-
-        let entry = entry.unwrap_or_default();
-        let mut declared = lock(declared);
-        if entry.is_suspended {
-            return Err(declared.fail(suspended(), None));
-        }
-        declared.passed = Some((began, access));
-        declared.accepted = Some(entry.choice);
-        Ok(())
+        lock(declared).pass(Check { began, access }, entry.unwrap_or_default())
     }
 
-    /// S34: stops every sequence if a restore has undone a removal, because neither database has the
-    /// IDs that were issued since. Only then may the store learn of the removal again.
+    /// Fails unless this client uses the declared watermark store, or else the registered one.
+    async fn check_watermark_store(
+        self,
+        entry: Option<DeclarationEntry>,
+        registration: Option<Found>,
+        access: Access,
+    ) -> Result<(), StoreError> {
+        let declared = entry.filter(|entry| entry.choice.is_independent());
+        let checked = match (declared, registration) {
+            (Some(entry), _) if entry.is_suspended => {
+                self.check_registered(&entry.choice, access).await
+            }
+            (Some(entry), _) => self.check_server(&entry.choice, access).await,
+            (None, Some(found)) if found.entry.is_open => {
+                let registered = DeclarationEntry::decode(found.entry);
+                self.check_registered(&registered.choice, access).await
+            }
+            (None, _) => Ok(()),
+        };
+        checked.map_err(|error| lock(&self.locations.declared).fail(error, declared))
+    }
+
+    /// Warns if the store has given up the watermark store that this client still uses.
+    fn warn_if_removed(self, declared: Choice, registration: Option<Found>) {
+        // A running client does not read the registration again, but sees the claims end.
+        let has_claimed =
+            lock(&self.locations.declared).accepted.is_some_and(Choice::is_independent);
+        let have_claims_ended = has_claimed && declared.is_skip();
+        let is_unregistered = registration.as_ref().is_some_and(shows_removal);
+
+        if !declared.is_independent() && (have_claims_ended || is_unregistered) {
+            self.warn_of_removal();
+        }
+    }
+
+    /// Copies the declaration and the registration to the locations that lack them. Failures are
+    /// ignored, because this client is protected even if it cannot write every location.
+    async fn copy_to_locations(
+        self,
+        entry: Option<DeclarationEntry>,
+        common_time: Option<i64>,
+        registration: Option<Found>,
+    ) {
+        // Only the store's own entry shows that the registration has ended here, not in a clone.
+        let registration = registration.filter(|found| found.entry.is_open || found.is_in_store);
+        drop(self.publish(Kind::Registration, &Kind::Registration.name(), registration).await);
+
+        let Some(entry) = entry else { return };
+        if entry.is_suspended {
+            // The suspension may be that of a clone, which must not reach the original.
+            drop(self.write_unless_later(self.locations.own(), entry.time - 1, entry).await);
+        } else if common_time < Some(entry.time) {
+            drop(self.write_declaration(entry).await);
+        }
+    }
+
+    /// S34: stops every sequence if a restore has undone a removal, because neither database has
+    /// the IDs that were issued since. Only then may the store learn of the removal again.
     pub(crate) async fn stop_if_removal_is_lost(
         self,
         found: Declarations,
@@ -224,10 +267,12 @@ impl<'a> Journal<'a> {
         let remembered = lock(&self.locations.declared).entry;
         let lost = |found| Declarations { remembered, ..found }.lost_removal();
         let Some(removal) = lost(found) else { return Ok(()) };
+
         // The store may have been read before the removal began.
         if lost(self.read_declarations().await?).is_none() {
             return Ok(());
         }
+
         for name in &self.locations.list_shared(self.deadline).await? {
             self.stop(name).await?;
         }

@@ -1,7 +1,11 @@
 //! Keeps reservations away from ranges that the cluster may have lost in a crash (S24, S25).
 //!
-//! `watch.rs` polls the nodes. A reservation asks the guard for the current era, and automatic recovery
-//! asks it for the losses and reports the sequences that it has dealt with.
+//! `watch.rs` polls the nodes, and `restarts.rs` decides which restarts may have lost writes. Each
+//! such loss begins a new [`Era`]. A reservation is [admitted](Guard::admit) in one era, and counts
+//! only if that [is still current](Guard::is_current) at its end. Automatic recovery asks for the
+//! [losses](Guard::losses), and [releases](Guard::release) each sequence that it has dealt with.
+//!
+//! `protocol/protection/skip.rs` explains why this prevents duplicates.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,7 +19,7 @@ use uuid::Uuid;
 use super::checkpoint::SyncProgress;
 use super::declaration::refused;
 use super::restarts::Restarts;
-use super::{Declaration, Locations};
+use super::{Declaration, Durability, Locations};
 use crate::error::Suggestion;
 use crate::runtime::{self, Clock, TIMEOUT, lock};
 use crate::store::{NodeStatus, Nodes, StoreError, StoreErrorKind};
@@ -72,7 +76,7 @@ impl Losses {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Era(u64);
 
-/// A conclusive view of the nodes.
+/// A poll to which enough nodes have responded to rule out an unnoticed loss.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct View {
     /// When it was requested, on the client's clock.
@@ -133,6 +137,13 @@ struct State {
     wanted: BTreeMap<SequenceName, u64>,
 }
 
+impl State {
+    /// Returns whether all sequences have been dealt with since the latest loss.
+    fn is_settled(&self) -> bool {
+        self.settled == Some(self.losses)
+    }
+}
+
 impl Guard {
     pub(crate) fn new(clock: Arc<dyn Clock>, locations: Arc<Locations>) -> Self {
         Self {
@@ -168,7 +179,8 @@ impl Guard {
         matches!(self.locations.declaration(), Declaration::Skip { .. }) && self.has_nodes()
     }
 
-    /// Returns whether this handle skips after a crash, although S33 does not limit what one can lose.
+    /// Returns whether this handle skips after a crash, although no wait for the disk limits what
+    /// one can lose (S33).
     pub(crate) fn skips_without_waiting(&self) -> bool {
         self.skips() && !self.is_declared()
     }
@@ -182,17 +194,17 @@ impl Guard {
         (method != Method::Skip || self.has_nodes()).then_some(method)
     }
 
-    /// Warns once, in the background, if the cluster can lose writes and nothing protects the handle.
+    /// Warns once, in the background, if the cluster can lose writes and nothing protects the
+    /// handle.
     pub(crate) fn warn_if_unprotected(&self) {
         let is_protected = self.method().is_some() || self.locations.independent().is_some();
         if is_protected || !self.has_nodes() || self.was_assessed.swap(true, Ordering::Relaxed) {
             return;
         }
+
         let store = self.locations.store.clone();
         runtime::spawn(async move {
-            let unknown = Nodes::default();
-            let Some(poll) = store.nodes(&unknown, Instant::now() + TIMEOUT) else { return };
-            if poll.await.all.values().flatten().any(|node| !node.sync_period.is_zero()) {
+            if Durability::of(&*store, Instant::now() + TIMEOUT).await == Durability::Periodic {
                 tracing::warn!(
                     location = store.location(),
                     hint = "choose a protection for the store; see docs/guarantee.md",
@@ -204,7 +216,9 @@ impl Guard {
 
     /// Returns the method that automatic recovery must run now.
     pub(crate) fn due_method(&self) -> Option<Method> {
-        self.method().filter(|_| self.is_declared() || Arc::strong_count(&self.followers) > 1)
+        let method = self.method()?;
+        let has_followers = Arc::strong_count(&self.followers) > 1;
+        (self.is_declared() || has_followers).then_some(method)
     }
 
     /// Returns whether reservations need a view of the nodes.
@@ -229,7 +243,7 @@ impl Guard {
         while self.watches() {
             let changed = self.changes.notified();
             let is_pending =
-                self.demand_view(&lock(&self.state)).is_err_and(|it| it.is_transient());
+                self.demand_view(&lock(&self.state)).is_err_and(|error| error.is_transient());
             if !is_pending || timeout_at(end, changed).await.is_err() {
                 return;
             }
@@ -244,11 +258,14 @@ impl Guard {
         }
         let state = lock(&self.state);
         self.demand_view(&state)?;
-        let is_settled = state.settled == Some(state.losses);
+
+        let is_settled = state.is_settled();
         let is_released = name.is_some_and(|name| state.released.contains(name));
         if state.method == Some(Method::Skip) && !is_settled && !is_released {
             drop(state);
-            name.inspect(|name| self.want(name));
+            if let Some(name) = name {
+                self.want(name);
+            }
             return Err(waiting("the cluster may have lost writes, and is being recovered"));
         }
         Ok(Some(state.era))
@@ -273,6 +290,7 @@ impl Guard {
         if !self.skips() {
             return self.admit(None);
         }
+
         let needs_consent =
             self.locations.declaration() == Declaration::Skip { allows_keys: false };
         if needs_consent && !self.demand_view(&lock(&self.state))?.sync_time.is_zero() {
@@ -288,12 +306,17 @@ impl Guard {
         Ok(None)
     }
 
-    /// S24: returns whether no loss has overlapped an attempt, or fails until that is known.
+    /// Returns whether `era` still lasts. Fails while no recent view can rule out a loss (S24).
     pub(crate) fn is_current(&self, era: Era) -> Result<bool, StoreError> {
         let state = lock(&self.state);
-        if state.era == era { self.demand_view(&state).map(|_| true) } else { Ok(false) }
+        if state.era != era {
+            return Ok(false);
+        }
+        self.demand_view(&state)?;
+        Ok(true)
     }
 
+    /// Returns whether `era` is already known to have ended.
     pub(crate) fn is_outdated(&self, era: Era) -> bool {
         lock(&self.state).era != era
     }
@@ -312,11 +335,14 @@ impl Guard {
     }
 
     fn check_view(&self, state: &State) -> Result<View, StoreError> {
+        if let Some(refusal) = &state.refusal {
+            return Err(refusal.clone());
+        }
+
         let is_recent =
-            |view: &View| self.clock.elapsed().saturating_sub(view.requested) < MIN_RESTART;
-        match (&state.refusal, state.view.filter(is_recent)) {
-            (Some(refusal), _) => Err(refusal.clone()),
-            (None, Some(view)) if state.method == self.method() => Ok(view),
+            |view: View| self.clock.elapsed().saturating_sub(view.requested) < MIN_RESTART;
+        match state.view {
+            Some(view) if is_recent(view) && state.method == self.method() => Ok(view),
             _ => Err(waiting("too few nodes respond to tell whether the cluster has crashed")),
         }
     }
@@ -333,11 +359,12 @@ impl Guard {
 
     /// Returns how long a reservation may wait for the disk, in addition to its timeout (S33).
     pub(crate) fn max_wait(&self) -> Duration {
-        let may_wait =
-            self.is_declared() && lock(&self.state).view.is_none_or(|it| !it.sync_time.is_zero());
+        let may_wait = self.is_declared()
+            && lock(&self.state).view.is_none_or(|view| !view.sync_time.is_zero());
         if may_wait { self.sync_timeout() } else { Duration::ZERO }
     }
 
+    /// Returns a value of the sequence that is known to be on disk.
     pub(crate) fn synced(&self, name: &SequenceName) -> Option<i64> {
         lock(&self.state).synced.get(name)?.synced
     }
@@ -369,7 +396,7 @@ impl Guard {
     /// idle client cannot rule that out shortly before its next one.
     pub(crate) fn may_skip_soon(&self) -> bool {
         let state = lock(&self.state);
-        self.skips() && (state.settled != Some(state.losses) || self.check_view(&state).is_err())
+        self.skips() && (!state.is_settled() || self.check_view(&state).is_err())
     }
 
     pub(super) fn skips(&self) -> bool {
@@ -388,8 +415,8 @@ impl Guard {
         self.changes.notify_waiters();
     }
 
-    /// Adds a view of the nodes that was `requested` at that time. Nodes that are new to this client
-    /// are compared with their `recorded` start times.
+    /// Adds a view of the nodes that was `requested` at that time. Nodes that are new to this
+    /// client are compared with their `recorded` start times.
     pub(super) fn observe(
         &self,
         nodes: &Nodes,
@@ -399,8 +426,8 @@ impl Guard {
         let mut state = lock(&self.state);
         state.refusal = None;
         for (id, status) in recorded {
-            // A restarted watcher reads the journal again. By then, another client may have recorded
-            // a restart that this one has yet to count as a loss.
+            // A restarted watcher reads the journal again. By then, another client may have
+            // recorded a restart that this one has yet to count as a loss.
             state.restarts.known.entry(id).or_insert(status);
         }
 
@@ -411,6 +438,7 @@ impl Guard {
             state.era.0 += 1;
             state.released.clear();
         }
+
         if finding.is_conclusive {
             let known = || state.restarts.known.values();
             let period = known().map(|node| node.sync_period).max().unwrap_or_default();
@@ -432,9 +460,12 @@ impl Guard {
     pub(crate) fn losses(&self) -> Option<Losses> {
         let state = lock(&self.state);
         // S34: a change of protection fails after a new loss, and leaves it to the old protection.
-        if self.locations.assumed.is_some() && state.settled.is_some_and(|it| it != state.losses) {
+        let is_changing_protection = self.locations.assumed.is_some();
+        let has_new_loss = state.settled.is_some() && !state.is_settled();
+        if is_changing_protection && has_new_loss {
             return None;
         }
+
         let is_known = if self.watches() {
             self.check_view(&state).is_ok()
         } else {
@@ -454,7 +485,7 @@ impl Guard {
 
     pub(crate) fn is_released(&self, name: &SequenceName) -> bool {
         let state = lock(&self.state);
-        state.settled == Some(state.losses) || state.released.contains(name)
+        state.is_settled() || state.released.contains(name)
     }
 
     /// Lets reservations of these sequences continue after `losses`. Returns `false`, and does

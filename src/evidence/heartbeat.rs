@@ -1,4 +1,5 @@
-//! The requests of a heartbeat, which show whether both databases accept writes and keep them (S31).
+//! The requests of a heartbeat, which show whether both databases accept writes and keep them
+//! (S31).
 
 use futures_util::future::try_join3;
 use uuid::Uuid;
@@ -32,13 +33,16 @@ impl<'a> Journal<'a> {
     ) -> Result<(Heartbeat, bool), StoreError> {
         let Self { locations, deadline, .. } = self;
         let entry = self.close(Kind::Heartbeat, name, Uuid::nil()).await?;
+
         let is_kept = async {
             let Some(previous) = &previous else { return Ok(false) };
             self.has_kept(Kind::Heartbeat, &previous.name, previous.entry).await
         };
-        let epochs = try_join_all(locations.all.iter().map(|it| it.store.epoch(deadline)));
+        let epochs =
+            try_join_all(locations.all.iter().map(|location| location.store.epoch(deadline)));
         let (is_kept, mut epochs, ()) = try_join3(is_kept, epochs, self.renew_server()).await?;
         epochs.push(lock(&locations.server_in_use).takeovers);
+
         let is_intact = is_kept && previous.is_some_and(|previous| previous.epochs == epochs);
         Ok((Heartbeat { name: name.clone(), entry, epochs }, is_intact))
     }
@@ -99,7 +103,7 @@ impl<'a> Journal<'a> {
     ) -> Result<Option<Entry>, StoreError> {
         let Some((location, scope)) = self.heartbeats_in(from).await? else { return Ok(None) };
         let stored = location.read(&scope, name, self.deadline).await?;
-        Ok(stored.iter().map(|it| Entry::decode(Kind::Heartbeat, it)).max())
+        Ok(stored.iter().map(|stored| Entry::decode(Kind::Heartbeat, stored)).max())
     }
 
     /// Writes an entry to one database.
@@ -119,7 +123,7 @@ impl<'a> Journal<'a> {
         kind: WatermarkKind,
     ) -> Result<Option<(&'a Location, String)>, StoreError> {
         let scope = Kind::Heartbeat.scope(kind, &self.locations.identity(self.deadline).await?);
-        let location = self.locations.all.iter().find(|it| it.origin.kind == kind);
+        let location = self.locations.all.iter().find(|location| location.origin.kind == kind);
         Ok(location.map(AsRef::as_ref).zip(scope))
     }
 }

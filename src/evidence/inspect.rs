@@ -34,6 +34,7 @@ impl Locations {
             location.check_exists(deadline).await?;
             location.store.read_watermarks(&location.scope(identity, None), name, deadline).await
         });
+
         let mut report = WatermarkReport { instance: identity.instance, ..Default::default() };
         for (location, read) in self.all.iter().zip(join_all(reads).await) {
             match read {
@@ -41,6 +42,7 @@ impl Locations {
                 Err(error) => report.failures.push(location.failure(error)),
             }
         }
+
         self.check_complete(&report.failures, deadline).await?;
         report.is_claimed = self.claims();
         Ok(report)
@@ -56,9 +58,10 @@ impl Locations {
         let identity = self.identity_of(state, deadline).await?;
         let location = self.independent().ok_or_else(wrong_store)?;
         let scope = location.scope(&identity, state.parent_name());
+
         let found = location.read(&scope, &state.name, deadline).await?.into_iter();
-        let own = found.filter(|it| it.instance == identity.instance);
-        Ok(own.max_by_key(DurableWatermark::position).map(|it| it.row))
+        let own = found.filter(|watermark| watermark.instance == identity.instance);
+        Ok(own.max_by_key(DurableWatermark::position).map(|watermark| watermark.row))
     }
 
     /// Lists the sequences that have a watermark.
@@ -71,13 +74,16 @@ impl Locations {
             location.check_exists(deadline).await?;
             location.store.list_watermarks(&location.scope(identity, None), deadline).await
         });
-        let (mut names, mut failures) = (BTreeSet::new(), Vec::new());
+
+        let mut names = BTreeSet::new();
+        let mut failures = Vec::new();
         for (location, list) in self.all.iter().zip(join_all(lists).await) {
             match list {
                 Ok(listed) => names.extend(listed),
                 Err(error) => failures.push(location.failure(error)),
             }
         }
+
         self.check_complete(&failures, deadline).await?;
         Ok((names, failures))
     }
@@ -87,7 +93,8 @@ impl Locations {
         &self,
         deadline: Instant,
     ) -> Result<BTreeSet<SequenceName>, StoreError> {
-        let (identity, mut names) = (&self.identity(deadline).await?, BTreeSet::new());
+        let identity = &self.identity(deadline).await?;
+        let mut names = BTreeSet::new();
         for location in self.own().into_iter().chain(self.independent()) {
             let scope = location.scope(identity, None);
             names.extend(location.store.list_watermarks(&scope, deadline).await?);
@@ -127,13 +134,14 @@ impl Locations {
         deadline: Instant,
     ) -> Result<(), StoreError> {
         for WatermarkFailure { origin, error } in failures {
-            let location = self.all.iter().find(|location| location.origin == origin);
-            if let Some(optional) =
-                location.filter(|_| !origin.is_required && !error.is_transient())
-                && matches!(optional.store.exists(deadline).await, Ok(false))
+            if !origin.is_required
+                && !error.is_transient()
+                && let Some(location) = self.all.iter().find(|location| location.origin == origin)
+                && matches!(location.store.exists(deadline).await, Ok(false))
             {
                 continue;
             }
+
             let kind = error.kind();
             return Err(error.context(kind, &format!("cannot read {origin}")));
         }

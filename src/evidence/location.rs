@@ -201,6 +201,7 @@ impl Location {
         if !self.origin.is_required || self.store.exists(deadline).await? {
             return Ok(());
         }
+
         let location = &*self.origin.location;
         let hint = if Path::new(location).is_absolute() {
             format!(
@@ -221,7 +222,8 @@ impl Location {
         resume_at: &Mutex<Option<Instant>>,
         request: impl Future<Output = Result<T, StoreError>>,
     ) -> Result<T, StoreError> {
-        if *lock(resume_at) > Some(Instant::now()) {
+        let is_paused = *lock(resume_at) > Some(Instant::now());
+        if is_paused {
             return Ok(T::default());
         }
         request.await.or_else(|error| self.tolerate(error, verb, resume_at).map(|()| T::default()))
@@ -234,10 +236,11 @@ impl Location {
         verb: &str,
         resume_at: &Mutex<Option<Instant>>,
     ) -> Result<(), StoreError> {
-        // S16: the sequence's row is gone too.
+        // The sequence's row is in the same file, so this error must stop the sequence (S16).
         if self.is_own() && error.kind() == StoreErrorKind::Gone {
             return Err(error);
         }
+
         let error = self.attributed(error);
         let context = format!("cannot {verb} {}", self.origin);
         if error.is_transient() {
@@ -247,6 +250,7 @@ impl Location {
             // Other kinds would be mistaken for damage to the sequence's row.
             return Err(error.context(StoreErrorKind::Refused, &context));
         }
+
         *lock(resume_at) = Some(Instant::now() + PAUSE_AFTER_REJECTION);
         if self.is_first_warning() {
             let hint = error.hint().unwrap_or_default();

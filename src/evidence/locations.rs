@@ -51,6 +51,7 @@ pub(crate) struct Locations {
     identity: Mutex<Option<StoreIdentity>>,
     pub(super) declared: Mutex<Declared>,
     pub(super) server_in_use: Mutex<ServerInUse>,
+    /// Replaces the store's declaration, for the operator who is changing it (S34).
     pub(super) assumed: Option<Declaration>,
     last_raised: Mutex<Option<SequenceName>>,
     /// The sequences and keys with a scheduled background write.
@@ -89,7 +90,10 @@ impl Locations {
     }
 
     pub(super) fn independent(&self) -> Option<&Location> {
-        self.all.iter().map(AsRef::as_ref).find(|it| it.origin.kind == WatermarkKind::Independent)
+        self.all
+            .iter()
+            .map(AsRef::as_ref)
+            .find(|location| location.origin.kind == WatermarkKind::Independent)
     }
 
     /// Returns whether `location` is a cluster's own table or the watermark store.
@@ -98,11 +102,11 @@ impl Locations {
     }
 
     fn is_independent(&self, location: &Location) -> bool {
-        self.independent().is_some_and(|it| it.origin == location.origin)
+        self.independent().is_some_and(|independent| independent.origin == location.origin)
     }
 
     pub(crate) fn independent_store(&self) -> Option<&dyn WatermarkStore> {
-        self.independent().map(|it| &*it.store)
+        self.independent().map(|location| &*location.store)
     }
 
     pub(crate) fn origins(&self) -> Vec<WatermarkOrigin> {
@@ -197,52 +201,69 @@ impl Locations {
         deadline: Instant,
     ) -> Result<WatermarkReport, StoreError> {
         let (identity, instances) = &self.instances_of(state, deadline).await?;
-        let parent = state.parent_name();
-        // A sequence has one scope for all instances, and a key has one for each.
-        let scopes = if parent.is_some() { &instances.related[..] } else { &[identity.instance] };
-        let read = async |location: &Location| {
-            let mut watermarks = Vec::new();
-            for instance in scopes {
-                let scope = location.scope(&identity.with_instance(*instance), parent);
-                watermarks.extend(location.read(&scope, &state.name, deadline).await?);
-            }
-            Ok::<_, StoreError>(watermarks)
-        };
-        let reads = self.all.iter().map(|location| async {
-            if urgency == Urgency::Claimed && self.is_remote(location) {
-                return Ok(Vec::new());
-            }
-            if location.upkeep() != Upkeep::Coalesced {
-                return read(location).await;
-            }
-            if urgency == Urgency::Reservation && self.claims() {
-                // S29: this table only follows the watermark store.
-                return Ok(Vec::new());
-            }
-            if urgency == Urgency::Reservation
-                && let Some(watermarks) = state.recent_read()
-            {
-                return Ok(watermarks);
-            }
-            let sent = Instant::now();
-            let watermarks = read(location).await?;
-            state.set_last_read(sent, watermarks.clone());
-            Ok(watermarks)
+
+        let reads = self.all.iter().map(|location| {
+            self.read_location(location, state, identity, instances, urgency, deadline)
         });
-        let (instance, ancestors) = (identity.instance, instances.ancestors.clone());
-        let mut report = WatermarkReport { instance, ancestors, ..Default::default() };
         let journal = self.journal(deadline);
-        let check = match urgency {
+        let settings = match urgency {
             Urgency::Immediate => journal.check_settings(Access::Read),
             Urgency::Reservation | Urgency::Claimed => journal.confirm_settings(),
         };
-        let (checked, reads) = join(check, join_all(reads)).await;
-        checked?;
-        report.is_claimed = self.claims();
+        let (settings, reads) = join(settings, join_all(reads)).await;
+        settings?;
+
+        let mut report = WatermarkReport {
+            instance: identity.instance,
+            ancestors: instances.ancestors.clone(),
+            is_claimed: self.claims(),
+            ..Default::default()
+        };
         for (location, read) in self.all.iter().zip(reads) {
             report.found.extend(location.found(read?));
         }
         Ok(report)
+    }
+
+    /// Reads one location, unless `urgency` allows omitting it or sharing a recent read.
+    async fn read_location(
+        &self,
+        location: &Location,
+        state: &WatermarkState,
+        identity: &StoreIdentity,
+        instances: &Instances,
+        urgency: Urgency,
+        deadline: Instant,
+    ) -> Result<Vec<DurableWatermark>, StoreError> {
+        if urgency == Urgency::Claimed && self.is_remote(location) {
+            return Ok(Vec::new());
+        }
+        let is_coalesced = location.upkeep() == Upkeep::Coalesced;
+        if urgency == Urgency::Reservation && is_coalesced {
+            if self.claims() {
+                // This table is raised after the watermark store, so it would add nothing (S29).
+                return Ok(Vec::new());
+            }
+            if let Some(watermarks) = state.recent_read() {
+                return Ok(watermarks);
+            }
+        }
+
+        // A sequence has one scope for all instances, and a key has one for each.
+        let parent = state.parent_name();
+        let to_read = if parent.is_some() { &instances.related[..] } else { &[identity.instance] };
+
+        let sent = Instant::now();
+        let mut watermarks = Vec::new();
+        for instance in to_read {
+            let scope = location.scope(&identity.with_instance(*instance), parent);
+            watermarks.extend(location.read(&scope, &state.name, deadline).await?);
+        }
+
+        if is_coalesced {
+            state.set_last_read(sent, watermarks.clone());
+        }
+        Ok(watermarks)
     }
 
     /// Returns the store instance for a sequence that is being opened or created with `row`.
@@ -258,7 +279,9 @@ impl Locations {
         let known = self.identity(deadline).await?.instance;
         let mut watermarks = report.found.iter().map(|found| found.watermark);
         let is_current = match row {
-            Some(row) => watermarks.any(|w| (w.instance, w.row.created) == (known, row.created)),
+            Some(row) => {
+                watermarks.any(|seen| seen.instance == known && seen.row.created == row.created)
+            }
             None => report.found.is_empty(),
         };
         Ok(if is_current { known } else { self.read_identity(deadline).await?.instance })
@@ -288,7 +311,9 @@ impl Locations {
         let mut keys =
             Vec::from_iter(parent.last_key().map(|key| RecentKey { key, may_be_clone: false }));
 
-        for location in self.all.iter().filter(|at| at.origin.kind == WatermarkKind::Host) {
+        for location in
+            self.all.iter().filter(|location| location.origin.kind == WatermarkKind::Host)
+        {
             for instance in &instances.related {
                 let may_be_clone = instances.may_be_clone(*instance);
                 let scope = location.scope(&identity.with_instance(*instance), Some(&parent.name));
@@ -315,29 +340,30 @@ impl Locations {
         deadline: Instant,
     ) -> Result<(), StoreError> {
         let identity = &self.identity_of(state, deadline).await?;
-        let (name, watermark) = (&state.name, DurableWatermark::new(*row, identity.instance));
+        let name = &state.name;
+        let watermark = DurableWatermark::new(*row, identity.instance);
         *lock(&self.last_raised) = Some(state.parent_name().unwrap_or(name).clone());
+
+        // With claims, the watermark store goes first, so that a watermark that is ahead of it
+        // proves a loss there (S30).
         let is_claimed = urgency == Urgency::Claimed;
-        let is_ordered = is_claimed || self.claims();
-        if is_ordered && !is_claimed {
-            // S30: a watermark that is ahead of the watermark store must prove a loss there.
+        let independent_goes_first = is_claimed || self.claims();
+        if independent_goes_first && !is_claimed {
             self.raise_independent(state, row, parent_row, deadline).await?;
         }
-        let is_done = |it: &Location| is_ordered && self.is_independent(it);
+
         // One failure does not cancel the other writes.
-        let writes =
-            join_all(self.all.iter().filter(|it| !is_done(it)).map(|location| async move {
-                match (urgency == Urgency::Immediate, location.upkeep()) {
-                    (false, Upkeep::Transactional) => Ok(()),
-                    (false, Upkeep::Coalesced) if self.defer(state, watermark, is_claimed) => {
-                        Ok(())
-                    }
-                    _ => {
-                        let scope = location.scope(identity, state.parent_name());
-                        location.raise(&scope, name, watermark, deadline).await
-                    }
-                }
-            }));
+        let is_raised =
+            |location: &Location| independent_goes_first && self.is_independent(location);
+        let remaining = self.all.iter().filter(|location| !is_raised(location));
+        let writes = join_all(remaining.map(|location| async move {
+            if self.omit_or_defer(location, state, watermark, urgency) {
+                return Ok(());
+            }
+            let scope = location.scope(identity, state.parent_name());
+            location.raise(&scope, name, watermark, deadline).await
+        }));
+
         let Some(parent) = &state.parent else { return writes.await.into_iter().collect() };
         parent.set_last_key(KeyWatermark { name: name.clone(), watermark });
         let (own, parent) =
@@ -354,8 +380,11 @@ impl Locations {
         row: Option<Row>,
         deadline: Instant,
     ) -> Result<(), StoreError> {
-        let is_raised = parent.is_raised();
-        let Some(row) = row.filter(|_| !is_raised) else { return Ok(()) };
+        if parent.is_raised() {
+            return Ok(());
+        }
+        let Some(row) = row else { return Ok(()) };
+
         let watermark = DurableWatermark::new(row, identity.instance);
         self.raise_everywhere(identity, None, &parent.name, watermark, deadline).await?;
         parent.set_raised();
@@ -377,30 +406,47 @@ impl Locations {
         join_all(writes).await.into_iter().collect()
     }
 
-    /// Schedules a background write. Returns `false` if the caller must write the watermark itself.
-    fn defer(
+    /// Returns whether the caller need not write `watermark` to `location`, because the row's
+    /// transaction has done so or a background write will.
+    fn omit_or_defer(
         self: &Arc<Self>,
+        location: &Location,
         state: &Arc<WatermarkState>,
         watermark: DurableWatermark,
-        is_claimed: bool,
+        urgency: Urgency,
     ) -> bool {
-        let due = match state.plan_write(watermark, is_claimed) {
-            WriteTime::Now => return false,
-            WriteTime::Scheduled => return true,
-            WriteTime::At(due) => due,
-        };
-        let (locations, state) = (self.clone(), state.clone());
+        if urgency == Urgency::Immediate {
+            return false;
+        }
+        match location.upkeep() {
+            Upkeep::Immediate => false,
+            Upkeep::Transactional => true,
+            Upkeep::Coalesced => match state.plan_write(watermark, urgency) {
+                WriteTime::Now => false,
+                WriteTime::Scheduled => true,
+                WriteTime::At(due) => {
+                    self.schedule_write(state.clone(), due);
+                    true
+                }
+            },
+        }
+    }
+
+    /// Writes the deferred watermarks of `state` in the background, once they are `due`.
+    fn schedule_write(self: &Arc<Self>, state: Arc<WatermarkState>, due: Instant) {
         lock(&self.scheduled).push(state.clone());
+
+        let locations = self.clone();
         runtime::spawn(async move {
             sleep_until(due).await;
             // After a failure, the next reservation or flush covers the watermark.
             drop(locations.write_deferred(&state, Instant::now() + TIMEOUT).await);
+
             let mut scheduled = lock(&locations.scheduled);
             if let Some(index) = scheduled.iter().position(|other| Arc::ptr_eq(other, &state)) {
                 scheduled.swap_remove(index);
             }
         });
-        true
     }
 
     /// Writes the watermarks that are waiting for a background write.

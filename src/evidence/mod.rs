@@ -4,11 +4,21 @@
 //! other decisions beside them (S27). `verdict.rs` compares a row with both, and `repair.rs` plans
 //! its repair (S30). `guard.rs` knows whether the cluster may have lost writes that neither shows
 //! (S24).
+//!
+//! These terms recur:
+//!
+//! - A *watermark* is a copy of a confirmed row. A row that is behind one has lost writes.
+//! - A *location* keeps watermarks: a table in the store itself, a directory on the client's host,
+//!   or the *watermark store*, a second database that identifiers call `independent`.
+//! - A *scope* separates the watermarks of different stores within a location.
+//! - An *instance* is one creation of a store's tables. A restore into new tables and a clone are
+//!   both new instances with the old rows, so evidence from another instance may be a clone's.
 
 mod checkpoint;
 mod claims;
 mod decisions;
 mod declaration;
+mod durability;
 mod guard;
 mod heartbeat;
 mod inspect;
@@ -38,6 +48,7 @@ pub(crate) use self::claims::{CLAIM_WAIT, Ownership};
 pub(crate) use self::decisions::Decisions;
 pub use self::declaration::Declaration;
 pub(crate) use self::declaration::{Access, DECLARATION_LIFETIME, disputed, refused};
+pub(crate) use self::durability::Durability;
 pub(crate) use self::guard::{
     Era, Guard, Losses, MIN_RESTART, Method, POLL_INTERVAL, POLL_TIMEOUT, TICK,
 };

@@ -67,7 +67,8 @@ impl WatermarkOptions {
 
     /// Makes the locations on this host optional.
     pub(crate) fn with_optional_hosts(mut self) -> Self {
-        for location in self.locations.iter_mut().filter(|at| at.origin.kind == WatermarkKind::Host)
+        for location in
+            self.locations.iter_mut().filter(|location| location.origin.kind == WatermarkKind::Host)
         {
             *location = Arc::new(Location::optional(WatermarkKind::Host, location.store.clone()));
         }
@@ -80,8 +81,11 @@ impl WatermarkOptions {
     }
 
     pub(crate) fn replace_independent(mut self, location: Option<Arc<dyn WatermarkStore>>) -> Self {
-        self.locations.retain(|it| it.origin.kind != WatermarkKind::Independent);
-        location.into_iter().fold(self, Self::independent)
+        self.locations.retain(|location| location.origin.kind != WatermarkKind::Independent);
+        match location {
+            Some(location) => self.independent(location),
+            None => self,
+        }
     }
 
     fn with(mut self, location: Location) -> Self {

@@ -22,8 +22,9 @@ impl Locations {
         &self,
         deadline: Instant,
     ) -> Result<BTreeSet<SequenceName>, StoreError> {
-        let (identity, mut names) = (self.identity(deadline).await?, BTreeSet::new());
-        for host in self.all.iter().filter(|it| it.origin.kind == WatermarkKind::Host) {
+        let identity = self.identity(deadline).await?;
+        let mut names = BTreeSet::new();
+        for host in self.all.iter().filter(|location| location.origin.kind == WatermarkKind::Host) {
             let listed = host.store.list_watermarks(&host.scope(&identity, None), deadline).await;
             names.extend(listed.unwrap_or_default());
         }
@@ -41,22 +42,30 @@ impl Locations {
     ) -> Result<Vec<(SequenceName, Row)>, StoreError> {
         let (identity, instances) = self.instances_of(sequence, deadline).await?;
         let location = self.independent().ok_or_else(wrong_store)?;
+
         let names: Vec<_> = rows.iter().map(|(name, _)| name).collect();
-        let parent = Some(&sequence.name).filter(|name| !names.contains(name));
-        let scope = |it: &_| location.scope(&identity.with_instance(*it), parent);
-        let mut rows: BTreeMap<_, _> = rows.iter().cloned().collect();
-        for scope in instances.related.iter().map(scope).collect::<BTreeSet<_>>() {
+        let are_keys = !names.contains(&&sequence.name);
+        let parent = are_keys.then_some(&sequence.name);
+        let scopes: BTreeSet<_> = instances
+            .related
+            .iter()
+            .map(|instance| location.scope(&identity.with_instance(*instance), parent))
+            .collect();
+
+        let mut unrecorded: BTreeMap<_, _> = rows.iter().cloned().collect();
+        for scope in scopes {
             for (name, found) in location.read_many(&scope, &names, deadline).await? {
-                // S31: a drop is kept by instance, which later tables find only by its watermark.
+                // A dropped row needs a watermark of this very instance. Its drop is recorded under
+                // the instance, which recreated tables can find only through that watermark (S31).
                 let is_recorded = |row: &Row| {
                     found.has_reached(row) && (!row.retired || found.instance == identity.instance)
                 };
-                if rows.get(&name).is_some_and(is_recorded) {
-                    rows.remove(&name);
+                if unrecorded.get(&name).is_some_and(is_recorded) {
+                    unrecorded.remove(&name);
                 }
             }
         }
-        Ok(rows.into_iter().collect())
+        Ok(unrecorded.into_iter().collect())
     }
 
     /// Raises the watermark store to `rows`. With a `parent_row`, they are one
@@ -72,6 +81,7 @@ impl Locations {
         let identity = self.identity_of(sequence, deadline).await?;
         // Keys are found through the watermark of their parent row.
         self.raise_parent(&identity, sequence, parent_row, deadline).await?;
+
         let location = self.independent().ok_or_else(wrong_store)?;
         let scope = location.scope(&identity, parent_row.map(|_| &sequence.name));
         let watermark = |row: &Row| DurableWatermark::new(*row, identity.instance);

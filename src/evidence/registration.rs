@@ -15,6 +15,14 @@ use crate::store::StoreError;
 use crate::store::watermark::crc;
 use crate::values::SequenceName;
 
+/// The scope of a registration, as far as it allows this client to continue.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum RegisteredScope {
+    /// The client's watermark store has none.
+    Missing,
+    Own,
+}
+
 impl<'a> Journal<'a> {
     /// Fails unless this client has the watermark store and the scope of `registration`. The
     /// first client that reserves registers its scope.
@@ -26,15 +34,18 @@ impl<'a> Journal<'a> {
     ) -> Result<(), StoreError> {
         let name = &name_of(registration.tag());
         // Only the registered store has the entry of the scope.
-        if self.check_scope(name).await? {
+        if self.check_scope(name).await? == RegisteredScope::Own {
             return Ok(());
         }
+
+        // A database without the tag is either another one, or the right one after a loss.
         if self.read(Kind::Registered, name).await?.is_none() {
-            let url = self.locations.independent().map(|it| &it.origin.location);
+            let url = self.locations.independent().map(|independent| &independent.origin.location);
             let is_lost = url.is_some_and(|url| self.locations.is_declared_at(url))
                 && self.read_url(registration).await?.is_at_declared_location();
             return Err(if is_lost { lost_store() } else { wrong_store() });
         }
+
         if access == Access::Reserve {
             // All clients write the same time, so the first entry stays.
             let scope = Entry { tag: self.scope_tag().await?, ..Entry::default() };
@@ -49,27 +60,27 @@ impl<'a> Journal<'a> {
     pub(crate) async fn register_with_scope(self, tag: Uuid) -> Result<(), StoreError> {
         // The next reservation checks the outcome, even if this call fails.
         lock(&self.locations.declared).expire();
-        if self
-            .read(Kind::Registration, &Kind::Registration.name())
-            .await?
-            .is_none_or(|it| !it.is_open)
-        {
+
+        let registration = self.read(Kind::Registration, &Kind::Registration.name()).await?;
+        if registration.is_none_or(|entry| !entry.is_open) {
             // In this order, an interruption cannot lock out the clients.
             self.open(Kind::Registered, &name_of(tag), tag).await?;
             self.open(Kind::Registration, &Kind::Registration.name(), tag).await?;
         }
+
         lock(&self.locations.declared).expire();
         self.check_settings(Access::Reserve).await
     }
 
-    /// Returns whether `registration` has a scope, and fails if it is not this client's.
-    async fn check_scope(self, registration: &SequenceName) -> Result<bool, StoreError> {
+    /// Fails if `registration` has another scope than this client's.
+    async fn check_scope(self, registration: &SequenceName) -> Result<RegisteredScope, StoreError> {
         let Some(scope) = self.read(Kind::Scope, registration).await? else {
-            return Ok(false);
+            return Ok(RegisteredScope::Missing);
         };
         if scope.tag == self.scope_tag().await? {
-            return Ok(true);
+            return Ok(RegisteredScope::Own);
         }
+
         let message = format!(
             "the store's other clients use another watermark scope than `{}`, so a crash could \
              cause duplicates",

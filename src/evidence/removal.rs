@@ -45,7 +45,8 @@ impl Journal<'_> {
             return read.await;
         }
 
-        // A host that is switched off uses up the deadline, so look for the removal in the meantime.
+        // A host that is switched off uses up the deadline, so look for the removal in the
+        // meantime.
         let look_early = async {
             sleep(SLOW_READ).await;
             self.look_for_removal().await;

@@ -1,8 +1,8 @@
 //! Plans the repair of a row that has lost writes (S30). Performs no I/O.
 //!
-//! [`Repair`] derives from the evidence what a row must show, and [`RepairWrite`] chooses the writes that
-//! lead there. Clients, servers and `lseq init` take the result as it is. `lseq recover` adds the
-//! operator's evidence and a margin.
+//! [`Repair`] derives from the evidence what a row must show, and [`RepairWrite`] chooses the
+//! writes that lead there. Clients, servers and `lseq init` take the result as it is. `lseq
+//! recover` adds the operator's evidence and a margin.
 
 use uuid::Uuid;
 
@@ -27,7 +27,9 @@ impl Repair<'_> {
             return Self { row: Some(row), seen: self.seen.clone(), ..*self }
                 .goal(creation, attempt);
         }
-        let (lost, definition) = (self.lost(), self.definition()?);
+
+        let lost = self.lost();
+        let definition = self.definition()?;
         let base = self.row.or(lost)?;
         let mut goal = Row {
             timestamp: lost.unwrap_or(base).timestamp,
@@ -45,12 +47,13 @@ impl Repair<'_> {
     /// Returns the sequence's definition, including any widening that the row has lost.
     pub(crate) fn definition(&self) -> Option<Definition> {
         let base = self.row.or(self.lost())?;
+
         // Only the same sequence can prove a widening. Adjacent IDs may belong to another one.
         let is_same = |seen: &Row| {
             let is_furthest = self.row.is_none() && seen.timestamp.value == base.timestamp.value;
             is_furthest || (seen.created.is_some() && seen.created == base.created)
         };
-        let same = self.seen.iter().map(|it| it.row).filter(is_same);
+        let same = self.seen.iter().map(|seen| seen.row).filter(is_same);
         let seen = same.filter_map(|row| row.definition);
         Some(self.decisions.widen(seen.fold(base.definition(), Definition::or_wider)))
     }
@@ -58,7 +61,8 @@ impl Repair<'_> {
     /// Returns the row with the identity of a revival that it has lost, if there is one.
     pub(crate) fn revived(&self) -> Option<Row> {
         let row = self.row?;
-        let seen = self.seen.iter().find(|it| self.decisions.is_lost_revival(&row, &it.row))?.row;
+        let seen =
+            self.seen.iter().find(|seen| self.decisions.is_lost_revival(&row, &seen.row))?.row;
         // The revival has also removed any mark from a parent row.
         let to = if seen.is_per_key() { seen.timestamp } else { row.timestamp };
         Some(row.changed(Change::Revive { to, created: seen.created? }))
@@ -66,24 +70,30 @@ impl Repair<'_> {
 
     /// Returns the furthest state that the row has lost. Of equal ones, the first counts.
     fn lost(&self) -> Option<Row> {
-        let ahead = self.seen.iter().filter(|it| it.contradicts(self.row.as_ref()));
-        ahead.rev().max_by_key(|it| it.position()).map(|it| it.row)
+        let ahead = self.seen.iter().filter(|seen| seen.contradicts(self.row.as_ref()));
+        ahead.rev().max_by_key(|seen| seen.position()).map(|seen| seen.row)
     }
 
     /// Returns the timestamp that takes the place of a `lost` one. A row in service needs a new
     /// node, and only keys are compared by value alone (S17), so other sequences skip one ID.
     fn timestamp_after(&self, lost: &Row, attempt: Uuid) -> LamportTimestamp {
         let LamportTimestamp { value, node } = lost.timestamp;
+        if lost.is_key() {
+            return LamportTimestamp::new(value, attempt);
+        }
+
         // The target of a move continues from the final value, so that must stay as it was.
         let is_final = lost.retired
             && self.row.is_none_or(|row| row.timestamp.value != value)
-            && !self.seen.iter().any(|it| it.contradicts(Some(lost)));
+            && !self.seen.iter().any(|seen| seen.contradicts(Some(lost)));
+        let is_unused = node.is_nil();
+        if is_final || is_unused {
+            return lost.timestamp;
+        }
+
         match lost.definition().ids_after(value, 1) {
-            _ if lost.is_key() => LamportTimestamp::new(value, attempt),
-            Some(next) if !node.is_nil() && !is_final => {
-                LamportTimestamp::new(next.first(), attempt)
-            }
-            _ => lost.timestamp,
+            Some(next) => LamportTimestamp::new(next.first(), attempt),
+            None => lost.timestamp,
         }
     }
 }
@@ -107,13 +117,16 @@ impl RepairWrite {
     /// Returns the next write that brings `row` and its `creation` record to `goal`. It never moves
     /// a row backward or narrows its bounds, and only a revival changes its identity.
     pub(crate) fn toward(goal: Row, row: Option<Row>, creation: Option<Uuid>) -> Option<Self> {
-        if let Some((row, created)) = row.zip(goal.created)
+        if let Some(row) = row
+            && let Some(created) = goal.created
             && row.retired
             && !goal.retired
         {
             return Some(Self::Change(row, Change::Revive { to: goal.timestamp, created }));
         }
-        // S6: an operator's revival replaces the creation record before the dropped row.
+
+        // The creation record must name the row's identity. That of a dropped row is left alone,
+        // because an operator's revival replaces the record before the row (S6).
         let may_be_reviving = creation.is_some() && row.is_some_and(|row| row.retired);
         if let Some(created) = row.and_then(|row| row.created).or(goal.created)
             && creation != Some(created)
@@ -121,14 +134,17 @@ impl RepairWrite {
         {
             return Some(Self::Creation { created, replaces: creation });
         }
+
         let Some(row) = row.filter(|row| !row.is_absent_key()) else {
             return (!goal.is_absent_key()).then_some(Self::Insert(goal));
         };
+
         let definition = row.definition().or_wider(goal.definition());
-        // S22: a key has the bounds of its parent row.
+        // A key takes its bounds from its parent row, so it needs no widening of its own (S22).
         if definition != row.definition() && !row.is_key() {
             return Some(Self::Change(row, Change::Widen { definition }));
         }
+
         let is_behind = definition.is_beyond(goal.timestamp.value, row.timestamp.value);
         is_behind.then_some(Self::Change(row, Change::Move { to: goal.timestamp }))
     }

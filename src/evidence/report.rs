@@ -92,7 +92,8 @@ pub struct WatermarkReport {
     pub failures: Vec<WatermarkFailure>,
     /// The current [instance](crate::store::StoreIdentity::instance) of the store.
     pub instance: Uuid,
-    /// Earlier instances that the store's own watermarks show, and which it therefore descends from.
+    /// Earlier instances that the store's own watermarks show, and which it therefore descends
+    /// from.
     pub(super) ancestors: Vec<Uuid>,
     /// Whether ranges are claimed, so that everything in the watermark store applies (S29).
     pub(super) is_claimed: bool,
@@ -150,7 +151,8 @@ impl WatermarkReport {
         let wanted = DurableWatermark::new(*row, self.instance);
         self.found.iter().any(|FoundWatermark { origin: at, watermark }| {
             at == origin
-                && (watermark.instance, watermark.row.created) == (self.instance, row.created)
+                && watermark.instance == self.instance
+                && watermark.row.created == row.created
                 && watermark.position() >= wanted.position()
         })
     }
@@ -158,16 +160,20 @@ impl WatermarkReport {
     /// Returns the current instance, and those that share an identity with `row` or with each
     /// other. A recovery gives a sequence a new identity, so the link may be indirect.
     fn related_instances(&self, row: Option<&Row>) -> Vec<Uuid> {
+        // Where ranges are claimed, everything in the watermark store applies.
         let claimed = self
             .found
             .iter()
-            .filter(|it| self.is_claimed && it.origin.kind == WatermarkKind::Independent);
+            .filter(|found| self.is_claimed && found.origin.kind == WatermarkKind::Independent);
         let mut instances: Vec<_> =
-            claimed.map(|it| it.watermark.instance).chain([self.instance]).collect();
+            claimed.map(|found| found.watermark.instance).chain([self.instance]).collect();
         let mut identities = Vec::from_iter(row.and_then(|row| row.created));
+
+        // Each watermark links an instance to an identity. Follow the links until none adds either.
         loop {
-            let known = (instances.len(), identities.len());
-            for DurableWatermark { row, instance } in self.found.iter().map(|f| &f.watermark) {
+            let count_before = instances.len() + identities.len();
+            for found in &self.found {
+                let DurableWatermark { row, instance } = &found.watermark;
                 let Some(identity) = row.created else { continue };
                 match (instances.contains(instance), identities.contains(&identity)) {
                     (true, false) => identities.push(identity),
@@ -175,7 +181,7 @@ impl WatermarkReport {
                     _ => {}
                 }
             }
-            if known == (instances.len(), identities.len()) {
+            if instances.len() + identities.len() == count_before {
                 return instances;
             }
         }

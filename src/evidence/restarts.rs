@@ -45,26 +45,37 @@ impl Restarts {
         let is_silent = |id: &Uuid| nodes.all.get(id).is_some_and(Option::is_none);
         self.presumed_down.retain(is_silent);
         let silent: Vec<_> = nodes.all.keys().copied().filter(is_silent).collect();
-        // Silent nodes may have crashed and already be serving other coordinators again.
-        let hide_loss = self.may_lose()
-            && silent.iter().filter(|id| !self.presumed_down.contains(id)).any(|id| {
-                nodes.replicas < 2 || silent.iter().any(|other| nodes.share_rows(*id, *other))
-            });
+        let may_hide_loss = self.may_hide_loss(nodes, &silent);
+
         let Some(latest) = nodes.all.values().flatten().map(|node| node.seen).max() else {
+            // No node responds, so it may be this client that is cut off.
             self.partial_since = None;
-            return Finding { loss, is_conclusive: !self.known.is_empty() && !hide_loss };
+            return Finding { loss, is_conclusive: !self.known.is_empty() && !may_hide_loss };
         };
-        if !hide_loss {
+        if !may_hide_loss {
             self.partial_since = None;
             return Finding { loss, is_conclusive: true };
         }
-        if now.saturating_sub(*self.partial_since.get_or_insert(now)) < MAX_SILENCE {
+
+        // Wait for the silent nodes for a while, and then assume the worst.
+        let silent_since = *self.partial_since.get_or_insert(now);
+        if now.saturating_sub(silent_since) < MAX_SILENCE {
             return Finding { loss, is_conclusive: false };
         }
-        (self.presumed_down, self.partial_since) = (silent, None);
+        self.presumed_down = silent;
+        self.partial_since = None;
         Finding { loss: Some(latest), is_conclusive: true }
     }
 
+    /// Returns whether the `silent` nodes could have caused a loss that has not been counted. They
+    /// may have crashed, and already be serving other coordinators again.
+    fn may_hide_loss(&self, nodes: &Nodes, silent: &[Uuid]) -> bool {
+        let has_silent_partner = |id: Uuid| silent.iter().any(|other| nodes.share_rows(id, *other));
+        let mut uncounted = silent.iter().filter(|id| !self.presumed_down.contains(id));
+        self.may_lose() && uncounted.any(|id| nodes.replicas < 2 || has_silent_partner(*id))
+    }
+
+    /// Returns whether any node acknowledges writes before they are on disk.
     fn may_lose(&self) -> bool {
         self.known.values().any(|node| !node.sync_period.is_zero())
     }
@@ -74,20 +85,28 @@ impl Restarts {
     fn find_overlap(&mut self, nodes: &Nodes) -> Option<i64> {
         let responses = nodes.all.iter().filter_map(|(id, status)| Some((*id, (*status)?)));
         let mut responses: Vec<_> = responses.collect();
+
+        // Take the nodes that kept running first, and then the restarts in order, so that each
+        // restart is judged by the nodes that were up before it.
         let is_unchanged =
             |id: &Uuid, started| self.known.get(id).is_some_and(|old| old.started == started);
         responses.sort_by_key(|(id, new)| (!is_unchanged(id, new.started), new.started));
+
         let mut overlap = None;
         for (id, new) in responses {
             let old = self.known.insert(id, new);
-            // Of nodes that are seen for the first time, none counts against another.
-            let was_up =
-                |other| self.known.get(other).map_or(old.is_none(), |it| it.seen > new.started);
-            let mut others = nodes.all.keys().filter(|other| nodes.share_rows(id, **other));
+            if old.is_some_and(|old| old.started == new.started) {
+                continue;
+            }
+
+            let was_up = |other: &Uuid| match self.known.get(other) {
+                Some(status) => status.seen > new.started,
+                // Of nodes that are seen for the first time, none counts against another.
+                None => old.is_none(),
+            };
+            let mut partners = nodes.all.keys().filter(|other| nodes.share_rows(id, **other));
             let was_alone = nodes.replicas < 2 && old.is_some();
-            if old.is_none_or(|old| old.started != new.started)
-                && (was_alone || !others.all(was_up))
-            {
+            if was_alone || !partners.all(was_up) {
                 overlap = Some(new.started);
             }
         }

@@ -1,13 +1,13 @@
 //! Shares the margin between the clients of a sequence (S33).
 //!
 //! Once a row is a whole margin beyond the value that is on disk, every client that reserves must
-//! wait for the disks. The *room* is the number of IDs left until then. Blocks and ranges leave some
-//! of it to the other clients.
+//! wait for the disks. The *room* is the number of IDs left until then. Blocks and ranges leave
+//! some of it to the other clients.
 //!
-//! Everything here is an estimate that affects only who waits. Uniqueness depends on the check after
-//! each write, in `checkpoint.rs`.
+//! Everything here is an estimate that affects only who waits. Uniqueness depends on the check
+//! after each write, in `checkpoint.rs`.
 
-use super::checkpoint::{MARGIN_IDS, NotOnDisk, has_reached};
+use super::checkpoint::{MARGIN_IDS, NotOnDisk, furthest_reached};
 use super::guard::{Era, Guard};
 use crate::runtime::boxed;
 use crate::store::Row;
@@ -52,8 +52,8 @@ impl Room {
 }
 
 impl Guard {
-    /// Returns the room beyond `row`, or `None` if no reservation in this store waits for the disks.
-    /// `shared` is a result of [`read_synced`](Self::read_synced).
+    /// Returns the room beyond `row`, or `None` if no reservation in this store waits for the
+    /// disks. `shared` is a result of [`read_synced`](Self::read_synced).
     pub(crate) fn room(&self, name: &SequenceName, row: &Row, shared: Option<i64>) -> Option<Room> {
         if self.max_wait().is_zero() || row.is_key() {
             return None;
@@ -62,15 +62,9 @@ impl Guard {
         let own = self.latest_view().and_then(|(era, view)| {
             self.with_progress(name, |progress| progress.latest_on_disk(era, &view))
         });
-        let definition = row.definition();
-        let synced = own
-            .into_iter()
-            .chain(shared)
-            .filter(|value| has_reached(row, *value))
-            .fold(self.synced_behind(name, row), |furthest, value| {
-                definition.furthest(furthest, value)
-            });
-        Some(Room(MARGIN_IDS.saturating_sub(definition.ids_between(synced, row.timestamp.value))))
+        let synced = furthest_reached(row, self.synced_behind(name, row), [own, shared]);
+        let unsynced_ids = row.definition().ids_between(synced, row.timestamp.value);
+        Some(Room(MARGIN_IDS.saturating_sub(unsynced_ids)))
     }
 
     /// Reads the value that other clients know to be on disk. Without it, everything that they have
@@ -82,8 +76,7 @@ impl Guard {
         }
         let checkpoint = self.read_checkpoint(name, row).await?;
         let (_, view) = self.latest_view()?;
-        let (synced, _) = checkpoint.on_disk(&view);
-        Some(synced)
+        Some(checkpoint.on_disk(&view).value)
     }
 
     /// Waits until the disks have left the `needed` room beyond the confirmed `row`, which takes at

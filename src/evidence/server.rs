@@ -1,8 +1,8 @@
 //! Makes all clients use the same server for the declared watermark store (S35).
 //!
-//! An old primary, a writable replica and a copy all hold the registration, so their contents cannot
-//! tell them apart. The store therefore records which server is in use, and heartbeats renew that
-//! entry. Another server takes over only after a failover.
+//! An old primary, a writable replica and a copy all hold the registration, so their contents
+//! cannot tell them apart. The store therefore records which server is in use, and heartbeats renew
+//! that entry. Another server takes over only after a failover.
 
 use std::time::Duration;
 
@@ -41,7 +41,7 @@ pub(super) struct ServerInUse {
 
 /// What a client does about the store's entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Step {
+enum Action {
     Continue,
     /// No server is recorded yet.
     Record,
@@ -69,19 +69,20 @@ impl ServerInUse {
     }
 
     /// Decides for a client that reaches `server`.
-    fn step(&self, server: Uuid, is_known_url: bool) -> Step {
-        let Some((entry, since)) = self.seen else { return Step::Record };
+    fn decide(&self, server: Uuid, is_known_url: bool) -> Action {
+        let Some((entry, since)) = self.seen else { return Action::Record };
         // A wrong clock can only hasten a takeover, which the other clients then obey.
         let has_expired = entry.age().max(since.elapsed()) >= EXPIRE_AFTER;
         let has_seen_failover = self.accepted == Some(entry.tag);
+
         if entry.tag == server {
-            Step::Continue
+            Action::Continue
         } else if !is_known_url && self.accepted.is_none() {
-            Step::Refuse
+            Action::Refuse
         } else if has_expired || has_seen_failover {
-            Step::TakeOver
+            Action::TakeOver
         } else {
-            Step::Wait
+            Action::Wait
         }
     }
 }
@@ -100,8 +101,11 @@ impl Locations {
 
     /// Fails if the last check has shown that a reservation must wait for other clients.
     pub(super) fn check_server_is_free(&self) -> Result<(), StoreError> {
-        match self.server().map(|server| lock(&self.server_in_use).step(server, true)) {
-            Some(Step::Wait) => Err(other_server_in_use()),
+        let Some(server) = self.server() else { return Ok(()) };
+        // That check has already refused an unknown URL.
+        let is_known_url = true;
+        match lock(&self.server_in_use).decide(server, is_known_url) {
+            Action::Wait => Err(other_server_in_use()),
             _ => Ok(()),
         }
     }
@@ -118,34 +122,28 @@ impl<'a> Journal<'a> {
     ) -> Result<(), StoreError> {
         let locations = self.locations;
         let name = &server_name(*choice);
-        let has_recorded_url = {
-            let in_use = lock(&locations.server_in_use);
-            in_use.has_recorded_url && in_use.choice == *choice
-        };
-        let read_url = async {
-            if has_recorded_url { Ok(None) } else { self.read_url(choice).await.map(Some) }
-        };
         let ((), entry, url) = try_join3(
             self.check_registered(choice, access),
             self.read_heartbeat(WatermarkKind::Store, name),
-            read_url,
+            self.read_unrecorded_url(choice),
         )
         .await?;
 
         let Some(server) = locations.server() else { return Ok(()) };
         let is_known_url = url.as_ref().is_none_or(UrlRecord::is_known);
-        let step = {
+        let action = {
             let mut in_use = lock(&locations.server_in_use);
             in_use.observe(*choice, entry);
-            in_use.step(server, is_known_url)
+            in_use.decide(server, is_known_url)
         };
-        match step {
-            Step::Refuse => return Err(unknown_url()),
-            Step::Continue => {}
+
+        match action {
+            Action::Refuse => return Err(unknown_url()),
+            Action::Continue => {}
             _ if access == Access::Read => return Ok(()),
-            Step::Wait => return Err(other_server_in_use()),
-            Step::Record => self.record_server(*choice, server, Entry::time_after(None)).await?,
-            Step::TakeOver => {
+            Action::Wait => return Err(other_server_in_use()),
+            Action::Record => self.record_server(*choice, server, Entry::time_after(None)).await?,
+            Action::TakeOver => {
                 let time = Entry::time_after(entry).saturating_add(TAKEOVER_LEAD);
                 self.record_server(*choice, server, time).await?;
                 lock(&locations.server_in_use).takeovers += 1;
@@ -154,15 +152,33 @@ impl<'a> Journal<'a> {
         }
 
         if let Some(url) = url {
-            match self.write_url(&url).await {
-                Ok(()) => lock(&locations.server_in_use).has_recorded_url = true,
-                // A client that only reads may lack the privilege to write.
-                Err(_) if access == Access::Read => {}
-                Err(error) => return Err(error),
-            }
+            self.record_url(&url, access).await?;
         }
         if access == Access::Reserve {
             lock(&locations.server_in_use).accepted = Some(server);
+        }
+        Ok(())
+    }
+
+    /// Reads what the store knows of this client's URL, unless that is known to be recorded.
+    async fn read_unrecorded_url(
+        self,
+        choice: &'a Choice,
+    ) -> Result<Option<UrlRecord>, StoreError> {
+        let is_recorded = {
+            let in_use = lock(&self.locations.server_in_use);
+            in_use.has_recorded_url && in_use.choice == *choice
+        };
+        if is_recorded { Ok(None) } else { self.read_url(choice).await.map(Some) }
+    }
+
+    /// Records that this client's URL leads to the server in use, so that it may follow a failover.
+    async fn record_url(self, url: &UrlRecord, access: Access) -> Result<(), StoreError> {
+        match self.write_url(url).await {
+            Ok(()) => lock(&self.locations.server_in_use).has_recorded_url = true,
+            // A client that only reads may lack the privilege to write.
+            Err(_) if access == Access::Read => {}
+            Err(error) => return Err(error),
         }
         Ok(())
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::report::WatermarkReport;
-use super::{Decisions, Instances};
+use super::{Decisions, Instances, Urgency};
 use crate::runtime::lock;
 use crate::store::{DurableWatermark, Row};
 use crate::values::{LamportTimestamp, SequenceName};
@@ -103,12 +103,14 @@ impl WatermarkState {
 
     /// Returns the decisions that were read last, however long ago.
     pub(crate) fn last_decisions(&self) -> Option<Decisions> {
-        lock(&self.inner).decisions.as_ref().map(|it| it.1)
+        lock(&self.inner).decisions.as_deref().map(|(_, decisions)| *decisions)
     }
 
     /// Notes that a read which was `sent` at that time has found no reason to replace them.
     pub(crate) fn renew_decisions(&self, sent: Instant) {
-        lock(&self.inner).decisions.iter_mut().for_each(|it| it.0 = sent);
+        if let Some((last_sent, _)) = lock(&self.inner).decisions.as_deref_mut() {
+            *last_sent = sent;
+        }
     }
 
     pub(crate) fn set_decisions(&self, sent: Instant, decisions: &Decisions) {
@@ -118,7 +120,8 @@ impl WatermarkState {
     /// Notes that the watermark store has reached `row`, and that no rival was seen.
     pub(crate) fn set_claimed(&self, row: &Row) {
         let mut inner = lock(&self.inner);
-        (inner.claimed, inner.was_claimed) = (Some(row.timestamp), true);
+        inner.claimed = Some(row.timestamp);
+        inner.was_claimed = true;
     }
 
     /// Returns whether any row was [noted](Self::set_claimed).
@@ -137,11 +140,12 @@ impl WatermarkState {
     }
 
     /// Decides when to write `watermark`. Defers it if it is claimed, or after a recent write.
-    pub(super) fn plan_write(&self, watermark: DurableWatermark, is_claimed: bool) -> WriteTime {
-        let (now, mut inner) = (Instant::now(), lock(&self.inner));
+    pub(super) fn plan_write(&self, watermark: DurableWatermark, urgency: Urgency) -> WriteTime {
+        let now = Instant::now();
+        let mut inner = lock(&self.inner);
         let time = match inner.last_write {
             Some(last) if last > now => WriteTime::Scheduled,
-            _ if is_claimed => WriteTime::At(now + CLAIMED_WRITE_DELAY),
+            _ if urgency == Urgency::Claimed => WriteTime::At(now + CLAIMED_WRITE_DELAY),
             Some(last) if now < last + COALESCING_INTERVAL => {
                 WriteTime::At(last + COALESCING_INTERVAL)
             }
@@ -150,6 +154,7 @@ impl WatermarkState {
                 return WriteTime::Now;
             }
         };
+
         if let WriteTime::At(due) = time {
             inner.last_write = Some(due);
         }
@@ -186,7 +191,8 @@ impl WatermarkState {
     /// Records the instances of a sequence, and whether every location has its watermark.
     pub(super) fn attribute(&self, instances: Instances, is_raised: bool) {
         let mut inner = lock(&self.inner);
-        (inner.instances, inner.is_raised) = (Some(Box::new(instances)), is_raised);
+        inner.instances = Some(Box::new(instances));
+        inner.is_raised = is_raised;
     }
 
     /// Returns whether every location is known to have the watermark of this parent row.
@@ -210,7 +216,8 @@ impl WatermarkState {
     /// Returns the state with which a recovered sequence resumes.
     pub(crate) fn successor(&self) -> Arc<Self> {
         let Inner { instances, last_key, .. } = &*lock(&self.inner);
-        let (instances, last_key) = (instances.clone(), last_key.clone());
+        let instances = instances.clone();
+        let last_key = last_key.clone();
         let inner = Mutex::new(Inner { instances, last_key, ..Inner::default() });
         Arc::new(Self { name: self.name.clone(), parent: None, inner })
     }

@@ -13,11 +13,17 @@ impl Journal<'_> {
         self,
         entry: DeclarationEntry,
     ) -> Result<DeclarationEntry, StoreError> {
-        let latest = self.read_declarations().await?.current();
-        let entry = match latest.filter(|it| it.time > entry.time) {
-            Some(it) if !it.is_suspended || it.choice != entry.choice => return Err(conflict()),
-            latest => latest.unwrap_or(entry),
+        let entry = match self.read_declarations().await?.current() {
+            Some(latest) if latest.time > entry.time => {
+                // Another operator was faster. Only a suspension of the same choice can be shared.
+                if !latest.is_suspended || latest.choice != entry.choice {
+                    return Err(conflict());
+                }
+                latest
+            }
+            _ => entry,
         };
+
         let mut suspended = DeclarationEntry { is_suspended: true, ..entry };
         if !entry.is_suspended {
             // A database that cannot be written must fail before the clients are affected.
@@ -27,7 +33,9 @@ impl Journal<'_> {
             suspended.time =
                 if self.locations.independent().is_some() { entry.time + 1 } else { now };
         }
-        self.write_declaration(suspended).await.map(|()| suspended)
+
+        self.write_declaration(suspended).await?;
+        Ok(suspended)
     }
 
     /// Replaces `entry` in the watermark store, or else in the store, and returns the entry for
@@ -40,14 +48,16 @@ impl Journal<'_> {
         let now = Entry::time_after(Some(entry.encode()));
         let time = if entry.is_suspended { entry.time + 1 } else { now };
         let own = DeclarationEntry { time, choice, is_suspended: false };
+
         let location = self.locations.independent().or(self.locations.own());
         let found = self.write_unless_later(location, entry.time, own).await?;
+
         let agrees = |found| match (found, choice) {
             // Operators who choose the same database draw different IDs for it.
             (Independent { url_checksum: a, .. }, Independent { url_checksum: b, .. }) => a == b,
             _ => found == choice,
         };
-        found.filter(|it| !it.is_suspended && agrees(it.choice)).ok_or_else(conflict)
+        found.filter(|winner| !winner.is_suspended && agrees(winner.choice)).ok_or_else(conflict)
     }
 
     /// Writes `entry` to every location, and fails unless this client then obeys it.
@@ -69,21 +79,26 @@ impl Journal<'_> {
         time: i64,
         entry: DeclarationEntry,
     ) -> Result<Option<DeclarationEntry>, StoreError> {
-        let (kind, name, deadline) = (Kind::Protection, &Kind::Protection.name(), self.deadline);
+        let kind = Kind::Protection;
+        let name = &Kind::Protection.name();
+        let deadline = self.deadline;
+
         let identity = self.locations.identity(deadline).await?;
-        let scope = location.and_then(|it| kind.scope(it.origin.kind, &identity));
-        let Some((location, scope)) = location.zip(scope.as_ref()) else {
-            return Err(refused("this store keeps no watermarks", "choose another store"));
-        };
+        let no_watermarks = || refused("this store keeps no watermarks", "choose another store");
+        let location = location.ok_or_else(no_watermarks)?;
+        let scope = &kind.scope(location.origin.kind, &identity).ok_or_else(no_watermarks)?;
+
         let read = || async move {
             let found = location.read(scope, name, deadline).await?;
-            Ok(found.iter().map(|it| Entry::decode(kind, it)).max().map(DeclarationEntry::decode))
+            Ok(found
+                .iter()
+                .map(|stored| Entry::decode(kind, stored))
+                .max()
+                .map(DeclarationEntry::decode))
         };
         if read().await?.is_none_or(|found| found.time <= time) {
-            location
-                .store
-                .raise_watermark(scope, name, entry.encode().encode(kind), deadline)
-                .await?;
+            let watermark = entry.encode().encode(kind);
+            location.store.raise_watermark(scope, name, watermark, deadline).await?;
         }
         read().await
     }

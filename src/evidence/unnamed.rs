@@ -99,6 +99,7 @@ impl Aliased {
         Some(format!("{prefix}{}", unnamed.scope))
     }
 
+    /// Determines from its contents which scopes this location has used for the store.
     async fn find_usage(&self, store: &Identities, deadline: Instant) -> Result<Usage, StoreError> {
         let Identities { named, unnamed } = store;
         let listed = self.inner.list_watermarks(&unnamed.scope, deadline);

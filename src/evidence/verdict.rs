@@ -34,11 +34,11 @@ impl<'a> Verdict<'a> {
         decisions: &Decisions,
     ) -> Self {
         if let Some(row) = row.filter(|row| row.retired) {
-            let is_lost = |it: &&FoundWatermark| {
-                it.watermark.contradicts(Some(row))
-                    || decisions.is_lost_revival(row, &it.watermark.row)
+            let is_lost = |found: &&FoundWatermark| {
+                found.watermark.contradicts(Some(row))
+                    || decisions.is_lost_revival(row, &found.watermark.row)
             };
-            let ahead = watermarks.filter(is_lost).max_by_key(|it| it.watermark.position());
+            let ahead = watermarks.filter(is_lost).max_by_key(|found| found.watermark.position());
             Self::Dropped(ahead)
         } else if decisions.is_dropped() {
             Self::DropLost

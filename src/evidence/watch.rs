@@ -50,6 +50,7 @@ impl Guard {
                 }
             }
 
+            // While all is quiet, wait longer, unless a caller needs a recent view.
             sleep(POLL_INTERVAL).await;
             if Instant::now() >= alert_until && !self.is_recovering() {
                 let _ = timeout_at(began + IDLE_INTERVAL, self.demand.notified()).await;
@@ -63,7 +64,7 @@ impl Guard {
         nodes: &Nodes,
         previous: &Nodes,
     ) -> Result<BTreeMap<Uuid, NodeStatus>, StoreError> {
-        // S26: otherwise, the watermark store shows any loss before this process started.
+        // A client that does not skip learns of earlier losses from its watermark store (S26).
         if !self.skips() {
             return Ok(BTreeMap::new());
         }
@@ -72,14 +73,16 @@ impl Guard {
         let new = nodes.all.keys().filter(|id| !previous.all.contains_key(id));
         let recorded = journal.read_nodes(new).await?;
         let is_unrecorded = previous.all.is_empty() && recorded.is_empty();
-        if !is_unrecorded || !has_other_nodes(journal, nodes).await? {
+        let has_only_other_nodes = is_unrecorded && has_other_nodes(journal, nodes).await?;
+        if !has_only_other_nodes {
             return Ok(recorded);
         }
 
         // Releases up to 0.1.6 could record host IDs that the driver had invented. Such clients may
         // have missed a crash, so every node counts as restarted.
         let long_ago = |status: Option<NodeStatus>| {
-            let period = status.map_or(NodeStatus::DEFAULT_SYNC_PERIOD, |it| it.sync_period);
+            let period =
+                status.map_or(NodeStatus::DEFAULT_SYNC_PERIOD, |status| status.sync_period);
             NodeStatus::new(0, 0, period)
         };
         Ok(nodes.all.iter().map(|(id, status)| (*id, long_ago(*status))).collect())

@@ -73,12 +73,14 @@ impl StoreHandle {
     /// show that for a refusal which did not affect them.
     pub(crate) fn has_outlasted(&self, Outage { last, cause, .. }: &Outage) -> bool {
         let Health { recovered, succeeded, .. } = *lock(&self.0.health);
-        recovered > Some(*last) || (cause.is_transient() && succeeded > Some(*last + FORGET_AFTER))
+        let has_recovered_since = recovered > Some(*last);
+        let is_long_past = succeeded > Some(*last + FORGET_AFTER);
+        has_recovered_since || (cause.is_transient() && is_long_past)
     }
 
     /// Ignores a refusal, which calls report themselves without waiting.
     fn outage_longer_than(&self, time: Duration) -> Option<Outage> {
-        self.outage().filter(|it| it.cause.is_transient() && it.since.elapsed() >= time)
+        self.outage().filter(|outage| outage.cause.is_transient() && outage.since.elapsed() >= time)
     }
 
     /// Shortens `timeout` if an outage has already lasted that long.
@@ -93,7 +95,8 @@ impl StoreHandle {
         time: Duration,
         call: impl Future<Output = Result<T, E>>,
     ) -> Result<T, E> {
-        let (mut call, mut pause) = (pin!(call), time.min(OUTAGE_TIMEOUT));
+        let mut call = pin!(call);
+        let mut pause = time.min(OUTAGE_TIMEOUT);
         loop {
             if let Ok(result) = timeout(pause, &mut call).await {
                 return result;

@@ -43,7 +43,7 @@ use crate::runtime::{Backoff, ClientRng, Clock, OsClock, OsEntropy, Tasks, boxed
 use crate::store::{Nodes, Row, Store, StoreError, StoreFuture};
 use crate::values::SequenceName;
 
-/// How many reserves of each kind are filled at a time. This leaves SQL connections for callers.
+/// How many buffers of each kind are filled at a time. This leaves SQL connections for callers.
 const BACKGROUND_SLOTS: usize = 2;
 
 /// A connection to a store, shared by every sequence that is opened through it. Cheap to clone.
@@ -266,8 +266,8 @@ impl StoreHandle {
     ) -> Result<(), Error> {
         let (rng, deadline) = self.begin(timeout).await?;
         let (state, _) = self.track(name);
-        let (locations, state) = (self.locations(), &state.watermarks);
-        let raise = || locations.raise(state, row, None, Urgency::Immediate, deadline);
+        let raise =
+            || self.locations().raise(&state.watermarks, row, None, Urgency::Immediate, deadline);
         self.retry_read(&rng, deadline, raise).await
     }
 
@@ -300,7 +300,8 @@ impl StoreHandle {
     }
 
     async fn begin(&self, timeout: Duration) -> Result<(ClientRng, Instant), Error> {
-        let (rng, deadline) = (ClientRng::draw(Arc::new(OsEntropy))?, deadline(timeout)?);
+        let rng = ClientRng::draw(Arc::new(OsEntropy))?;
+        let deadline = deadline(timeout)?;
         self.check(&rng, deadline).await?;
         Ok((rng, deadline))
     }
@@ -317,23 +318,27 @@ impl StoreHandle {
         if is_checked.load(Ordering::Acquire) {
             return Ok(());
         }
+
         // S11: another caller's check may never finish if its runtime has stalled, so keep half of
         // the time for checking without the lock.
         let lock_timeout = deadline.saturating_duration_since(Instant::now()) / 2;
         let _guard = timeout(lock_timeout, checking.lock()).await;
-        if !is_checked.load(Ordering::Acquire) {
-            match store.check(deadline).await {
-                // S30: claims do not depend on what the tables contain.
-                Err(error) if error.is_data_loss() && self.has_independent_store() => {
-                    self.locations().journal(deadline).check_settings(Access::Read).await?;
-                    if !self.locations().claims() {
-                        return Err(error);
-                    }
-                }
-                result => result?,
-            }
-            is_checked.store(true, Ordering::Release);
+        if is_checked.load(Ordering::Acquire) {
+            return Ok(());
         }
+
+        match store.check(deadline).await {
+            // Tables that have lost data are usable if ranges are claimed, since clients then
+            // repair them (S30).
+            Err(error) if error.is_data_loss() && self.has_independent_store() => {
+                self.locations().journal(deadline).check_settings(Access::Read).await?;
+                if !self.locations().claims() {
+                    return Err(error);
+                }
+            }
+            result => result?,
+        }
+        is_checked.store(true, Ordering::Release);
         Ok(())
     }
 
@@ -347,6 +352,7 @@ impl StoreHandle {
         let started = Instant::now();
         let mut backoff = Backoff::default();
         let mut last_error = None;
+
         loop {
             match tokio::time::timeout_at(deadline, read()).await {
                 Ok(Ok(response)) => return Ok(response),
@@ -355,6 +361,7 @@ impl StoreHandle {
                 // The deadline has passed.
                 Err(_) => {}
             }
+
             if !backoff.wait(rng, deadline).await {
                 return Err(Error::Unavailable {
                     location: self.location_arc().clone(),

@@ -51,7 +51,8 @@ struct QueuedRecord {
     due: Instant,
 }
 
-enum Step {
+/// What the writer task does next.
+enum Action {
     Write(SequenceName, Record),
     WaitUntil(Instant),
     End,
@@ -60,7 +61,9 @@ enum Step {
 impl State {
     /// Queues a record, or merges it into the generator's previous one.
     fn add(&mut self, name: &SequenceName, record: Record, increment: i64) {
-        let (now, tag) = (Instant::now(), Tag::of(record.attempt));
+        let now = Instant::now();
+        let tag = Tag::of(record.attempt);
+
         let last = self.waiting.iter_mut().rfind(|last| Tag::of(last.record.attempt) == tag);
         if let Some(last) = last {
             if can_merge(&last.record, &record, increment) {
@@ -68,34 +71,39 @@ impl State {
                 last.record = Record { last: end, attempt, given, ..last.record.clone() };
                 return;
             }
+            // Nothing more can be merged into it, so it need not wait.
             last.due = now;
         }
+
         if self.waiting.len() >= MAX_QUEUED || self.refused_until > Some(now) {
             self.lost += 1;
             return;
         }
+
+        // If this generator has just had a record written, wait for others to merge into this one.
         while self.written.front().is_some_and(|(_, at)| at.elapsed() >= MERGE_WINDOW) {
             self.written.pop_front();
         }
-        let before = self.written.iter().rfind(|(written, _)| *written == tag);
-        let due = match before {
+        let last_written = self.written.iter().rfind(|(written, _)| *written == tag);
+        let due = match last_written {
             Some((_, at)) if is_mergeable(record.kind) => *at + MERGE_WINDOW,
             _ => now,
         };
         self.waiting.push_back(QueuedRecord { name: name.clone(), record, due });
     }
 
-    fn step(&mut self) -> Step {
+    fn next_action(&mut self) -> Action {
         let now = Instant::now();
         if let Some(index) = self.waiting.iter().position(|waiting| waiting.due <= now)
             && let Some(QueuedRecord { name, record, .. }) = self.waiting.remove(index)
         {
             self.written.push_back((Tag::of(record.attempt), now));
-            return Step::Write(name, record);
+            return Action::Write(name, record);
         }
+
         let next = self.waiting.iter().map(|waiting| waiting.due).min();
         self.is_writing = next.is_some();
-        next.map_or(Step::End, Step::WaitUntil)
+        next.map_or(Action::End, Action::WaitUntil)
     }
 }
 
@@ -104,10 +112,12 @@ fn is_mergeable(kind: RecordKind) -> bool {
 }
 
 fn can_merge(last: &Record, next: &Record, increment: i64) -> bool {
-    let is_adjacent = (next.before.value, next.before.node) == (last.last, last.attempt)
-        && next.first.checked_sub(last.last) == Some(increment);
-    last.kind == next.kind
-        && (last.kind == RecordKind::Among || last.kind == RecordKind::Reserved && is_adjacent)
+    if last.kind != next.kind {
+        return false;
+    }
+    let follows_directly = next.before.value == last.last && next.before.node == last.attempt;
+    let is_adjacent = follows_directly && next.first.checked_sub(last.last) == Some(increment);
+    last.kind == RecordKind::Among || (last.kind == RecordKind::Reserved && is_adjacent)
 }
 
 impl RecordQueue {
@@ -155,6 +165,7 @@ impl RecordQueue {
         lock(&self.state).waiting.iter_mut().for_each(|waiting| waiting.due = now);
         self.flush_requested.notify_one();
         self.start();
+
         let all = async {
             loop {
                 let writer_exited = self.writer_exited.notified();
@@ -175,15 +186,15 @@ impl RecordQueue {
         }
 
         loop {
-            let step = lock(&self.state).step();
+            let action = lock(&self.state).next_action();
             #[cfg(feature = "metrics")]
             report_losses(&self.state);
-            match step {
-                Step::Write(name, record) => self.write(&name, &record).await,
-                Step::WaitUntil(due) => {
+            match action {
+                Action::Write(name, record) => self.write(&name, &record).await,
+                Action::WaitUntil(due) => {
                     drop(timeout_at(due, self.flush_requested.notified()).await);
                 }
-                Step::End => return,
+                Action::End => return,
             }
         }
     }
@@ -194,9 +205,9 @@ impl RecordQueue {
         let written = timeout_at(deadline, records.write_record(name, record, deadline)).await;
         let late = || StoreError::new(StoreErrorKind::Unknown, "the request timed out");
         let Err(error) = written.unwrap_or_else(|_| Err(late())) else { return };
-        // Transient failures are not logged here, since reservations already report outages.
+
         let is_refused = !error.is_transient();
-        let is_first = {
+        let is_first_refusal = {
             let mut state = lock(&self.state);
             state.lost += 1;
             if is_refused {
@@ -206,7 +217,9 @@ impl RecordQueue {
             }
             is_refused && !std::mem::replace(&mut state.has_logged, true)
         };
-        if is_first {
+
+        // Transient failures are not logged here, since reservations already report outages.
+        if is_first_refusal {
             let location = self.store.location();
             let hint = error.hint().unwrap_or_default();
             tracing::warn!(

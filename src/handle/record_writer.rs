@@ -44,18 +44,21 @@ impl RecordWriter {
         before: LamportTimestamp,
         after: LamportTimestamp,
     ) -> Option<Record> {
+        let queue = self.queue.as_ref().filter(|queue| queue.is_enabled())?;
+        let client = match Tag::of(after.node).recovery_time() {
+            Some(_) => process::recovering_client(),
+            None => process::client().to_owned(),
+        };
+
         let RecordFields { kind, first, given } = fields;
-        self.queue.as_ref().filter(|queue| queue.is_enabled()).map(|queue| Record {
+        Some(Record {
             kind,
             first,
             last: after.value,
             attempt: after.node,
             before,
             given,
-            client: match Tag::of(after.node).recovery_time() {
-                Some(_) => process::recovering_client(),
-                None => process::client().to_owned(),
-            },
+            client,
             at: queue.now(),
         })
     }

@@ -70,7 +70,8 @@ impl Recoveries {
     }
 
     pub(crate) fn is_due(&self, name: &SequenceName) -> bool {
-        let (state, now) = (lock(&self.state), self.clock.elapsed());
+        let state = lock(&self.state);
+        let now = self.clock.elapsed();
         let is_over = |at: &Duration| now.saturating_sub(*at) > PAUSE_AFTER_REFUSAL;
         state.stopped.contains(name) && state.refused.get(name).is_none_or(is_over)
     }
@@ -99,7 +100,8 @@ impl Recoveries {
     }
 
     pub(crate) fn add_recovered(&self, name: &SequenceName, skipped: u64) {
-        let (recovered, at) = (&mut lock(&self.state).recovered, self.clock.time_of_day());
+        let recovered = &mut lock(&self.state).recovered;
+        let at = self.clock.time_of_day();
         let count = recovered.get(name).map_or(0, |earlier| earlier.count) + 1;
         let sequence = name.clone();
         recovered.insert(name.clone(), AutoRecovered { sequence, at, skipped, count });

@@ -149,7 +149,8 @@ impl SequenceState {
 
     /// Returns the state that replaces this stopped one, starting from `row` (S20).
     pub(super) fn supersede(&self, row: Row) -> Self {
-        let (sequence, location) = (self.sequence.clone(), self.location.clone());
+        let sequence = self.sequence.clone();
+        let location = self.location.clone();
         let successor =
             Self { watermarks: self.watermarks.successor(), ..Self::new(sequence, location) };
         successor.raise(row);
@@ -175,8 +176,8 @@ impl SequenceState {
         if ids <= definition.max_unconfirmed_jump(value).max(max_jump.unwrap_or(0)) {
             return Ok(());
         }
-        let (sequence, left) = (self.sequence.clone(), definition.remaining(value));
-        Err(Error::JumpTooFar { sequence, ids, left })
+        let left = definition.remaining(value);
+        Err(Error::JumpTooFar { sequence: self.sequence.clone(), ids, left })
     }
 
     /// Records whether this is a per-key sequence or a key, which are recovered differently.
@@ -191,12 +192,11 @@ impl SequenceState {
 
     /// Like [`describe`](Self::describe), with advice that replaces the usual hint.
     pub(crate) fn describe_with_hint(&self, cause: StopCause, advice: Option<String>) -> Arc<Stop> {
-        let (sequence, location) = (self.sequence.clone(), self.location.clone());
         let definition = self.row().map(|row| row.definition.unwrap_or_default());
         let is_per_key = self.is_per_key.load(Ordering::Relaxed);
         Arc::new(Stop {
-            sequence,
-            location,
+            sequence: self.sequence.clone(),
+            location: self.location.clone(),
             cause,
             advice,
             definition,
@@ -249,12 +249,14 @@ impl SequenceState {
             return Err(self.stop(StopCause::Missing));
         };
         self.set_per_key(found.is_per_key() || found.is_key());
+
         if let Some(cause) = sent.and_then(|seen| contradiction(seen, &found)) {
             return Err(self.stop(cause));
         }
         if found.retired {
             return Err(self.stop(StopCause::Retired));
         }
+
         let found = found.checked().map_err(|problem| self.stop(StopCause::Corrupt(problem)))?;
         self.raise(found);
         Ok(found)
@@ -311,9 +313,10 @@ impl SequenceState {
         progress.known = Some(known.map_or(row, |known| most_advanced(row, known)));
         drop(progress);
         self.set_per_key(row.is_per_key() || row.is_key());
+
         // S14: the sequence may have been recreated beyond IDs that another system has taken.
-        if known.is_some_and(|known| known.created != row.created) && !row.definition().is_strict()
-        {
+        let is_recreated = known.is_some_and(|known| known.created != row.created);
+        if is_recreated && !row.definition().is_strict() {
             self.raise_floor(row.timestamp.value, &row);
         }
     }
@@ -323,7 +326,8 @@ impl SequenceState {
         sent.is_some_and(|seen| found.is_none_or(|found| contradiction(seen, found).is_some()))
     }
 
-    /// Raises the last known position to `row`, which must come from a SERIAL read or an applied write (S4).
+    /// Raises the last known position to `row`, which must come from a SERIAL read or an applied
+    /// write (S4).
     pub(crate) fn raise(&self, row: Row) {
         lock(&self.progress).raise(row);
     }
@@ -334,17 +338,24 @@ fn contradiction(seen: &Row, found: &Row) -> Option<StopCause> {
     if found.created != seen.created {
         return Some(StopCause::Recreated { seen: seen.created, found: found.created });
     }
+
     let definition = seen.definition();
     if !definition.widens_to(&found.definition()) {
-        let (seen, found) = (definition.to_string(), found.definition().to_string());
-        return Some(StopCause::Redefined { seen, found });
+        return Some(StopCause::Redefined {
+            seen: definition.to_string(),
+            found: found.definition().to_string(),
+        });
     }
+
     if found.is_per_key() {
         // Only a mark changes the timestamp of a parent row (S19).
         let is_marked = found.is_awaiting_recovery() && !seen.is_awaiting_recovery();
         return is_marked.then_some(StopCause::AwaitingRecovery);
     }
-    let (was, is) = (seen.timestamp, found.timestamp);
+
+    // Every reservation moves the value, so a value with another node was reserved twice.
+    let was = seen.timestamp;
+    let is = found.timestamp;
     let regressed = definition.is_beyond(was.value, is.value);
     let node_changed = was.value == is.value && was.node != is.node;
     (regressed || node_changed).then_some(StopCause::Regressed { seen: was, found: is })

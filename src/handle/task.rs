@@ -34,8 +34,12 @@ impl StoreHandle {
 
     /// Starts the task, unless it is running. One that has lost its runtime is started again.
     pub(crate) fn start_recovery(&self, entropy: &Arc<dyn Entropy>) {
-        let sender = self.1.0.as_deref().map(lock);
-        let Some(mut sender) = sender.filter(|sender| sender.is_closed()) else { return };
+        let Self(_, Task(Some(sender))) = self else { return };
+        let mut sender = lock(sender);
+        let is_running = !sender.is_closed();
+        if is_running {
+            return;
+        }
         let (new, dropped) = oneshot::channel();
         *sender = new;
 

@@ -1,7 +1,7 @@
 //! Sends one conditional write, and decides whether this client has won its range.
 //!
-//! There are only two proofs (S1): an *applied* response or, after an unknown outcome, a serial read
-//! that shows the attempt's UUID and value. Without one, the range is never used.
+//! There are only two proofs (S1): an *applied* response or, after an unknown outcome, a serial
+//! read that shows the attempt's UUID and value. Without one, the range is never used.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;

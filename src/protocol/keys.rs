@@ -69,7 +69,8 @@ impl Parent {
 
     /// Validates a stored key row and applies the sequence's current bounds to it (S9, S10).
     pub(crate) fn validate_key(&self, row: Row) -> Result<Row, String> {
-        let (stored, expected) = (row.definition(), self.definition());
+        let stored = row.definition();
+        let expected = self.definition();
         let definition = expected.widest(&stored);
         if !stored.widens_to(&definition) {
             return Err(format!("it is defined as {stored}, but its sequence as {expected}"));

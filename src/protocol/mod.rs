@@ -16,9 +16,10 @@
 //!
 //! # Why no ID is issued twice
 //!
-//! The store applies conditional writes one at a time, and each moves `value` forward. Of all writes
-//! that start from the same value, at most one is therefore applied, and the next range begins
-//! where that one ends. A client uses a range only with proof that its own write was the one.
+//! The store applies conditional writes one at a time, and each moves `value` forward. Of all
+//! writes that start from the same value, at most one is therefore applied, and the next range
+//! begins where that one ends. A client uses a range only with proof that its own write was the
+//! one.
 //!
 //! That argument fails if the store *loses writes*, as in a crash or a restore: the row goes back,
 //! and a second write from the same value succeeds. A client that notices this stops, but one that

@@ -27,7 +27,8 @@ impl<'a> Pending<'a> {
         new: LamportTimestamp,
         fields: RecordFields,
     ) -> Self {
-        let (definition, records) = (old.definition(), &protocol.records);
+        let definition = old.definition();
+        let records = &protocol.records;
         Self {
             history: protocol.recording.sent(&definition, old.timestamp.value, new),
             records,

@@ -53,7 +53,8 @@ impl Request {
         let range = match definition.ids_after(base, self.wanted) {
             Some(range) if left >= self.least => range,
             _ => {
-                let (sequence, end) = (state.sequence.clone(), definition.end());
+                let sequence = state.sequence.clone();
+                let end = definition.end();
                 return Err(Error::Exhausted { sequence, end, left, wanted: self.least });
             }
         };

@@ -103,7 +103,8 @@ impl Protocol {
 
     /// Starts recording this incarnation in the history. `began` is when the open call started.
     pub(crate) fn start_history(&mut self, recorder: &MaybeRecorder, opened: &Row, began: u64) {
-        let (definition, value) = (opened.definition(), opened.timestamp.value);
+        let definition = opened.definition();
+        let value = opened.timestamp.value;
         let SequenceState { sequence, recording, .. } = &*self.state;
         self.recording = recording.start(recorder, sequence, &definition, value, began);
     }

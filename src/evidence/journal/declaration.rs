@@ -104,10 +104,11 @@ impl Declarations {
     /// Returns the entry that counts. The store wins a tie, so that all of its clients agree.
     pub(crate) fn current(&self) -> Option<DeclarationEntry> {
         let shared = later(self.remembered, later(self.independent, self.store));
-        let claims = shared.is_some_and(|it| it.choice.is_independent());
+        let claims = shared.is_some_and(|entry| entry.choice.is_independent());
         // A host may have its entry from a clone, so that entry never ends the claims.
-        let host =
-            self.host.filter(|it| !claims || (it.choice.is_independent() && !it.is_suspended));
+        let host = self
+            .host
+            .filter(|entry| !claims || (entry.choice.is_independent() && !entry.is_suspended));
         later(host, shared)
     }
 
@@ -122,7 +123,8 @@ impl Declarations {
     /// Returns the entry that has ended the claims, if the store still declares them. A removal
     /// first suspends them on the store's disks, so the store has been restored (S34).
     pub(in crate::evidence) fn lost_removal(&self) -> Option<DeclarationEntry> {
-        let stored = self.store.filter(|it| it.choice.is_independent() && !it.is_suspended)?;
+        let stored =
+            self.store.filter(|entry| entry.choice.is_independent() && !entry.is_suspended)?;
         let latest = later(self.remembered, self.independent)?;
         (latest.time > stored.time && !latest.choice.is_independent()).then_some(latest)
     }
@@ -137,7 +139,8 @@ impl Journal<'_> {
     pub(crate) async fn read_declarations(self) -> Result<Declarations, StoreError> {
         let (_, stored) = self.fetch(Kind::Protection, &Kind::Protection.name()).await?;
         let entry_in = |kind| {
-            let entries = stored.iter().filter(|it| it.location == kind).filter_map(|it| it.entry);
+            let entries =
+                stored.iter().filter(|copy| copy.location == kind).filter_map(|copy| copy.entry);
             entries.max().map(DeclarationEntry::decode)
         };
         Ok(Declarations {
@@ -145,7 +148,11 @@ impl Journal<'_> {
             independent: entry_in(WatermarkKind::Independent),
             host: entry_in(WatermarkKind::Host),
             remembered: None,
-            common_time: stored.iter().map(|it| it.entry.map(|entry| entry.time)).min().flatten(),
+            common_time: stored
+                .iter()
+                .map(|copy| copy.entry.map(|entry| entry.time))
+                .min()
+                .flatten(),
         })
     }
 }

@@ -100,7 +100,8 @@ impl Kind {
 
     /// Returns the scope of these entries in a location, or `None` if it keeps none.
     pub(crate) fn scope(self, location: WatermarkKind, store: &StoreIdentity) -> Option<String> {
-        let ((prefix, place), StoreIdentity { scope, instance }) = (self.layout(), store);
+        let (prefix, place) = self.layout();
+        let StoreIdentity { scope, instance } = store;
         match (place, location) {
             (Place::Store, WatermarkKind::Store)
             | (Place::Independent, WatermarkKind::Independent) => Some(prefix.to_owned()),
@@ -184,7 +185,8 @@ impl Entry {
     /// Returns the entry for a definition's bounds. Their distance takes the place of the time, so
     /// that the widest bounds stay, in whatever order they are written.
     pub(crate) fn of_bounds(definition: Definition) -> Self {
-        let (min, max) = (definition.min_value(), definition.max_value());
+        let min = definition.min_value();
+        let max = definition.max_value();
         let tag = Uuid::from_u64_pair(min.cast_unsigned(), max.cast_unsigned());
         Self { time: i64::MIN.saturating_add_unsigned(max.abs_diff(min)), is_open: false, tag }
     }

@@ -2,6 +2,9 @@
 //!
 //! An entry is stored as a watermark, in the same locations, and only moves forward. It therefore
 //! survives whatever a watermark survives, and applies to the same store instances.
+//!
+//! An entry is *open* while its decision is in force. Entries cannot be deleted, so a decision is
+//! undone by a later entry that is *closed*.
 
 mod declaration;
 mod entry;
@@ -56,6 +59,49 @@ struct Stored {
     entry: Option<Entry>,
 }
 
+impl Found {
+    /// Chooses the entry that counts among the `copies` of all locations and instances.
+    fn among(copies: &[Stored], kind: Kind, instances: &Instances) -> Option<Self> {
+        let may_be_clone = |copy: &Stored| instances.may_be_clone(copy.instance);
+        let own = latest_entry(kind, copies.iter().filter(|copy| !may_be_clone(copy)));
+        let foreign = latest_entry(kind, copies.iter().filter(|copy| may_be_clone(copy)));
+
+        // A possible clone overrides this store's own entry only to stop the sequence.
+        let overriding = foreign.filter(|foreign| match own {
+            Some(own) => foreign.is_open && !own.is_open && *foreign > own,
+            None => true,
+        });
+        let entry = overriding.or(own)?;
+
+        let lacking =
+            || copies.iter().filter(|copy| copy.instance == instances.current && !copy.has(entry));
+        Some(Self {
+            entry,
+            latest: copies.iter().filter_map(|copy| copy.entry).fold(entry, Entry::max),
+            may_be_from_clone: overriding.is_some(),
+            is_in_store: lacking().all(|copy| copy.location != WatermarkKind::Store),
+            is_everywhere: lacking().next().is_none(),
+        })
+    }
+}
+
+impl Stored {
+    /// Returns whether this copy has the time and the state of `entry`, with any tag.
+    fn has(&self, entry: Entry) -> bool {
+        self.entry.is_some_and(|own| own.time == entry.time && own.is_open == entry.is_open)
+    }
+}
+
+/// Returns the latest entry of `copies`. At the same time, an open entry wins over a closed one.
+fn latest_entry<'a>(kind: Kind, copies: impl Iterator<Item = &'a Stored>) -> Option<Entry> {
+    let rank = |copy: &&Stored| {
+        // Clients with different watermark stores must agree on which one is required.
+        let wins_tie = kind == Kind::Registration && copy.location == WatermarkKind::Store;
+        copy.entry.map(|entry| (entry.time, entry.is_open, wins_tie, entry.tag))
+    };
+    copies.max_by_key(rank)?.entry
+}
+
 impl Locations {
     pub(crate) fn journal(&self, deadline: Instant) -> Journal<'_> {
         Journal { locations: self, instances: None, reported: None, is_local: false, deadline }
@@ -94,40 +140,18 @@ impl<'a> Journal<'a> {
         kind: Kind,
         name: &'a SequenceName,
     ) -> Result<Option<Found>, StoreError> {
-        let (instances, mut stored) = self.fetch(kind, name).await?;
+        let (instances, mut copies) = self.fetch(kind, name).await?;
         if matches!(kind, Kind::Departure | Kind::Arrival | Kind::Replacement) {
-            // The target of a move may share its scope with the source.
-            let tags = self.locations.tags(instances.lineage(), self.deadline).await?;
-            stored.retain(|it| it.entry.is_none_or(|entry| !tags.contains(&entry.tag)));
+            // These entries name the other store of a move, which may share this one's scope. An
+            // entry that names this store therefore belongs to the other.
+            let own_tags = self.locations.tags(instances.lineage(), self.deadline).await?;
+            copies.retain(|copy| copy.entry.is_none_or(|entry| !own_tags.contains(&entry.tag)));
         }
-        let latest = |is_clone| {
-            let group = stored.iter().filter(|it| instances.may_be_clone(it.instance) == is_clone);
-            // Clients with different watermark stores must agree on which one is required.
-            let wins_tie =
-                |it: &Stored| it.location == WatermarkKind::Store && kind == Kind::Registration;
-            let ranked = group.filter_map(|it| {
-                it.entry.map(|entry| (entry.time, entry.is_open, wins_tie(it), entry))
-            });
-            ranked.max().map(|(.., entry)| entry)
-        };
-        let (own, foreign) = (latest(false), latest(true));
-        let stops = |entry: &Entry| entry.is_open && own.is_none_or(|own| !own.is_open);
-        let foreign = foreign.filter(|entry| own.is_none() || (stops(entry) && Some(*entry) > own));
-        let Some(entry) = foreign.or(own) else { return Ok(None) };
-        let mut lacking = stored.iter().filter(|it| {
-            let state = |entry: Entry| (entry.time, entry.is_open);
-            it.instance == instances.current && it.entry.map(state) != Some(state(entry))
-        });
-        Ok(Some(Found {
-            entry,
-            latest: stored.iter().filter_map(|it| it.entry).fold(entry, Entry::max),
-            may_be_from_clone: foreign.is_some(),
-            is_in_store: lacking.clone().all(|it| it.location != WatermarkKind::Store),
-            is_everywhere: lacking.next().is_none(),
-        }))
+        Ok(Found::among(&copies, kind, &instances))
     }
 
-    /// Returns the nodes among `ids` that have an entry, as of their latest start that needs no skip.
+    /// Returns the nodes among `ids` that have an entry, as of their latest start that needs no
+    /// skip.
     pub(crate) async fn read_nodes(
         self,
         ids: impl Iterator<Item = &Uuid> + Send,
@@ -146,7 +170,8 @@ impl<'a> Journal<'a> {
         name: &SequenceName,
         entry: Entry,
     ) -> Result<bool, StoreError> {
-        Ok(self.fetch(kind, name).await?.1.iter().all(|it| it.entry >= Some(entry)))
+        let (_, copies) = self.fetch(kind, name).await?;
+        Ok(copies.iter().all(|copy| copy.entry >= Some(entry)))
     }
 
     /// Returns the entries of one kind in one location.
@@ -156,9 +181,11 @@ impl<'a> Journal<'a> {
         location: WatermarkKind,
     ) -> Result<BTreeMap<SequenceName, Entry>, StoreError> {
         let scope = kind.scope(location, &self.locations.identity(self.deadline).await?);
-        let location = self.locations.all.iter().find(|it| it.origin.kind == location);
+        let location =
+            self.locations.all.iter().find(|candidate| candidate.origin.kind == location);
         let mut entries = BTreeMap::new();
         let Some((location, scope)) = location.zip(scope) else { return Ok(entries) };
+
         for name in location.store.list_watermarks(&scope, self.deadline).await? {
             let stored = location.store.read_watermarks(&scope, &name, self.deadline).await?;
             entries.extend(stored.first().map(|stored| (name, Entry::decode(kind, stored))));
@@ -197,7 +224,8 @@ impl<'a> Journal<'a> {
         is_open: bool,
         tag: Uuid,
     ) -> Result<Entry, StoreError> {
-        let previous = self.fetch(kind, name).await?.1.iter().filter_map(|it| it.entry).max();
+        let (_, copies) = self.fetch(kind, name).await?;
+        let previous = copies.iter().filter_map(|copy| copy.entry).max();
         let entry = Entry { time: Entry::time_after(previous), is_open, tag };
         self.write(kind, name, entry).await.map(|()| entry)
     }
@@ -220,22 +248,26 @@ impl<'a> Journal<'a> {
     ) -> Result<(), StoreError> {
         let Self { locations, deadline, .. } = self;
         let identity = locations.identity(deadline).await?;
-        let identity =
-            &identity.with_instance(self.instances.map_or(identity.instance, |it| it.current));
+        let instance = self.instances.map_or(identity.instance, |instances| instances.current);
+        let identity = &identity.with_instance(instance);
+
         let has_scope =
             |location: &Arc<Location>| kind.scope(location.origin.kind, identity).is_some();
         if !kind.works_without_table() && !locations.all.iter().any(has_scope) {
             return Err(StoreError::new(StoreErrorKind::Refused, "this store keeps no watermarks"));
         }
+
         let watermark = entry.encode(kind);
         let writes = locations.all.iter().map(|location| async move {
             let Some(scope) = kind.scope(location.origin.kind, identity) else { return Ok(()) };
             if location.is_own() && !kind.works_without_table() {
+                // `Location::raise` would tolerate a missing table, which this entry needs.
                 location.store.raise_watermark(&scope, name, watermark, deadline).await
             } else {
                 location.raise(&scope, name, watermark, deadline).await
             }
         });
+
         // One failure does not cancel the other writes.
         join_all(writes).await.into_iter().collect()
     }
@@ -266,29 +298,47 @@ impl<'a> Journal<'a> {
     ) -> Result<(Instances, Vec<Stored>), StoreError> {
         let identity = self.locations.identity(self.deadline).await?;
         let instances = self.instances.cloned().unwrap_or(Instances::only(identity.instance));
-        let is_skipped = |location: &Location| {
-            self.reported.unwrap_or_default().iter().any(|it| it.origin == location.origin)
-                || (self.is_local && self.locations.is_remote(location))
-        };
+
         let mut reads = Vec::new();
-        for location in self.locations.all.iter().filter(|location| !is_skipped(location)) {
-            let scope =
+        for location in self.locations.all.iter().filter(|location| !self.omits(location)) {
+            let scope_of =
                 |instance| kind.scope(location.origin.kind, &identity.with_instance(instance));
-            let is_needed =
-                |it: &Uuid| *it == instances.current || scope(*it) != scope(instances.current);
-            for instance in instances.related.iter().copied().filter(is_needed) {
-                reads.extend(scope(instance).map(|scope| (location, instance, scope)));
+            for &instance in &instances.related {
+                // A scope that all instances share is read once, for the current one.
+                let is_repeated = instance != instances.current
+                    && scope_of(instance) == scope_of(instances.current);
+                if !is_repeated && let Some(scope) = scope_of(instance) {
+                    reads.push(self.fetch_copy(kind, name, location, instance, scope));
+                }
             }
         }
-        let reads = reads.into_iter().map(|(location, instance, scope)| async move {
-            let stored = if self.reported.is_some() || kind.is_only_in_store() {
-                location.store.read_watermarks(&scope, name, self.deadline).await?
-            } else {
-                location.read(&scope, name, self.deadline).await?
-            };
-            let entry = stored.iter().map(|stored| Entry::decode(kind, stored)).max();
-            Ok::<_, StoreError>(Stored { location: location.origin.kind, instance, entry })
-        });
         Ok((instances, try_join_all(reads).await?))
+    }
+
+    async fn fetch_copy(
+        self,
+        kind: Kind,
+        name: &SequenceName,
+        location: &Location,
+        instance: Uuid,
+        scope: String,
+    ) -> Result<Stored, StoreError> {
+        // `Location::read` takes an unusable optional location to be empty.
+        let must_report_failure = self.reported.is_some() || kind.is_only_in_store();
+        let stored = if must_report_failure {
+            location.store.read_watermarks(&scope, name, self.deadline).await?
+        } else {
+            location.read(&scope, name, self.deadline).await?
+        };
+
+        let entry = stored.iter().map(|stored| Entry::decode(kind, stored)).max();
+        Ok(Stored { location: location.origin.kind, instance, entry })
+    }
+
+    /// Returns whether reads leave out `location`.
+    fn omits(self, location: &Location) -> bool {
+        let failures = self.reported.unwrap_or_default();
+        let is_reported = failures.iter().any(|failure| failure.origin == location.origin);
+        is_reported || (self.is_local && self.locations.is_remote(location))
     }
 }

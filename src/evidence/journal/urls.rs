@@ -93,6 +93,7 @@ impl<'a> Journal<'a> {
         })
     }
 
+    /// Reads the record of a SQL server, which only its address identifies.
     async fn read_address(
         self,
         choice: Choice,
@@ -115,25 +116,9 @@ impl<'a> Journal<'a> {
             return Ok(UrlRecord::complete(standing));
         }
 
-        let spellings: Vec<&str> = others.iter().map(String::as_str).chain([location]).collect();
-        let mut record = UrlRecord::complete(Standing::Unknown);
-        for spelling in spellings {
-            let name = entry_name("url", choice, spelling);
-            let entry = self.read_heartbeat(WatermarkKind::Store, &name).await?;
-            let is_bound = entry.is_some_and(|entry| entry.time >= BOUND);
+        let mut record = self.read_spellings(choice, location, binding).await?;
 
-            let standing = match entry {
-                Some(entry) if is_bound && entry != binding => Standing::Unknown,
-                _ if choice.is_at(spelling) => Standing::Declared,
-                Some(_) => Standing::Accepted,
-                None => Standing::Unknown,
-            };
-            record.standing = record.standing.max(standing);
-            if !is_bound && (standing != Standing::Unknown || name == own_name) {
-                record.missing.push((name, binding));
-            }
-        }
-
+        // An address that has led to the server before needs no location to vouch for it.
         let name = entry_name("address", choice, address);
         if self.read_heartbeat(WatermarkKind::Store, &name).await?.is_none() {
             record.missing.insert(0, (name, Entry::default()));
@@ -141,6 +126,39 @@ impl<'a> Journal<'a> {
             record.standing = record.standing.max(Standing::AtDeclaredLocation);
         } else {
             record.standing = record.standing.max(Standing::Accepted);
+        }
+        Ok(record)
+    }
+
+    /// Reads whether any spelling of `location` vouches for the address in `binding`.
+    async fn read_spellings(
+        self,
+        choice: Choice,
+        location: &str,
+        binding: Entry,
+    ) -> Result<UrlRecord, StoreError> {
+        let own_name = entry_name("url", choice, location);
+        let others = self.locations.other_spellings();
+        let spellings: Vec<&str> = others.iter().map(String::as_str).chain([location]).collect();
+
+        let mut record = UrlRecord::complete(Standing::Unknown);
+        for spelling in spellings {
+            let name = entry_name("url", choice, spelling);
+            let entry = self.read_heartbeat(WatermarkKind::Store, &name).await?;
+            let is_bound = entry.is_some_and(|entry| entry.time >= BOUND);
+
+            let standing = match entry {
+                // This location is bound to another address.
+                Some(entry) if is_bound && entry != binding => Standing::Unknown,
+                _ if choice.is_at(spelling) => Standing::Declared,
+                Some(_) => Standing::Accepted,
+                None => Standing::Unknown,
+            };
+            record.standing = record.standing.max(standing);
+
+            if !is_bound && (standing != Standing::Unknown || name == own_name) {
+                record.missing.push((name, binding));
+            }
         }
         Ok(record)
     }

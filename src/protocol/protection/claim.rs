@@ -8,8 +8,8 @@
 //! the IDs only after a definite response that this very write was committed.
 //!
 //! Suppose that the row goes back, and two clients both win 101 to 200 in it. The first claim moves
-//! the watermark to 200. The second requires it to be at most 100, and fails. The same holds for any
-//! two ranges that overlap, whenever the loss occurs and whether or not anybody notices it. The
+//! the watermark to 200. The second requires it to be at most 100, and fails. The same holds for
+//! any two ranges that overlap, whenever the loss occurs and whether or not anybody notices it. The
 //! loser burns its range, moves the row up to the watermark (`repair.rs`) and tries again.
 //!
 //! If the watermark store loses writes instead, the row still grants each range only once, and the

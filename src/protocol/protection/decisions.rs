@@ -37,13 +37,14 @@ impl Protocol {
     /// lack them. If the store is one of those, it has lost writes, so followers are told (S19).
     #[boxed]
     pub(super) async fn refresh_decisions(&self, deadline: Instant) -> Result<Decisions, Error> {
-        let (root, sent) = (self.root(), Instant::now());
+        let root = self.root();
+        let sent = Instant::now();
         let decisions = self.read_decisions(deadline).await?;
         root.state.watermarks.set_decisions(sent, &decisions);
 
         // The decisions bind this client even if it cannot publish them.
-        let (own, until) =
-            (decisions.without_clones(), deadline.min(Instant::now() + PUBLISH_TIMEOUT));
+        let own = decisions.without_clones();
+        let until = deadline.min(Instant::now() + PUBLISH_TIMEOUT);
         drop(self.publish_decisions(&own, until).await);
         if own.show_loss() {
             drop(publish(&*self.store, &self.locations, &root.state, until).await);
@@ -56,7 +57,8 @@ impl Protocol {
         &self,
         deadline: Instant,
     ) -> Result<Decisions, Error> {
-        let (state, sent) = (&self.root().state.watermarks, Instant::now());
+        let state = &self.root().state.watermarks;
+        let sent = Instant::now();
         if let Some(decisions) = state.recent_decisions() {
             return Ok(decisions);
         }
@@ -146,7 +148,8 @@ impl Protocol {
             return Ok(());
         }
 
-        let (journal, retry) = (self.locations.journal(deadline), &mut Retry::until(deadline));
+        let journal = self.locations.journal(deadline);
+        let retry = &mut Retry::until(deadline);
         let record = async {
             self.retry_locations(retry, || journal.check_settings(Access::Read)).await?;
             let write = || journal.write(Kind::Bounds, self.name(), Entry::of_bounds(definition));

@@ -28,7 +28,8 @@ impl StoreHandle {
     /// whether they succeeded. Call this before the process exits, even after an error.
     pub async fn flush_watermarks(&self, max_wait: Duration) -> bool {
         let deadline = Instant::now() + max_wait.min(TIMEOUT);
-        let (states, keys) = (self.states(), self.locations().scheduled_keys());
+        let states = self.states();
+        let keys = self.locations().scheduled_keys();
         let flushes = states.iter().map(|state| flush_state(self, state, deadline));
         let writes = keys.iter().map(|key| self.locations().write_deferred(key, deadline));
         let results = timeout(max_wait, join(join_all(flushes), join_all(writes))).await;

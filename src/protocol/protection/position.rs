@@ -52,7 +52,7 @@ impl Protocol {
         let position = self.position(deadline).await?;
         let definition = position.row.map(|row| row.definition());
         let has_lost_bounds =
-            definition.is_some_and(|it| position.evidence.decisions.widen(it) != it);
+            definition.is_some_and(|stored| position.evidence.decisions.widen(stored) != stored);
 
         if (position.stop.is_some() || has_lost_bounds) && self.repair(deadline).await?.is_some() {
             return self.position(deadline).await;

@@ -13,8 +13,9 @@ use crate::store::Row;
 use crate::values::Reservation;
 
 impl Protocol {
-    /// Like [`reserve`](Self::reserve), but writes nothing and returns the objection of `check` if it
-    /// has one. It is asked before each attempt, because the winner of a conflict has taken room.
+    /// Like [`reserve`](Self::reserve), but writes nothing and returns the objection of `check` if
+    /// it has one. It is asked before each attempt, because the winner of a conflict has taken
+    /// room.
     pub(crate) async fn reserve_if<E>(
         &self,
         request: Request,

@@ -8,8 +8,8 @@
 //! 1. **A crash loses at most the *margin*, a million IDs.** A range is issued only if it ends
 //!    within the margin of a value that is on disk, and otherwise waits until it does. No crash
 //!    sets the row behind that value (S33, `evidence/checkpoint.rs`).
-//! 2. **Every crash is noticed.** The *guard* polls the start times of the nodes. A restart that may
-//!    have lost writes ends the current *era*. The start times that have been dealt with are
+//! 2. **Every crash is noticed.** The *guard* polls the start times of the nodes. A restart that
+//!    may have lost writes ends the current *era*. The start times that have been dealt with are
 //!    recorded, so a client that starts later notices too (S24, `evidence/guard.rs`).
 //! 3. **Nobody reserves until the row has skipped.** In a new era, the guard admits no attempt
 //!    until some client has moved the row forward by the margin. By 1, the row is then past every
@@ -139,7 +139,8 @@ impl Protocol {
         if let Ok(answer) = ask() {
             return Ok(answer);
         }
-        // After an idle time, the guard only needs to poll the nodes, which is no reason to back off.
+        // After an idle time, the guard only needs to poll the nodes, which is no reason to back
+        // off.
         self.handle.guard().await_view(retry.deadline).await;
 
         loop {

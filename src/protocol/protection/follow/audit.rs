@@ -71,7 +71,8 @@ async fn is_suspect(handle: &StoreHandle, name: &SequenceName) -> bool {
         None => (name, row),
     };
 
-    let (store, deadline) = (handle.store(), Instant::now() + POLL_TIMEOUT);
+    let store = handle.store();
+    let deadline = Instant::now() + POLL_TIMEOUT;
     let found = match store.peek(name, deadline) {
         Some(peek) => peek.await.map(|found| found.map(|timestamp| Row { timestamp, ..known })),
         None => store.read(name, deadline).await,

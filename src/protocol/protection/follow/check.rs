@@ -161,7 +161,8 @@ impl Protocol {
         let Some(row) = found.filter(is_usable) else {
             return Err(stop.into());
         };
-        let (sequence, value) = (self.name(), row.timestamp.value);
+        let sequence = self.name();
+        let value = row.timestamp.value;
 
         // S20: a notice about other keys does not show that the rolled-back one is recovered.
         if let StopCause::KeyRolledBack { name, seen, .. } = &stop.cause {

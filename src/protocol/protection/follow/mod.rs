@@ -153,7 +153,8 @@ impl Follower {
     }
 
     async fn check_pending(&mut self) -> Vec<SequenceName> {
-        let (store, entropy) = (&self.store, &self.entropy);
+        let store = &self.store;
+        let entropy = &self.entropy;
         let mut checks = stream::iter(self.pending.clone())
             .map(|(name, reason)| async move {
                 (check(store, &name, reason, entropy.clone()).await, name)
