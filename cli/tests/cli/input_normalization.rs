@@ -197,10 +197,6 @@ fn cluster_urls_accept_common_variations() {
         "cassandra://127.0.0.1:1, 127.0.0.1:2/shop",
     ] {
         let env = TestEnv::bare().with("LSEQ_STORE", url);
-        env.fails(
-            4,
-            "error: cannot connect to cassandra://127.0.0.1:1",
-            &["list", "--timeout", "300ms"],
-        );
+        env.fails(4, "error: cannot connect to cassandra://127.0.0.1:1", &["list"]);
     }
 }

@@ -21,7 +21,7 @@ fn log_level_follows_flags_and_rust_log() {
 
 #[test]
 fn json_flag_applies_to_logs() {
-    let absent = ["--store", "cassandra://127.0.0.1:1/shop", "--timeout", "300ms"];
+    let absent = ["--store", "cassandra://127.0.0.1:1/shop"];
     let output = TestEnv::bare().output(&[&["list", "--json", "-vvv"][..], &absent].concat());
     let lines = String::from_utf8(output.stderr).unwrap();
     assert!(lines.lines().count() > 1, "expected log lines: {lines}");

@@ -51,7 +51,7 @@ fn default_store_is_in_the_data_directory() {
 #[test]
 fn flags_override_environment_and_file() {
     let env = TestEnv::bare();
-    env.write("lseq.toml", "store = 'sqlite:file.db'\ntimeout = '5s'\n");
+    env.write("lseq.toml", "store = 'sqlite:file.db'\ntimeout = '1m'\n");
     let config = ["alloc", "orders", "--create", "--config", "lseq.toml"];
     env.ok(&config);
     assert!(exists(&env.path("file.db")));

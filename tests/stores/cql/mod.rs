@@ -16,7 +16,21 @@ use test_support::mock_cql::{Cluster, MockNode, Running, SAFE};
 use tokio::time::Instant;
 use uuid::Uuid;
 
-const TIMEOUT: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(60);
+/// Shorter than any pause between attempts, so [`with_frozen_clock`] allows exactly one attempt.
+const ONE_ATTEMPT: Duration = Duration::from_millis(10);
+
+/// Runs `future` while Tokio's clock stands still, so that no deadline interrupts a request.
+async fn with_frozen_clock<T>(future: impl Future<Output = T>) -> T {
+    // A paused clock jumps to the next timer whenever all tasks wait, unless a blocking task runs.
+    let (_running, finished) = std::sync::mpsc::channel::<()>();
+    tokio::task::spawn_blocking(move || finished.recv_timeout(TIMEOUT));
+
+    tokio::time::pause();
+    let output = future.await;
+    tokio::time::resume();
+    output
+}
 
 fn within(millis: u64) -> Instant {
     Instant::now() + Duration::from_millis(millis)
@@ -52,7 +66,7 @@ async fn the_schema_is_not_changed_in_the_middle_of_a_rolling_upgrade() {
     let store = running.connect().await.unwrap();
     let schema = Schema::inspect(&store, TIMEOUT).await.unwrap();
     let plan = schema.plan(Some(&"3".parse().unwrap()), false).unwrap();
-    let error = schema.apply(&plan, Duration::from_secs(1), |_| ()).await.unwrap_err();
+    let error = with_frozen_clock(schema.apply(&plan, ONE_ATTEMPT, |_| ())).await.unwrap_err();
     assert!(matches!(error, Error::Unavailable { .. }), "{error:?}");
     assert!(error.hint().unwrap().contains("rolling upgrade"), "{error:?}");
     assert!(running.requests("CREATE").is_empty());

@@ -17,7 +17,7 @@ use test_support::mock_cql::{
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::{TIMEOUT, plan, within};
+use super::{ONE_ATTEMPT, TIMEOUT, plan, with_frozen_clock, within};
 
 /// The timeout of an operation that must succeed, however busy the machine is.
 const INIT_TIMEOUT: Duration = Duration::from_secs(120);
@@ -174,7 +174,8 @@ async fn init_fails_if_the_first_transaction_never_succeeds() {
     let [_, (error, reason)] = FIRST_TRANSACTION_FAILURES;
     let refuse = |node: &mut MockNode| node.refuse("FROM shop.counters ", error.clone(), reason);
     let running = Cluster::with_tables().each(tablets).each(refuse).start().await;
-    let failed = init_with(&running.connect().await.unwrap(), false, Duration::from_secs(1)).await;
+    let store = running.connect().await.unwrap();
+    let failed = with_frozen_clock(init_with(&store, false, ONE_ATTEMPT)).await;
     assert_contains!(format!("{:?}", failed.unwrap_err()), "first transaction on shop.counters");
 }
 

@@ -81,7 +81,7 @@ fn nearly_full_column_is_reported_before_any_id_is_issued() {
 fn unreachable_store_exits_with_4() {
     let env = nearly_full();
     env.write("lseq.prom", "lamport_seq_doctor_up 1\n");
-    let absent = ["doctor", "--store", "cassandra://127.0.0.1:1/shop", "--timeout", "300ms"];
+    let absent = ["doctor", "--store", "cassandra://127.0.0.1:1/shop"];
     env.fails(4, "error: ", &[&absent[..], &["--metrics", "lseq.prom"]].concat());
     assert!(
         std::fs::read_to_string(env.path("lseq.prom"))

@@ -76,7 +76,7 @@ fn closed_connection_may_be_a_starting_node() {
             drop(connection.peek(&mut [0]));
         }
     });
-    let message = fail(&TestEnv::bare().with("LSEQ_STORE", &url), "lseq list --timeout 2s");
+    let message = fail(&TestEnv::bare().with("LSEQ_STORE", &url), "lseq list");
     assert_contains!(message, "hint: check that the node is running and has finished", "tls=true");
 }
 

@@ -134,7 +134,7 @@ fn bad_arguments_are_refused_before_anything_is_sent() {
 #[test]
 fn unreachable_store_runs_nothing() {
     let env = TestEnv::bare().with("LSEQ_STORE", "cassandra://127.0.0.1:1/shop");
-    let touch = [&["--timeout", "300ms"], &run(&[], &["touch", "ran"])[..]].concat();
+    let touch = run(&[], &["touch", "ran"]);
     env.fails(125, "error: cannot connect to cassandra://127.0.0.1:1", &touch);
     assert!(!env.path("ran").exists());
 }

@@ -1,5 +1,7 @@
 //! Drops sequences, loses those drops, and revives the sequences.
 
+use std::time::Duration;
+
 use anyhow::{Result, bail, ensure};
 
 use super::Event;
@@ -7,6 +9,8 @@ use super::deployment::Host;
 use super::oracle::{Client, Counter, sequence_of};
 use super::scenario::{INVOICES, Operator, TICKETS, counters};
 
+/// How long the reservations of a client share one read of the journal (S27).
+const JOURNAL_READ_LIFETIME: Duration = Duration::from_millis(100);
 /// More IDs than a server buffers.
 const MAX_BUFFERED: usize = 300;
 /// An ordinary sequence whose name looks like a key.
@@ -42,8 +46,12 @@ impl Operator {
 
     /// Records that a command on `host` has dropped a sequence.
     pub(super) fn retire(&mut self, host: Host, sequence: &'static str) {
-        // S27: a running client can take this long to see the entry, which a restore could outrun.
-        std::thread::sleep(std::time::Duration::from_millis(100));
+        // The guarantee covers a running server only once its last read of the journal has expired.
+        // Asking the server instead would show it the dropped row before a restore can lose it.
+        if !self.deployment.serving().is_empty() {
+            std::thread::sleep(JOURNAL_READ_LIFETIME);
+        }
+
         self.live.remove(sequence);
         self.dropped.insert(sequence);
         let buffering = if sequence == TICKETS { Vec::new() } else { self.deployment.serving() };

@@ -161,20 +161,33 @@ fn builder(options: &CqlOptions) -> SessionBuilder {
 mod tests {
     use super::*;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
-    use tokio::net::{TcpListener, TcpStream};
+    use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
-    const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+    const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
+    /// For the tests that wait until the timeout.
+    const SHORT_TIMEOUT: Duration = Duration::from_secs(2);
 
     /// Asserts that connecting fails, and returns the error with its causes and hint.
     async fn failure(hosts: &str) -> String {
+        failure_within(hosts, CONNECT_TIMEOUT).await
+    }
+
+    async fn failure_within(hosts: &str, timeout: Duration) -> String {
         let options = CqlOptions::new(hosts, "shop").unwrap().user("app");
-        let options = options.password("s3cret").connect_timeout(CONNECT_TIMEOUT);
+        let options = options.password("s3cret").connect_timeout(timeout);
         let error = session(&options).await.unwrap_err();
         assert!(error.is_retryable() || matches!(error, Error::Refused { .. }));
         let message = format!("{:#} ({:?})", anyhow::Error::from(error.clone()), error.hint());
         assert!(!format!("{message}{error:?}").contains("s3cret"), "{message}");
         assert!(!message.contains('\n'), "{message}");
         message
+    }
+
+    /// Returns a socket that refuses connections, and keeps its port from other tests.
+    fn closed_port() -> TcpSocket {
+        let socket = TcpSocket::new_v4().unwrap();
+        socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+        socket
     }
 
     /// Starts a server that passes each connection to `handle`, and returns its address.
@@ -195,8 +208,8 @@ mod tests {
 
     #[tokio::test]
     async fn reports_a_refused_connection() {
-        let free = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr();
-        let message = failure(&free.unwrap().to_string()).await;
+        let closed = closed_port();
+        let message = failure(&closed.local_addr().unwrap().to_string()).await;
         assert!(message.contains("cannot connect: connection refused"), "{message}");
     }
 
@@ -212,7 +225,7 @@ mod tests {
             tokio::time::sleep(Duration::from_secs(60)).await;
             drop(stream);
         });
-        let message = failure(&address.await).await;
+        let message = failure_within(&address.await, SHORT_TIMEOUT).await;
         assert!(message.contains("no response within 2s"), "{message}");
     }
 
@@ -220,8 +233,8 @@ mod tests {
     async fn s13_connecting_ends_at_the_timeout() {
         let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let started = Instant::now();
-        failure(&silent.local_addr().unwrap().to_string()).await;
-        assert!(started.elapsed() < CONNECT_TIMEOUT + Duration::from_millis(500));
+        failure_within(&silent.local_addr().unwrap().to_string(), SHORT_TIMEOUT).await;
+        assert!(started.elapsed() < SHORT_TIMEOUT + Duration::from_millis(500));
     }
 
     #[tokio::test]
@@ -259,8 +272,8 @@ mod tests {
 
     #[tokio::test]
     async fn tries_the_next_contact_point_after_an_unknown_host() {
-        let free = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr();
-        let hosts = format!("no-such-host.invalid,{}", free.unwrap());
+        let closed = closed_port();
+        let hosts = format!("no-such-host.invalid,{}", closed.local_addr().unwrap());
         let message = failure(&hosts).await;
         assert!(message.contains("connection refused"), "{message}");
     }

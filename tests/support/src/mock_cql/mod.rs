@@ -165,7 +165,7 @@ impl Running {
     /// Connects as the user `app`.
     pub async fn connect(&self) -> Result<CqlStore, Error> {
         let options = CqlOptions::from_url(&self.url())?.user("app").password("s3cret");
-        CqlStore::connect(options.connect_timeout(Duration::from_secs(5))).await
+        CqlStore::connect(options.connect_timeout(Duration::from_secs(60))).await
     }
 }
 

@@ -45,7 +45,7 @@ fn schema() -> String {
 #[ignore = "sources: needs PostgreSQL"]
 fn sources_large_schema_needs_no_review_with_table_fences_and_one_screen_without() {
     let database = Database::postgres_with(&schema());
-    let mut terminal = Terminal::new(&database.env);
+    let mut terminal = Terminal::new(&database.env, 0);
 
     let findings = terminal.run("migrate discover --headroom 5 -o plan.toml").ok().err().unwrap();
     let rows: usize = findings.lines().map(|line| line.len().div_ceil(SCREEN.1).max(1)).sum();

@@ -6,6 +6,7 @@ use std::process::{Command, Output, Stdio};
 use std::sync::{Mutex, mpsc};
 use std::time::{Duration, Instant};
 
+use fastrand::Rng;
 use serde_json::Value;
 
 use crate::env::TestEnv;
@@ -89,12 +90,19 @@ pub(super) struct Terminal<'a> {
     /// How long the previous step took.
     duration: Duration,
     transcript: String,
+    rng: Rng,
 }
 
 impl<'a> Terminal<'a> {
-    pub(super) fn new(env: &'a TestEnv) -> Self {
+    pub(super) fn new(env: &'a TestEnv, seed: u64) -> Self {
         let duration = Duration::from_millis(50);
-        Self { env, sources: Vec::new(), duration, transcript: String::new() }
+        Self {
+            env,
+            sources: Vec::new(),
+            duration,
+            transcript: String::new(),
+            rng: Rng::with_seed(seed),
+        }
     }
 
     fn command(&self, arguments: &str) -> Command {
@@ -108,12 +116,12 @@ impl<'a> Terminal<'a> {
     }
 
     /// Returns the arguments that run a step on every shard.
-    fn arguments(&self, step: &str) -> String {
+    fn arguments(&mut self, step: &str) -> String {
         let mut sources: Vec<_> =
             self.sources.iter().map(|url| format!("--source {url}")).collect();
         // Until there is a plan, the first shard determines the names of the keys.
         if !self.plan().is_empty() {
-            fastrand::shuffle(&mut sources);
+            self.rng.shuffle(&mut sources);
         }
         format!("migrate {step} {}", sources.join(" "))
     }
@@ -139,7 +147,7 @@ impl<'a> Terminal<'a> {
         for _ in 0..MAX_WRITES {
             write();
             // The pauses follow the previous step's duration, so that the writes span this one.
-            let pause = (self.duration * 3 / MAX_WRITES).mul_f64(fastrand::f64());
+            let pause = (self.duration * 3 / MAX_WRITES).mul_f64(self.rng.f64());
             if ended.recv_timeout(pause) == Err(mpsc::RecvTimeoutError::Disconnected) {
                 break;
             }

@@ -1,6 +1,7 @@
 //! Connections to a SQL server: their number, logins, TLS and switchovers.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use lamport_seq::SequenceName;
 use lamport_seq::store::sql::SqlWatermarks;
@@ -27,8 +28,11 @@ impl Client {
 
     /// Raises `count` new watermarks at once.
     fn raise(&self, count: usize, millis: u64) -> Result<(), StoreError> {
+        static NEXT_NAME: AtomicU64 = AtomicU64::new(0);
+
         let raises = std::iter::repeat_n(Arc::clone(&self.0), count).map(|store| async move {
-            let name = SequenceName::new(format!("k{}", fastrand::u64(..))).unwrap();
+            let number = NEXT_NAME.fetch_add(1, Ordering::Relaxed);
+            let name = SequenceName::new(format!("k{number}")).unwrap();
             store.raise_watermark("", &name, watermark(1, 1), after(millis)).await
         });
         self.1

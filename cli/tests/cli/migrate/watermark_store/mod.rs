@@ -198,7 +198,8 @@ fn assert_conforms(url: &str) {
         assert_claims(&store).await;
 
         // Scopes and names are compared byte by byte, and are never interpreted.
-        let long: String = std::iter::repeat_with(fastrand::alphanumeric).take(9000).collect();
+        let mut rng = fastrand::Rng::with_seed(0);
+        let long: String = std::iter::repeat_with(|| rng.alphanumeric()).take(9000).collect();
         let texts = ["e", "E", "e ", "é", "🦀", r"\'; --", "$1 ?"];
         let scopes = [format!("{long}a"), format!("{long}A"), String::new()];
         let scopes = scopes.iter().map(String::as_str).chain(texts);

@@ -47,7 +47,7 @@ pub(super) fn migrate(
     rng.shuffle(&mut sources);
     let operator = Operator {
         application,
-        terminal: Terminal::new(env),
+        terminal: Terminal::new(env, rng.get_seed()),
         workload: Workload::install(application, sessions, rng.fork()),
         rows: Rows::Unstated,
         rng: rng.fork(),
