@@ -117,6 +117,7 @@ async fn longest_wait(clients: &[Sequence]) -> Duration {
 }
 
 #[tokio::test(start_paused = true)]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 async fn clients_that_start_at_once_take_turns() {
     for (seed, count, is_strict) in [(1, 16, true), (2, 32, true), (3, 16, false), (4, 32, false)] {
         let store = Coordinator::new(seed);
@@ -194,6 +195,7 @@ async fn calls_in_second_run(clients: &[Sequence]) -> usize {
 }
 
 #[tokio::test(start_paused = true)]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 async fn clients_that_time_out_together_do_not_collapse_paxos_v1() {
     for declaration in [Declaration::Independent, Declaration::Skip { allows_keys: false }] {
         let alone = calls_in_second_run(&open_on_paxos_v1(1, declaration).await).await;

@@ -240,19 +240,31 @@ fn printed_keys_are_never_formulas() {
     }
 }
 
-#[test]
-fn chunk_boundaries_preserve_entries_and_line_numbers() {
+/// Parses a list with `padding` empty lines between its two entries, in every encoding.
+fn assert_parses_with_padding(padding: usize) {
     // In UTF-16, U+010A contains the byte of a line feed.
     let key = "\u{10a}😀";
-    // These put the boundary inside the CRLF and inside the emoji, in UTF-8 and then in UTF-16.
-    for padding in [CHUNK_BYTES - 13, CHUNK_BYTES - 8, CHUNK_BYTES / 2 - 11, CHUNK_BYTES / 2 - 7] {
-        let text = format!("a,1\n{}{key},2\r\n", "\n".repeat(padding));
-        for bytes in encodings(&text) {
-            assert_eq!(parse(bytes), Ok(vec![("a".into(), 1), (key.into(), 2)]));
-        }
-        for bytes in encodings(&(text + "\0")) {
-            assert!(parse(bytes).unwrap_err().starts_with(&format!("line {} ", padding + 3)));
-        }
+    let text = format!("a,1\n{}{key},2\r\n", "\n".repeat(padding));
+    for bytes in encodings(&text) {
+        assert_eq!(parse(bytes), Ok(vec![("a".into(), 1), (key.into(), 2)]));
+    }
+    for bytes in encodings(&(text + "\0")) {
+        assert!(parse(bytes).unwrap_err().starts_with(&format!("line {} ", padding + 3)));
+    }
+}
+
+#[test]
+fn chunk_boundaries_preserve_entries_and_line_numbers() {
+    // In UTF-16, this puts the boundary inside the emoji.
+    assert_parses_with_padding(CHUNK_BYTES / 2 - 7);
+}
+
+#[test]
+#[ignore = "exhaustive: parses many long lists"]
+fn exhaustive_chunk_boundaries_preserve_entries_and_line_numbers() {
+    // These put the boundary inside the CRLF and the emoji in UTF-8, and inside the CRLF in UTF-16.
+    for padding in [CHUNK_BYTES - 13, CHUNK_BYTES - 8, CHUNK_BYTES / 2 - 11] {
+        assert_parses_with_padding(padding);
     }
 }
 

@@ -168,9 +168,10 @@ fn large_allocations_need_confirmation() {
         env.ok(&["alloc", "small", "--count", "1000001", "--range", "--yes"]),
         "1 1000001\n"
     );
+    env.ok(&["alloc", "small", "--count", "3999000", "--range", "--yes"]);
     let rest = env.output(&["alloc", "small", "--count", "9000000", "--yes"]);
     assert_eq!(rest.status.code(), Some(1));
-    assert!(ids(&rest.stdout).into_iter().eq(1_000_002..=5_000_000));
+    assert!(ids(&rest.stdout).into_iter().eq(4_999_002..=5_000_000));
 }
 
 #[test]

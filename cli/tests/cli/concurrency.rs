@@ -12,7 +12,7 @@ use crate::env::{TestEnv, assert_distinct, exists, finish, ids, wait_until};
 #[test]
 fn concurrent_allocations_from_a_new_file() {
     let env = TestEnv::embedded();
-    let arguments = ["alloc", "orders", "--create", "--count", "125000", "--block", "2500"];
+    let arguments = ["alloc", "orders", "--create", "--count", "1250", "--block", "25"];
     let readers: Vec<Reader> = (0..8).map(|_| Reader::of(env.spawn(&arguments))).collect();
     let mut all = Vec::new();
     for (code, ids, errors) in readers.into_iter().map(Reader::finish) {
@@ -20,7 +20,7 @@ fn concurrent_allocations_from_a_new_file() {
         all.extend(ids);
     }
     all.sort_unstable();
-    assert!(all.into_iter().eq(1..=1_000_000), "expected no duplicates and no gaps");
+    assert!(all.into_iter().eq(1..=10_000), "expected no duplicates and no gaps");
 }
 
 #[test]

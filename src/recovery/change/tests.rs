@@ -1,5 +1,7 @@
 //! Checks the invariants of the state machine for every combination of records and request.
 
+use std::sync::LazyLock;
+
 use super::plan::{ChangeStep, Database, Former, Recorded, Refusal, Side, plan};
 use crate::evidence::{Choice, Declaration, DeclarationEntry, Declarations};
 
@@ -105,20 +107,28 @@ fn records() -> Vec<Recorded> {
     records
 }
 
-/// Calls `check` with every case that `applies`, of which there must be one.
-fn for_all(applies: impl Fn(&Case) -> bool, check: impl Fn(&Case)) {
+fn cases() -> Vec<Case> {
     let protections = [Choice::None, SKIP, SKIP_KEYS, FIRST].map(|it| Some(it.declaration()));
     let other = Database { has_tag: false, ..INTACT };
     let formers = [Former::Kept, Former::Lost, Former::Given(INTACT), Former::Given(other)];
-    let mut count = 0;
+
+    let mut cases = Vec::new();
     for recorded in records() {
         for wanted in protections.into_iter().chain([None]) {
-            let cases = formers.map(|former| Case::new(recorded, wanted, former));
-            for case in cases.iter().filter(|case| applies(case)) {
-                check(case);
-                count += 1;
-            }
+            cases.extend(formers.map(|former| Case::new(recorded, wanted, former)));
         }
+    }
+    cases
+}
+
+/// Calls `check` with every case that `applies`, of which there must be one.
+fn for_all(applies: impl Fn(&Case) -> bool, check: impl Fn(&Case)) {
+    static CASES: LazyLock<Vec<Case>> = LazyLock::new(cases);
+
+    let mut count = 0;
+    for case in CASES.iter().filter(|case| applies(case)) {
+        check(case);
+        count += 1;
     }
     assert_ne!(count, 0);
 }

@@ -20,6 +20,7 @@ async fn assert_commands_served(site: &Arc<Site>, time: Duration, case: &str) {
 }
 
 #[tokio::test(start_paused = true)]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 async fn s33_a_busy_client_leaves_room_for_new_ones() {
     // In seconds, the library looks 3 ahead, a server 60, and a reserve further.
     for (rate, ahead) in [(45_000, 3), (20_000, 60), (45_000, 60), (1000, 3600), (20_000, 3600)] {

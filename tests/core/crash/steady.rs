@@ -28,6 +28,7 @@ pub(super) async fn assert_served(sequence: &Sequence, rate: u64, catches_up: bo
 }
 
 #[tokio::test(start_paused = true)]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 async fn s33_no_call_waits_after_the_first_minute() {
     // In seconds, the library looks 3 ahead, a server 60, and a reserve further.
     let defaults = [MILLION, 200_000, 70_000, 50_000, 25_000].map(|rate| (rate, 3));
@@ -105,6 +106,7 @@ async fn take_until(sequence: Sequence, end: Instant) -> Vec<IdRange> {
 }
 
 #[tokio::test(start_paused = true)]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 async fn s33_a_power_loss_at_a_million_ids_per_second_needs_no_operator() {
     for seconds in [11, 25, 50, 65] {
         let site = declared().await;

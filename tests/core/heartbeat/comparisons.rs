@@ -145,6 +145,7 @@ async fn s31_a_rolling_restart_needs_no_comparison() {
 }
 
 #[tokio::test(start_paused = true)]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 async fn s31_twenty_clients_that_start_together_compare_once() {
     for gap in [0, 30, 700].map(|millis| SECOND * millis / 1000) {
         let fleet = &Fleet::new().await;

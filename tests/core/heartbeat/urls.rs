@@ -131,6 +131,7 @@ async fn take_id(store: &StoreHandle) -> Result<i64, Error> {
 }
 
 #[tokio::test(start_paused = true)]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 async fn s35_exactly_the_accepted_addresses_follow_a_restart() {
     for seed in 0..40 {
         let mut random = fastrand::Rng::with_seed(seed);

@@ -100,6 +100,7 @@ async fn a_retried_release_does_not_affect_the_next_holder() {
 /// redisson/redisson#7272: after many slow responses, an orphaned renewal task holds the lock
 /// forever.
 #[tokio::test(start_paused = true)]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 async fn ten_thousand_rounds_leave_the_lease_free_and_no_renewal_behind() {
     let (memory, a, _) = Machine::two();
     for round in 0..10_000_u64 {

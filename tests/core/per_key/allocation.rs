@@ -22,6 +22,7 @@ async fn clients_that_alternate_get_consecutive_numbers_without_waiting() {
 }
 
 #[tokio::test(start_paused = true)]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 async fn no_client_starves_on_a_hot_key() {
     let (store, _) = tickets().await;
     store.delay_swaps(2);

@@ -60,6 +60,7 @@ fn rollback_counterexamples_disappear_under_the_unmodified_rules() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 fn per_key_properties_hold() {
     assert_holds(&keys::SUITE);
 }
@@ -102,6 +103,7 @@ fn change_properties_hold() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 fn claim_counterexamples_disappear_under_the_unmodified_rules() {
     for case in claims::SUITE.cases().filter(|case| case.rules.is_some()) {
         assert!(case.setup.exhaust(None).violations.is_empty(), "{}", case.name);

@@ -29,6 +29,14 @@ fn assert_keys_are_not_sequences(report: &str) {
 #[test]
 fn healthy_keys_pass_and_hide_no_sequence() {
     let env = TestEnv::embedded();
+    create(&env, 3);
+    assert_keys_are_not_sequences(&env.ok(&["doctor"]));
+}
+
+#[test]
+#[ignore = "exhaustive: imports many keys"]
+fn exhaustive_several_pages_of_keys_hide_no_sequence() {
+    let env = TestEnv::embedded();
     create(&env, 1100);
     assert_keys_are_not_sequences(&env.ok(&["doctor"]));
 }

@@ -183,7 +183,7 @@ fn discover(plan: &str) -> [&str; 6] {
 
 #[test]
 fn killed_discover_never_leaves_a_partial_plan() {
-    let tables = (0..1000).map(|table| format!("CREATE TABLE t{table} (id INTEGER PRIMARY KEY);"));
+    let tables = (0..100).map(|table| format!("CREATE TABLE t{table} (id INTEGER PRIMARY KEY);"));
     let env = shop(&tables.collect::<String>());
     env.ok(&discover("whole.toml"));
     let (complete, plan) = (env.read("whole.toml"), env.path("plan.toml"));

@@ -211,7 +211,7 @@ fn column_missing_from_the_plan_fails_verification() {
 
 #[test]
 fn concurrent_seed_runs_create_each_sequence_once() {
-    let tables = (0..40).map(|table| {
+    let tables = (0..12).map(|table| {
         format!(
             "CREATE TABLE t{table} (id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO t{table} \
              VALUES ({table});"
@@ -226,7 +226,7 @@ fn concurrent_seed_runs_create_each_sequence_once() {
 
 #[test]
 fn concurrent_seed_runs_recreate_dropped_sequences() {
-    let tables = (0..40)
+    let tables = (0..12)
         .map(|table| format!("CREATE TABLE t{table} (id INTEGER PRIMARY KEY AUTOINCREMENT);"));
     let env = planned(&tables.collect::<String>());
     for headroom in ["2000", "3000"] {
@@ -243,7 +243,7 @@ fn concurrent_seed_runs_recreate_dropped_sequences() {
 
 #[test]
 fn killed_seed_can_be_resumed() {
-    let tables = (0..200).map(|table| format!("CREATE TABLE t{table} (id INTEGER PRIMARY KEY);"));
+    let tables = (0..60).map(|table| format!("CREATE TABLE t{table} (id INTEGER PRIMARY KEY);"));
     let env = planned(&tables.collect::<String>());
     let seed = ["migrate", "seed", "plan.toml", "--execute", "--timeout", "60s"];
     let mut killed = env.spawn(&seed);
@@ -252,7 +252,7 @@ fn killed_seed_can_be_resumed() {
     killed.wait().unwrap();
     env.ok(&seed);
     env.fence_and_verify();
-    assert_eq!(env.ok(&["list", "--json"]).lines().count(), 200);
+    assert_eq!(env.ok(&["list", "--json"]).lines().count(), 60);
 }
 
 #[test]

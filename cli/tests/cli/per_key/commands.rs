@@ -109,6 +109,6 @@ fn migration_refuses_a_per_key_sequence() {
     let env =
         TestEnv::with_sequence(&["tickets", "--per-key"]).with("LSEQ_SOURCE", "sqlite:app.db");
     env.execute_on("app.db", "CREATE TABLE tickets (id INTEGER PRIMARY KEY AUTOINCREMENT)");
-    ok(&env, "migrate discover -o plan.toml");
+    ok(&env, "migrate discover --headroom 1000 -o plan.toml");
     fails(&env, 1, "per-key", "migrate seed plan.toml --execute");
 }

@@ -64,7 +64,15 @@ fn fail_and_repeat(store: &str, allowed: u32) {
 }
 
 #[test]
-fn move_continues_after_a_failure_at_any_write() {
+fn move_continues_after_a_failure_in_either_store() {
+    fail_and_repeat("ids.db", 2);
+    fail_and_repeat("new.db", 4);
+    fail_and_repeat("new.db", 14);
+}
+
+#[test]
+#[ignore = "exhaustive: repeats a move for each of its writes"]
+fn exhaustive_move_continues_after_a_failure_at_any_write() {
     let cases = (0..5).map(|n| ("ids.db", n)).chain((0..16).map(|n| ("new.db", n)));
     // A case spends most of its time retrying the failed write, so several run at once.
     std::thread::scope(|scope| {

@@ -1,6 +1,7 @@
 //! Random pipelines on a slow store get the same responses as their requests sent one at a time.
 
 use std::collections::HashMap;
+use std::ops::Range;
 use std::time::Duration;
 
 use fastrand::Rng;
@@ -15,16 +16,20 @@ use super::start;
 use crate::postgres::client::{self as postgres, bind, execute, parse, query, sync};
 use crate::{TestServer, redis};
 
-const SEEDS: u64 = 24;
+const FIRST_SEEDS: Range<u64> = 0..3;
+const MORE_SEEDS: Range<u64> = FIRST_SEEDS.end..24;
 const REQUESTS: usize = 150;
 const PASSWORD: &str = "secret";
 /// The sequences and keys that buffer nothing and never run out.
 const STRICT: [&str; 3] = ["strict", "tickets:a", "tickets:B"];
 
 /// Runs `case` for all seeds at once.
-async fn for_each_seed<F: Future<Output = ()> + Send + 'static>(case: fn(u64) -> F) {
+async fn for_each_seed<F: Future<Output = ()> + Send + 'static>(
+    seeds: Range<u64>,
+    case: fn(u64) -> F,
+) {
     let cases: JoinSet<_> =
-        (0..SEEDS).map(|seed| timeout(Duration::from_secs(300), case(seed))).collect();
+        seeds.map(|seed| timeout(Duration::from_secs(300), case(seed))).collect();
     assert!(cases.join_all().await.iter().all(Result::is_ok), "a pipeline hangs");
 }
 
@@ -155,7 +160,7 @@ async fn redis_case(seed: u64) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn redis_pipelines_match_sequential_execution() {
-    for_each_seed(redis_case).await;
+    for_each_seed(FIRST_SEEDS, redis_case).await;
 }
 
 fn statement(random: &mut Rng) -> String {
@@ -205,5 +210,12 @@ async fn postgres_case(seed: u64) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn postgres_pipelines_match_sequential_execution() {
-    for_each_seed(postgres_case).await;
+    for_each_seed(FIRST_SEEDS, postgres_case).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "exhaustive: runs many seeds"]
+async fn exhaustive_pipelines_match_sequential_execution() {
+    for_each_seed(MORE_SEEDS, redis_case).await;
+    for_each_seed(MORE_SEEDS, postgres_case).await;
 }

@@ -5,6 +5,15 @@ use std::collections::BTreeSet;
 use lamport_seq_simulate::claims;
 
 #[test]
+fn the_first_seeds_find_no_violations() {
+    for seed in 0..2 {
+        let run = claims::run(seed);
+        assert!(run.is_clean(), "{run}");
+    }
+}
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 fn s29_s30_s31_s32_claim_simulations_are_deterministic_and_find_no_violations() {
     let mut missing = BTreeSet::from([
         "store went back",
