@@ -53,7 +53,8 @@ fn s11_runtime_shutdown_during_a_refill_does_not_block_the_next() {
 
 /// The runtime still exists but is no longer polled.
 #[test]
-fn s11_a_refill_on_a_stalled_runtime_is_abandoned_when_overdue() {
+#[ignore = "real-time: depends on a short timeout"]
+fn real_time_s11_a_refill_on_a_stalled_runtime_is_abandoned_when_overdue() {
     let store = FaultyStore::new();
     let stalled = runtime();
     let handle = store.handle();

@@ -26,7 +26,8 @@ fn victim() {
 }
 
 #[test]
-fn id_is_recorded_before_it_is_returned() {
+#[ignore = "real-time: races between processes"]
+fn real_time_id_is_recorded_before_it_is_returned() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("h.jsonl");
     let (mut seen, runs) = (0, 5);

@@ -296,7 +296,16 @@ fn migrate(sources: &Sources) -> anyhow::Result<Option<Failure>> {
     // Try SQLite first, because it needs no server.
     if let Some(failure) = test(
         sources,
-        &["lamport-seq-cli", "--test", "cli", "--", "migrate::random", "migrate::sqlite"],
+        &[
+            "lamport-seq-cli",
+            "--test",
+            "cli",
+            "--",
+            "--include-ignored",
+            "--skip=::sources_",
+            "migrate::random",
+            "migrate::sqlite",
+        ],
     )? {
         return Ok(Some(failure));
     }

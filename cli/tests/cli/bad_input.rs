@@ -235,7 +235,8 @@ fn words_from_other_databases_lead_to_the_right_command() {
 }
 
 #[test]
-fn unreachable_cluster() {
+#[ignore = "real-time: depends on a short timeout"]
+fn real_time_unreachable_cluster() {
     let env = TestEnv::bare();
     let started = Instant::now();
     assert_snapshot!(env.run(&["list", "--store", "cassandra://127.0.0.1:1/shop", "--timeout", "2s"]), @"
@@ -251,7 +252,8 @@ fn unreachable_cluster() {
 }
 
 #[test]
-fn unresponsive_cluster() {
+#[ignore = "real-time: depends on a short timeout"]
+fn real_time_unresponsive_cluster() {
     let env = TestEnv::bare();
     // The kernel accepts connections, but nothing responds.
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();

@@ -59,13 +59,15 @@ pub(crate) fn figure(row: &Value, name: &str) -> f64 {
 }
 
 #[test]
-fn strict_mode_ignores_the_block_size() {
+#[ignore = "real-time: runs a benchmark"]
+fn real_time_strict_mode_ignores_the_block_size() {
     let rows = bench(&TestEnv::embedded(), &["--mode", "reserve,strict", "--block", "1"]);
     assert_eq!(rows[1]["mode"], "strict");
 }
 
 #[test]
-fn every_mode_runs_with_every_client_count() {
+#[ignore = "real-time: runs a benchmark"]
+fn real_time_every_mode_runs_with_every_client_count() {
     let env = TestEnv::embedded();
     let arguments = ["--mode", "noop,memory,buffered,reserve", "--clients", "1,3"];
     let rows = measure_until(&env, &arguments, has_calls);
@@ -84,7 +86,8 @@ fn every_mode_runs_with_every_client_count() {
 }
 
 #[test]
-fn clients_are_processes_or_tasks() {
+#[ignore = "real-time: runs a benchmark"]
+fn real_time_clients_are_processes_or_tasks() {
     let env = TestEnv::embedded();
     let arguments = ["--mode", "reserve", "--clients", "3", "--processes", "--block", "7"];
     let rows =
@@ -100,14 +103,16 @@ fn clients_are_processes_or_tasks() {
 }
 
 #[test]
-fn blocks_grow_up_to_the_ceiling() {
+#[ignore = "real-time: runs a benchmark"]
+fn real_time_blocks_grow_up_to_the_ceiling() {
     let env = TestEnv::embedded();
     let arguments = ["--mode", "buffered", "--ceiling", "500"];
     measure_until(&env, &arguments, |row| (400.0..600.0).contains(&ids_per_reservation(row)));
 }
 
 #[test]
-fn fixed_rate_is_respected() {
+#[ignore = "real-time: runs a benchmark"]
+fn real_time_fixed_rate_is_respected() {
     let env = TestEnv::embedded();
     let rows = bench(&env, &["--mode", "noop,buffered", "--rate", "2000", "--callers", "2"]);
     for row in rows {
@@ -117,7 +122,8 @@ fn fixed_rate_is_respected() {
 }
 
 #[test]
-fn unattainable_rate_reports_late_calls() {
+#[ignore = "real-time: runs a benchmark"]
+fn real_time_unattainable_rate_reports_late_calls() {
     let env = TestEnv::embedded();
     for row in measure_until(&env, &["--mode", "noop,reserve", "--rate", "1000000000"], has_ids) {
         assert!(figure(&row, "late") > 2e8, "{row}");
@@ -126,14 +132,16 @@ fn unattainable_rate_reports_late_calls() {
 }
 
 #[test]
-fn benchmark_that_issued_nothing_fails() {
+#[ignore = "real-time: runs a benchmark"]
+fn real_time_benchmark_that_issued_nothing_fails() {
     // No call is due within the measured time.
     let arguments = ["bench", "--rate=1", "--warm-up=500ms", "--duration=1ms", "--repeat=1"];
     TestEnv::embedded().fails(1, "2 of 2 results are 0 IDs per second", &arguments);
 }
 
 #[test]
-fn default_output_is_a_table() {
+#[ignore = "real-time: runs a benchmark"]
+fn real_time_default_output_is_a_table() {
     let env = TestEnv::embedded();
     let shown = env.run(&["bench", "mine", "--mode=noop,buffered", "--duration=2s", "--repeat=1"]);
     let lines: Vec<&str> = shown.lines().collect();
@@ -152,7 +160,8 @@ fn default_output_is_a_table() {
 }
 
 #[test]
-fn html_report_is_self_contained() {
+#[ignore = "real-time: runs a benchmark"]
+fn real_time_html_report_is_self_contained() {
     let env = TestEnv::embedded();
     let arguments = ["--mode", "noop,buffered,reserve", "--clients", "1,2", "--html", "page.html"];
     measure_until(&env, &arguments, has_calls);
@@ -191,7 +200,8 @@ fn html_path_may_be_invalid_utf_8() {
 }
 
 #[test]
-fn html_report_is_written_despite_a_closed_pipe() {
+#[ignore = "real-time: runs a benchmark"]
+fn real_time_html_report_is_written_despite_a_closed_pipe() {
     let env = TestEnv::bare();
     let arguments = ["bench", "--mode", "noop", "--html", "page.html"];
     assert_eq!(env.run_into(closed_pipe(), &[&arguments[..], &BRIEF].concat()), "");
@@ -200,7 +210,8 @@ fn html_report_is_written_despite_a_closed_pipe() {
 }
 
 #[test]
-fn temporary_sequence_is_dropped() {
+#[ignore = "real-time: runs a benchmark"]
+fn real_time_temporary_sequence_is_dropped() {
     let env = TestEnv::embedded();
     bench(&env, &["mine", "--mode", "buffered"]);
     for command in ["alloc", "bench"] {
@@ -209,7 +220,8 @@ fn temporary_sequence_is_dropped() {
 }
 
 #[test]
-fn each_mode_has_its_own_sequence() {
+#[ignore = "real-time: runs a benchmark"]
+fn real_time_each_mode_has_its_own_sequence() {
     let env = TestEnv::embedded();
     bench(&env, &["mine", "--mode", "reserve,strict,buffered"]);
     for name in ["mine", "mine-strict", "mine-buffered"] {
@@ -227,7 +239,8 @@ fn partial_setup_is_cleaned_up() {
 }
 
 #[test]
-fn existing_sequence_requires_a_flag() {
+#[ignore = "real-time: runs a benchmark"]
+fn real_time_existing_sequence_requires_a_flag() {
     let env = TestEnv::with_sequence(&["orders", "--increment", "-5"]);
     assert_snapshot!(env.run(&["bench", "orders"]), @"
     --- exit 1
@@ -279,7 +292,8 @@ fn worker_error_is_shown_unchanged() {
 }
 
 #[test]
-fn workers_exit_with_their_parent() {
+#[ignore = "real-time: runs a benchmark"]
+fn real_time_workers_exit_with_their_parent() {
     let env = TestEnv::embedded();
     let arguments = ["bench", "--mode", "reserve", "--clients", "2", "--processes"];
     let mut child = env.spawn(&[&arguments[..], &["--duration", "1h"]].concat());
@@ -295,7 +309,8 @@ fn workers_exit_with_their_parent() {
 }
 
 #[test]
-fn per_key_runs_each_workload_without_a_baseline_on_sqlite() {
+#[ignore = "real-time: runs a benchmark"]
+fn real_time_per_key_runs_each_workload_without_a_baseline_on_sqlite() {
     let env = TestEnv::embedded();
     let rows = measure_until(&env, &["--per-key", "--keys=4", "--callers=2"], has_ids);
     assert_eq!(rows.iter().map(|row| &row["workload"]).collect::<Vec<_>>(), ["warm", "new", "hot"]);

@@ -228,7 +228,8 @@ fn alloc_records_a_clean_history_and_appends_to_it() {
 
 /// Kills and restarts concurrent processes, each with its own history file.
 #[test]
-fn every_id_that_was_printed_is_in_the_history_of_its_process() {
+#[ignore = "real-time: races between processes"]
+fn real_time_every_id_that_was_printed_is_in_the_history_of_its_process() {
     let env = TestEnv::with_sequence(&["orders"]);
     let mut printed = Vec::new();
     let size = |client: u64| {

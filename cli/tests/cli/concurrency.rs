@@ -10,7 +10,8 @@ use std::time::Duration;
 use crate::env::{TestEnv, assert_distinct, exists, finish, ids, wait_until};
 
 #[test]
-fn concurrent_allocations_from_a_new_file() {
+#[ignore = "real-time: races between processes"]
+fn real_time_concurrent_allocations_from_a_new_file() {
     let env = TestEnv::embedded();
     let arguments = ["alloc", "orders", "--create", "--count", "1250", "--block", "25"];
     let readers: Vec<Reader> = (0..8).map(|_| Reader::of(env.spawn(&arguments))).collect();
@@ -24,7 +25,8 @@ fn concurrent_allocations_from_a_new_file() {
 }
 
 #[test]
-fn concurrent_creation_of_a_new_file() {
+#[ignore = "real-time: races between processes"]
+fn real_time_concurrent_creation_of_a_new_file() {
     let env = TestEnv::embedded();
     let children: Vec<Child> = (0..8).map(|n| env.spawn(&["create", &format!("s{n}")])).collect();
     for child in children {
@@ -36,7 +38,8 @@ fn concurrent_creation_of_a_new_file() {
 }
 
 #[test]
-fn killed_processes_cause_no_duplicates() {
+#[ignore = "real-time: races between processes"]
+fn real_time_killed_processes_cause_no_duplicates() {
     let env = TestEnv::with_sequence(&["orders"]);
     let arguments = ["alloc", "orders", "--count", "40000", "--block", "1000"];
     let mut readers: Vec<Reader> = (0..8).map(|_| Reader::of(env.spawn(&arguments))).collect();

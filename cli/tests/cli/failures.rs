@@ -5,7 +5,8 @@ use insta::assert_snapshot;
 use crate::env::{TestEnv, growing_durations, ids};
 
 #[test]
-fn busy_store_exits_4_and_changes_nothing() {
+#[ignore = "real-time: depends on a short timeout"]
+fn real_time_busy_store_exits_4_and_changes_nothing() {
     let env = TestEnv::with_sequence(&["orders"]);
     let other = env.execute("BEGIN IMMEDIATE");
     // The timeout must leave enough time to open the file and find the lock.
@@ -26,7 +27,8 @@ fn busy_store_exits_4_and_changes_nothing() {
 
 /// The disk fails while a transaction is being committed.
 #[test]
-fn unknown_outcome_exits_3() {
+#[ignore = "real-time: depends on a short timeout"]
+fn real_time_unknown_outcome_exits_3() {
     let env = TestEnv::with_sequence(&["orders"]);
     // An open reader prevents WAL resets, so the WAL grows until it hits the size limit.
     let _reader = env.execute("BEGIN; SELECT * FROM counters");

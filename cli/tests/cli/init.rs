@@ -77,7 +77,8 @@ fn scylladb_is_warned_only_of_node_changes_on_vnodes() {
 }
 
 #[test]
-fn adding_an_independent_store_says_to_restart_the_clients() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_adding_an_independent_store_says_to_restart_the_clients() {
     let add = ["init", "--protection=independent", "--watermark-store=sqlite:independent.db"];
     let shown = TestEnv::with_sequence(&["orders"]).run(&add);
     assert!(shown.contains("set LSEQ_WATERMARK_STORE and restart them"), "{shown}");
@@ -106,7 +107,8 @@ fn with_independent_store() -> TestEnv {
 }
 
 #[test]
-fn a_dry_run_describes_a_removal_and_changes_nothing() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_a_dry_run_describes_a_removal_and_changes_nothing() {
     let env = with_independent_store();
     let files = || ["ids.db", "other.db"].map(|file| std::fs::read(env.path(file)).unwrap());
     let before = files();
@@ -130,7 +132,8 @@ fn a_dry_run_describes_a_removal_and_changes_nothing() {
 }
 
 #[test]
-fn a_forgotten_client_is_told_to_remove_its_setting() {
+#[ignore = "real-time: depends on a short timeout"]
+fn real_time_a_forgotten_client_is_told_to_remove_its_setting() {
     const ADVICE: &str = "remove LSEQ_WATERMARK_STORE";
     let env = with_independent_store();
     // A port that is bound without a listener refuses connections.
@@ -162,7 +165,8 @@ fn a_new_store_with_a_protection_ends_with_one_next_step() {
 }
 
 #[test]
-fn a_repair_names_the_sequences_that_it_has_restored() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_a_repair_names_the_sequences_that_it_has_restored() {
     let env = with_independent_store();
     env.ok(&["alloc", "orders"]);
     env.ok(&["alloc", "tickets", "--key=a", "--create", "--count=2"]);

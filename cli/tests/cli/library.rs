@@ -70,7 +70,8 @@ fn a_client_reads_the_variables_and_the_file_of_the_command() {
 }
 
 #[test]
-fn a_running_client_repairs_and_refills_beside_the_command() {
+#[ignore = "real-time: races between processes"]
+fn real_time_a_running_client_repairs_and_refills_beside_the_command() {
     let env = protected();
     env.ok(&["create", "idle"]);
     let client = Client::connect(url(&env, "ids.db")).watermark_store(url(&env, "marks.db"));

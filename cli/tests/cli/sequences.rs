@@ -48,7 +48,8 @@ fn lost_sequence_can_be_recreated_as_strict() {
 }
 
 #[test]
-fn corrupt_and_missing_rows_are_reported() {
+#[ignore = "real-time: depends on a short timeout"]
+fn real_time_corrupt_and_missing_rows_are_reported() {
     let env = TestEnv::embedded();
     for name in ["a", "b", "c"] {
         env.ok(&["create", name]);

@@ -210,7 +210,8 @@ fn password_sources_are_validated() {
 /// Regression: reading a pipe with no writer blocked forever.
 #[cfg(unix)]
 #[test]
-fn pipes_are_read_with_a_timeout() {
+#[ignore = "real-time: depends on a short timeout"]
+fn real_time_pipes_are_read_with_a_timeout() {
     use std::io::Write as _;
     use std::process::{Command, Stdio};
 
@@ -262,7 +263,8 @@ fn every_password_and_the_source_have_a_key() {
 }
 
 #[test]
-fn the_timeout_has_a_variable() {
+#[ignore = "real-time: depends on a short timeout"]
+fn real_time_the_timeout_has_a_variable() {
     let env = TestEnv::with_sequence(&["orders"]).with("LSEQ_TIMEOUT", "200ms\r");
     let _lock = env.execute("BEGIN IMMEDIATE");
     let started = std::time::Instant::now();

@@ -14,7 +14,8 @@ fn with_watermark_store() -> TestEnv {
 }
 
 #[test]
-fn a_file_survives_a_crash_but_not_a_restore() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_a_file_survives_a_crash_but_not_a_restore() {
     let env = TestEnv::with_sequence(&["orders"]);
     assert_snapshot!(env.run(&["status", "-q"]), @"
     store            sqlite:[FOLDER]/ids.db

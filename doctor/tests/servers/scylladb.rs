@@ -131,7 +131,8 @@ async fn warnings_for_a_new_keyspace_follow_the_tablets_mode() {
 }
 
 #[tokio::test]
-async fn tablet_replicas_are_compared() {
+#[ignore = "real-time: waits for a timer of the product"]
+async fn real_time_tablet_replicas_are_compared() {
     let mut cluster = tablets();
     cluster.nodes[1].change("shop.counters", "node", &[0; 16]);
     cluster.nodes[1].change("shop.counters", "TTL(value)", &60_i32.to_be_bytes());

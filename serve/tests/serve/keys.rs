@@ -328,7 +328,8 @@ async fn stopped_sequence_is_reported_and_resumes_after_recovery() {
 
 /// The pipeline needs far longer than the server waits for its connections.
 #[tokio::test]
-async fn shutdown_responds_to_every_write_that_was_sent() {
+#[ignore = "real-time: depends on a short timeout"]
+async fn real_time_shutdown_responds_to_every_write_that_was_sent() {
     let mut f =
         Fixture::start(Options { wait: Duration::from_secs(60), ..Options::default() }).await;
     f.store.delay_swaps(700);

@@ -12,7 +12,8 @@ use tokio::time::{sleep, timeout};
 use crate::{TestServer, tls};
 
 #[tokio::test]
-async fn certificate_is_reloaded_after_a_symlink_swap() {
+#[ignore = "real-time: waits for a timer of the product"]
+async fn real_time_certificate_is_reloaded_after_a_symlink_swap() {
     let directory = tempfile::tempdir().unwrap();
     let (data, staged) = (directory.path().join("..data"), directory.path().join("..staged"));
     let valid = tls::files().certificate.parent().unwrap().to_owned();

@@ -294,7 +294,8 @@ mod tests {
 
     /// A backup, a status page or another client may read at any moment.
     #[test]
-    fn s16_commits_reach_the_main_file_despite_concurrent_readers() {
+    #[ignore = "real-time: races between threads"]
+    fn real_time_s16_commits_reach_the_main_file_despite_concurrent_readers() {
         let (directory, mut database) = open();
         // On a busy machine, the reader can be suspended in the middle of a transaction.
         database.checkpoint_timeout = Duration::from_mins(2);

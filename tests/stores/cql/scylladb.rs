@@ -125,7 +125,8 @@ fn time_out(text: &str) -> impl Fn(&mut MockNode) {
 }
 
 #[tokio::test]
-async fn init_retries_each_step_on_every_server() {
+#[ignore = "real-time: waits for a timer of the product"]
+async fn real_time_init_retries_each_step_on_every_server() {
     for server in [|_: &mut MockNode| (), |node: &mut MockNode| node.scylladb(LWT_ON_TABLETS)] {
         for step in ["TABLE IF NOT EXISTS shop.leases", "INSERT INTO shop.lseq_meta"] {
             let running = Cluster::new().each(server).each(time_out(step)).start().await;
@@ -136,7 +137,8 @@ async fn init_retries_each_step_on_every_server() {
 }
 
 #[tokio::test]
-async fn adoption_retries_its_reads_and_writes() {
+#[ignore = "real-time: waits for a timer of the product"]
+async fn real_time_adoption_retries_its_reads_and_writes() {
     for step in ["SELECT value FROM shop.lseq_meta", "shop.counters LIMIT", "INTO shop.sequences"] {
         let row = [("name", "orders".into()), ("value", bigint(41))];
         let cluster = Cluster::with_tables().each(|node| node.row("shop.counters", row.clone()));

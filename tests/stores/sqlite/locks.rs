@@ -21,7 +21,8 @@ fn unlock_soon(locked: Connection) -> std::thread::JoinHandle<()> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lock_that_outlasts_the_deadline_changes_nothing() {
+#[ignore = "real-time: depends on a short timeout"]
+async fn real_time_a_lock_that_outlasts_the_deadline_changes_nothing() {
     let (_directory, store) = crate::new_file().await;
     let row = insert(&store).await;
     let locked = execute(store.path(), "BEGIN IMMEDIATE");
@@ -64,7 +65,8 @@ async fn call_queued_for_the_connection_meets_its_deadline() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn opening_waits_for_a_concurrent_creator() {
+#[ignore = "real-time: depends on a short timeout"]
+async fn real_time_opening_waits_for_a_concurrent_creator() {
     let (_directory, path) = new_path("ids.db");
     let unlocking = unlock_soon(execute(&path, "BEGIN EXCLUSIVE"));
     insert(&SqliteStore::open(&path).await.unwrap()).await;

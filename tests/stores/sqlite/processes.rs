@@ -87,7 +87,8 @@ async fn check_ranges(path: &Path, at_least: usize) {
 }
 
 #[tokio::test]
-async fn eight_processes_open_one_new_file_and_share_it() {
+#[ignore = "real-time: races between processes"]
+async fn real_time_eight_processes_open_one_new_file_and_share_it() {
     for _ in 0..5 {
         let (_directory, path) = new_path("ids.db");
         let children: Vec<_> =
@@ -102,7 +103,8 @@ async fn eight_processes_open_one_new_file_and_share_it() {
 }
 
 #[tokio::test]
-async fn killed_clients_leave_the_file_consistent() {
+#[ignore = "real-time: races between processes"]
+async fn real_time_killed_clients_leave_the_file_consistent() {
     let (_directory, path) = new_path("ids.db");
     let start = |count: u32| process(&format!("reserve {count}"), &path).spawn().unwrap();
     let survivors: Vec<Child> = (0..3).map(|_| start(150)).collect();

@@ -182,7 +182,8 @@ async fn a_damaged_or_newer_database_is_an_error() {
 }
 
 #[tokio::test]
-async fn s13_keys_use_logs_while_a_paused_process_locks_the_database() {
+#[ignore = "real-time: waits for a timer of the product"]
+async fn real_time_s13_keys_use_logs_while_a_paused_process_locks_the_database() {
     let (_directory, root, location) = in_use().await;
     let paused = pause_a_writer(&root);
     assert_eq!(read(&location, "a").await.unwrap(), Some(5));

@@ -116,7 +116,8 @@ async fn s18_compaction_loses_no_concurrent_append() {
 }
 
 #[tokio::test]
-async fn s13_a_paused_lock_holder_does_not_hang_other_processes() {
+#[ignore = "real-time: depends on a short timeout"]
+async fn real_time_s13_a_paused_lock_holder_does_not_hang_other_processes() {
     let directory = tempfile::tempdir().unwrap();
     let root = directory.path();
     raise(root, 1, TIMEOUT).await.unwrap();

@@ -107,7 +107,8 @@ impl Host {
 }
 
 #[tokio::test]
-async fn s18_killed_processes_lose_no_acknowledged_raise() {
+#[ignore = "real-time: races between processes"]
+async fn real_time_s18_killed_processes_lose_no_acknowledged_raise() {
     let directory = tempfile::tempdir().unwrap();
     let root = directory.path().join("new/watermarks");
     let spawn =

@@ -232,7 +232,8 @@ fn rows_and_creation_records_are_compared() {
 
 /// SQLite creates sequences atomically, so new sequences get no grace period.
 #[test]
-fn damage_to_new_sequences_is_reported() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_damage_to_new_sequences_is_reported() {
     let env = TestEnv::embedded();
     for name in ["a", "b"] {
         env.ok(&["create", name]);

@@ -27,7 +27,8 @@ fn restore_independent_store(env: &TestEnv) {
 }
 
 #[test]
-fn a_restored_independent_store_is_a_danger_until_it_is_refilled() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_a_restored_independent_store_is_a_danger_until_it_is_refilled() {
     let env = declared();
     restore_independent_store(&env);
     let shown = env.run(&["doctor"]);
@@ -51,7 +52,8 @@ fn rows_behind_the_independent_store_need_no_recovery() {
 }
 
 #[test]
-fn a_loss_in_both_databases_needs_a_recovery() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_a_loss_in_both_databases_needs_a_recovery() {
     let env = declared();
     restore_independent_store(&env);
     execute(&env, "UPDATE counters SET value = 0 WHERE name = 'orders'");
@@ -65,7 +67,8 @@ fn an_unread_independent_store_is_not_healthy() {
 }
 
 #[test]
-fn a_replaced_independent_store_is_not_to_be_restored() {
+#[ignore = "real-time: depends on a short timeout"]
+fn real_time_a_replaced_independent_store_is_not_to_be_restored() {
     let env = declared();
     let old = "--replace-watermark-store=sqlite:independent.db";
     env.ok(&["init", "--watermark-store=sqlite:new.db", old]);

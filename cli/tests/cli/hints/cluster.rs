@@ -43,7 +43,7 @@ pub(super) fn initialized_cluster(case: &Case) {
     });
 }
 
-pub(super) fn unprotected_store(case: &Case) {
+pub(super) fn real_time_unprotected_store(case: &Case) {
     let mut message = String::new();
     let cluster = Cluster::new()
         .each(|node| node.refuse("system_views.settings", DbError::Unauthorized, "no permission"));

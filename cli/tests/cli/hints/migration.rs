@@ -56,20 +56,20 @@ fn assert_migrates(env: &TestEnv, steps: &[&str]) {
     assert!(fill_source(env) < next(env));
 }
 
-pub(super) fn unknown_key(case: &Case) {
+pub(super) fn real_time_unknown_key(case: &Case) {
     let env = after(&[]);
     let message = fail(&env, &migrate("discover --headroom 5 --ignore ordres"));
     assert_contains!(case.follow(&env, &message, Suggestion::Discover, &[]), "orders");
 }
 
-pub(super) fn missing_plan(case: &Case) {
+pub(super) fn real_time_missing_plan(case: &Case) {
     let env = after(&[]);
     let message = fail(&env, &migrate(SEED));
     case.follow(&env, &message, Suggestion::WritePlan, &[("FILE", "'my plan.toml'")]);
     assert_migrates(&env, &[SEED, FENCE]);
 }
 
-pub(super) fn new_table(case: &Case) {
+pub(super) fn real_time_new_table(case: &Case) {
     let env = after(&[DISCOVER, SEED, FENCE]);
     add_table(&env, "refunds");
     let add =
@@ -84,7 +84,7 @@ pub(super) fn unseeded_plan(case: &Case) {
     assert_migrates(&env, &[FENCE]);
 }
 
-pub(super) fn unfenced_source(case: &Case) {
+pub(super) fn real_time_unfenced_source(case: &Case) {
     let env = after(&[DISCOVER, SEED]);
     case.follow(&env, &fail(&env, &migrate(VERIFY)), Suggestion::Fence(Path::new(PLAN)), &[]);
     assert_migrates(&env, &[]);
@@ -130,7 +130,7 @@ pub(super) fn removed_entry(case: &Case) {
     assert_migrates(&env, &[FENCE]);
 }
 
-pub(super) fn low_headroom(case: &Case) {
+pub(super) fn real_time_low_headroom(case: &Case) {
     let env = after(&[DISCOVER, SEED, FENCE]);
     let last = next(&env);
     fill_source(&env);

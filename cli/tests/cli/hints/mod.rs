@@ -43,7 +43,8 @@ cases! {
         #[ignore = "live: needs a Cassandra cluster"] cluster::live_missing_keyspace;
     Protect => #[ignore = "stock: needs a default Cassandra node"] cluster::stock_unprotected_cluster;
     Refill => recovery::both_files_lost;
-    AddIndependentStore => cluster::unprotected_store;
+    AddIndependentStore => #[ignore = "real-time: waits for a timer of the product"]
+        cluster::real_time_unprotected_store;
     AllowUnsafeKeys => #[ignore = "stock: needs a default Cassandra node"] cluster::stock_unsafe_keys;
     Adopt => recovery::lost_creation_record;
 
@@ -63,7 +64,8 @@ cases! {
     List => sequences::misspelled_name;
     Status => sequences::existing_sequence;
     Keys => sequences::explained_key;
-    LeaseStatus => sequences::held_lease;
+    LeaseStatus => #[ignore = "real-time: waits for a timer of the product"]
+        sequences::real_time_held_lease;
     BreakLease => sequences::unconfirmed_break;
     Doctor => cluster::initialized_cluster;
     DoctorAll => #[ignore = "live: needs a Cassandra cluster"] cluster::live_skipped_sequences;
@@ -77,13 +79,18 @@ cases! {
     RecoverColumn => #[ignore = "live: needs a Cassandra cluster"] cluster::live_column_is_ahead;
     Revive => recovery::dropped_sequence;
 
-    Discover => migration::unknown_key;
-    WritePlan => migration::missing_plan;
-    AddToPlan => migration::new_table;
+    Discover => #[ignore = "real-time: waits for a timer of the product"]
+        migration::real_time_unknown_key;
+    WritePlan => #[ignore = "real-time: waits for a timer of the product"]
+        migration::real_time_missing_plan;
+    AddToPlan => #[ignore = "real-time: waits for a timer of the product"]
+        migration::real_time_new_table;
     Seed => migration::unseeded_plan;
     SeedAdopting => migration::recovered_row;
-    Fence => migration::unfenced_source;
-    Extend => migration::low_headroom;
+    Fence => #[ignore = "real-time: waits for a timer of the product"]
+        migration::real_time_unfenced_source;
+    Extend => #[ignore = "real-time: waits for a timer of the product"]
+        migration::real_time_low_headroom;
     CutOverIdle => #[ignore = "sources: needs PostgreSQL"] migration::sources_dynamic_trigger;
     RollBack => migration::crossed_boundary;
 }

@@ -165,7 +165,7 @@ fn with_held_lease(test: impl FnOnce(&TestEnv)) {
     finish(holder);
 }
 
-pub(super) fn held_lease(case: &Case) {
+pub(super) fn real_time_held_lease(case: &Case) {
     with_held_lease(|env| {
         let message = fail(env, r#"lseq lease run --wait 3s "it's due" -- /bin/sh -c :"#);
         assert_contains!(

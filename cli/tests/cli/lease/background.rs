@@ -52,7 +52,8 @@ fn other_signals_are_forwarded_under_nohup() {
 }
 
 #[test]
-fn ignoring_sigterm_does_not_let_a_job_outlive_its_lease() {
+#[ignore = "real-time: waits for a lease to expire"]
+fn real_time_ignoring_sigterm_does_not_let_a_job_outlive_its_lease() {
     let env = ready();
     let host = start_ignoring(&env, "TERM CHLD", &SHORT_TTL);
     let command = host.command(&env);
@@ -75,7 +76,8 @@ fn pending_output_is_written_while_the_lease_is_held() {
 }
 
 #[test]
-fn exceeding_the_drain_timeout_warns_even_with_quiet() {
+#[ignore = "real-time: depends on a short timeout"]
+fn real_time_exceeding_the_drain_timeout_warns_even_with_quiet() {
     let env = ready();
     let options = ["--drain-timeout", "100ms", "--kill-after", "100ms"];
     let (host, child) = leave_running(&env, &options, "exec sleep 600");
@@ -86,7 +88,8 @@ fn exceeding_the_drain_timeout_warns_even_with_quiet() {
 }
 
 #[test]
-fn draining_ends_when_the_lease_expires() {
+#[ignore = "real-time: waits for a lease to expire"]
+fn real_time_draining_ends_when_the_lease_expires() {
     let env = ready();
     let (host, child) =
         leave_running(&env, &["--ttl", "3s", "--drain-timeout", "1h"], "exec sleep 600");

@@ -34,7 +34,8 @@ fn crontab(env: &TestEnv) -> Command {
 }
 
 #[test]
-fn crontab_runs_the_job_on_exactly_one_host() {
+#[ignore = "real-time: races between processes"]
+fn real_time_crontab_runs_the_job_on_exactly_one_host() {
     let env = ready();
     env.write("report", "#!/bin/sh\necho \"$@\" >> reports\necho $$ > job\n");
     let made = Command::new("chmod").args(["+x", "report"]).current_dir(env.path("")).status();

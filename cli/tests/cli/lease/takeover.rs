@@ -14,7 +14,8 @@ use crate::env::{TestEnv, wait_until};
 /// awslabs/amazon-dynamodb-lock-client#93: after a crash, non-blocking callers were rejected
 /// forever.
 #[test]
-fn no_wait_takes_over_from_a_dead_holder() {
+#[ignore = "real-time: waits for a lease to expire"]
+fn real_time_no_wait_takes_over_from_a_dead_holder() {
     let env = ready();
     let dead = Host::started(&env, "a", &SHORT_TTL, "echo $$ > $0; sleep 600");
     dead.stop(Signal::KILL);
@@ -26,7 +27,8 @@ fn no_wait_takes_over_from_a_dead_holder() {
 
 /// Ctrl-Z stops only `lseq`. Renewals cease, so the guard must kill the job.
 #[test]
-fn stopped_lseq_loses_its_job_before_takeover() {
+#[ignore = "real-time: waits for a lease to expire"]
+fn real_time_stopped_lseq_loses_its_job_before_takeover() {
     check_stopped_lseq(&ready(), &SHORT_TTL);
 }
 
@@ -45,7 +47,8 @@ pub(super) fn check_stopped_lseq(env: &TestEnv, options: &[&str]) {
 
 /// Simulates a paused virtual machine, where even the guard cannot run.
 #[test]
-fn paused_host_kills_its_job_on_resume() {
+#[ignore = "real-time: waits for a lease to expire"]
+fn real_time_paused_host_kills_its_job_on_resume() {
     let env = ready();
     let first = Host::started(&env, "a", &SHORT_TTL, WORK);
     let command = first.command(&env);

@@ -69,7 +69,8 @@ fn signals_interrupt_connecting() {
 
 /// hashicorp/consul#2022: the shell was killed but its child kept running.
 #[test]
-fn losing_the_lease_kills_child_processes() {
+#[ignore = "real-time: waits for a lease to expire"]
+fn real_time_losing_the_lease_kills_child_processes() {
     let env = ready();
     let host = Host::started(&env, "a", &SHORT_TTL, SHELL_AND_PROGRAM);
     let program = number(&env, "program").unwrap();
@@ -84,7 +85,8 @@ fn losing_the_lease_kills_child_processes() {
 /// `killall -9 lseq` kills the guard too.
 #[test]
 #[cfg(target_os = "linux")]
-fn job_dies_with_lseq_even_without_the_guard() {
+#[ignore = "real-time: waits for a lease to expire"]
+fn real_time_job_dies_with_lseq_even_without_the_guard() {
     let env = ready();
     let host = Host::started(&env, "a", &SHORT_TTL, WORK);
     let command = host.command(&env);
@@ -100,7 +102,8 @@ fn job_dies_with_lseq_even_without_the_guard() {
 /// Regression: `pkill -USR1 lseq`, intended as a reload, silently killed the guard.
 #[test]
 #[cfg(target_os = "linux")]
-fn guard_survives_catchable_signals() {
+#[ignore = "real-time: waits for a lease to expire"]
+fn real_time_guard_survives_catchable_signals() {
     let env = ready();
     // Without the guard, the shell would die with `lseq` but its child would survive.
     let host = Host::started(&env, "a", &SHORT_TTL, SHELL_AND_PROGRAM);
@@ -144,7 +147,8 @@ fn background_processes_are_killed_before_release() {
 
 /// hashicorp/consul#9788: a second job started while a partitioned holder's job was running.
 #[test]
-fn job_is_killed_before_takeover() {
+#[ignore = "real-time: waits for a lease to expire"]
+fn real_time_job_is_killed_before_takeover() {
     let env = ready();
     let first = Host::started(&env, "a", &SHORT_TTL, WORK);
     let second = Host::start(&env, "b", &LONG_TTL, WORK);
@@ -160,7 +164,8 @@ fn job_is_killed_before_takeover() {
 }
 
 #[test]
-fn expiring_lease_sends_sigterm_then_sigkill() {
+#[ignore = "real-time: waits for a lease to expire"]
+fn real_time_expiring_lease_sends_sigterm_then_sigkill() {
     let env = ready();
     for (script, message) in [
         (

@@ -13,9 +13,9 @@ const EXTEND: [&str; 8] =
     ["migrate", "extend", "plan.toml", "--only", "ids", "--measure", "1ms", "--execute"];
 const LAST_TARGET_ID: i64 = 100_200;
 
+on_every_engine!(real_time: busy_lower_row_blocks_the_cutover);
 on_every_engine!(
     large_pool_resumes_after_the_target,
-    busy_lower_row_blocks_the_cutover,
     rollback_needs_a_row_for_each_table,
     reset_of_a_lower_row_is_reported,
     deleted_row_is_reported,

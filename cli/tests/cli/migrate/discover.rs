@@ -178,7 +178,8 @@ fn explicit_ids_raise_the_high_water_mark() {
 }
 
 #[test]
-fn the_headroom_grows_with_the_id_rate() {
+#[ignore = "real-time: races between processes"]
+fn real_time_the_headroom_grows_with_the_id_rate() {
     let env = shop("CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT)");
     let mut discover = env.spawn(&["migrate", "discover", "--measure", "2s", "--json"]);
     // Insert continuously, so that the two readings always differ.

@@ -13,13 +13,25 @@ pub(super) enum Engine {
 }
 
 /// Defines one test per engine for each function that takes an [`Engine`].
+///
+/// After `real_time:`, the test on SQLite belongs to the `real-time` suite.
 macro_rules! on_every_engine {
     ($($test:ident),+ $(,)?) => {$(
+        on_every_engine!(@module $test, in_sqlite);
+    )+};
+    (real_time: $($test:ident),+ $(,)?) => {$(
+        on_every_engine!(
+            @module $test,
+            #[ignore = "real-time: races with a running step"] real_time_in_sqlite
+        );
+    )+};
+    (@module $test:ident, $(#[$attribute:meta])* $in_sqlite:ident) => {
         mod $test {
             use crate::migrate::engine::Engine;
 
             #[test]
-            fn in_sqlite() {
+            $(#[$attribute])*
+            fn $in_sqlite() {
                 super::$test(Engine::Sqlite);
             }
 
@@ -41,7 +53,7 @@ macro_rules! on_every_engine {
                 super::$test(Engine::MySql);
             }
         }
-    )+};
+    };
 }
 pub(super) use on_every_engine;
 

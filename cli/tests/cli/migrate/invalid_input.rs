@@ -151,7 +151,8 @@ fn invalid_option_points_to_the_subcommand_help() {
 }
 
 #[test]
-fn configured_timeout_applies_to_the_source() {
+#[ignore = "real-time: depends on a short timeout"]
+fn real_time_configured_timeout_applies_to_the_source() {
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let source = format!("postgres://shop@{}/shop", silent.local_addr().unwrap());
     let env = TestEnv::embedded().with("LSEQ_SOURCE", &source);

@@ -137,7 +137,8 @@ fn every_step_refuses_a_dropped_sequence_that_has_lost_its_second_seed() {
 }
 
 #[test]
-fn plan_adopts_a_recovered_row() {
+#[ignore = "real-time: depends on a short timeout"]
+fn real_time_plan_adopts_a_recovered_row() {
     for (damage, is_closed) in
         [(LOSE_ROW, false), (LOSE_ROW, true), ("DELETE FROM counters; DELETE FROM sequences", true)]
     {
@@ -195,7 +196,8 @@ fn sequence_revived_after_a_rollback_can_be_dropped_again() {
 }
 
 #[test]
-fn rollback_continues_a_drop_that_was_interrupted_before_it_reached_the_row() {
+#[ignore = "real-time: depends on a short timeout"]
+fn real_time_rollback_continues_a_drop_that_was_interrupted_before_it_reached_the_row() {
     let env = migrating();
     let trigger = "CREATE TRIGGER fail BEFORE INSERT ON counters
         BEGIN SELECT RAISE(ABORT, 'injected failure'); END";

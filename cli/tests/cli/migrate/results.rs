@@ -8,11 +8,10 @@ use crate::env::finish;
 
 const ORDERS: &str = "CREATE TABLE orders (id SERIAL, n int)";
 
+on_every_engine!(real_time: simultaneous_extensions_take_turns, lock_ends_with_a_killed_step);
 on_every_engine!(
     counter_is_not_moved_to_a_rejected_id,
     constraint_on_a_pooled_key_is_checked,
-    simultaneous_extensions_take_turns,
-    lock_ends_with_a_killed_step,
     rollback_resumes_after_ids_from_elsewhere,
 );
 

@@ -40,7 +40,8 @@ fn removed_plan_entry_is_reported() {
 }
 
 #[test]
-fn concurrent_seed_does_not_undo_a_rollback() {
+#[ignore = "real-time: races between processes"]
+fn real_time_concurrent_seed_does_not_undo_a_rollback() {
     for _ in 0..8 {
         let env = shop(ORDERS);
         env.plan_and_fence("2");

@@ -210,7 +210,8 @@ fn column_missing_from_the_plan_fails_verification() {
 }
 
 #[test]
-fn concurrent_seed_runs_create_each_sequence_once() {
+#[ignore = "real-time: races between processes"]
+fn real_time_concurrent_seed_runs_create_each_sequence_once() {
     let tables = (0..12).map(|table| {
         format!(
             "CREATE TABLE t{table} (id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO t{table} \
@@ -225,7 +226,8 @@ fn concurrent_seed_runs_create_each_sequence_once() {
 }
 
 #[test]
-fn concurrent_seed_runs_recreate_dropped_sequences() {
+#[ignore = "real-time: races between processes"]
+fn real_time_concurrent_seed_runs_recreate_dropped_sequences() {
     let tables = (0..12)
         .map(|table| format!("CREATE TABLE t{table} (id INTEGER PRIMARY KEY AUTOINCREMENT);"));
     let env = planned(&tables.collect::<String>());
@@ -242,7 +244,8 @@ fn concurrent_seed_runs_recreate_dropped_sequences() {
 }
 
 #[test]
-fn killed_seed_can_be_resumed() {
+#[ignore = "real-time: races between processes"]
+fn real_time_killed_seed_can_be_resumed() {
     let tables = (0..60).map(|table| format!("CREATE TABLE t{table} (id INTEGER PRIMARY KEY);"));
     let env = planned(&tables.collect::<String>());
     let seed = ["migrate", "seed", "plan.toml", "--execute", "--timeout", "60s"];

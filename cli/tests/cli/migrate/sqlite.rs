@@ -188,7 +188,8 @@ fn source_with_a_hot_journal_is_recovered() {
 }
 
 #[test]
-fn concurrent_fence_runs_all_succeed() {
+#[ignore = "real-time: races between processes"]
+fn real_time_concurrent_fence_runs_all_succeed() {
     let tables = (0..40).map(|table| format!("CREATE TABLE t{table} (id INTEGER PRIMARY KEY);"));
     let env = shop(&tables.collect::<String>());
     env.plan_and_seed("3");
@@ -241,7 +242,8 @@ fn watch_fails_when_headroom_is_exhausted() {
 }
 
 #[test]
-fn cutover_closes_nothing_if_any_check_fails() {
+#[ignore = "real-time: races between processes"]
+fn real_time_cutover_closes_nothing_if_any_check_fails() {
     let env = seeded("100000");
     let cutover = ["migrate", "cutover", "plan.toml", "--measure", "3s", "--execute"];
     change(&env, "CREATE TABLE late (id INTEGER PRIMARY KEY AUTOINCREMENT)");

@@ -142,7 +142,8 @@ fn run(seed: u64, results: &Mutex<Results>) {
 }
 
 #[test]
-fn operator_who_follows_the_advice_never_duplicates_ids() {
+#[ignore = "real-time: races between processes"]
+fn real_time_operator_who_follows_the_advice_never_duplicates_ids() {
     run_all(seeds(DEFAULT_SEEDS));
 }
 
@@ -153,7 +154,8 @@ fn operator_meets_every_required_event() {
 }
 
 #[test]
-fn revival_outlasts_a_second_restore_into_new_tables() -> anyhow::Result<()> {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_revival_outlasts_a_second_restore_into_new_tables() -> anyhow::Result<()> {
     let set_up = SetUp::new(Protection::Independent, true);
     let deployment = Deployment::new(vec!['a'], set_up, "sqlite:ids.db".to_owned());
     let mut operator = Operator::of(deployment, fastrand::Rng::with_seed(0));

@@ -136,7 +136,8 @@ fn corrupt_key_fails_the_import_and_the_list() {
 }
 
 #[test]
-fn killed_import_resumes() {
+#[ignore = "real-time: races between processes"]
+fn real_time_killed_import_resumes() {
     let env = TestEnv::with_sequence(&["tickets", "--per-key"]);
     // More than one page, both of the import and of the list.
     let lines: Vec<_> = (1..=1100).map(|index| format!("k{index:04},{index}\n")).collect();

@@ -49,7 +49,8 @@ fn lost_parent_needs_evidence_about_keys() {
 }
 
 #[test]
-fn creation_record_or_watermark_prevents_an_ordinary_replacement() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_creation_record_or_watermark_prevents_an_ordinary_replacement() {
     for table in ["sequences", "watermarks"] {
         let env = truncated(&["counters", table]);
         for command in [
@@ -102,7 +103,8 @@ fn evidence_of_the_other_kind_is_refused() {
 }
 
 #[test]
-fn s22_interrupted_recovery_leaves_the_sequence_stopped() {
+#[ignore = "real-time: depends on a short timeout"]
+fn real_time_s22_interrupted_recovery_leaves_the_sequence_stopped() {
     let env = truncated(&["counters"]);
     env.execute(
         "CREATE TRIGGER fail BEFORE INSERT ON counters WHEN NEW.name = 'tickets:globex'
@@ -161,7 +163,8 @@ fn lost_widening_is_restored_from_the_flags() {
 }
 
 #[test]
-fn ids_issued_while_the_evidence_is_read_are_no_rollback() {
+#[ignore = "real-time: races between processes"]
+fn real_time_ids_issued_while_the_evidence_is_read_are_no_rollback() {
     let env = tickets();
     let mut command = env.command(&["recover", "tickets", "--keys=-", "-q"]);
     let mut recovery = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
@@ -190,7 +193,8 @@ fn stray_creation_record_of_a_key_is_skipped() {
 
 #[cfg(all(unix, feature = "serve"))]
 #[test]
-fn s20_stopped_server_resumes_after_the_recovery() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_s20_stopped_server_resumes_after_the_recovery() {
     for rows in ["tickets%", "tickets:acme"] {
         let env = truncated(&[]);
         let server = crate::serve::Served::start(&env, &[]);

@@ -33,7 +33,8 @@ fn interrupt(env: &TestEnv, command: &[&str]) {
 }
 
 #[test]
-fn no_request_fails_during_a_replacement_and_a_removal() {
+#[ignore = "real-time: races between processes"]
+fn real_time_no_request_fails_during_a_replacement_and_a_removal() {
     let env = used();
     let start = |env: &TestEnv| {
         let server = serve(env, &["--block-size=100000"]);
@@ -74,7 +75,8 @@ fn no_request_fails_during_a_replacement_and_a_removal() {
 }
 
 #[test]
-fn replacement_outlasts_a_kill_and_losses_of_the_store() {
+#[ignore = "real-time: races between processes"]
+fn real_time_replacement_outlasts_a_kill_and_losses_of_the_store() {
     let env = used();
     env.ok(&["create", "old"]);
     env.ok(&["drop", "old", "--yes"]);
@@ -93,7 +95,8 @@ fn replacement_outlasts_a_kill_and_losses_of_the_store() {
 }
 
 #[test]
-fn interrupted_removal_can_be_repeated_or_canceled() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_interrupted_removal_can_be_repeated_or_canceled() {
     for is_repeated in [true, false] {
         let env = used();
         restore(&env, "ids");
@@ -105,7 +108,8 @@ fn interrupted_removal_can_be_repeated_or_canceled() {
 }
 
 #[test]
-fn one_of_two_replacements_succeeds() {
+#[ignore = "real-time: races between processes"]
+fn real_time_one_of_two_replacements_succeeds() {
     let env = used();
     let targets = [TO_NEW, "--watermark-store=sqlite:other.db"];
     let runs = targets.map(|to| env.spawn(&["init", to, "--replace-watermark-store", URL]));
@@ -115,7 +119,8 @@ fn one_of_two_replacements_succeeds() {
 }
 
 #[test]
-fn unreadable_store_is_replaced_only_if_it_is_called_lost() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_unreadable_store_is_replaced_only_if_it_is_called_lost() {
     let env = used().with(VARIABLE, NEW);
     delete(&env, "independent.db");
     env.fails(1, "does not exist", &REPLACE);
@@ -126,7 +131,8 @@ fn unreadable_store_is_replaced_only_if_it_is_called_lost() {
 }
 
 #[test]
-fn canceled_replacement_keeps_backups_valid() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_canceled_replacement_keeps_backups_valid() {
     let env = used();
     interrupt(&env, &REPLACE);
     env.ok(&DECLARE);
@@ -135,7 +141,8 @@ fn canceled_replacement_keeps_backups_valid() {
 }
 
 #[test]
-fn addition_waits_for_the_recovery_of_an_unprotected_store() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_addition_waits_for_the_recovery_of_an_unprotected_store() {
     for counter in ["orders", "tickets --key acme"] {
         let (env, alloc) = (TestEnv::embedded(), format!("alloc {counter} --create"));
         env.ok(&on("a", &alloc));
@@ -154,7 +161,8 @@ fn addition_waits_for_the_recovery_of_an_unprotected_store() {
 }
 
 #[test]
-fn removal_in_two_steps_keeps_the_evidence() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_removal_in_two_steps_keeps_the_evidence() {
     let (off, remove) = (["init", "--protection=off"], ["init", "--watermark-store=off"]);
     let env = used();
     restore(&env, "ids");
@@ -171,7 +179,8 @@ fn removal_in_two_steps_keeps_the_evidence() {
 }
 
 #[test]
-fn removal_is_repeated_after_a_restore_only_once_the_store_is_recovered() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_removal_is_repeated_after_a_restore_only_once_the_store_is_recovered() {
     let env = used();
     env.ok(&REMOVE);
     let env = env.without(VARIABLE);
@@ -189,7 +198,8 @@ fn removal_is_repeated_after_a_restore_only_once_the_store_is_recovered() {
 }
 
 #[test]
-fn restore_to_before_a_removal_stops_every_sequence() {
+#[ignore = "real-time: races between processes"]
+fn real_time_restore_to_before_a_removal_stops_every_sequence() {
     for first in [&["alloc", "orders"][..], &["alloc", "tickets:acme"], &["doctor"], &REMOVE] {
         let env = used();
         // No location has evidence of the only ID that this backup lacks.
@@ -209,7 +219,8 @@ fn restore_to_before_a_removal_stops_every_sequence() {
 }
 
 #[test]
-fn server_continues_a_key_that_a_removal_has_repaired() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_server_continues_a_key_that_a_removal_has_repaired() {
     let env = used();
     let server = serve(&env, &[]);
     let mut client = server.client();
@@ -220,7 +231,8 @@ fn server_continues_a_key_that_a_removal_has_repaired() {
 }
 
 #[test]
-fn running_server_stops_after_a_restore_to_before_a_removal() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_running_server_stops_after_a_restore_to_before_a_removal() {
     let env = used();
     env.copy("ids.db", "before.db");
     env.ok(&REMOVE);
@@ -250,7 +262,8 @@ fn claims_do_not_end_while_a_sequence_is_stopped() {
 }
 
 #[test]
-fn only_a_replacement_switches_to_a_copy() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_only_a_replacement_switches_to_a_copy() {
     let env = used();
     env.copy("independent.db", "new.db");
     env.fails(1, "different copies", &["init", TO_NEW]);
@@ -261,7 +274,8 @@ fn only_a_replacement_switches_to_a_copy() {
 }
 
 #[test]
-fn recreated_store_does_not_override_its_independent_store() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_recreated_store_does_not_override_its_independent_store() {
     for protection in ["--protection=skip", "--watermark-store=off"] {
         let env = used().without(VARIABLE);
         delete(&env, "ids.db");
@@ -277,7 +291,8 @@ fn recreated_store_does_not_override_its_independent_store() {
 }
 
 #[test]
-fn host_does_not_carry_the_protection_of_a_clone_to_the_original() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_host_does_not_carry_the_protection_of_a_clone_to_the_original() {
     let env = TestEnv::embedded().with(VARIABLE, URL).with("LSEQ_WATERMARK_SCOPE", "shared");
     env.ok(&DECLARE);
     env.ok(&on("a", "alloc orders --create"));
@@ -295,7 +310,8 @@ fn host_does_not_carry_the_protection_of_a_clone_to_the_original() {
 }
 
 #[test]
-fn simultaneous_commands_declare_and_repair_a_store() {
+#[ignore = "real-time: races between processes"]
+fn real_time_simultaneous_commands_declare_and_repair_a_store() {
     let env = TestEnv::embedded();
     for name in ["a", "b", "c", "d", "e", "f"] {
         env.ok(&["alloc", name, "--create"]);
@@ -312,7 +328,8 @@ fn simultaneous_commands_declare_and_repair_a_store() {
 }
 
 #[test]
-fn host_remembers_a_removal_that_the_store_has_lost() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_host_remembers_a_removal_that_the_store_has_lost() {
     let env = used();
     env.ok(&REMOVE);
     let env = env.without(VARIABLE);

@@ -111,7 +111,8 @@ fn command_completes_a_row_that_has_only_a_timestamp() {
 }
 
 #[test]
-fn simultaneous_commands_repair_a_key_without_a_gap() {
+#[ignore = "real-time: races between processes"]
+fn real_time_simultaneous_commands_repair_a_key_without_a_gap() {
     let env = used();
     env.execute(EMPTY);
     let runs =
@@ -122,7 +123,8 @@ fn simultaneous_commands_repair_a_key_without_a_gap() {
 }
 
 #[test]
-fn two_copies_of_a_store_issue_different_ids() {
+#[ignore = "real-time: races between processes"]
+fn real_time_two_copies_of_a_store_issue_different_ids() {
     let env = TestEnv::embedded().with(VARIABLE, URL).with("LSEQ_WATERMARK_SCOPE", "shared");
     env.ok(&DECLARE);
     env.ok(&["create", "tickets", "--per-key"]);
@@ -136,7 +138,8 @@ fn two_copies_of_a_store_issue_different_ids() {
 }
 
 #[test]
-fn init_fills_a_new_independent_store() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_init_fills_a_new_independent_store() {
     let env = TestEnv::embedded();
     env.ok(&["alloc", "orders", "--create", "--count=5"]);
     env.ok(&["alloc", "tickets", "--key=acme", "--create", "--count=5"]);
@@ -150,7 +153,8 @@ fn init_fills_a_new_independent_store() {
 }
 
 #[test]
-fn init_fills_a_lost_independent_store_but_not_another() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_init_fills_a_lost_independent_store_but_not_another() {
     let env = used();
     let independent = rusqlite::Connection::open(env.path("independent.db")).unwrap();
     independent.execute("DELETE FROM watermarks", []).unwrap();
@@ -162,7 +166,8 @@ fn init_fills_a_lost_independent_store_but_not_another() {
 }
 
 #[test]
-fn init_repairs_a_store_that_has_lost_its_declaration() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_init_repairs_a_store_that_has_lost_its_declaration() {
     let env = used();
     env.execute(EMPTY);
     env.ok(&["init"]);
@@ -171,7 +176,8 @@ fn init_repairs_a_store_that_has_lost_its_declaration() {
 }
 
 #[test]
-fn store_is_repaired_before_its_independent_store_is_removed() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_store_is_repaired_before_its_independent_store_is_removed() {
     for is_emptied in [false, true] {
         let env = used();
         restore(&env, "ids");
@@ -189,7 +195,8 @@ fn store_is_repaired_before_its_independent_store_is_removed() {
 }
 
 #[test]
-fn dropped_sequences_keep_their_final_values_through_both_losses() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_dropped_sequences_keep_their_final_values_through_both_losses() {
     for is_emptied in [false, true] {
         let env = used();
         for name in ["orders", "tickets"] {
@@ -211,7 +218,8 @@ fn dropped_sequences_keep_their_final_values_through_both_losses() {
 }
 
 #[test]
-fn idle_server_repairs_each_database_from_the_other() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_idle_server_repairs_each_database_from_the_other() {
     let env = used();
     let _server = serve(&env, &[]);
     // The second loss comes after the comparison that every server starts with.
@@ -227,7 +235,8 @@ fn idle_server_repairs_each_database_from_the_other() {
 }
 
 #[test]
-fn idle_server_refills_after_a_restore_that_loses_no_heartbeat() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_idle_server_refills_after_a_restore_that_loses_no_heartbeat() {
     let env = used();
     let _server = serve(&env, &[]);
     // The second loss comes after the comparison that every server starts with.
@@ -274,7 +283,8 @@ fn evidence_that_both_databases_lack_stops_every_host() {
 
 /// Each of the first commands copies the evidence of the host `a` to the watermark store.
 #[test]
-fn independent_store_stays_incomplete_after_one_host_has_published() {
+#[ignore = "real-time: races between processes"]
+fn real_time_independent_store_stays_incomplete_after_one_host_has_published() {
     for first in ["alloc orders", "alloc tickets:acme", "recover --publish", "recover --execute"] {
         let env = used();
         for name in ["orders", "tickets:acme"] {
@@ -293,7 +303,8 @@ fn independent_store_stays_incomplete_after_one_host_has_published() {
 }
 
 #[test]
-fn published_loss_of_both_databases_stops_a_server_until_the_recovery() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_published_loss_of_both_databases_stops_a_server_until_the_recovery() {
     let env = used();
     assert_eq!(env.ok(&on("b", "alloc orders --count 2")), "6\n7\n");
     restore(&env, "ids");
@@ -341,7 +352,8 @@ fn doctor_does_not_call_a_moved_store_healthy() {
 }
 
 #[test]
-fn running_server_obeys_a_new_declaration() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_running_server_obeys_a_new_declaration() {
     let env = TestEnv::with_sequence(&["orders", "--strict"]);
     let server = serve(&env, &[]);
     assert_eq!(server.client().id(), 1);
@@ -362,7 +374,8 @@ fn target_of_a_move_inherits_the_declaration() {
 }
 
 #[test]
-fn move_outlasts_the_loss_of_each_database_in_turn() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_move_outlasts_the_loss_of_each_database_in_turn() {
     let env = used();
     env.ok(&["move", "--to=sqlite:new.db", "--execute"]);
     env.execute(EMPTY);
@@ -377,7 +390,8 @@ fn move_outlasts_the_loss_of_each_database_in_turn() {
 }
 
 #[test]
-fn hint_for_a_lost_file_refills_it() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_hint_for_a_lost_file_refills_it() {
     let env = used();
     for suffix in ["", "-wal", "-shm"] {
         drop(std::fs::remove_file(env.path(&format!("independent.db{suffix}"))));
@@ -389,7 +403,8 @@ fn hint_for_a_lost_file_refills_it() {
 }
 
 #[test]
-fn protection_is_lifted_only_on_request() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_protection_is_lifted_only_on_request() {
     let env = used().without(VARIABLE);
     env.fails(2, "needs a watermark store", &DECLARE);
     env.fails(1, REQUIRED, &["init", "--protection=skip"]);

@@ -42,7 +42,8 @@ fn loss_in_one_sequence_moves_all_of_them_once() {
 }
 
 #[test]
-fn later_run_finishes_a_recovery_whose_proof_is_gone() {
+#[ignore = "real-time: depends on a short timeout"]
+fn real_time_later_run_finishes_a_recovery_whose_proof_is_gone() {
     for command in
         ["recover --execute", "recover orders --execute", "recover --execute --incomplete"]
     {
@@ -81,7 +82,8 @@ fn operator_can_declare_a_loss_that_no_source_shows() {
 }
 
 #[test]
-fn declared_loss_includes_the_sequences_that_are_not_named() {
+#[ignore = "real-time: depends on a short timeout"]
+fn real_time_declared_loss_includes_the_sequences_that_are_not_named() {
     let env = with_lost_host("create refunds --strict");
     let command = on("off", "recover orders --execute --incomplete --timeout 2s");
     break_writes(&env, "refunds");
@@ -276,7 +278,8 @@ fn margin_past_the_end_waits_for_a_lost_widening() {
 }
 
 #[test]
-fn run_that_stops_before_noting_a_sequence_still_moves_it() {
+#[ignore = "real-time: depends on a short timeout"]
+fn real_time_run_that_stops_before_noting_a_sequence_still_moves_it() {
     let env = with_lost_host("create refunds");
     env.execute(
         "CREATE TRIGGER fail BEFORE INSERT ON watermarks WHEN NEW.name = 'refunds'

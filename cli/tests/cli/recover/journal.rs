@@ -219,7 +219,8 @@ fn move_follows_a_restore_into_new_tables() {
 }
 
 #[test]
-fn one_of_two_simultaneous_moves_to_different_targets_wins() {
+#[ignore = "real-time: races between processes"]
+fn real_time_one_of_two_simultaneous_moves_to_different_targets_wins() {
     for _ in 0..RACES {
         let env = used(TestEnv::embedded(), "off");
         let (winner, loser) = match race(&env, [MOVE, "move --to sqlite:other.db --execute"]) {
@@ -234,7 +235,8 @@ fn one_of_two_simultaneous_moves_to_different_targets_wins() {
 }
 
 #[test]
-fn simultaneous_moves_to_the_same_target_leave_no_gap() {
+#[ignore = "real-time: races between processes"]
+fn real_time_simultaneous_moves_to_the_same_target_leave_no_gap() {
     for _ in 0..RACES {
         let env = used(TestEnv::embedded(), "off");
         let exits = race(&env, [MOVE; 2]);
@@ -258,7 +260,8 @@ fn move_does_not_take_a_running_drop_for_lost_writes() {
 }
 
 #[test]
-fn drop_beside_a_move_holds_in_the_target_or_fails() {
+#[ignore = "real-time: races between processes"]
+fn real_time_drop_beside_a_move_holds_in_the_target_or_fails() {
     for round in 0..RACES {
         let env = used(TestEnv::embedded(), "off");
         let mover = env.spawn(&on("off", MOVE));
@@ -362,7 +365,8 @@ fn repeated_revival_reaches_other_hosts() {
 }
 
 #[test]
-fn server_tells_a_recovery_on_another_host_of_a_lost_drop() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_server_tells_a_recovery_on_another_host_of_a_lost_drop() {
     let env = used(TestEnv::embedded(), "b");
     let server = serve(&env, &["--watermark-dir=a"]);
     let mut client = server.client();

@@ -64,7 +64,8 @@ fn fail_and_repeat(store: &str, allowed: u32) {
 }
 
 #[test]
-fn move_continues_after_a_failure_in_either_store() {
+#[ignore = "real-time: depends on a short timeout"]
+fn real_time_move_continues_after_a_failure_in_either_store() {
     fail_and_repeat("ids.db", 2);
     fail_and_repeat("new.db", 4);
     fail_and_repeat("new.db", 14);
@@ -141,7 +142,8 @@ fn moved_sequence_returns_only_past_the_ids_of_the_new_store() {
 }
 
 #[test]
-fn partly_copied_sequence_cannot_be_revived_or_backed_up() {
+#[ignore = "real-time: depends on a short timeout"]
+fn real_time_partly_copied_sequence_cannot_be_revived_or_backed_up() {
     let env = populated();
     env.ok(&["init", "--store", "sqlite:new.db"]);
     let target = rusqlite::Connection::open(env.path("new.db")).unwrap();
@@ -252,7 +254,8 @@ fn move_is_undone_only_with_the_sequences_that_the_target_has_created() {
 }
 
 #[test]
-fn old_store_creates_nothing_until_it_has_the_sequences_of_the_target() {
+#[ignore = "real-time: depends on a short timeout"]
+fn real_time_old_store_creates_nothing_until_it_has_the_sequences_of_the_target() {
     // The name sorts after `orders`.
     for (create, name) in
         [("alloc zones --create", "zones"), ("alloc zones --key k --create", "zones:k")]

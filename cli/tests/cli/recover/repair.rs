@@ -47,7 +47,8 @@ fn exhausted() -> TestEnv {
 }
 
 #[test]
-fn every_kind_of_repair_restores_an_unused_widening() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_every_kind_of_repair_restores_an_unused_widening() {
     let env = exhausted();
     ok(&env, "alter orders --max 100");
     ok(&env, "alter tickets --max 100");
@@ -69,7 +70,8 @@ fn every_kind_of_repair_restores_an_unused_widening() {
 }
 
 #[test]
-fn simultaneous_widenings_of_a_lost_row_are_both_restored() {
+#[ignore = "real-time: races between processes"]
+fn real_time_simultaneous_widenings_of_a_lost_row_are_both_restored() {
     let env = exhausted();
     env.execute(EMPTY);
     let runs = ["--max=100", "--min=-100"].map(|bound| env.spawn(&["alter", "orders", bound]));
@@ -80,7 +82,8 @@ fn simultaneous_widenings_of_a_lost_row_are_both_restored() {
 }
 
 #[test]
-fn widening_succeeds_only_once_the_independent_store_has_it() {
+#[ignore = "real-time: depends on a short timeout"]
+fn real_time_widening_succeeds_only_once_the_independent_store_has_it() {
     let env = exhausted().without(VARIABLE);
     env.fails(1, "requires a watermark store", &on("off", "alter orders --max 100"));
     let env = env.with(VARIABLE, URL);
@@ -141,7 +144,8 @@ fn interrupted_move() -> TestEnv {
 }
 
 #[test]
-fn target_that_loses_an_unfinished_move_keeps_its_copies_dropped() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_target_that_loses_an_unfinished_move_keeps_its_copies_dropped() {
     let env = interrupted_move();
     let alloc = format!("alloc tickets --key acme --create {IN_TARGET}");
     let revive = format!("recover tickets --revive --complete --execute {IN_TARGET}");
@@ -179,7 +183,8 @@ fn move_is_finished_even_if_another_run_revives_the_row_first() {
 }
 
 #[test]
-fn source_that_loses_an_unfinished_move_can_finish_only_that_move() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_source_that_loses_an_unfinished_move_can_finish_only_that_move() {
     let env = used();
     fail_inserts(&env, "independent.db", "watermarks", "NEW.scope LIKE 'journal/departures/%'");
     assert!(env.run(&on("off", MOVE)).contains("injected failure"));
@@ -219,7 +224,8 @@ fn lost_revival_is_repeated_unless_another_drop_has_followed() {
 }
 
 #[test]
-fn simultaneous_revivals_outlast_a_restore() {
+#[ignore = "real-time: races between processes"]
+fn real_time_simultaneous_revivals_outlast_a_restore() {
     let undeclared = TestEnv::embedded().with(VARIABLE, URL);
     ok(&undeclared, "init");
     for env in [declared(), undeclared] {
@@ -232,7 +238,8 @@ fn simultaneous_revivals_outlast_a_restore() {
 }
 
 #[test]
-fn revival_outlasts_a_new_identity_and_a_loss_of_each_database() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_revival_outlasts_a_new_identity_and_a_loss_of_each_database() {
     let env = used();
     ok(&env, "drop tickets --yes");
     env.copy("ids.db", "dropped.db");
@@ -261,7 +268,8 @@ fn revive_simultaneously(env: &TestEnv) {
 }
 
 #[test]
-fn interrupted_revival_never_continues_behind_its_value() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_interrupted_revival_never_continues_behind_its_value() {
     let env = used();
     ok(&env, "drop orders --yes");
     fail_inserts(&env, "ids.db", "counters", "NEW.created NOT IN (SELECT created FROM counters)");
@@ -274,7 +282,8 @@ fn interrupted_revival_never_continues_behind_its_value() {
 }
 
 #[test]
-fn sequence_that_cannot_be_repaired_does_not_hold_up_the_others() {
+#[ignore = "real-time: depends on a short timeout"]
+fn real_time_sequence_that_cannot_be_repaired_does_not_hold_up_the_others() {
     let env = used();
     env.execute(EMPTY);
     fail_inserts(&env, "ids.db", "counters", "NEW.name = 'orders'");
@@ -283,7 +292,8 @@ fn sequence_that_cannot_be_repaired_does_not_hold_up_the_others() {
 }
 
 #[test]
-fn clone_cannot_decide_for_its_original() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_clone_cannot_decide_for_its_original() {
     let env = TestEnv::embedded().with(VARIABLE, URL).with("LSEQ_WATERMARK_SCOPE", "shop");
     ok(&env, "init --protection independent");
     ok(&env, "create orders --max 100 --strict");

@@ -16,7 +16,8 @@ fn wait_for_recovery(server: &Served) {
 }
 
 #[test]
-fn s20_refusing_server_resumes_without_a_restart() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_s20_refusing_server_resumes_without_a_restart() {
     for damage in [ROLLBACK, LOSS] {
         let env = TestEnv::embedded().with("LSEQ_WATERMARK_STORE", "sqlite:watermarks.db");
         env.ok(&["init", "--store=sqlite:watermarks.db"]);
@@ -32,7 +33,8 @@ fn s20_refusing_server_resumes_without_a_restart() {
 }
 
 #[test]
-fn s19_idle_server_supplies_the_only_evidence() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_s19_idle_server_supplies_the_only_evidence() {
     let env = TestEnv::embedded();
     let server = Served::start(&env, &[]);
     server.client().id();

@@ -173,7 +173,8 @@ fn server_that_starts_after_a_restore_recovers_without_a_request() {
 }
 
 #[test]
-fn every_protocol_asks_for_a_retry_during_a_recovery() {
+#[ignore = "real-time: depends on a short timeout"]
+fn real_time_every_protocol_asks_for_a_retry_during_a_recovery() {
     let env = deployment();
     env.copy("ids.db", "backup.db");
     env.ok(&["alloc", "orders"]);

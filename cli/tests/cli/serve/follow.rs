@@ -107,7 +107,8 @@ fn assert_follows_advance_drop_and_recreate(env: &TestEnv, server: &Served) {
 }
 
 #[test]
-fn s20_existing_connections_follow_advance_drop_and_recreate() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_s20_existing_connections_follow_advance_drop_and_recreate() {
     let env = TestEnv::embedded();
     let server = Served::start(&env, &["--history", "server.jsonl", "--linger=1ms"]);
     assert_follows_advance_drop_and_recreate(&env, &server);
@@ -119,7 +120,8 @@ fn s20_existing_connections_follow_advance_drop_and_recreate() {
 }
 
 #[test]
-fn s20_a_restore_that_loses_a_notice_burns_no_claimed_id() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_s20_a_restore_that_loses_a_notice_burns_no_claimed_id() {
     let env = TestEnv::embedded().with("LSEQ_WATERMARK_STORE", "sqlite:independent.db");
     env.ok(&["init", "--protection", "independent"]);
     env.ok(&["create", "orders"]);
@@ -136,7 +138,8 @@ fn s20_a_restore_that_loses_a_notice_burns_no_claimed_id() {
 }
 
 #[test]
-fn s20_idle_server_notices_a_restore_and_resumes_after_recovery() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_s20_idle_server_notices_a_restore_and_resumes_after_recovery() {
     let env = TestEnv::embedded();
     let server = Served::start(&env, &[]);
     let mut connections = Connections::open(&server);
@@ -154,7 +157,8 @@ fn s20_idle_server_notices_a_restore_and_resumes_after_recovery() {
 }
 
 #[test]
-fn s20_server_starts_on_a_rolled_back_sequence_and_resumes_after_recovery() {
+#[ignore = "real-time: depends on a short timeout"]
+fn real_time_s20_server_starts_on_a_rolled_back_sequence_and_resumes_after_recovery() {
     for (damage, options) in [
         ("UPDATE counters SET value = 0", &[][..]),
         ("UPDATE counters SET value = 0", &["--only=orders"]),
@@ -187,7 +191,8 @@ fn rolled_back_position_is_not_reported_as_healthy() {
 }
 
 #[test]
-fn s23_servers_report_a_stop_by_another_client_and_resume_after_recovery() {
+#[ignore = "real-time: waits for a timer of the product"]
+fn real_time_s23_servers_report_a_stop_by_another_client_and_resume_after_recovery() {
     let env = TestEnv::with_sequence(&["tickets", "--per-key"]);
     let running = Served::start(&env, &[]);
     assert_eq!(running.client().request("INCR tickets:other"), ":1");

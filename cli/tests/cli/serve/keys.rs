@@ -52,7 +52,8 @@ fn assert_consecutive_across_servers_and_restarts(env: &TestEnv) {
 }
 
 #[test]
-fn per_key_numbers_are_consecutive_across_servers_and_restarts() {
+#[ignore = "real-time: races between processes"]
+fn real_time_per_key_numbers_are_consecutive_across_servers_and_restarts() {
     assert_consecutive_across_servers_and_restarts(&TestEnv::embedded());
 }
 

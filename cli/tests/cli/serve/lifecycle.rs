@@ -37,7 +37,8 @@ fn first_signal_drains_and_second_exits_immediately() {
 }
 
 #[test]
-fn restart_after_sigkill_reissues_nothing_and_keeps_the_history() {
+#[ignore = "real-time: races between processes"]
+fn real_time_restart_after_sigkill_reissues_nothing_and_keeps_the_history() {
     let env = TestEnv::embedded();
     let mut ids = Vec::new();
     for _ in 0..5 {
@@ -55,7 +56,8 @@ fn restart_after_sigkill_reissues_nothing_and_keeps_the_history() {
 }
 
 #[test]
-fn two_servers_sharing_a_file_issue_no_duplicates() {
+#[ignore = "real-time: races between processes"]
+fn real_time_two_servers_sharing_a_file_issue_no_duplicates() {
     let env = TestEnv::embedded();
     let servers = [Served::start(&env, &[]), Served::start(&env, &[])];
     let take = |served: &Served| {

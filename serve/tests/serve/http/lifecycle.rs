@@ -53,7 +53,8 @@ async fn draining_server_is_not_ready_but_still_issues_ids() {
 
 /// Otherwise a rollout with a wrong store would replace every healthy server.
 #[tokio::test]
-async fn server_is_not_ready_until_it_has_checked_its_store() {
+#[ignore = "real-time: waits for a timer of the product"]
+async fn real_time_server_is_not_ready_until_it_has_checked_its_store() {
     let store = FaultyStore::new();
     store.set_unavailable(true);
     let options = Options { http: "127.0.0.1:0".parse().ok(), ..Options::default() };

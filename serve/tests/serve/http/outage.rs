@@ -39,7 +39,8 @@ async fn await_metric(server: &TestServer, line: &str) {
 }
 
 #[tokio::test]
-async fn unused_sequences_are_served_and_other_requests_name_the_database() {
+#[ignore = "real-time: waits for a timer of the product"]
+async fn real_time_unused_sequences_are_served_and_other_requests_name_the_database() {
     let databases = Databases::start().await;
     let server = start(&databases).await;
     databases.set(Up, Down);
@@ -56,7 +57,8 @@ async fn unused_sequences_are_served_and_other_requests_name_the_database() {
 }
 
 #[tokio::test]
-async fn deployment_checks_see_the_reservations_of_others_in_either_database() {
+#[ignore = "real-time: waits for a timer of the product"]
+async fn real_time_deployment_checks_see_the_reservations_of_others_in_either_database() {
     for (store, independent) in [(Up, Down), (Down, Up)] {
         let databases = Databases::start().await;
         let (server, other) = (start(&databases).await, databases.handle());

@@ -11,7 +11,8 @@ use crate::TestServer;
 
 /// An outage affects all servers at once. If all became unready, no buffered ID could be served.
 #[tokio::test]
-async fn store_outage_is_reported_without_failing_readiness() {
+#[ignore = "real-time: depends on a short timeout"]
+async fn real_time_store_outage_is_reported_without_failing_readiness() {
     let store = FaultyStore::new();
     let options = Options { wait: std::time::Duration::from_millis(200), ..Options::default() };
     let running = TestServer::with_store(store.handle(), options).await;

@@ -86,7 +86,8 @@ async fn view_with_the_name_of_a_sequence_fails_at_startup() {
 }
 
 #[tokio::test]
-async fn view_unchecked_at_startup_is_checked_on_first_use() {
+#[ignore = "real-time: depends on a short timeout"]
+async fn real_time_view_unchecked_at_startup_is_checked_on_first_use() {
     let store = FaultyStore::new();
     let handle = store.handle();
     let catalog = Catalog::new(&handle);

@@ -220,7 +220,8 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn reports_an_unresponsive_node() {
+    #[ignore = "real-time: depends on a short timeout"]
+    async fn real_time_reports_an_unresponsive_node() {
         let address = peer(async |stream| {
             tokio::time::sleep(Duration::from_secs(60)).await;
             drop(stream);

@@ -41,17 +41,20 @@ async fn skips_unreachable_nodes(reachable: usize, contacts: usize) {
 }
 
 #[tokio::test]
-async fn s13_unreachable_contact_point_is_skipped_until_it_returns() {
+#[ignore = "real-time: depends on a short timeout"]
+async fn real_time_s13_unreachable_contact_point_is_skipped_until_it_returns() {
     skips_unreachable_nodes(2, 3).await;
 }
 
 #[tokio::test]
-async fn s13_unreachable_peers_are_skipped_until_they_return() {
+#[ignore = "real-time: depends on a short timeout"]
+async fn real_time_s13_unreachable_peers_are_skipped_until_they_return() {
     skips_unreachable_nodes(1, 1).await;
 }
 
 #[tokio::test]
-async fn s13_stalled_tls_handshake_does_not_prevent_connecting() {
+#[ignore = "real-time: depends on a short timeout"]
+async fn real_time_s13_stalled_tls_handshake_does_not_prevent_connecting() {
     let network = Network::new().await;
     let serve = |node: usize| {
         network.gateways[node].serve(Some(acceptor("ip", &TLS13)), Duration::ZERO);
@@ -65,7 +68,8 @@ async fn s13_stalled_tls_handshake_does_not_prevent_connecting() {
 }
 
 #[tokio::test]
-async fn slow_nodes_are_not_skipped() {
+#[ignore = "real-time: depends on a short timeout"]
+async fn real_time_slow_nodes_are_not_skipped() {
     let network = Network::new().await;
     for (gateway, delay) in network.gateways.iter().zip([0, 700, 700]) {
         gateway.serve(Some(acceptor("ip", &TLS13)), Duration::from_millis(delay));
@@ -75,7 +79,8 @@ async fn slow_nodes_are_not_skipped() {
 }
 
 #[tokio::test]
-async fn error_suggests_a_map_if_no_advertised_address_is_reachable() {
+#[ignore = "real-time: depends on a short timeout"]
+async fn real_time_error_suggests_a_map_if_no_advertised_address_is_reachable() {
     let network = Network::new().await;
     let (contact, unreachable) = (&network.gateways[0], &network.gateways[1]);
     contact.serve(None, Duration::ZERO);

@@ -61,4 +61,4 @@ fn generated_applications(engine: Engine) {
     });
 }
 
-on_every_engine!(generated_applications);
+on_every_engine!(real_time: generated_applications);

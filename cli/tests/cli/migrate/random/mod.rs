@@ -26,4 +26,4 @@ fn migrations_never_duplicate_ids(engine: Engine) {
     run_seeds(DEFAULT_SEEDS, is_enough, |seed| migrate(kinds, &Fixture::new(engine), seed));
 }
 
-on_every_engine!(migrations_never_duplicate_ids);
+on_every_engine!(real_time: migrations_never_duplicate_ids);
