@@ -79,6 +79,7 @@ fn closed_pipe_does_not_change_the_exit_code() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /dev/full")]
 fn full_stdout_does_not_invert_the_verdict() {
     let env = TestEnv::bare();
     two_clients(&env);

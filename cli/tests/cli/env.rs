@@ -55,7 +55,8 @@ impl TestEnv {
     /// Creates an environment with no store configured.
     pub(crate) fn bare() -> Self {
         reset_sigint();
-        let dir = tempfile::tempdir().unwrap();
+        // `lseq` prints resolved paths, and the temporary directory of macOS is behind a link.
+        let dir = tempfile::tempdir_in(std::env::temp_dir().canonicalize().unwrap()).unwrap();
         let data = dir.path().join("data").display().to_string();
         let state = dir.path().join("state").display().to_string();
         let environment = Vec::new();

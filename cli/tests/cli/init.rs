@@ -10,6 +10,7 @@ use crate::env::TestEnv;
 
 /// The mock ignores writes, so every run starts without a keyspace.
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 fn summary_replaces_the_statements_unless_they_are_requested() {
     let runtime = Runtime::new().unwrap();
     let running = runtime.block_on(Cluster::new().each(|node| node.settings(&SAFE)).start());
@@ -47,6 +48,7 @@ fn default_cassandra() -> Cluster {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 fn default_cluster_gets_a_choice_of_protections() {
     assert_snapshot!(advice(default_cassandra(), &[]), @"
     warning: a crash can cause duplicate IDs until you choose a protection; docs/guarantee.md compares the two
@@ -60,6 +62,7 @@ fn default_cluster_gets_a_choice_of_protections() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 fn scylladb_is_warned_only_of_node_changes_on_vnodes() {
     let scylladb = |tablets| {
         Cluster::new().each(|node| {
@@ -85,6 +88,7 @@ fn real_time_adding_an_independent_store_says_to_restart_the_clients() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 fn the_choice_of_a_protection_precedes_other_advice() {
     let runtime = Runtime::new().unwrap();
     let running = runtime.block_on(default_cassandra().start());

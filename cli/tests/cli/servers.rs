@@ -17,6 +17,7 @@ fn with_server(column: &'static str, value: &str, test: impl Fn(&TestEnv, &str))
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 fn unsupported_service_is_refused_by_name() {
     with_server("cluster_name", "Amazon Keyspaces", |env, command| {
         env.fails(1, "Amazon Keyspaces is not supported: it rejects", &[command]);
@@ -24,6 +25,7 @@ fn unsupported_service_is_refused_by_name() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 fn untested_service_gets_one_warning() {
     with_server("release_version", "3.9-SNAPSHOT", |env, command| {
         let output = env.output(&[command]);

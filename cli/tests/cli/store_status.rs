@@ -64,6 +64,7 @@ fn nothing_is_promised_without_the_required_databases() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 fn a_cluster_that_can_lose_reservations_needs_a_protection() {
     let cluster = Cluster::with_tables().each(|node| {
         node.settings(&SAFE);

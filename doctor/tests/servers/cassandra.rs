@@ -27,6 +27,7 @@ fn cassandra(version: &str) -> Cluster {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn version_3_11_gets_warnings_without_a_settings_table() {
     let report = examine(cassandra("3.11.19")).await;
     let expected =
@@ -40,6 +41,7 @@ async fn version_3_11_gets_warnings_without_a_settings_table() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn paxos_v2_is_not_advised_until_every_node_has_it() {
     let mut cluster = cassandra("4.0.18").each(|node| {
         node.settings(&[
@@ -58,6 +60,7 @@ async fn paxos_v2_is_not_advised_until_every_node_has_it() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn accord_tables_are_reported() {
     let tuned = || cassandra("6.0-alpha2").each(|node| node.settings(&SAFE));
     let with_mode = |mode| tuned().each(|node| node.transactional_mode("counters", mode, "none"));
@@ -73,6 +76,7 @@ async fn accord_tables_are_reported() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn version_6_cannot_tell_a_restart_from_a_schema_change() {
     let cluster = cassandra("6.0-alpha2").each(|node| {
         node.change("system_schema.keyspaces", "WRITETIME(replication)", &bigint(now_ms() * 1000));
@@ -82,6 +86,7 @@ async fn version_6_cannot_tell_a_restart_from_a_schema_change() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn a_node_that_cannot_list_its_sequences_never_passes() {
     let mut cluster = cassandra("5.0.9").each(|node| node.settings(&SAFE));
     cluster.nodes[1].refuse("SELECT name, created FROM", DbError::Overloaded, "too many requests");
@@ -94,6 +99,7 @@ async fn a_node_that_cannot_list_its_sequences_never_passes() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn plain_write_does_not_pass_without_access_to_the_paxos_state() {
     let cluster = cassandra("5.0.9").each(|node| {
         node.settings(&SAFE);
@@ -107,6 +113,7 @@ async fn plain_write_does_not_pass_without_access_to_the_paxos_state() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn unknown_replication_factor_never_passes() {
     let options = ["class", "NetworkTopologyStrategy", "dc1", "3", "dc2", "[rack1]"];
     let cluster = cassandra("5.0.9").each(|node| {
@@ -116,6 +123,7 @@ async fn unknown_replication_factor_never_passes() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn dynamic_snitch_weakens_the_replica_comparison() {
     let mut cluster = cassandra("5.0.9").each(|node| node.settings(&SAFE));
     cluster.nodes[1].settings(&[("dynamic_snitch", "true")]);
@@ -132,6 +140,7 @@ async fn with_snitch(settings: &[(&str, &str)]) -> Report {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn replica_comparison_passes_only_if_the_snitch_prefers_the_local_replica() {
     let gossiping = "endpoint_snitch: GossipingPropertyFileSnitch";
     for (settings, mend, how) in [

@@ -66,6 +66,7 @@ fn use_one_replica(node: &mut MockNode) {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn tuned_cluster_is_healthy_even_without_shard_awareness() {
     let report = examine(tablets().each(|node| node.supported.clear())).await;
     assert_eq!(report.findings, []);
@@ -73,6 +74,7 @@ async fn tuned_cluster_is_healthy_even_without_shard_awareness() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn system_auth_is_not_judged_if_the_roles_are_on_all_nodes() {
     for has_roles in [false, true] {
         let running = vnodes()
@@ -95,6 +97,7 @@ async fn system_auth_is_not_judged_if_the_roles_are_on_all_nodes() {
 
 /// A plain write of both `value` and `node` leaves a row that looks like any other.
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn plain_write_never_passes_but_does_not_fail_the_run() {
     for cluster in [tablets(), vnodes()] {
         let report = crate::examine(cluster).await;
@@ -106,6 +109,7 @@ async fn plain_write_never_passes_but_does_not_fail_the_run() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn warnings_for_a_new_keyspace_follow_the_tablets_mode() {
     for (mode, id, problem) in [
         (Some("\"enabled\""), "commitlog-periodic", "on tablets"),
@@ -131,7 +135,7 @@ async fn warnings_for_a_new_keyspace_follow_the_tablets_mode() {
 }
 
 #[tokio::test]
-#[ignore = "real-time: waits for a timer of the product"]
+#[ignore = "real-time: waits for a timer of the product, and needs Linux"]
 async fn real_time_tablet_replicas_are_compared() {
     let mut cluster = tablets();
     cluster.nodes[1].change("shop.counters", "node", &[0; 16]);
@@ -146,6 +150,7 @@ async fn real_time_tablet_replicas_are_compared() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn unknown_tablet_replicas_never_pass() {
     let denied = tablets().each(|node| {
         node.refuse("system.tablets", DbError::Unauthorized, "User app has no SELECT permission");
@@ -163,6 +168,7 @@ async fn unknown_tablet_replicas_never_pass() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn repair_of_every_tablet_clears_repair_old() {
     let repaired = || {
         let repair =
@@ -177,6 +183,7 @@ async fn repair_of_every_tablet_clears_repair_old() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn vnode_repairs_are_known_only_in_repair_mode() {
     let in_mode = |mode| {
         let map = format!("\x01\0\0\0\x04\0\0\0mode{mode}");
@@ -194,6 +201,7 @@ async fn vnode_repairs_are_known_only_in_repair_mode() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn tablet_replicas_are_added_one_at_a_time() {
     let cluster = tablets().each(use_one_replica).each(|node| {
         node.refuse("replication_v2", DbError::Invalid, "Unrecognized name replication_v2");
@@ -210,6 +218,7 @@ async fn tablet_replicas_are_added_one_at_a_time() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn rack_lists_are_not_replaced_by_numbers() {
     let cluster = tablets().each(use_one_replica).each(|node| {
         let racks = collection(2, &["class", "NetworkTopologyStrategy", "dc1:0", "rack1"]);
@@ -222,6 +231,7 @@ async fn rack_lists_are_not_replaced_by_numbers() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn periodic_commit_log_matters_only_on_tablets() {
     let periodic = |node: &mut MockNode| node.settings(&[("commitlog_sync", "\"periodic\"")]);
     let report = examine(tablets().each(periodic)).await;
@@ -232,6 +242,7 @@ async fn periodic_commit_log_matters_only_on_tablets() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn known_paxos_bugs_are_reported() {
     let report = examine(vnodes()).await;
     assert_contains!(finding(&report, "vnode-topology", Advice).how, "stop all clients");
@@ -243,12 +254,14 @@ async fn known_paxos_bugs_are_reported() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn tablets_without_transactions_are_an_outage() {
     let cluster = tablets().each(|node| node.local("supported_features", "LWT,TABLETS"));
     assert_contains!(finding(&examine(cluster).await, "tablets", Outage).how, "'enabled': false");
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn read_balancing_weakens_the_replica_comparison() {
     let mut cluster = tablets();
     cluster.nodes[1].settings(&[("cache_hit_rate_read_balancing", "true")]);
@@ -257,6 +270,7 @@ async fn read_balancing_weakens_the_replica_comparison() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn paxos_state_expires_by_paxos_grace_seconds() {
     let no_gc_grace =
         tablets().each(|node| node.change("system_schema.tables", "gc_grace_seconds", &[0; 4]));
@@ -271,6 +285,7 @@ async fn paxos_state_expires_by_paxos_grace_seconds() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn clock_skew_affects_ballots() {
     let mut cluster = tablets();
     cluster.nodes[2].clock_offset_ms = 30_000;
@@ -278,6 +293,7 @@ async fn clock_skew_affects_ballots() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn settings_are_read_from_system_config() {
     let settings = [
         ("write_request_timeout_in_ms", "5000"),

@@ -7,6 +7,7 @@ use test_support::assert_contains;
 use crate::{cluster, examine, finding};
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn untested_servers_are_never_healthy() {
     for (column, value, name) in [
         ("release_version", "3.9-SNAPSHOT", "YugabyteDB"),
@@ -26,6 +27,7 @@ async fn untested_servers_are_never_healthy() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn rejected_clock_query_is_not_an_outage() {
     let cluster = cluster().each(|node| {
         node.local("cluster_name", "cql-proxy");

@@ -61,6 +61,7 @@ async fn assert_sees_the_cluster(store: &CqlStore) {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn s24_a_quoted_type_changes_neither_the_scope_nor_the_nodes() {
     let running = cluster().each(add_quoted_type).start().await;
 
@@ -74,6 +75,7 @@ async fn s24_a_quoted_type_changes_neither_the_scope_nor_the_nodes() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn s24_a_session_that_cannot_reach_the_nodes_is_refused_with_a_remedy() {
     let secured = cluster().each(add_quoted_type).each(|node| node.needs_login = true);
     let running = secured.start().await;
@@ -95,6 +97,7 @@ async fn s24_a_session_that_cannot_reach_the_nodes_is_refused_with_a_remedy() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn s24_a_failed_request_at_startup_changes_neither_the_scope_nor_the_nodes() {
     for table in ["system.local", "system.peers", "system_schema.keyspaces"] {
         let overloaded = || {
@@ -114,6 +117,7 @@ async fn s24_a_failed_request_at_startup_changes_neither_the_scope_nor_the_nodes
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn s24_unreadable_peers_do_not_look_like_a_single_node() {
     let fail = |node: &mut MockNode| node.refuse("system.peers", DbError::Overloaded, "overloaded");
     let running = cluster().each(fail).start().await;
@@ -123,6 +127,7 @@ async fn s24_unreadable_peers_do_not_look_like_a_single_node() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn s24_a_session_without_a_schema_knows_the_number_of_replicas() {
     let running = cluster().start().await;
     let builder = SessionBuilder::new().fetch_schema_metadata(false);
@@ -130,6 +135,7 @@ async fn s24_a_session_without_a_schema_knows_the_number_of_replicas() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn s24_any_nodes_may_share_rows_unless_the_driver_can_place_them() {
     let changes: [fn(&mut MockNode); 2] = [
         |node| node.local("partitioner", "org.apache.cassandra.dht.RandomPartitioner"),
@@ -148,6 +154,7 @@ async fn s24_any_nodes_may_share_rows_unless_the_driver_can_place_them() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn a_poll_of_a_large_ring_costs_one_request_for_each_node() {
     let running = Box::pin(Cluster::<100>::with_tokens(256).each(report_start).start()).await;
     let patient = SessionBuilder::new()

@@ -53,6 +53,7 @@ fn upgrading(mut cluster: Cluster) -> Cluster {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn a_client_starts_in_the_middle_of_a_rolling_upgrade() {
     let running = upgrading(Cluster::with_tables()).start().await;
     running.connect().await.unwrap().check(within(60_000)).await.unwrap();
@@ -61,6 +62,7 @@ async fn a_client_starts_in_the_middle_of_a_rolling_upgrade() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn the_schema_is_not_changed_in_the_middle_of_a_rolling_upgrade() {
     let running = upgrading(Cluster::new()).start().await;
     let store = running.connect().await.unwrap();
@@ -73,6 +75,7 @@ async fn the_schema_is_not_changed_in_the_middle_of_a_rolling_upgrade() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn s13_unbounded_timeout_is_rejected() {
     let running = Cluster::with_tables().start().await;
     let store = running.connect().await.unwrap();
@@ -88,6 +91,7 @@ async fn s13_unbounded_timeout_is_rejected() {
 
 /// Two tables with the same name would hold independent copies of each sequence.
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn s9_mismatched_table_ids_are_rejected() {
     let mut cluster = Cluster::with_tables();
     cluster.nodes[1].change("system_schema.tables", "id", Uuid::from_u128(99).as_bytes());
@@ -103,6 +107,7 @@ async fn warnings(change: impl Fn(&mut MockNode)) -> Vec<String> {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn unreadable_settings_are_reported_as_unchecked() {
     let safe = warnings(|node| node.settings(&SAFE)).await;
     assert!(safe.is_empty(), "{safe:?}");
@@ -120,6 +125,7 @@ async fn unreadable_settings_are_reported_as_unchecked() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn s9_unsupported_format_is_reported() {
     let refusal = async |change: fn(&mut MockNode)| {
         let running = Cluster::with_tables().each(change).start().await;
@@ -133,6 +139,7 @@ async fn s9_unsupported_format_is_reported() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn only_a_missing_format_is_read_serially() {
     let serial_reads = async |cluster: Cluster| {
         let running = cluster.start().await;
@@ -148,6 +155,7 @@ async fn only_a_missing_format_is_read_serially() {
 
 /// Uses the message of Cassandra 5.0 with two of three nodes paused.
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn unavailable_auth_is_an_outage_not_a_wrong_password() {
     let refusal = async |reason| {
         let mut cluster = Cluster::new();

@@ -35,6 +35,7 @@ async fn disables_tablets(cluster: Cluster) -> bool {
 
 /// With `tablets_mode_for_new_keyspaces: enforced`, a keyspace that declines tablets is refused.
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn tablets_are_disabled_only_without_lwt_support() {
     let cluster = |features| Cluster::new().each(|node| node.scylladb(features));
     assert!(!disables_tablets(cluster("LWT")).await);
@@ -46,12 +47,14 @@ async fn tablets_are_disabled_only_without_lwt_support() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn recognized_without_shard_awareness() {
     let cluster = Cluster::new().each(|node| node.scylladb("LWT,TABLETS"));
     assert!(disables_tablets(cluster.each(|node| node.supported.clear())).await);
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn hints_use_the_tablet_repair_command() {
     let cluster = Cluster::with_tables().each(tablets).each(|node| {
         node.clear("shop.lseq_meta");
@@ -73,6 +76,7 @@ async fn coordinator(running: &Running, store: &CqlStore, name: &str) -> usize {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn clients_without_a_tablet_map_agree_on_the_coordinator() {
     let running = Cluster::with_tables().each(tablets).start().await;
     let mut choices = BTreeSet::new();
@@ -89,6 +93,7 @@ async fn clients_without_a_tablet_map_agree_on_the_coordinator() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn learning_the_tablet_map_keeps_the_coordinator() {
     for replicas in [[0, 1, 2], [2, 1, 0]] {
         let hint = |node: &mut MockNode| node.tablet_hint = Some(replicas.map(host_id).into());
@@ -125,7 +130,7 @@ fn time_out(text: &str) -> impl Fn(&mut MockNode) {
 }
 
 #[tokio::test]
-#[ignore = "real-time: waits for a timer of the product"]
+#[ignore = "real-time: waits for a timer of the product, and needs Linux"]
 async fn real_time_init_retries_each_step_on_every_server() {
     for server in [|_: &mut MockNode| (), |node: &mut MockNode| node.scylladb(LWT_ON_TABLETS)] {
         for step in ["TABLE IF NOT EXISTS shop.leases", "INSERT INTO shop.lseq_meta"] {
@@ -137,7 +142,7 @@ async fn real_time_init_retries_each_step_on_every_server() {
 }
 
 #[tokio::test]
-#[ignore = "real-time: waits for a timer of the product"]
+#[ignore = "real-time: waits for a timer of the product, and needs Linux"]
 async fn real_time_adoption_retries_its_reads_and_writes() {
     for step in ["SELECT value FROM shop.lseq_meta", "shop.counters LIMIT", "INTO shop.sequences"] {
         let row = [("name", "orders".into()), ("value", bigint(41))];
@@ -150,6 +155,7 @@ async fn real_time_adoption_retries_its_reads_and_writes() {
 
 /// The schema is complete, as after an interrupted run or with manually created tables.
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn init_makes_the_first_transaction_on_each_table_and_writes_nothing() {
     let cluster = Cluster::with_tables().each(tablets).each(time_out("FROM shop.counters "));
     let running = cluster.start().await;
@@ -162,6 +168,7 @@ async fn init_makes_the_first_transaction_on_each_table_and_writes_nothing() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn first_transaction_needs_no_privilege_on_an_unused_table() {
     let cluster = Cluster::with_tables().each(tablets).each(|node| {
         node.refuse("shop.leases", DbError::Unauthorized, "User app has no SELECT permission");
@@ -172,6 +179,7 @@ async fn first_transaction_needs_no_privilege_on_an_unused_table() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn init_fails_if_the_first_transaction_never_succeeds() {
     let [_, (error, reason)] = FIRST_TRANSACTION_FAILURES;
     let refuse = |node: &mut MockNode| node.refuse("FROM shop.counters ", error.clone(), reason);
@@ -182,6 +190,7 @@ async fn init_fails_if_the_first_transaction_never_succeeds() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn reservation_records_are_purged_without_a_repair() {
     let running = Cluster::new().each(|node| node.scylladb(LWT_ON_TABLETS)).start().await;
     let (mut statements, _) = plan(&running).await;
@@ -191,6 +200,7 @@ async fn reservation_records_are_purged_without_a_repair() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn too_few_racks_get_a_hint() {
     let invalid = "The option `rf_rack_valid_keyspaces` is enabled. It requires that all keyspaces \
         are RF-rack-valid.";
@@ -207,6 +217,7 @@ async fn too_few_racks_get_a_hint() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn reserved_keyspace_names_are_quoted() {
     let running = Cluster::new().each(|node| node.scylladb("LWT")).start().await;
     let session = running.connect().await.unwrap().session().clone();
@@ -218,6 +229,7 @@ async fn reserved_keyspace_names_are_quoted() {
 
 /// ScyllaDB reports a write timeout if replicas become unavailable after the decision.
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn s3_timeout_after_the_decision_is_unknown() {
     let timeout = DbError::WriteTimeout {
         consistency: Consistency::Quorum,

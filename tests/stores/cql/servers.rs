@@ -12,6 +12,7 @@ use test_support::{assert_contains, assert_matches};
 use super::{TIMEOUT, plan, warnings, within};
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn unsupported_services_are_refused_on_any_session() {
     for (name, version, expected) in [
         ("Amazon Keyspaces", "3.11.2", "Amazon Keyspaces is not supported: it rejects the consist"),
@@ -37,6 +38,7 @@ async fn unsupported_services_are_refused_on_any_session() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn cassandra_may_have_the_cluster_name_of_cosmos_db() {
     let cluster = Cluster::with_tables().each(|node| node.local("cluster_name", "CosmosProd"));
     let running = cluster.start().await;
@@ -44,6 +46,7 @@ async fn cassandra_may_have_the_cluster_name_of_cosmos_db() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn untested_server_gets_a_warning_and_unchanged_consistency() {
     let cluster = Cluster::with_tables().each(|node| node.local("dse_version", "6.8.50"));
     let running = cluster.start().await;
@@ -52,6 +55,7 @@ async fn untested_server_gets_a_warning_and_unchanged_consistency() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn cassandra_3_11_gets_warnings_without_a_settings_table() {
     let warnings = warnings(|node| node.local("release_version", "3.11.19")).await;
     assert_eq!(warnings.len(), 2, "{warnings:?}");
@@ -67,6 +71,7 @@ async fn tables(change: fn(&mut MockNode)) -> Vec<String> {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn tables_opt_out_of_accord_where_it_exists() {
     let opts_out = |statement: &String| statement.contains("AND transactional_mode = 'off'");
     assert!(tables(|node| node.local("release_version", "6.0-alpha2")).await.iter().all(opts_out));
@@ -74,6 +79,7 @@ async fn tables_opt_out_of_accord_where_it_exists() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn s17_counters_gets_a_random_id_where_table_ids_repeat() {
     let id = async |change| tables(change).await[0].split("AND ID = ").nth(1).map(str::to_owned);
     assert_eq!(id(|node| node.settings(&SAFE)).await, None);
@@ -84,6 +90,7 @@ async fn s17_counters_gets_a_random_id_where_table_ids_repeat() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn s9_accord_tables_are_rejected() {
     for (table, mode, from, expected) in [
         ("counters", "off", "none", None),
@@ -108,6 +115,7 @@ async fn s9_accord_tables_are_rejected() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn s9_unreadable_transactional_mode_is_rejected() {
     let cluster = Cluster::with_tables().each(|node| node.local("release_version", "6.0.0"));
     let running = cluster.start().await;

@@ -310,6 +310,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
+    #[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
     async fn skipping_is_announced_only_if_a_crash_can_lose_reservations() {
         for (is_scylladb, commit_log, expected) in [
             (false, "periodic", "must skip ahead"),

@@ -8,6 +8,7 @@ use tokio::runtime::Runtime;
 use crate::env::TestEnv;
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 fn unread_settings_fail_until_the_operator_says_otherwise() {
     let cluster = Cluster::with_tables().each(|node| {
         node.refuse("system_views.settings", DbError::Unauthorized, "no SELECT permission");

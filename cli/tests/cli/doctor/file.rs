@@ -191,6 +191,7 @@ fn overwritten_pages_are_reported_as_damage() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /dev/full")]
 fn output_error_is_not_success() {
     let env = TestEnv::embedded();
     env.ok(&["create", "orders"]);

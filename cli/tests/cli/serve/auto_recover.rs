@@ -274,6 +274,7 @@ fn without_the_option_a_restore_stops_the_sequence() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 fn status_gives_the_verdict_of_doctor_for_this_server() {
     let cluster = Cluster::with_tables().each(|node| {
         node.refuse("system_views.settings", DbError::Unauthorized, "no SELECT permission");

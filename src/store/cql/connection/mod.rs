@@ -207,6 +207,7 @@ mod tests {
     }
 
     #[tokio::test]
+    #[cfg_attr(not(target_os = "linux"), ignore = "needs a bound port to refuse connections")]
     async fn reports_a_refused_connection() {
         let closed = closed_port();
         let message = failure(&closed.local_addr().unwrap().to_string()).await;
@@ -272,6 +273,7 @@ mod tests {
     }
 
     #[tokio::test]
+    #[cfg_attr(not(target_os = "linux"), ignore = "needs a bound port to refuse connections")]
     async fn tries_the_next_contact_point_after_an_unknown_host() {
         let closed = closed_port();
         let hosts = format!("no-such-host.invalid,{}", closed.local_addr().unwrap());

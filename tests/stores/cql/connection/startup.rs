@@ -41,19 +41,19 @@ async fn skips_unreachable_nodes(reachable: usize, contacts: usize) {
 }
 
 #[tokio::test]
-#[ignore = "real-time: depends on a short timeout"]
+#[ignore = "real-time: depends on a short timeout, and needs Linux"]
 async fn real_time_s13_unreachable_contact_point_is_skipped_until_it_returns() {
     skips_unreachable_nodes(2, 3).await;
 }
 
 #[tokio::test]
-#[ignore = "real-time: depends on a short timeout"]
+#[ignore = "real-time: depends on a short timeout, and needs Linux"]
 async fn real_time_s13_unreachable_peers_are_skipped_until_they_return() {
     skips_unreachable_nodes(1, 1).await;
 }
 
 #[tokio::test]
-#[ignore = "real-time: depends on a short timeout"]
+#[ignore = "real-time: depends on a short timeout, and needs Linux"]
 async fn real_time_s13_stalled_tls_handshake_does_not_prevent_connecting() {
     let network = Network::new().await;
     let serve = |node: usize| {
@@ -68,7 +68,7 @@ async fn real_time_s13_stalled_tls_handshake_does_not_prevent_connecting() {
 }
 
 #[tokio::test]
-#[ignore = "real-time: depends on a short timeout"]
+#[ignore = "real-time: depends on a short timeout, and needs Linux"]
 async fn real_time_slow_nodes_are_not_skipped() {
     let network = Network::new().await;
     for (gateway, delay) in network.gateways.iter().zip([0, 700, 700]) {
@@ -79,7 +79,7 @@ async fn real_time_slow_nodes_are_not_skipped() {
 }
 
 #[tokio::test]
-#[ignore = "real-time: depends on a short timeout"]
+#[ignore = "real-time: depends on a short timeout, and needs Linux"]
 async fn real_time_error_suggests_a_map_if_no_advertised_address_is_reachable() {
     let network = Network::new().await;
     let (contact, unreachable) = (&network.gateways[0], &network.gateways[1]);
@@ -95,6 +95,7 @@ async fn real_time_error_suggests_a_map_if_no_advertised_address_is_reachable() 
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn error_names_an_advertised_address_that_refuses_connections() {
     let network = Network::new().await;
     let contact = &network.gateways[0];

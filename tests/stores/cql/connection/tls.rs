@@ -46,6 +46,7 @@ async fn assert_refused(name: &str, query: &str, expected: &[&str]) {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn ordinary_certificates_connect_to_every_node() {
     for (names, host, query) in [
         (["ip"; 3], IP, tls_query("true", "ca")),
@@ -65,6 +66,7 @@ async fn ordinary_certificates_connect_to_every_node() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn wrong_names_are_refused() {
     // Reverse DNS would map this address to the certificate's name.
     let expected = ["not valid for 127.0.0.1: it was issued for localhost", "server_name="];
@@ -85,6 +87,7 @@ async fn wrong_names_are_refused() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn invalid_certificates_are_refused_in_every_mode() {
     for (name, ca, expected) in [
         ("localhost", "keytool", ["not signed by a trusted authority", "ca=FILE"]),
@@ -104,6 +107,7 @@ async fn invalid_certificates_are_refused_in_every_mode() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn rejected_peers_are_reported_once() {
     let network = Network::new().await;
     let serve = |node: usize, name| {
@@ -124,6 +128,7 @@ async fn rejected_peers_are_reported_once() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn public_authorities_require_name_verification() {
     let network = presenting(["ip"; 3], &TLS13).await;
     let bundle = tempfile::NamedTempFile::new().unwrap();
@@ -142,6 +147,7 @@ async fn public_authorities_require_name_verification() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn unsupported_client_certificate_says_how_to_reissue_it() {
     let network = Network::new().await;
     let options = CqlOptions::new(&network.gateways[0].address.to_string(), "shop").unwrap();
