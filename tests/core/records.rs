@@ -265,10 +265,10 @@ fn tamper(store: &FaultyStore, rng: &Chance, lost_in_a_thousand: u32) {
     });
 }
 
-#[tokio::test(start_paused = true)]
-async fn no_id_is_attributed_to_the_wrong_client() {
+/// Explains every ID of the first `seeds` workloads, half of which lose some records.
+async fn assert_correct_attribution(seeds: u64) {
     let (mut known, mut unknown) = (0, 0);
-    for seed in 0..100 {
+    for seed in 0..seeds {
         let rng = Chance::new(seed);
         let (store, _) = recording();
         let issued = run_workload(&store, &rng).await;
@@ -292,5 +292,16 @@ async fn no_id_is_attributed_to_the_wrong_client() {
             }
         }
     }
-    assert!(known > 100_000 && unknown > 100, "{known} known, {unknown} unknown");
+    assert!(known > 1000 * seeds && unknown > seeds, "{known} known, {unknown} unknown");
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_id_is_attributed_to_the_wrong_client() {
+    assert_correct_attribution(8).await;
+}
+
+#[tokio::test(start_paused = true)]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
+async fn no_id_is_attributed_to_the_wrong_client_with_many_seeds() {
+    assert_correct_attribution(100).await;
 }

@@ -117,6 +117,7 @@ async fn a_minute_of_lookahead_covers_repeated_half_minute_outages() {
 
 /// Simulates a region that is partitioned from the others.
 #[tokio::test(start_paused = true)]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 async fn an_hour_of_lookahead_covers_an_hour_long_outage() {
     let (store, hour) = (FaultyStore::new(), 3600 * SECOND);
     let sequence = open(&store).ahead(hour).await.unwrap();

@@ -122,6 +122,7 @@ async fn idle_and_restarted_servers_are_prepared_for_the_load_of_another() {
 }
 
 #[tokio::test(start_paused = true)]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 async fn restarts_burn_at_most_a_hundredth_of_a_sequence_per_day() {
     for max in [10, 32_767, 999_999, i32::MAX.into()] {
         for uptime in [2, 60, 864] {

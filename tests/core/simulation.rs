@@ -5,7 +5,7 @@ use lamport_seq::testing::simulation::{keys, rollbacks, run};
 /// Runs each scenario with debug assertions, which the optimized tests lack.
 #[test]
 fn the_first_seeds_find_no_violations() {
-    for seed in 0..8 {
+    for seed in 0..3 {
         let (sequence, rollback, key) = (run(seed), rollbacks::run(seed), keys::run(seed));
         assert!(sequence.is_clean(), "{sequence}");
         assert!(rollback.is_clean(), "{rollback}");

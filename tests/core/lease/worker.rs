@@ -107,7 +107,7 @@ async fn a_number_is_not_reused_for_times_seen_before_a_clock_rollback() {
         let (_, a, b) = Machine::two();
         let now = a.clock.time_of_day();
         let worker = WorkerId::acquire(&a.store, "api", 1).await.unwrap();
-        a.clock.set_time_of_day(now + seconds(1000));
+        a.clock.set_time_of_day(now + seconds(300));
         sleep(TTL).await;
         let latest = a.clock.time_of_day();
         a.clock.set_time_of_day(b.clock.time_of_day());

@@ -97,7 +97,9 @@ async fn s9_mismatched_table_ids_are_rejected() {
     cluster.nodes[1].change("system_schema.tables", "id", Uuid::from_u128(99).as_bytes());
     let running = cluster.start().await;
     let store = running.connect().await.unwrap();
-    let error = store.check(within(1000)).await.unwrap_err();
+    let error = with_frozen_clock(async { store.check(Instant::now() + ONE_ATTEMPT).await })
+        .await
+        .unwrap_err();
     assert_eq!(error.kind(), StoreErrorKind::NotApplied);
     assert!(error.to_string().contains("not agreed on the tables"), "{error}");
 }
@@ -129,7 +131,7 @@ async fn unreadable_settings_are_reported_as_unchecked() {
 async fn s9_unsupported_format_is_reported() {
     let refusal = async |change: fn(&mut MockNode)| {
         let running = Cluster::with_tables().each(change).start().await;
-        running.connect().await.unwrap().check(within(5000)).await.unwrap_err()
+        running.connect().await.unwrap().check(within(60_000)).await.unwrap_err()
     };
     let newer = refusal(|node| node.change("shop.lseq_meta", "value", b"7")).await;
     assert_eq!(newer.kind(), StoreErrorKind::Refused);

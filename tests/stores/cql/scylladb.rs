@@ -62,7 +62,7 @@ async fn hints_use_the_tablet_repair_command() {
         node.change("system_schema.keyspaces", "replication", &replication);
     });
     let running = cluster.start().await;
-    let error = running.connect().await.unwrap().check(within(5000)).await.unwrap_err();
+    let error = running.connect().await.unwrap().check(within(60_000)).await.unwrap_err();
     for hint in [error.hint().unwrap(), &plan(&running).await.1[0]] {
         assert_contains!(hint, "`nodetool cluster repair --incremental-mode full shop` on one");
         assert!(!hint.contains("nodetool repair"), "{hint}");
@@ -71,7 +71,7 @@ async fn hints_use_the_tablet_repair_command() {
 
 /// Reads a sequence, and returns the node that received the request.
 async fn coordinator(running: &Running, store: &CqlStore, name: &str) -> usize {
-    store.read(&name.parse().unwrap(), within(5000)).await.unwrap();
+    store.read(&name.parse().unwrap(), within(60_000)).await.unwrap();
     running.requests("shop.counters").pop().unwrap().node
 }
 

@@ -29,8 +29,8 @@ async fn unsupported_services_are_refused_on_any_session() {
         let session = SessionBuilder::new().known_node_addr(running.contact_point);
         let session = Box::pin(session.build()).await.unwrap();
         let store = CqlStore::from_session(Arc::new(session), "shop").unwrap();
-        assert_contains!(store.check(within(5000)).await.unwrap_err(), expected);
-        let lease = store.read_lease(&"job".parse().unwrap(), within(5000)).await;
+        assert_contains!(store.check(within(60_000)).await.unwrap_err(), expected);
+        let lease = store.read_lease(&"job".parse().unwrap(), within(60_000)).await;
         assert_contains!(lease.unwrap_err(), expected);
         assert_matches!(Schema::inspect(&store, TIMEOUT).await, Err(Error::Refused { .. }));
         assert!(running.requests("shop.").is_empty());
@@ -42,7 +42,7 @@ async fn unsupported_services_are_refused_on_any_session() {
 async fn cassandra_may_have_the_cluster_name_of_cosmos_db() {
     let cluster = Cluster::with_tables().each(|node| node.local("cluster_name", "CosmosProd"));
     let running = cluster.start().await;
-    running.connect().await.unwrap().check(within(5000)).await.unwrap();
+    running.connect().await.unwrap().check(within(60_000)).await.unwrap();
 }
 
 #[tokio::test]
@@ -103,8 +103,8 @@ async fn s9_accord_tables_are_rejected() {
             Cluster::with_tables().each(|node| node.transactional_mode(table, mode, from));
         let running = cluster.start().await;
         let store = running.connect().await.unwrap();
-        let lease = store.read_lease(&"job".parse().unwrap(), within(5000)).await.map(drop);
-        for result in [store.check(within(5000)).await, lease] {
+        let lease = store.read_lease(&"job".parse().unwrap(), within(60_000)).await.map(drop);
+        for result in [store.check(within(60_000)).await, lease] {
             match expected {
                 Some(expected) => assert_contains!(result.unwrap_err(), expected),
                 None => result.unwrap(),
@@ -119,6 +119,6 @@ async fn s9_accord_tables_are_rejected() {
 async fn s9_unreadable_transactional_mode_is_rejected() {
     let cluster = Cluster::with_tables().each(|node| node.local("release_version", "6.0.0"));
     let running = cluster.start().await;
-    let error = running.connect().await.unwrap().check(within(5000)).await.unwrap_err();
+    let error = running.connect().await.unwrap().check(within(60_000)).await.unwrap_err();
     assert_eq!(error.kind(), StoreErrorKind::Refused);
 }

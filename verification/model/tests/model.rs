@@ -24,6 +24,7 @@ fn assert_holds<S: Scenario>(suite: &Suite<S>) {
 #[test]
 fn all_properties_hold_in_small_setups() {
     assert_passes(check_setup(&Setup::processes(2, 2).faults(1)));
+    assert_passes(check_setup(&keys::SUITE.quick[0]));
     assert_passes(check_setup(&lease::SUITE.quick[0]));
     assert_passes(check_setup(&quorum::SUITE.quick[0]));
 }
@@ -103,7 +104,6 @@ fn change_properties_hold() {
 }
 
 #[test]
-#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 fn claim_counterexamples_disappear_under_the_unmodified_rules() {
     for case in claims::SUITE.cases().filter(|case| case.rules.is_some()) {
         assert!(case.setup.exhaust(None).violations.is_empty(), "{}", case.name);

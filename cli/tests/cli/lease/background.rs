@@ -53,7 +53,7 @@ fn other_signals_are_forwarded_under_nohup() {
 
 #[test]
 #[ignore = "real-time: waits for a lease to expire"]
-fn real_time_ignoring_sigterm_does_not_let_a_job_outlive_its_lease() {
+fn real_time_ignoring_sigterm_does_not_let_a_job_outlast_its_lease() {
     let env = ready();
     let host = start_ignoring(&env, "TERM CHLD", &SHORT_TTL);
     let command = host.command(&env);

@@ -78,7 +78,7 @@ fn sigpipe_has_its_default_action() {
 
 #[test]
 #[ignore = "real-time: depends on a short timeout"]
-fn real_time_no_wait_fails_while_the_holder_is_alive() {
+fn real_time_no_wait_fails_while_the_holder_runs() {
     let env = ready();
     // If `--no-wait` observed the lease for a full TTL, this test would take ten minutes.
     let holder = Host::started(&env, "a", &LONG_TTL, "echo $$ > $0; sleep 600");

@@ -9,8 +9,8 @@ const ORDERS: &str = "CREATE TABLE orders (id SERIAL, n int); INSERT INTO orders
 const CORRECT: [&str; 5] =
     ["migrate", "discover", "--add-to=plan.toml", "--rows=stay", "--measure=1ms"];
 
+on_every_engine!(real_time: corrected_plan_allows_dual_writes);
 on_every_engine!(
-    corrected_plan_allows_dual_writes,
     plan_can_be_corrected_after_an_extension_and_the_cutover,
     new_plan_keeps_the_name_after_a_rollback,
 );
