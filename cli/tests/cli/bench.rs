@@ -169,7 +169,7 @@ fn real_time_html_report_is_self_contained() {
     assert!(page.starts_with("<!doctype html>") && page.ends_with("</html>\n"), "{page}");
     assert_eq!(page.matches("<svg").count(), 3, "throughput, latency, block size");
     assert_eq!(page.matches("<tr>").count(), 2 * 7, "two tables with a heading and six rows");
-    assert!(page.contains("<dt>Protection</dt><dd>none</dd>"), "{page}");
+    assert!(page.contains("<dt>Protection</dt><dd>off</dd>"), "{page}");
     for (heading, _) in page.split("<th>").filter_map(|rest| rest.split_once("</th>")) {
         assert!(page.contains(&format!("<dt>{heading}</dt>")), "{heading} is not explained");
     }
