@@ -5,9 +5,9 @@
 //! A node acknowledges a write before it is on disk, so a crash can set the row back, and no
 //! surviving client may know how far. Skip-ahead limits that distance, and then jumps over it:
 //!
-//! 1. **A crash loses at most the *margin*, a million IDs.** A range is issued only if it ends
-//!    within the margin of a value that is on disk, and otherwise waits until it does. No crash
-//!    sets the row behind that value (S33, `evidence/checkpoint.rs`).
+//! 1. **A crash loses at most a million issued IDs, the *margin*.** A range is issued only if it
+//!    ends within the margin of a value that is on disk, and otherwise waits until it does. No
+//!    crash sets the row behind that value (S33, `evidence/checkpoint.rs`).
 //! 2. **Every crash is noticed.** The *guard* polls the start times of the nodes. A restart that
 //!    may have lost writes ends the current *era*. The start times that have been dealt with are
 //!    recorded, so a client that starts later notices too (S24, `evidence/guard.rs`).
