@@ -1,7 +1,7 @@
 use super::*;
 use crate::values::LamportTimestamp;
 
-const ALL: [Action; 40] = [
+const ALL: [Action; 48] = [
     Action::Read,
     Action::Peek,
     Action::ConfirmNoRow,
@@ -42,6 +42,14 @@ const ALL: [Action; 40] = [
     Action::ReadQuorum,
     Action::ListNamed,
     Action::ReadFormatQuorum,
+    Action::ReadLease,
+    Action::PeekLease,
+    Action::GrantFirst,
+    Action::GrantNext,
+    Action::Renew,
+    Action::Free,
+    Action::ListFirstLeases,
+    Action::ListLeasesAfter,
 ];
 
 #[test]
@@ -64,8 +72,10 @@ fn s8_every_statement_sets_consistency_and_disables_retries() {
         assert!(policy.contains("Fallthrough"), "{text}: {policy}");
         let level = statement.get_consistency();
         let expected = match action {
-            Action::Read | Action::ReadCreation | Action::ReadFormat => Consistency::Serial,
-            Action::Peek => Consistency::One,
+            Action::Read | Action::ReadCreation | Action::ReadFormat | Action::ReadLease => {
+                Consistency::Serial
+            }
+            Action::Peek | Action::PeekLease => Consistency::One,
             Action::ConfirmNoRow | Action::ConfirmNoCreation => Consistency::All,
             _ => Consistency::Quorum,
         };
