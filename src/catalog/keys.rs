@@ -48,6 +48,15 @@ pub struct KeyScan {
     after: Option<SequenceName>,
 }
 
+/// Whether reading a key may write to the store.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum KeyAccess {
+    /// Lost writes are only reported to the caller.
+    ReadOnly,
+    /// Lost writes are also published, so that other clients stop.
+    ReadWrite,
+}
+
 pub(super) async fn open(catalog: &Catalog, name: &SequenceName) -> Result<KeyCatalog, Error> {
     let open = |operation: Operation| Parent::open(operation.protocol, operation.deadline);
     Ok(KeyCatalog { catalog: catalog.clone(), parent: Arc::new(catalog.run(name, open).await?) })
@@ -88,8 +97,8 @@ impl KeyCatalog {
     /// [`Error::InvalidKey`], [`Error::NotAKey`], or [`Error::Stopped`] if the row is corrupt or
     /// has lost writes.
     pub async fn get(&self, key: &str) -> Result<Option<SequenceInfo>, Error> {
-        let is_read_only = true;
-        let KeyRead { operation, row, .. } = self.read(&Key::new(key)?, is_read_only).await?;
+        let KeyRead { operation, row, .. } =
+            self.read(&Key::new(key)?, KeyAccess::ReadOnly).await?;
         let name = operation.protocol.name().clone();
         Ok((!row.is_absent_key()).then(|| SequenceInfo::new(name, &row)))
     }
@@ -102,7 +111,8 @@ impl KeyCatalog {
     /// See [`get`](Self::get) and [`Catalog::advance`]. If the key has lost writes, the whole
     /// sequence stops until it is recovered.
     pub async fn advance(&self, key: &str, advance: Advance) -> Result<Advanced, Error> {
-        self.read(&Key::new(key)?, advance.dry_run).await?.advance(advance).await
+        let access = if advance.dry_run { KeyAccess::ReadOnly } else { KeyAccess::ReadWrite };
+        self.read(&Key::new(key)?, access).await?.advance(advance).await
     }
 
     /// Asks [followers](crate::Follower) to check the sequence again. A failure is reported by
@@ -136,16 +146,15 @@ impl KeyCatalog {
         KeyScan { keys: self.clone(), after: None }
     }
 
-    /// Reads a key and, unless the catalog is unchecked, compares it with its watermarks. Lost
-    /// writes are published unless the caller `is_read_only`.
+    /// Reads a key and, unless the catalog is unchecked, compares it with its watermarks.
     #[boxed]
-    pub(crate) async fn read(&self, key: &Key, is_read_only: bool) -> Result<KeyRead, Error> {
+    pub(crate) async fn read(&self, key: &Key, access: KeyAccess) -> Result<KeyRead, Error> {
         let protocol = Protocol::for_key(&self.parent, key)?;
         let deadline = deadline(self.catalog.timeout)?;
 
         let (row, lacks_watermark) = if !self.parent.is_checked {
             (protocol.read_key_ignoring_watermarks(deadline).await?, false)
-        } else if is_read_only {
+        } else if access == KeyAccess::ReadOnly {
             protocol.check_stop()?;
             let Position { row, stop, .. } = protocol.position(deadline).await?;
             if let Some(stop) = stop {

@@ -30,6 +30,7 @@ use self::creation::Creation;
 pub(crate) use self::dropping::{MOVED, MOVING};
 pub use self::explain::{Explained, IdStatus, RecordAuthor};
 pub use self::info::{Advance, Advanced, CorruptSequence, SequenceInfo};
+pub(crate) use self::keys::KeyAccess;
 pub use self::keys::{KeyCatalog, KeyScan};
 pub(crate) use self::operation::{Operation, blocked, changed};
 use crate::error::Error;

@@ -22,15 +22,22 @@ pub(crate) struct Heartbeat {
     epochs: Vec<u64>,
 }
 
+/// The result of sending a heartbeat.
+pub(crate) struct SentHeartbeat {
+    pub(crate) heartbeat: Heartbeat,
+    /// Whether there was a previous heartbeat, and both databases have kept everything since.
+    pub(crate) is_intact: bool,
+}
+
 impl<'a> Journal<'a> {
-    /// Writes a heartbeat, and then returns whether both databases have kept everything since the
+    /// Writes a heartbeat, and then checks whether both databases have kept everything since the
     /// `previous` one. In this order, every restore falls between some write and its check.
     #[boxed]
     pub(crate) async fn send_heartbeat(
         self,
         name: &'a SequenceName,
         previous: Option<Heartbeat>,
-    ) -> Result<(Heartbeat, bool), StoreError> {
+    ) -> Result<SentHeartbeat, StoreError> {
         let Self { locations, deadline, .. } = self;
         let entry = self.close(Kind::Heartbeat, name, Uuid::nil()).await?;
 
@@ -44,7 +51,8 @@ impl<'a> Journal<'a> {
         epochs.push(lock(&locations.server_in_use).takeovers);
 
         let is_intact = is_kept && previous.is_some_and(|previous| previous.epochs == epochs);
-        Ok((Heartbeat { name: name.clone(), entry, epochs }, is_intact))
+        let heartbeat = Heartbeat { name: name.clone(), entry, epochs };
+        Ok(SentHeartbeat { heartbeat, is_intact })
     }
 
     /// Returns whether this client has recorded its server in place of another (S35).

@@ -119,12 +119,12 @@ async fn exchange(
     // The heartbeats of a client that asks and one that answers must leave no time uncovered. So a
     // client asks after its first heartbeat, and reads a request before any later one (S31).
     let before = if is_first { None } else { Some(journal.read_comparison().await?) };
-    let (heartbeat, is_intact) = journal.send_heartbeat(name, previous).await?;
+    let sent = journal.send_heartbeat(name, previous).await?;
     let entry = match before {
         Some(entry) => entry,
         None => journal.read_comparison().await?,
     };
-    Ok(Exchange { heartbeat, is_intact, entry })
+    Ok(Exchange { heartbeat: sent.heartbeat, is_intact: sent.is_intact, entry })
 }
 
 /// Fails if the store's tables or its protection would keep a new client from reserving.

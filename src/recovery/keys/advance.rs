@@ -1,6 +1,6 @@
 //! Advances one key of many past its evidence.
 
-use crate::catalog::{Advance, KeyCatalog};
+use crate::catalog::{Advance, KeyAccess, KeyCatalog};
 use crate::error::{Error, StopCause};
 use crate::recovery::{KeyChange, KeyReport};
 use crate::runtime::boxed;
@@ -86,7 +86,9 @@ impl KeyAdvance {
 
     async fn try_apply(self, keys: &KeyCatalog, key: Key, evidence: i64) -> Result<Outcome, Error> {
         let definition = keys.definition();
-        let read = keys.read(&key, self.mode == Mode::Report).await?;
+        let access =
+            if self.mode == Mode::Report { KeyAccess::ReadOnly } else { KeyAccess::ReadWrite };
+        let read = keys.read(&key, access).await?;
         let from = read.row.timestamp.value;
         let before = (!read.row.is_absent_key()).then_some(from);
 
