@@ -36,9 +36,7 @@ impl Protocol {
 
         let mut row = old;
         let mut changed = Instant::now();
-        // S13: keep some of the remaining time for the write. The share is random, because clients
-        // that started together would otherwise all write at once again.
-        let latest = changed + retry.remaining().mul_f64(0.4 + 0.4 * self.rng.fraction());
+        let latest = changed + self.patience(retry);
 
         // If a peek fails, proceed: the write will surface any real problem.
         while let Some(found) = self.poll(&row, retry).await? {
@@ -53,13 +51,29 @@ impl Protocol {
             }
 
             let delay = self.turns.next_poll(writer, now - changed, retry.waited(), &self.rng);
-            let Some(mut delay) = delay.filter(|_| now < latest) else { break };
+            let Some(mut delay) = delay else { break };
+            if now >= latest {
+                break;
+            }
             if in_doubt.is_some() && row.timestamp == old.timestamp {
                 delay = delay.min(DOUBT_POLL_INTERVAL);
             }
             sleep_until(latest.min(now + delay)).await;
         }
         Ok(row)
+    }
+
+    /// Returns how long to wait for a turn before writing out of turn, which leaves time for the
+    /// write (S13).
+    fn patience(&self, retry: &Retry) -> Duration {
+        // The share is random, because clients that started together would all write at once again.
+        let share = 0.4 + 0.4 * self.rng.fraction();
+        let remaining = retry.remaining();
+        let patience = remaining.mul_f64(share);
+
+        // A write out of turn often conflicts, so a call that is late needs time for several.
+        let is_late = retry.waited() > remaining;
+        if is_late { patience / 3 } else { patience }
     }
 
     /// Returns whether the store can be polled without a transaction.

@@ -33,7 +33,7 @@ const MAX_RIVALS: usize = 1024;
 const INITIAL_LATENCY: Duration = Duration::from_millis(10);
 /// How long a rival may take for its turn, as a multiple of the latency. It is generous because
 /// latency varies, and a conflict costs more than waiting.
-const TURN_LATENCIES: u32 = 6;
+const TURN_LATENCIES: u32 = 8;
 /// The most turns that a client waits for while none of them is taken.
 const MAX_MISSED_TURNS: u32 = 24;
 /// A transaction that took longer than this indicates a fault rather than more rivals.
@@ -41,14 +41,17 @@ const MAX_CONGESTION: Duration = Duration::from_secs(2);
 /// The time that a whole round leaves for unknown rivals, as a multiple of the congestion.
 const BACKOFF_PER_ROUND: f64 = 2.5;
 /// The part of its backoff that a client keeps after a write, so that others can still join.
-const BACKOFF_AFTER_WRITE: f64 = 0.4;
+const BACKOFF_AFTER_WRITE: f64 = 0.8;
+/// The part that it keeps after it has seen a rival write. All waiting clients thus speed up
+/// together. If only the winners did, they would pass over the others in every round.
+const BACKOFF_AFTER_RIVAL: f64 = 0.93;
 /// The part that it keeps after it was passed over. It is smaller, so this client goes first.
-const BACKOFF_AFTER_PASS: f64 = 0.2;
+const BACKOFF_AFTER_PASS: f64 = 0.6;
 /// The least that a write which passes over a client counts, as a fraction of a whole pass.
 const MIN_PASS: f64 = 0.1;
 /// The part of the latency that is left to the previous writer for its confirming read. With
 /// Paxos v1, the next write would preempt that read, whose retry would preempt a later write.
-const CONFIRMATION: f64 = 0.5;
+const CONFIRMATION: f64 = 0.3;
 /// A write that takes this many times as long as usual has probably been preempted.
 const PREEMPTED_LATENCIES: u32 = 3;
 
@@ -135,6 +138,13 @@ impl State {
         self.latency * TURN_LATENCIES
     }
 
+    /// Returns how long to sleep through the turns of the rivals `ahead`. The client wakes a little
+    /// before the last of them, and then polls twice per write.
+    fn poll_interval(&self, ahead: u32) -> Duration {
+        let earlier_writes = f64::from(ahead.saturating_sub(1));
+        self.latency.mul_f64(0.9 * earlier_writes).max(self.latency / 2)
+    }
+
     /// Counts the known rivals whose turns come between those of `writer` and `own`.
     fn rivals_ahead(&self, writer: Tag, own: Tag) -> u32 {
         let ahead = self.rivals.keys().filter(|tag| is_between(writer, **tag, own));
@@ -152,6 +162,7 @@ impl State {
     fn follow(&mut self, writer: Tag, own: Tag) -> bool {
         let previous = self.writer.replace(writer).filter(|previous| *previous != writer);
         let Some(previous) = previous else { return false };
+        self.congestion = self.congestion.mul_f64(BACKOFF_AFTER_RIVAL);
 
         // Two neighbors that write in the wrong order seem to pass over everyone else. So long a
         // step counts little, or all clients would shorten their backoff at once.
@@ -329,10 +340,8 @@ impl Turns {
         if unchanged >= due {
             state.skip_rivals_ahead(writer, own);
         } else if waited <= state.max_wait() {
-            // Sleep through most of the turns ahead, because polls take capacity from the writers.
-            // For the same reason, poll less often the longer a writer is stuck.
-            let latencies = (0.9 * (f64::from(ahead) - 1.0)).max(0.5);
-            let delay = state.latency.mul_f64(latencies).max(unchanged / 4) + backoff / 2;
+            // Polls take capacity from the writers, so poll less often the longer one is stuck.
+            let delay = state.poll_interval(ahead).max(unchanged / 4) + backoff / 2;
             let jitter = 0.8 + 0.4 * rng.fraction();
             return Some(delay.mul_f64(jitter).min(due.saturating_sub(unchanged)));
         }
@@ -461,8 +470,18 @@ mod tests {
             state.backoff(1.0)
         };
         let full = backoff_after([1, 2]);
-        assert!(backoff_after([2, 1]) > full * 3 / 4);
-        assert!(backoff_after([99, 101]) < full / 4);
+        assert!(backoff_after([2, 1]) > full * 9 / 10);
+        assert!(backoff_after([99, 101]) < full * 2 / 3);
+    }
+
+    #[test]
+    fn a_waiting_client_speeds_up_as_its_rivals_write() {
+        let mut state = State { congestion: MAX_CONGESTION, ..State::default() };
+        let initial = state.backoff(1.0);
+        for writer in 1..=16 {
+            state.follow(client(writer).tag(), client(100).tag());
+        }
+        assert!(state.backoff(1.0) < initial / 2);
     }
 
     #[tokio::test(start_paused = true)]
