@@ -15,26 +15,9 @@ use crate::runtime::boxed;
 use crate::store::{Row, StoreErrorKind, StoreFuture};
 
 impl Protocol {
-    /// Retries a serial read of the row, which competes with the transactions of other clients.
+    /// Retries a serial read of the row.
     async fn read_serially(&self, retry: &mut Retry) -> Result<Option<Row>, Error> {
-        loop {
-            let sent = Instant::now();
-            let error = match self.store.read(self.name(), retry.deadline).await {
-                Ok(found) => {
-                    self.outage.store_responded(&self.state);
-                    return Ok(found);
-                }
-                Err(error) => error,
-            };
-
-            let took = sent.elapsed();
-            if error.kind() == StoreErrorKind::Unknown && is_congestion(took) {
-                retry.slow_down(took);
-            }
-            self.outage.failed(&error, &self.state);
-            retry.read_failed(error, &self.state)?;
-            retry.wait(&self.rng, &self.state).await?;
-        }
+        self.retry_read(retry, |protocol, until| protocol.store.read(protocol.name(), until)).await
     }
 
     /// Reads the row, and returns it even if it has gone back. Before that, it may write to
@@ -118,10 +101,25 @@ impl Protocol {
         retry: &mut Retry,
         read: impl Fn(&'a Self, Instant) -> StoreFuture<'a, T>,
     ) -> Result<T, Error> {
-        let deadline = retry.deadline;
-        let response = self.retry_locations(retry, || read(self, deadline)).await?;
-        self.outage.store_responded(&self.state);
-        Ok(response)
+        loop {
+            let sent = Instant::now();
+            let error = match read(self, retry.deadline).await {
+                Ok(found) => {
+                    self.outage.store_responded(&self.state);
+                    return Ok(found);
+                }
+                Err(error) => error,
+            };
+
+            // With Paxos v1, the serial reads of clients that start together preempt each other.
+            let took = sent.elapsed();
+            if error.kind() == StoreErrorKind::Unknown && is_congestion(took) {
+                retry.slow_down(took);
+            }
+            self.outage.failed(&error, &self.state);
+            retry.read_failed(error, &self.state)?;
+            retry.wait(&self.rng, &self.state).await?;
+        }
     }
 
     /// Retries a request to the watermark locations. Unlike in [`retry_read`](Self::retry_read),
