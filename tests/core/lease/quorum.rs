@@ -1,4 +1,4 @@
-//! A lease over five watermark stores.
+//! A lease over five independent stores.
 
 use std::sync::Arc;
 use std::time::Duration;

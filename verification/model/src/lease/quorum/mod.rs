@@ -1,4 +1,4 @@
-//! The quorum lease model: a client holds the lease if two of three watermark stores grant it.
+//! The quorum lease model: a client holds the lease if two of three independent stores grant it.
 
 mod client;
 mod model;
@@ -41,7 +41,7 @@ impl Scenario for Setup {
 
 impl fmt::Display for Setup {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "3 watermark stores, 2 clients, up to {} grants", self.grants)?;
+        write!(f, "3 independent stores, 2 clients, up to {} grants", self.grants)?;
         if self.renewals > 0 {
             write!(f, ", {}", quantity(self.renewals, "renewal"))?;
         }
@@ -63,7 +63,7 @@ pub const SUITE: Suite<Setup> = Suite {
         Setup { grants: 2, renewals: 0, losses: 0 },
         Setup { grants: 2, renewals: 0, losses: 1 },
     ],
-    sections: &[("Leases over watermark stores", &REQUIRED)],
+    sections: &[("Leases over independent stores", &REQUIRED)],
 };
 
 /// Holds even if stores lose their rows.
