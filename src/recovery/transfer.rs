@@ -212,13 +212,18 @@ impl<I: Input> Transfer<I> {
 
     /// Fails if the source has a sequence that this run has not seen.
     async fn check_none_created(&self) -> Result<(), Error> {
-        let is_new = |name: &&SequenceName| self.sequences.iter().all(|known| known.name != **name);
-        match inventory::created_names(&self.source).await?.iter().find(is_new) {
-            Some(name) if !matches!(self.source.read_row(name).await, Err(Error::IsKey { .. })) => {
-                Err(blocked(name, "it was created during the move; run the move again"))
+        for name in inventory::created_names(&self.source).await? {
+            if self.sequences.iter().any(|known| known.name == name) {
+                continue;
             }
-            _ => Ok(()),
+
+            // A failed attempt to create a sequence under a key's name leaves a creation record.
+            let is_key = matches!(self.source.read_row(&name).await, Err(Error::IsKey { .. }));
+            if !is_key {
+                return Err(blocked(&name, "it was created during the move; run the move again"));
+            }
         }
+        Ok(())
     }
 
     /// Repairs the store that has the sequences, if it has declared a watermark store (S31). With
