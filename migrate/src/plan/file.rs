@@ -314,11 +314,26 @@ pub(super) fn key(name: &str) -> String {
     if !name.is_empty() && name.chars().all(is_bare) { name.to_owned() } else { value(name) }
 }
 
-/// Formats a string or an array as TOML, which matches JSON except that DEL must be escaped.
+/// Formats a string or an array as TOML.
 pub(super) fn value(value: impl serde::Serialize) -> String {
-    json!(value)
-        .to_string()
-        .replace('\u{7f}', "\\u007F")
-        .replace("\",\"", "\", \"")
-        .replace("],[", "], [")
+    to_toml(&json!(value))
+}
+
+fn to_toml(value: &serde_json::Value) -> String {
+    if let Some(items) = value.as_array() {
+        let items: Vec<_> = items.iter().map(to_toml).collect();
+        return format!("[{}]", items.join(", "));
+    }
+    // A TOML string is written as in JSON, except that DEL must be escaped.
+    value.to_string().replace('\u{7f}', "\\u007F")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::value;
+
+    #[test]
+    fn names_that_look_like_separators_are_unchanged() {
+        assert_eq!(value([["a],[b", ","], ["c", "d"]]), r#"[["a],[b", ","], ["c", "d"]]"#);
+    }
 }
