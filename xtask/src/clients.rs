@@ -71,7 +71,8 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     }
     let lseq = options.binary.clone().unwrap_or_else(cargo::tested_lseq);
     let only: Vec<&str> = options.only.iter().map(String::as_str).collect();
-    run_clients(&only, &lseq, &mut Guard::new(&options.cluster, false)?)?;
+    let keep_running = false;
+    run_clients(&only, &lseq, &mut Guard::new(&options.cluster, keep_running)?)?;
     Ok(())
 }
 
@@ -90,6 +91,7 @@ pub(crate) fn run_clients(
         issued: IssuedIds::default(),
         summary: Summary::default(),
     };
+
     out::result(format_args!(
         "| Client | Packages | Scenario | IDs | Result |\n|---|---|---|---|---|"
     ));
@@ -100,23 +102,34 @@ pub(crate) fn run_clients(
             run.language(language, &programs, cluster)?;
         }
     }
-    for (client, reason) in UNTESTED.into_iter().filter(|_| only.is_empty()) {
-        row(client, "", "", 0, &format!("skipped: {reason}"));
+    if only.is_empty() {
+        for (client, reason) in UNTESTED {
+            row(client, "", "", 0, &format!("skipped: {reason}"));
+        }
     }
+
     let mut summary = run.summary;
     ensure!(summary.failed.is_empty(), "these clients failed: {}", summary.failed.join(", "));
+
     for (name, needed) in OWN_CLIENTS.into_iter().filter(|(name, _)| is_wanted(name)) {
         tools::require(needed)?;
-        let mut check = Command::new(paths::workspace().join("clients").join(name).join("check"));
-        let databases = Databases::find()?;
-        check.arg(lseq).current_dir(paths::workspace()).envs(databases.variables.clone());
-        step::run(check.env(CONTACT_POINTS, contact_points(cluster)?))?;
+        check_own_client(name, lseq, cluster)?;
         summary.passed += 1;
     }
+
     if summary.passed + summary.skipped.len() == 0 {
         bail!("unknown client or language: {}", only.join(", "));
     }
     Ok(summary)
+}
+
+/// Runs the `check` script of one of the clients in this repository.
+fn check_own_client(name: &str, lseq: &Path, cluster: &mut Guard) -> anyhow::Result<()> {
+    let mut check = Command::new(paths::workspace().join("clients").join(name).join("check"));
+    let databases = Databases::find()?;
+    check.arg(lseq).current_dir(paths::workspace()).envs(databases.variables.clone());
+    step::run(check.env(CONTACT_POINTS, contact_points(cluster)?))?;
+    Ok(())
 }
 
 /// Returns the nodes of the user's cluster, or else starts a local one.
@@ -144,12 +157,14 @@ impl Run {
     ) -> anyhow::Result<()> {
         let needs_cassandra = programs.iter().any(Program::needs_cassandra);
         let keyspace =
-            needs_cassandra.then(|| Keyspace::create(&contact_points(cluster)?)).transpose()?;
+            if needs_cassandra { Some(Keyspace::create(&contact_points(cluster)?)?) } else { None };
         let values = Placeholders::new(&self.servers, keyspace.as_ref());
+
         // Go installs only the packages that some program imports.
         for program in program::all(language)? {
             program.write(language, &values)?;
         }
+
         let packages = language.install();
         for program in programs {
             interrupt::check()?;
@@ -164,6 +179,7 @@ impl Run {
                     continue;
                 }
             };
+
             match self.program(language, program, &values) {
                 Ok(ids) => {
                     row(name, &packages, description, ids, "passed");

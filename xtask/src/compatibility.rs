@@ -17,7 +17,8 @@ fn test_each<T: Copy + Display>(
     targets: &[T],
     mut test: impl FnMut(T) -> anyhow::Result<usize>,
 ) -> anyhow::Result<()> {
-    let (mut lines, mut failed) = (Vec::new(), Vec::new());
+    let mut lines = Vec::new();
+    let mut failed = Vec::new();
     for &target in targets {
         let started = Instant::now();
         let result = test(target);

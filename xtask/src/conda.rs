@@ -19,7 +19,8 @@ const INSTALLERS: [&str; 3] = ["micromamba", "mamba", "conda"];
 pub(crate) fn install(parent: &Path, packages: &[&str]) -> anyhow::Result<PathBuf> {
     let name = packages.first().context("no package")?.replace('=', "-");
     // Conda environments cannot be renamed into place, so a marker file records completion.
-    let (dir, done) = (parent.join(&name), parent.join(format!("{name}.installed")));
+    let dir = parent.join(&name);
+    let done = parent.join(format!("{name}.installed"));
     if done.exists() {
         return Ok(dir);
     }

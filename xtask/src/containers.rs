@@ -142,7 +142,8 @@ fn restart(client: &mut Client, commands: &[String]) -> anyhow::Result<()> {
 
 /// Restores the nodes from a copy that lacks more IDs than an automatic recovery skips.
 fn recover(client: &mut Client, commands: &[String]) -> anyhow::Result<()> {
-    let (nodes, up) = (NODES.join(" "), "docker compose --profile serve up -d --wait");
+    let nodes = NODES.join(" ");
+    let up = "docker compose --profile serve up -d --wait";
     shell(up)?;
     shell(&format!("docker compose pause {nodes}"))?;
     in_volumes("tar -cSf .copy *")?;

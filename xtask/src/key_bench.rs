@@ -62,7 +62,8 @@ struct Bench<'a> {
 
 impl Bench<'_> {
     fn measure(&self, recover: bool) -> anyhow::Result<()> {
-        let (store, backup) = (self.store(), self.dir.join("backup.db"));
+        let store = self.store();
+        let backup = self.dir.join("backup.db");
         paths::make_empty(&self.dir.join("store"))?;
         exec::capture(self.lseq().arg("init"), TIMEOUT)?;
         exec::capture(self.lseq().args(["create", "tickets", "--per-key"]), TIMEOUT)?;
@@ -93,7 +94,8 @@ impl Bench<'_> {
         (0..keys.min(REVISITED)).try_for_each(|key| increment(&mut client, key, 2))?;
         let [.., http] = server.ports;
         let metrics = metrics(http)?;
-        let (lines, bytes) = (metrics.lines().count(), metrics.len());
+        let lines = metrics.lines().count();
+        let bytes = metrics.len();
         let mib = peak_rss_kib(server.id())? / 1024.0;
         out::result(format_args!(
             "| serve | {keys} | {mib:.1} MiB | {micros} µs | {lines} lines, {bytes} bytes |"
@@ -103,7 +105,8 @@ impl Bench<'_> {
 
     /// Runs a command that works on all keys, and prints a row of the table.
     fn measure_command(&self, arguments: &[&str]) -> anyhow::Result<()> {
-        let (keys, peak) = (self.keys, self.dir.join("peak"));
+        let keys = self.keys;
+        let peak = self.dir.join("peak");
         let mut time = Command::new("time");
         time.arg("--format=%M").arg("--output").arg(&peak).arg(self.program);
         let started = Instant::now();
@@ -164,7 +167,8 @@ fn increment(client: &mut BufReader<TcpStream>, key: u32, expected: u32) -> anyh
 }
 
 fn metrics(port: u16) -> anyhow::Result<String> {
-    let (mut stream, mut response) = (connect(port)?, String::new());
+    let mut stream = connect(port)?;
+    let mut response = String::new();
     stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n")?;
     stream.read_to_string(&mut response)?;
     let (head, body) = response.split_once("\r\n\r\n").context("/metrics returned no body")?;

@@ -37,7 +37,8 @@ pub(crate) fn run(server: &Server, stop: &AtomicBool) -> anyhow::Result<Response
     client.get_ref().set_read_timeout(Some(READ_TIMEOUT))?;
     let mut responses = Responses::default();
     while !stop.load(Ordering::Relaxed) {
-        let (began, mut response) = (Instant::now(), String::new());
+        let began = Instant::now();
+        let mut response = String::new();
         client.get_mut().write_all(b"INCR orders\r\n")?;
         client.read_line(&mut response)?;
         let waited = began.elapsed();

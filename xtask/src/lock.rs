@@ -23,6 +23,7 @@ impl Lock {
         std::fs::create_dir_all(dir)?;
         let file =
             File::create(&path).with_context(|| format!("cannot create {}", path.display()))?;
+
         let deadline = Instant::now() + TIMEOUT;
         let mut announced = false;
         loop {
@@ -33,12 +34,14 @@ impl Lock {
                     return Err(error).with_context(|| format!("cannot lock {}", path.display()));
                 }
             }
+
             if !announced {
                 out::note(format_args!(
                     "waiting for another `cargo xtask` to start or stop servers"
                 ));
                 announced = true;
             }
+
             interrupt::check()?;
             if Instant::now() >= deadline {
                 bail!(

@@ -138,6 +138,7 @@ fn main() -> ExitCode {
         Command::Prebuild => interrupt::install().and_then(|()| cargo::prebuild()),
         Command::ExecDaemon(command) => daemon::exec(&command),
     };
+
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {

@@ -59,22 +59,29 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     }
     Partition::prepare(network)?;
     cargo::build_lseq(cargo::OPTIMIZED)?;
+
     cluster::down()?;
     let spec = ClusterSpec { datacenters: 2, ..ClusterSpec::plain(kind, network, 2) };
-    let mut cluster = cluster::Guard::new(&options.cluster, false)?;
+    let keep_running = false;
+    let mut cluster = cluster::Guard::new(&options.cluster, keep_running)?;
     cluster.up(&spec)?;
+
     let regions = [1, 2].map(|node| Region {
         name: spec.datacenter(node),
         host: spec.address(node).to_string(),
         user: USERS[usize::from(node) - 1],
     });
+
+    // The second region takes a range of the shared sequence for a keyspace of its own.
     let [_, second] = &regions;
     second.run("shop", &["init", "--replication", "dc1=1,dc2=1"])?;
     second.run("shop", &["create", "orders"])?;
     let range = second.run("shop", &["alloc", "orders", "--range", "--count", RANGE])?;
     let (first, last) = range.trim().split_once(' ').context("`lseq alloc` printed no range")?;
+
     let output = second.run("shop", &["doctor", "--fail-on", "danger"])?;
     ensure!(output.contains("two-datacenters: "), "missing `two-datacenters` finding: {output}");
+
     second.run("shop_dc2", &["init", "--replication", "dc2=1"])?;
     second.run("shop_dc2", &["create", "orders", "--min", first, "--max", last])?;
 
@@ -86,9 +93,9 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
         stop.store(true, Ordering::Relaxed);
         (clients.map(|client| client.join().expect("a client panicked")), scenario)
     });
-    let others = scenario?;
+    let other_ids = scenario?;
     let [one, two] = responses;
-    check(&regions, [one?, two?], others)
+    check(&regions, [one?, two?], other_ids)
 }
 
 /// Partitions and heals the cluster. Returns the IDs that one-shot commands allocated meanwhile.
@@ -99,9 +106,11 @@ fn run_partition(
 ) -> anyhow::Result<Vec<i64>> {
     out::note(format_args!("warming up the servers"));
     wait(WARM_UP)?;
+
     out::note(format_args!("partitioning the datacenters for {} s", length.as_secs()));
     let until = Instant::now() + length;
     let partition = Partition::datacenters(spec, USERS)?;
+
     let allocate = ["--timeout", "5s", "alloc", "orders", "--count", "3"];
     let refused = exec::capture(&mut region.command("shop", &allocate), COMMAND_TIMEOUT);
     let refused = refused.err().context("a datacenter reserved IDs without a quorum")?;
@@ -110,13 +119,19 @@ fn run_partition(
         "a new client failed with an unexpected error: {refused:#}"
     );
     out::note(format_args!("a new client fails as expected: {refused:#}"));
-    let own = region.run("shop_dc2", &allocate)?;
-    out::note(format_args!("the regional range issues {}", own.trim().replace('\n', ", ")));
+
+    let regional_ids = region.run("shop_dc2", &allocate)?;
+    out::note(format_args!(
+        "the regional range issues {}",
+        regional_ids.trim().replace('\n', ", ")
+    ));
+
     wait(until.saturating_duration_since(Instant::now()))?;
     ensure!(partition.dropped()? > 0, "the partition dropped no packets");
     drop(partition);
+
     let healed = Instant::now();
-    let more = loop {
+    let later_ids = loop {
         match region.run("shop", &allocate) {
             Ok(ids) => break ids,
             Err(error) if healed.elapsed() > RECOVERY_TIMEOUT => return Err(error),
@@ -125,7 +140,8 @@ fn run_partition(
     };
     out::note(format_args!("reservations resumed after {} s", healed.elapsed().as_secs()));
     wait(Duration::from_secs(20))?;
-    let ids = own.lines().chain(more.lines());
+
+    let ids = regional_ids.lines().chain(later_ids.lines());
     ids.map(|id| id.parse().with_context(|| format!("{id:?} is not an ID"))).collect()
 }
 

@@ -73,11 +73,13 @@ impl Bench<'_> {
             "| Rows | No scan | Default scan | `--scan-rate 0` | `SELECT max(id)` |"
         ));
         out::result(format_args!("|---|---|---|---|---|"));
+
         let scan = format!("--column orders={keyspace}.orders.id");
         let mut loaded = 0;
         for &rows in &self.options.rows {
             self.load(loaded + 1..=rows).await?;
             loaded = rows;
+
             let expected = format!(", IDs from 1 to {rows}\n");
             for _ in 0..self.options.runs {
                 let cells = [
@@ -124,8 +126,8 @@ impl Bench<'_> {
         // The exit code is always 1, because the keyspace has a single replica.
         let output = self.timed_lseq(&format!("doctor {flags}")).output()?;
         let seconds = started.elapsed().as_secs_f64();
-        let (report, stderr) =
-            (String::from_utf8(output.stdout)?, String::from_utf8(output.stderr)?);
+        let report = String::from_utf8(output.stdout)?;
+        let stderr = String::from_utf8(output.stderr)?;
         ensure!(report.contains(expected), "expected {expected:?} in:\n{report}{stderr}");
         let kib: f64 = stderr.lines().last().context("GNU time printed nothing")?.parse()?;
         Ok(format!("{seconds:.1} s, {:.0} MiB", kib / 1024.0))

@@ -130,9 +130,11 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
         other_binary: options.other_binary.clone(),
         dir: history_dir(options.keep.as_deref())?,
     };
-    if (1..soak.sequences).contains(&soak.reserving()) {
+    let has_unused_sequence = (1..soak.sequences).contains(&soak.reserving());
+    if has_unused_sequence {
         bail!("{} clients are too few for {} sequences", soak.reserving(), soak.sequences);
     }
+
     let (spec, _cluster) = start_cluster(&options.cluster, soak.version, &soak.nemesis)?;
     let outcome = soak.execute(&spec)?;
     if let Some(path) = &options.json {
@@ -160,7 +162,8 @@ fn start_cluster(
     let spec = ClusterSpec { clocks: can(FaultKind::Clock), ..plain };
     // Do not reuse a cluster with an unknown history.
     cluster::down()?;
-    let mut cluster = cluster::Guard::new(options, false)?;
+    let keep_running = false;
+    let mut cluster = cluster::Guard::new(options, keep_running)?;
     cluster.up(&spec)?;
     Ok((spec, cluster))
 }
@@ -272,7 +275,8 @@ impl Soak {
         let profile = if self.release { "release" } else { cargo::OPTIMIZED };
         let program = self.binary.clone().map_or_else(|| cargo::build_lseq(profile), Ok)?;
         let lseq = Lseq::new(program, spec, self.dir.join("state"));
-        let (reserves, holds) = (self.reserving() > 0, self.leases > 0);
+        let reserves = self.reserving() > 0;
+        let holds = self.leases > 0;
         let sequences = if reserves { self.sequences } else { 0 };
         lseq.prepare(sequences)?;
         if holds {
@@ -285,8 +289,10 @@ impl Soak {
         let run_log = self.run_with_faults(spec, lseq.clone(), written)?;
         let ids = reserves.then(|| IdResults::read(self, &lseq, before, &run_log)).transpose()?;
         let leases = holds.then(|| LeaseResults::read(self, spec, &run_log)).transpose()?;
-        let (command, nemesis) = (self.command_line(), self.nemesis.clone());
-        let (seed, clients) = (self.seed, self.clients);
+        let command = self.command_line();
+        let nemesis = self.nemesis.clone();
+        let seed = self.seed;
+        let clients = self.clients;
         let outcome = Outcome { command, seed, clients, nemesis, settings, run_log, ids, leases };
         out::table(&outcome.lines());
         Ok(outcome)
@@ -311,6 +317,7 @@ impl Soak {
             seed: self.seed,
             dir: self.dir.clone(),
         };
+
         let started = Instant::now();
         let clients = Clients::start(self.clients, work);
         let nemesis = Nemesis { spec, recorder: &recorder, clients: &clients, written };
@@ -322,6 +329,7 @@ impl Soak {
             // Still check the histories recorded before the error.
             Err(error) => Some(format!("{error:#}")),
         };
+
         let duration = started.elapsed();
         let end = recorder.now();
         let runs = clients.finish();
@@ -332,7 +340,8 @@ impl Soak {
     }
 
     fn check(&self, outcome: &Outcome, keep: bool) -> anyhow::Result<()> {
-        let (dir, problems) = (self.dir.display(), outcome.problems());
+        let dir = self.dir.display();
+        let problems = outcome.problems();
         if problems.is_empty() {
             if !keep {
                 std::fs::remove_dir_all(&self.dir).with_context(|| format!("remove {dir}"))?;
@@ -365,7 +374,8 @@ fn seed_from_clock() -> u64 {
 }
 
 fn duration(text: &str) -> anyhow::Result<Duration> {
-    let (duration, minimum) = (humantime::parse_duration(text)?, MIN_DURATION + RECOVERY_PERIOD);
+    let duration = humantime::parse_duration(text)?;
+    let minimum = MIN_DURATION + RECOVERY_PERIOD;
     anyhow::ensure!(duration >= minimum, "must be at least {} s", minimum.as_secs());
     Ok(duration)
 }

@@ -47,7 +47,8 @@ struct Summary {
 /// Copies test output to `through` and summarizes it.
 fn summarize(output: impl Read, mut through: impl Write) -> std::io::Result<Summary> {
     let mut output = BufReader::new(output);
-    let (mut summary, mut in_failures) = (Summary::default(), false);
+    let mut summary = Summary::default();
+    let mut in_failures = false;
     let mut line = Vec::new();
     while output.read_until(b'\n', &mut line)? > 0 {
         let text = String::from_utf8_lossy(&line);

@@ -129,6 +129,7 @@ fn cassandra_yaml(spec: &ClusterSpec, node: u8, dir: &Path) -> String {
     let seeds = spec.contact_points();
     let data = dir.join("data");
     let data = data.display();
+
     format!(
         r#"cluster_name: lseq-test
 partitioner: org.apache.cassandra.dht.Murmur3Partitioner
@@ -153,8 +154,9 @@ cdc_raw_directory: "{data}/cdc_raw"
 
 /// Returns the Java options, as one JSON string per line.
 fn jvm_args(spec: &ClusterSpec, node: u8, dir: &Path, jars: &Path) -> String {
-    let shown = dir.display();
-    let url = format!("file://{shown}").replace(' ', "%20");
+    let dir = dir.display();
+    let url = format!("file://{dir}").replace(' ', "%20");
+
     let mut options: Vec<String> = [
         "-Xms512m",
         "-Xmx512m",
@@ -171,22 +173,25 @@ fn jvm_args(spec: &ClusterSpec, node: u8, dir: &Path, jars: &Path) -> String {
     ]
     .map(str::to_owned)
     .into();
+
     // Java 8 has no modules.
     if spec.version > Version::V3_11 {
         options.extend(EXPORTS.map(|package| format!("--add-exports={package}=ALL-UNNAMED")));
         options.extend(OPENS.map(|package| format!("--add-opens={package}=ALL-UNNAMED")));
     }
+
     options.extend([
         format!("-Dcassandra.config={url}/cassandra.yaml"),
         format!("-Dcassandra-rackdc.properties={url}/cassandra-rackdc.properties"),
-        format!("-Dlogback.configurationFile={shown}/logback.xml"),
-        format!("-Dcassandra.storagedir={shown}/data"),
+        format!("-Dlogback.configurationFile={dir}/logback.xml"),
+        format!("-Dcassandra.storagedir={dir}/data"),
         // JMX for nodetool, bound to 127.0.0.1.
         format!("-Dcassandra.jmx.local.port={}", spec.jmx_port(node)),
         // Unpack native libraries into the node's directory, which gets cleaned up.
-        format!("-Djava.io.tmpdir={shown}/tmp"),
-        format!("-Djna.tmpdir={shown}/tmp"),
+        format!("-Djava.io.tmpdir={dir}/tmp"),
+        format!("-Djna.tmpdir={dir}/tmp"),
     ]);
+
     let tls_dir = paths::tls_dir();
     options.extend(settings::java_options(spec, node, &tls_dir.display().to_string()));
     options.push("-cp".to_owned());

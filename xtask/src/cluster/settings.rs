@@ -75,9 +75,12 @@ pub(crate) fn java_options(spec: &ClusterSpec, node: u8, tls_dir: &str) -> Vec<S
     if spec.version < Version::V4_1 {
         return properties(spec);
     }
+
     let token = initial_token(node, spec.nodes).to_string();
-    let (own, authority) = (format!("{tls_dir}/node-{node}.pem"), format!("{tls_dir}/ca.pem"));
+    let keystore = format!("{tls_dir}/node-{node}.pem");
+    let truststore = format!("{tls_dir}/ca.pem");
     let client_certs = spec.client_certs.to_string();
+
     let mut settings = common(spec, &token);
     settings.extend([
         // Keep memory use low enough for three nodes on a laptop.
@@ -96,11 +99,12 @@ pub(crate) fn java_options(spec: &ClusterSpec, node: u8, tls_dir: &str) -> Vec<S
                 "client_encryption_options.ssl_context_factory.class_name",
                 "org.apache.cassandra.security.PEMBasedSslContextFactory",
             ),
-            ("client_encryption_options.keystore", &own),
-            ("client_encryption_options.truststore", &authority),
+            ("client_encryption_options.keystore", &keystore),
+            ("client_encryption_options.truststore", &truststore),
             ("client_encryption_options.require_client_auth", &client_certs),
         ]);
     }
+
     let settings =
         settings.iter().map(|(key, value)| format!("-Dcassandra.settings.{key}={value}"));
     let mut options = vec!["-Dcassandra.config.allow_system_properties=true".to_owned()];
@@ -117,7 +121,8 @@ fn properties(spec: &ClusterSpec) -> Vec<String> {
     for keyspace in ["system_auth", "system_distributed", "system_traces"] {
         options.push(format!("-Dcassandra.{keyspace}.default_rf={nodes}"));
     }
-    let quick = [
+
+    let short_delays = [
         // All nodes are seeds and none streams data, so startup delays can be short.
         "ring_delay_ms=2000",
         "skip_wait_for_gossip_to_settle=0",
@@ -130,7 +135,8 @@ fn properties(spec: &ClusterSpec) -> Vec<String> {
         // A node that missed a schema change pulls it after 2 s instead of a minute.
         "migration_delay_ms=2000",
     ];
-    options.extend(quick.map(|property| format!("-Dcassandra.{property}")));
+    options.extend(short_delays.map(|property| format!("-Dcassandra.{property}")));
+
     // With an unflushed schema, 4.1 discards conditional statements right after preparing them.
     let flush = !spec.skip_schema_flush || spec.version == Version::V4_1;
     options.push(format!("-Dcassandra.test.flush_local_schema_changes={flush}"));

@@ -24,13 +24,16 @@ pub(crate) fn up(spec: &ClusterSpec) -> anyhow::Result<()> {
     let _lock = Lock::take(&paths::cluster_dir())?;
     let nodes: Vec<u8> = spec.numbers().collect();
     let backend = open_backend(spec.kind)?;
+
     if is_up(backend.as_ref(), spec, &nodes) {
         out::note(format_args!("already up and healthy: {spec}"));
         print_how_to_connect(spec);
         return Ok(());
     }
+
     clear_leftovers()?;
     check_ports(spec)?;
+
     out::note(format_args!("starting {spec}"));
     spec.save()?;
     let ready = backend
@@ -42,6 +45,7 @@ pub(crate) fn up(spec: &ClusterSpec) -> anyhow::Result<()> {
         stop(backend.as_ref())?;
         return Err(error.context("the cluster did not start and has been stopped"));
     }
+
     out::note(format_args!("ready after {:.0} s: {spec}", started.elapsed().as_secs_f64()));
     print_how_to_connect(spec);
     Ok(())

@@ -29,12 +29,14 @@ pub(crate) struct Options {
 pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     interrupt::install()?;
     cargo::build_tests()?;
-    let (full, advice) = (Subset::full()?, Subset::find(&[ADVICE])?);
+    let full = Subset::full()?;
+    let advice = Subset::find(&[ADVICE])?;
     let versions =
         if options.versions.is_empty() { Version::value_variants() } else { &options.versions };
     // Do not reuse a cluster with an unknown history.
     cluster::down()?;
-    let mut cluster = Guard::new(&options.cluster, false)?;
+    let keep_running = false;
+    let mut cluster = Guard::new(&options.cluster, keep_running)?;
     super::test_each(versions, |version| {
         let tuned = cluster.plain.clone().with_version(version);
         let stock = ClusterSpec { stock: true, skip_schema_flush: true, ..tuned };

@@ -52,11 +52,14 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
         Some(binary) => binary.clone(),
         None => cargo::build_lseq(cargo::OPTIMIZED)?,
     };
-    let mut cluster = Guard::new(&options.cluster, false)?;
+
+    let keep_running = false;
+    let mut cluster = Guard::new(&options.cluster, keep_running)?;
     let spec = ClusterSpec { stock: options.stock, ..cluster.plain }.with_version(FROM);
     cluster::prepare(&ClusterSpec { version: TO, ..spec })?;
     cluster::down()?;
     cluster.up(&spec)?;
+
     let upgrade = Upgrade { spec, binary, dir: paths::workspace().join("target/upgrade") };
     paths::make_empty(&upgrade.dir)?;
     upgrade.capture(&["init", "--rf", "3"])?;
@@ -64,13 +67,13 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
 
     let servers = [upgrade.serve(1)?, upgrade.serve(2)?];
     let stop = AtomicBool::new(false);
-    let ([first, second], others) = thread::scope(|scope| {
+    let ([first, second], other_ids) = thread::scope(|scope| {
         let clients = servers.each_ref().map(|server| scope.spawn(|| load::run(server, &stop)));
-        let others = upgrade.roll();
+        let other_ids = upgrade.roll();
         stop.store(true, Ordering::Relaxed);
-        (clients.map(|client| client.join().expect("a client panicked")), others)
+        (clients.map(|client| client.join().expect("a client panicked")), other_ids)
     });
-    check(others?, &[first?, second?])
+    check(other_ids?, &[first?, second?])
 }
 
 impl Upgrade {
@@ -88,7 +91,8 @@ impl Upgrade {
 
     /// Waits for the servers to make reservations, then allocates an ID with a new client.
     fn phase(&self, state: &str) -> anyhow::Result<i64> {
-        let (target, started) = (self.value()? + BLOCKS_PER_PHASE * BLOCK, Instant::now());
+        let target = self.value()? + BLOCKS_PER_PHASE * BLOCK;
+        let started = Instant::now();
         while self.value()? < target {
             ensure!(started.elapsed() < TIMEOUT, "reservations stalled while {state}");
             thread::sleep(Duration::from_secs(1));

@@ -44,14 +44,19 @@ impl Instance {
             let dir = dir.display();
             format!("servers run as the user `nobody`, which cannot access {dir}")
         })?;
+
         let earlier = Self::load(name);
         // Concurrent runs in different checkouts start their search at different ports.
-        let ours = PORTS.start + u16::try_from(std::process::id() % 10_000)?;
-        let port = free_port(earlier.as_ref().map_or(ours, |earlier| earlier.port))?;
-        let password = earlier.map_or_else(random, |earlier| Ok(earlier.password))?;
+        let default_port = PORTS.start + u16::try_from(std::process::id() % 10_000)?;
+        let port = free_port(earlier.as_ref().map_or(default_port, |earlier| earlier.port))?;
+        let password = match earlier {
+            Some(earlier) => earlier.password,
+            None => random()?,
+        };
         let instance = Self { dir, port, password };
         std::fs::write(instance.access_file(), format!("{port} {}\n", instance.password))?;
         std::fs::write(daemon::log_file(&instance.dir), "")?;
+
         for entry in std::fs::read_dir(&instance.dir)?.flatten() {
             if entry.file_name().to_string_lossy().starts_with(DATA) {
                 // A process left by a killed run may still be writing here. The next run removes

@@ -92,7 +92,9 @@ impl Clients {
             .map(|number| Arc::new(Slot { number, running: Mutex::default() }))
             .collect();
         let threads = slots.iter().map(|slot| {
-            let (slot, work, stopping) = (slot.clone(), work.clone(), stopping.clone());
+            let slot = slot.clone();
+            let work = work.clone();
+            let stopping = stopping.clone();
             std::thread::spawn(move || slot.keep_running(&work, &stopping))
         });
         Self { threads: threads.collect(), slots, stopping }
@@ -211,7 +213,8 @@ impl Slot {
     fn keep_running(&self, work: &Work, stopping: &AtomicBool) {
         // Give each client a random stream that is independent of the others and the nemesis.
         let mut random = Rng::with_seed(work.seed ^ u64::from(self.number) << 32);
-        let errors = work.dir.join(format!("client-{}.err", self.number));
+        let stderr_path = work.dir.join(format!("client-{}.err", self.number));
+
         while !stopping.load(Ordering::Relaxed) {
             let mut command = if self.number <= work.reserving {
                 self.command(work, &mut random)
@@ -220,12 +223,14 @@ impl Slot {
             };
             // A separate process group keeps Ctrl-C from reaching the client directly.
             command.stdin(Stdio::null()).process_group(0);
-            let started = File::create(&errors)
+
+            let started = File::create(&stderr_path)
                 .and_then(|file| command.stdout(Stdio::null()).stderr(file).spawn());
             match started {
                 Ok(child) => {
                     let mut running = self.lock();
-                    (running.child, running.killed) = (Some(child), false);
+                    running.child = Some(child);
+                    running.killed = false;
                     running.runs.started += 1;
                 }
                 Err(error) => {
@@ -234,9 +239,10 @@ impl Slot {
                     return;
                 }
             }
+
             let status = self.wait();
             let failed = status.is_none_or(|status| !status.success());
-            self.count(status, &errors);
+            self.count(status, &stderr_path);
             if failed {
                 sleep(RESTART_DELAY);
             }

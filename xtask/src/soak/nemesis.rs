@@ -70,27 +70,30 @@ impl Nemesis<'_> {
         injected: &mut FaultLog,
     ) -> anyhow::Result<()> {
         let began = Instant::now();
-        let over = began + duration.saturating_sub(RECOVERY_PERIOD);
+        let faults_end = began + duration.saturating_sub(RECOVERY_PERIOD);
         self.wait(Duration::from_secs(3))?;
+
         let kinds = plan.kinds().to_vec();
         for step in plan {
-            let needs = if step.kind == FaultKind::Kill { LONGEST_STEP } else { step.length };
+            let time_needed = if step.kind == FaultKind::Kill { LONGEST_STEP } else { step.length };
             // Run each kind at least once, even if slow node restarts have used up the time.
             let is_due = !injected.faults.contains_key(&step.kind);
-            if !is_due && Instant::now() + needs >= over {
+            if !is_due && Instant::now() + time_needed >= faults_end {
                 let is_done = kinds.iter().all(|kind| injected.faults.contains_key(kind));
-                if is_done && Instant::now() >= over {
+                if is_done && Instant::now() >= faults_end {
                     break;
                 }
                 // A shorter fault may still fit.
                 self.wait(POLL_INTERVAL)?;
                 continue;
             }
-            let at = began.elapsed().as_secs();
-            out::note(format_args!("{:>3}:{:02}  {step}", at / 60, at % 60));
+
+            let seconds = began.elapsed().as_secs();
+            out::note(format_args!("{:>3}:{:02}  {step}", seconds / 60, seconds % 60));
             self.inject(&step, injected).with_context(|| format!("fault: {step}"))?;
             self.wait(step.wait)?;
         }
+
         // Let the clients run undisturbed for the remaining time.
         self.wait((began + duration).saturating_duration_since(Instant::now()).max(RECOVERY_PERIOD))
     }
@@ -103,10 +106,15 @@ impl Nemesis<'_> {
             (Target::Node(node), FaultKind::Pause) => self.pause(*node, step.length),
             (Target::Node(node), FaultKind::Partition) => self.partition(*node, step.length),
             (Target::Node(node), FaultKind::Clock) => self.clock(*node, step.ahead, step.length),
-            (Target::Clients(some), FaultKind::Pause) => self.pause_clients(some, step.length),
-            (Target::Clients(some), FaultKind::RestartClient) => Ok(self.clients.kill(some)? > 0),
+            (Target::Clients(clients), FaultKind::Pause) => {
+                self.pause_clients(clients, step.length)
+            }
+            (Target::Clients(clients), FaultKind::RestartClient) => {
+                Ok(self.clients.kill(clients)? > 0)
+            }
             (target, kind) => bail!("cannot apply {kind:?} to {target:?}"),
         };
+
         match happened {
             Ok(true) => operation.ok(),
             Ok(false) => {
@@ -119,12 +127,15 @@ impl Nemesis<'_> {
                 return Err(error);
             }
         }
+
         injected.healed.push((self.recorder.now(), target));
         *injected.faults.entry(step.kind).or_default() += 1;
+
         // Wait for the node to rejoin before injecting the next fault.
         cluster::wait_until_ready(self.spec)?;
         if step.kind == FaultKind::Clock {
-            let ahead = cluster::written_ahead(self.spec, self.written.0, self.written.1)?;
+            let (table, column) = self.written;
+            let ahead = cluster::written_ahead(self.spec, table, column)?;
             injected.written_ahead = injected.written_ahead.max(ahead);
         }
         Ok(())

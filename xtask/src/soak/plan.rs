@@ -75,7 +75,8 @@ impl Plan {
         // The schedule must not depend on the order of the arguments.
         kinds.sort_unstable();
         kinds.dedup();
-        let (round, ahead) = (Vec::new(), Vec::new());
+        let round = Vec::new();
+        let ahead = Vec::new();
         Self { random: Rng::with_seed(seed), kinds, round, ahead, nodes, clients }
     }
 

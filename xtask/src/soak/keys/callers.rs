@@ -37,7 +37,8 @@ impl Callers<'_> {
     /// Requests IDs for new, evicted and hot keys while `work` runs. Its argument returns whether
     /// every key has been requested.
     pub(super) fn during<T>(&self, work: impl FnOnce(&dyn Fn() -> bool) -> T) -> (Vec<Call>, T) {
-        let (cursor, is_done) = (AtomicU32::new(0), AtomicBool::new(false));
+        let cursor = AtomicU32::new(0);
+        let is_done = AtomicBool::new(false);
         // The cursor yields each key twice in a row, so that two callers race to create it.
         let reached = || cursor.load(Ordering::Relaxed) / 2;
         let next_key = |random: &mut Rng| {
@@ -94,7 +95,9 @@ impl Callers<'_> {
     ) -> bool {
         let server = caller % SERVERS + 1;
         let mut stream = connect(self.servers.port(server)).map_err(|error| error.to_string());
-        let (mut in_flight, mut has_failed) = (VecDeque::new(), false);
+        let mut in_flight = VecDeque::new();
+        let mut has_failed = false;
+
         loop {
             while in_flight.len() < self.pipeline
                 && !has_failed
@@ -102,11 +105,14 @@ impl Callers<'_> {
             {
                 in_flight.push_back((key, self.recorder.now()));
                 let request = format!("INCR {}:{key}\r\n", self.sequence);
+                let is_sent = match &mut stream {
+                    Ok(stream) => stream.get_mut().write_all(request.as_bytes()).is_ok(),
+                    Err(_) => false,
+                };
                 // A server that is shutting down may still have responded to earlier requests.
-                has_failed = !stream
-                    .as_mut()
-                    .is_ok_and(|stream| stream.get_mut().write_all(request.as_bytes()).is_ok());
+                has_failed = !is_sent;
             }
+
             let Some((key, start)) = in_flight.pop_front() else { return !has_failed };
             let result = match stream.as_mut().map(read_line) {
                 Ok(Ok(line)) => line.strip_prefix(':').and_then(|id| id.parse().ok()).ok_or(line),

@@ -45,7 +45,8 @@ impl<'a> Issued<'a> {
     pub(super) fn violations(&self) -> Vec<String> {
         let mut violations = Vec::new();
         for (key, ids) in &self.0 {
-            let (mut previous, mut latest_start) = (None, 0);
+            let mut previous = None;
+            let mut latest_start = 0;
             let mut start_by_caller = BTreeMap::new();
             for &(id, call) in ids {
                 let earlier_start = start_by_caller.insert(call.caller, call.start);
@@ -56,7 +57,8 @@ impl<'a> Issued<'a> {
                 } else if earlier_start.is_some_and(|start| call.start < start) {
                     violations.push(format!("key {key}: ID {id} is out of request order"));
                 }
-                (previous, latest_start) = (Some(id), latest_start.max(call.start));
+                previous = Some(id);
+                latest_start = latest_start.max(call.start);
             }
         }
         violations

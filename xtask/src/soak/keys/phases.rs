@@ -71,6 +71,7 @@ impl KeySoak<'_> {
         let dir = self.dir.join(name);
         std::fs::create_dir(&dir)?;
         self.lseq.create_per_key(name)?;
+
         let recorder = Recorder::to_file(dir.join("nemesis.jsonl"))?;
         let other_binary = self.options.other_binary.clone();
         let servers = Servers::start(Config {
@@ -80,8 +81,10 @@ impl KeySoak<'_> {
             key_cache: keys / 10,
             wait,
         })?;
-        let (seed, pipeline) = (self.seed, self.options.pipeline.into());
+        let seed = self.seed;
+        let pipeline = self.options.pipeline.into();
         let callers = Callers { servers, sequence: name, keys, pipeline, seed, recorder };
+
         let Results { mut lines, problems, .. } = run(self, &callers)?;
         lines.push(("problems", problems.len().to_string()));
         out::table(&lines);
@@ -102,7 +105,8 @@ impl KeySoak<'_> {
             }
             Ok(restarts)
         });
-        let (restarts, shortfall) = (restarts?, too_few_ids(&calls, callers.keys));
+        let restarts = restarts?;
+        let shortfall = too_few_ids(&calls, callers.keys);
         let mut results = self.finish(callers, calls)?;
         results.lines.push(("graceful restarts", restarts.to_string()));
         results.problems.extend(shortfall.into_iter().chain(Issued::new(&results.calls).gaps()));
@@ -121,7 +125,8 @@ impl KeySoak<'_> {
     /// Runs the nemesis under load.
     fn faults(&self, callers: &Callers<'_>) -> anyhow::Result<Results> {
         let Options { duration, nemesis: kinds, .. } = self.options;
-        let (spec, recorder) = (self.spec, &callers.recorder);
+        let spec = self.spec;
+        let recorder = &callers.recorder;
         let nemesis = Nemesis { spec, recorder, clients: &callers.servers, written: lseq::VALUES };
         let plan = Plan::new(self.seed, kinds, spec.nodes, SERVERS);
         let mut injected = FaultLog::default();
@@ -146,10 +151,12 @@ impl KeySoak<'_> {
     /// Requests a last ID for every key, which reveals a burned one before it. Then stops the
     /// servers and applies the checks that all phases share.
     fn finish(&self, callers: &Callers<'_>, mut calls: Vec<Call>) -> anyhow::Result<Results> {
-        let (dir, last) = (self.dir.join(callers.sequence), callers.sweep());
-        let shortfall = too_few_ids(&last, callers.keys);
-        calls.extend(last);
+        let dir = self.dir.join(callers.sequence);
+        let final_calls = callers.sweep();
+        let shortfall = too_few_ids(&final_calls, callers.keys);
+        calls.extend(final_calls);
         std::fs::write(dir.join("calls.json"), serde_json::to_vec(&calls)?)?;
+
         let report = self.lseq.check(&callers.servers.finish()?, &dir.join("check.json"))?;
         let count = |name: &str| report["summary"][name].as_u64().unwrap_or(0);
 
@@ -157,7 +164,10 @@ impl KeySoak<'_> {
         let mut problems = issued.violations();
         problems.extend(shortfall.map(|shortfall| format!("not every key works: {shortfall}")));
         let violations = report["violations"].as_array().into_iter().flatten();
-        problems.extend(violations.map(|it| format!("{}: {}", it["property"], it["problem"])));
+        problems.extend(
+            violations
+                .map(|violation| format!("{}: {}", violation["property"], violation["problem"])),
+        );
         problems.extend(false_alarm(&calls));
         if count("stops") > 0 {
             problems.push(format!("{} stops, although no data was lost", count("stops")));
@@ -165,6 +175,7 @@ impl KeySoak<'_> {
         if count("ids") < issued.ids() as u64 {
             problems.push(format!("the histories contain only {} IDs", count("ids")));
         }
+
         let lines = vec![
             ("keys", issued.keys().to_string()),
             ("IDs", issued.ids().to_string()),

@@ -51,7 +51,8 @@ impl<'a> Servers<'a> {
             lseq.program = other;
         }
         let history = self.history(self.starts.fetch_add(1, Ordering::Relaxed));
-        let (key_cache, path) = (key_cache.to_string(), history.to_string_lossy());
+        let key_cache = key_cache.to_string();
+        let path = history.to_string_lossy();
         let options = ["--key-cache", &key_cache, "--wait", wait, "--history", &path];
         Server::start(&mut lseq.command(&[]), &options, &history.with_extension("log"))
     }
@@ -107,7 +108,8 @@ impl Processes for Servers<'_> {
         for number in numbers {
             self.lock(*number).group.signal(Signal::STOP);
         }
-        let (waited, mut paused) = (wait(), 0);
+        let waited = wait();
+        let mut paused = 0;
         for number in numbers {
             let group = &mut self.lock(*number).group;
             paused += usize::from(process::state(group.child().id().cast_signed()) == Some('T'));

@@ -152,18 +152,22 @@ impl Log {
 impl Row {
     fn violations(&self) -> Vec<String> {
         let mut found = Vec::new();
-        let (mut began, mut last) = (BTreeSet::new(), i64::MIN);
+        let mut began = BTreeSet::new();
+        let mut highest = i64::MIN;
         let mut applied: BTreeMap<i64, i64> = BTreeMap::new();
         let mut sent = BTreeSet::new();
+
         for Line { time, token, event, .. } in &self.lines {
             if *event == Event::Fenced {
                 continue;
             }
+
             // One holder's job must exit before the next holder's job starts.
-            if *token < last {
-                found.push(format!("token {token} was used at {time}, after token {last}"));
+            if *token < highest {
+                found.push(format!("token {token} was used at {time}, after token {highest}"));
             }
-            last = last.max(*token);
+            highest = highest.max(*token);
+
             match event {
                 Event::Began if !began.insert(token) => {
                     found.push(format!("token {token} was issued twice"));
@@ -177,10 +181,11 @@ impl Row {
                 _ => {}
             }
         }
+
         let missing = (0..self.updates).filter(|value| !sent.contains(value));
         found.extend(missing.map(|value| format!("no client sent update {value}")));
-        let gone = applied.keys().filter(|value| **value >= self.updates);
-        found.extend(gone.map(|value| format!("the final value lacks update {value}")));
+        let lost = applied.keys().filter(|value| **value >= self.updates);
+        found.extend(lost.map(|value| format!("the final value lacks update {value}")));
         if !applied.values().is_sorted() {
             found.push("a lower token was accepted after a higher one".to_owned());
         }

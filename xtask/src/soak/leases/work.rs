@@ -44,6 +44,7 @@ fn run(work: &Work) -> anyhow::Result<ExitCode> {
         row: work.row,
         token: work.token,
     };
+
     log.add(Event::Began)?;
     let Some((node, updates)) = work.begin(&spec) else {
         return Ok(ExitCode::from(UNAVAILABLE));
@@ -52,6 +53,7 @@ fn run(work: &Work) -> anyhow::Result<ExitCode> {
         log.add(Event::Fenced)?;
         return Ok(ExitCode::from(UNKNOWN));
     };
+
     for _ in 0..UPDATES {
         log.add(Event::Sent(updates))?;
         let write = format!(
