@@ -67,11 +67,14 @@ fn main() -> ExitCode {
         ]
         .concat()
     };
-    if let Some(name) = args.rule.filter(|_| results.is_empty()) {
+
+    if let Some(name) = args.rule
+        && results.is_empty()
+    {
         eprintln!("error: unknown case `{name}`; use --list to see all cases");
         return ExitCode::from(2);
     }
-    ExitCode::from(u8::from(results.contains(&false)))
+    if results.contains(&false) { ExitCode::FAILURE } else { ExitCode::SUCCESS }
 }
 
 /// Runs the checks that `args` selects and returns whether each one passed.

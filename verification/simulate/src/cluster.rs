@@ -108,7 +108,8 @@ impl Cluster {
 
 impl NodeView for Cluster {
     fn view(&self, is_reachable: bool) -> Nodes {
-        let (seen, sync_period) = (unix_time(&self.clock), self.sync_period);
+        let seen = unix_time(&self.clock);
+        let sync_period = self.sync_period;
         let statuses = self.state().started.map(|started| {
             started
                 .filter(|_| is_reachable)

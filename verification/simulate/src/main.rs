@@ -95,6 +95,7 @@ fn run_seed(seed: u64, args: &Args, totals: &mut Totals) -> Option<String> {
         totals.add(run.happened.clone());
         return (!run.is_clean()).then(|| run.to_string());
     }
+
     let run = simulation::run(seed);
     let summary = &run.report.summary;
     totals.add([
@@ -106,36 +107,48 @@ fn run_seed(seed: u64, args: &Args, totals: &mut Totals) -> Option<String> {
         ("observations", summary.observed),
         ("stops", summary.stops),
     ]);
+
     let faults = summary.faults.iter().map(|(fault, count)| (fault.as_str(), *count));
     let faults = faults.chain(run.happened.clone());
     totals.add(faults.map(|(fault, count)| (format!("fault: {fault}"), count)));
+
     if args.print {
         for (client, history) in &run.histories {
             println!("# {client}\n{}", String::from_utf8_lossy(history));
         }
     }
+
     let rollback = rollbacks::run(seed);
-    totals.add(
-        rollback
-            .happened
-            .iter()
-            .map(|(event, count)| (format!("rollback scenario: {event}"), *count)),
-    );
-    (!run.is_clean() || !rollback.is_clean()).then(|| format!("{run}{rollback}"))
+    for (event, count) in &rollback.happened {
+        totals.add([(format!("rollback scenario: {event}"), *count)]);
+    }
+
+    let is_clean = run.is_clean() && rollback.is_clean();
+    (!is_clean).then(|| format!("{run}{rollback}"))
 }
 
 fn main() -> ExitCode {
     let args = Args::parse();
-    let (first, seeds) = args.seed.map_or((args.from, args.seeds), |seed| (seed, 1));
+    let (first, seeds) = match args.seed {
+        Some(seed) => (seed, 1),
+        None => (args.from, args.seeds),
+    };
     let cpus = thread::available_parallelism().map_or(1, Into::into);
     let threads = args.threads.unwrap_or(cpus).max(1);
+
     let start = Instant::now();
-    let (next, failed) = (AtomicU64::new(0), AtomicBool::new(false));
+    let next_index = AtomicU64::new(0);
+    let failed = AtomicBool::new(false);
     let work = || {
         let mut totals = Totals::default();
         while !failed.load(Ordering::Relaxed) {
-            let index = next.fetch_add(1, Ordering::Relaxed);
-            let Some(seed) = first.checked_add(index).filter(|_| index < seeds) else { break };
+            let index = next_index.fetch_add(1, Ordering::Relaxed);
+            if index >= seeds {
+                break;
+            }
+            let Some(seed) = first.checked_add(index) else { break };
+
+            // Only the first failure is printed.
             if let Some(report) = run_seed(seed, &args, &mut totals)
                 && !failed.swap(true, Ordering::Relaxed)
             {
@@ -146,6 +159,18 @@ fn main() -> ExitCode {
         }
         totals
     };
+    let totals = run_on_threads(threads, &work);
+
+    let elapsed = start.elapsed();
+    println!("{} runs from seed {first} in {elapsed:.1?} on {threads} threads", totals.runs);
+    for (event, count) in &totals.counts {
+        println!("{count:>12} {event}");
+    }
+    if failed.into_inner() { ExitCode::FAILURE } else { ExitCode::SUCCESS }
+}
+
+/// Runs `work` once on each thread, and adds up the results.
+fn run_on_threads(threads: usize, work: &(impl Fn() -> Totals + Sync)) -> Totals {
     let mut totals = Totals::default();
     thread::scope(|scope| {
         let workers: Vec<_> = (0..threads).map(|_| scope.spawn(work)).collect();
@@ -155,10 +180,5 @@ fn main() -> ExitCode {
             totals.add(counts);
         }
     });
-    let elapsed = start.elapsed();
-    println!("{} runs from seed {first} in {elapsed:.1?} on {threads} threads", totals.runs);
-    for (event, count) in &totals.counts {
-        println!("{count:>12} {event}");
-    }
-    ExitCode::from(u8::from(failed.into_inner()))
+    totals
 }

@@ -82,7 +82,8 @@ fn s5_stale_generations_issue_no_ids() {
     let generation = Arc::new(AtomicU64::new(1));
     dispenser.publish(range(1, 1), 1);
     let caller = {
-        let (dispenser, generation) = (dispenser.clone(), generation.clone());
+        let dispenser = dispenser.clone();
+        let generation = generation.clone();
         thread::spawn(move || {
             let seen = generation.load(Ordering::Acquire);
             (seen, dispenser.next(seen))

@@ -128,13 +128,18 @@ impl ChangeModel {
     }
 
     fn step_client(&self, state: &mut State, index: usize) -> Option<(Client, String)> {
-        let (client, watermark) = (state.clients[index], state.independents[index].value);
+        let client = state.clients[index];
+        let watermark = state.independents[index].value;
         Some(match client {
             Client::Idle if !self.may_reserve(state, index) => return None,
             Client::Idle => (Client::Reserving, "reads the declaration".to_owned()),
             Client::Reserving => {
                 let floor = if self.skips(index) { state.skipped } else { watermark };
-                let id = Some(state.store.value.max(floor) + 1).filter(|id| *id <= IDS)?;
+                let id = state.store.value.max(floor) + 1;
+                if id > IDS {
+                    return None;
+                }
+
                 state.store.value = id;
                 let next =
                     if self.skips(index) { Client::Checking(id) } else { Client::Claiming(id) };
@@ -164,14 +169,17 @@ impl ChangeModel {
         let last_id = (1..=IDS).rfind(|id| issued & (1 << id) != 0).unwrap_or(0);
         let State { store, independents: [old, new], .. } = state;
         let tells_old = !self.skips(OLD) && !self.has(Flaw::OldStoreUntold);
+
         match state.command {
             Command::Suspend if is_disputed => {
-                (store.declared, old.declared) = (Declared::Old, Declared::Old);
+                store.declared = Declared::Old;
+                old.declared = Declared::Old;
                 state.disk = *store;
                 (Command::Suspend, "is refused, and the operator declares claims again")
             }
             Command::Suspend if state.is_stopped && !self.has(Flaw::StopIgnored) => {
-                (store.value, state.is_stopped) = (last_id, false);
+                store.value = last_id;
+                state.is_stopped = false;
                 state.disk = *store;
                 (Command::Suspend, "is refused, and the operator recovers the store")
             }
@@ -187,14 +195,13 @@ impl ChangeModel {
                     old.declared = Declared::Suspended;
                 }
                 let waits = !self.has(Flaw::SuspensionUnawaited);
-                (if waits { Command::Wait } else { Command::Transfer }, "suspends the declaration")
+                let next = if waits { Command::Wait } else { Command::Transfer };
+                (next, "suspends the declaration")
             }
             Command::Wait => {
                 state.is_cached = false;
-                (
-                    if self.skips(OLD) { Command::Sync } else { Command::Transfer },
-                    "waits for the clients",
-                )
+                let next = if self.skips(OLD) { Command::Sync } else { Command::Transfer };
+                (next, "waits for the clients")
             }
             Command::Transfer if self.has(Flaw::Unrepaired) => (Command::Sync, "omits the repair"),
             Command::Transfer if self.skips(NEW) || self.has(Flaw::CopiedThroughStore) => {
@@ -256,7 +263,8 @@ impl ChangeModel {
                 "The store is RESTORED.".to_owned()
             }
             Action::Stop => {
-                (state.store.declared, state.is_stopped) = (Declared::New, true);
+                state.store.declared = Declared::New;
+                state.is_stopped = true;
                 state.disk = state.store;
                 "A client or the command stops the sequence.".to_owned()
             }

@@ -77,7 +77,10 @@ pub(crate) fn shortest(model: &impl Trace, property: &'static str) -> Exploratio
 
 fn summarize<M: Trace>(checker: &impl Checker<M>, start: Instant) -> Exploration {
     let elapsed = start.elapsed();
-    let (mut holds, mut reachable, mut violations) = (Vec::new(), Vec::new(), Vec::new());
+
+    let mut holds = Vec::new();
+    let mut reachable = Vec::new();
+    let mut violations = Vec::new();
     for property in checker.model().properties() {
         let result = checker.discovery(property.name);
         match (property.expectation, result) {
@@ -93,6 +96,7 @@ fn summarize<M: Trace>(checker: &impl Checker<M>, start: Instant) -> Exploration
             }
         }
     }
+
     Exploration {
         states: checker.unique_state_count(),
         steps: checker.state_count(),

@@ -29,7 +29,9 @@ impl ClaimModel {
         let client @ Client { range, .. } = state.clients[index];
         let is_unrivaled = self.is_unrivaled(&client, state.independent(copy));
         let reads_first = self.has(Flaw::ReadBeforeCommit);
-        let waits = !self.has(Flaw::PredecessorOvertaken) && self.awaits_claims(state, range.old);
+        let awaits_predecessor =
+            !self.has(Flaw::PredecessorOvertaken) && self.awaits_claims(state, range.old);
+
         let (event, step) = match client.step {
             Step::Idle => (Event::Began, self.begin(state, index, copy)?),
             Step::Reserving(watermark) => self.reserve(state, index, copy, watermark),
@@ -37,7 +39,7 @@ impl ClaimModel {
                 (Event::GaveUp, Step::Idle)
             }
             Step::Resuming => self.reserve(state, index, copy, 0),
-            Step::Claiming if waits => return None,
+            Step::Claiming if awaits_predecessor => return None,
             Step::Claiming if reads_first && is_unrivaled => (Event::Checked, Step::Committing),
             Step::Claiming if reads_first => (Event::GaveUp, Step::Idle),
             Step::Claiming | Step::Committing => self.claim(state, index, copy),
@@ -58,9 +60,12 @@ impl ClaimModel {
                 (Event::Issued, Step::Idle)
             }
         };
-        if matches!(event, Event::GaveUp) && range.new > 0 && self.setup.losses == Losses::None {
+
+        let has_burned_range = matches!(event, Event::GaveUp) && range.new > 0;
+        if has_burned_range && self.setup.losses == Losses::None {
             state.end = Some(End::Gap);
         }
+
         state.clients[index].step = step;
         if step == Step::Idle {
             state.finish(index);
@@ -121,22 +126,30 @@ impl ClaimModel {
         copy: usize,
         watermark: u8,
     ) -> (Event, Step) {
-        let (row, host) = (*state.row(copy), if index == 0 { state.host } else { 0 });
+        let row = *state.row(copy);
+        let host = if index == 0 { state.host } else { 0 };
+
         if row.value < watermark.max(host) && !row.is_dropped {
             let is_warned = host > watermark;
-            if is_warned && !self.has(Flaw::DoubleLossRepaired) || self.has(Flaw::RowUnrepaired) {
+            let stops_at_double_loss = is_warned && !self.has(Flaw::DoubleLossRepaired);
+            if stops_at_double_loss || self.has(Flaw::RowUnrepaired) {
                 state.end = Some(End::Stop);
                 return (Event::Stopped, Step::Idle);
             }
+
             state.clients[index].is_warned = is_warned;
             self.repair(state, copy, watermark.max(host));
             return (Event::Repaired, Step::Reserving(watermark));
         }
-        let new = row.value + if index == 0 && !self.with(Feature::Key) { 2 } else { 1 };
+
+        let block_size = if index == 0 && !self.with(Feature::Key) { 2 } else { 1 };
+        let new = row.value + block_size;
         if row.is_dropped || new > self.setup.ids {
             return (Event::GaveUp, Step::Idle);
         }
-        (state.row(copy).value, state.row(copy).writer) = (new, self.uuid(index));
+
+        state.row(copy).value = new;
+        state.row(copy).writer = self.uuid(index);
         let client = &mut state.clients[index];
         client.range = Range { old: row.value, new, ..client.range };
         let step = if client.claims {
@@ -148,6 +161,7 @@ impl ClaimModel {
         } else {
             Step::Raising
         };
+
         if self.has(Flaw::HostRaisedFirst) {
             self.raise_host(state, index);
         }
@@ -162,7 +176,8 @@ impl ClaimModel {
     pub(super) fn repair(&self, state: &mut State, copy: usize, watermark: u8) {
         let writer = state.independent(copy).writer.filter(|_| self.has(Flaw::RepairCopiesUuid));
         let value = watermark + u8::from(self.has(Flaw::RepairSkips));
-        (state.row(copy).value, state.row(copy).writer) = (value, writer);
+        state.row(copy).value = value;
+        state.row(copy).writer = writer;
         if value > watermark {
             state.end = Some(End::Gap);
         }
@@ -196,7 +211,8 @@ impl ClaimModel {
 
     /// Judges the read that follows a claim.
     fn is_unrivaled(&self, client: &Client, found: &Independent) -> bool {
-        let (own, other) = (client.range.lineage, 1 - client.range.lineage);
+        let own = client.range.lineage;
+        let other = 1 - client.range.lineage;
         let is_free = if client.knows_other_lineage {
             found.values[other] <= client.range.old || self.has(Flaw::LineagesUnread)
         } else {

@@ -72,20 +72,22 @@ impl ClaimModel {
 
     pub(super) fn inject(&self, state: &mut State, fault: Fault) {
         // The drop is the record of every ID that the target of the move issues.
-        let all_if = |is_dropped| if is_dropped { u8::MAX } else { 0 };
+        let all_ids_if = |is_dropped| if is_dropped { u8::MAX } else { 0 };
         let (database, lost) = match fault {
             Fault::StoreGoesBack(row) => {
-                let was = std::mem::replace(&mut state.rows[0], row);
-                (Database::Store, bits(row.value, was.value) | all_if(was.is_dropped))
+                let before = std::mem::replace(&mut state.rows[0], row);
+                (Database::Store, bits(row.value, before.value) | all_ids_if(before.is_dropped))
             }
             Fault::IndependentGoesBack(earlier) => {
-                let was = std::mem::replace(&mut state.independents[0], earlier);
-                let [a, b] = [0, 1].map(|it| bits(earlier.values[it], was.values[it]));
-                (Database::Independent, a | b | all_if(was.is_dropped))
+                let before = std::mem::replace(&mut state.independents[0], earlier);
+                let lost_in =
+                    |lineage: usize| bits(earlier.values[lineage], before.values[lineage]);
+                (Database::Independent, lost_in(0) | lost_in(1) | all_ids_if(before.is_dropped))
             }
             Fault::Split(database) => {
                 state.split = Some(database);
-                (*state.row(1), *state.independent(1)) = (state.rows[0], state.independents[0]);
+                *state.row(1) = state.rows[0];
+                *state.independent(1) = state.independents[0];
                 (database, u8::MAX)
             }
             Fault::Keep(copy) => {
@@ -94,6 +96,7 @@ impl ClaimModel {
                 (state.split.take().expect("a database should be split"), u8::MAX)
             }
         };
+
         match self.setup.losses {
             Losses::Both => state.lost[database as usize] |= lost,
             Losses::Crashes => {
@@ -102,7 +105,8 @@ impl ClaimModel {
                 }
             }
             Losses::InTurn => {
-                (state.damaged, state.overlaps) = (Some(database), state.in_flight());
+                state.damaged = Some(database);
+                state.overlaps = state.in_flight();
                 if let Some(reconciliation) = &mut state.reconciliation {
                     reconciliation.is_current = false;
                 }

@@ -116,7 +116,11 @@ impl Model for ClaimModel {
                 self.store_claim(state.independent(copy), range, None);
             }
             Action::Create { copy } => {
-                Some(state.row(copy)).filter(|it| it.value == 0)?.lineage ^= 1;
+                let row = state.row(copy);
+                if row.value != 0 {
+                    return None;
+                }
+                row.lineage ^= 1;
             }
             Action::TimeOut(index) => {
                 state.delayed = Some(state.clients[index].range);
@@ -132,7 +136,9 @@ impl Model for ClaimModel {
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        let (always, sometimes) = (Property::<Self>::always, Property::<Self>::sometimes);
+        let always = Property::<Self>::always;
+        let sometimes = Property::<Self>::sometimes;
+
         let mut properties = vec![
             always(CONSECUTIVE, |_, state| state.end != Some(End::Gap)),
             always(CONTINUES, |_, state| state.end != Some(End::Stop) || !state.lost.contains(&0)),
@@ -140,6 +146,7 @@ impl Model for ClaimModel {
                 state.issued == bits(0, model.setup.ids)
             }),
         ];
+
         if self.setup.losses == Losses::Both {
             properties.push(always(BOTH_LOST, |_, state| {
                 !matches!(state.end, Some(End::Duplicate { is_excused: false, .. }))
@@ -151,11 +158,14 @@ impl Model for ClaimModel {
             properties
                 .push(always(UNIQUE, |_, state| !matches!(state.end, Some(End::Duplicate { .. }))));
         }
-        if !matches!(self.setup.losses, Losses::None | Losses::Independent)
-            && !self.with(Feature::Unconfigured)
-        {
+
+        let store_loses_data = !matches!(self.setup.losses, Losses::None | Losses::Independent);
+        if store_loses_data && !self.with(Feature::Unconfigured) {
             properties.push(sometimes("a client reserves an ID that was issued", |_, state| {
-                state.clients.iter().any(|it| bits(it.range.old, it.range.new) & state.issued != 0)
+                state
+                    .clients
+                    .iter()
+                    .any(|client| bits(client.range.old, client.range.new) & state.issued != 0)
             }));
         }
         properties

@@ -143,7 +143,8 @@ impl fmt::Display for Setup {
             Losses::Both | Losses::Unreconciled => "both databases lose data",
         };
         write!(f, "2 clients, {}; {losses}", quantity(self.ids, "ID"))?;
-        self.features.iter().try_for_each(|feature| {
+
+        for feature in self.features {
             let text = match feature {
                 Feature::Key => "a key",
                 Feature::Split => "splits",
@@ -159,7 +160,8 @@ impl fmt::Display for Setup {
                 Feature::LostDeclaration => "the declaration can be lost",
                 Feature::Pauses => "long pauses",
             };
-            write!(f, "; {text}")
-        })
+            write!(f, "; {text}")?;
+        }
+        Ok(())
     }
 }

@@ -39,7 +39,8 @@ impl Independent {
 
     pub(super) fn raise(&mut self, lineage: usize, value: u8, writer: Option<usize>) {
         if value > self.values[lineage] {
-            (self.values[lineage], self.writer) = (value, writer);
+            self.values[lineage] = value;
+            self.writer = writer;
         }
     }
 }
@@ -160,7 +161,8 @@ impl State {
 
     /// Ends a client's attempt, after which its UUID no longer matters.
     pub(super) fn finish(&mut self, index: usize) {
-        (self.clients[index], self.overlaps[index]) = (Client::default(), false);
+        self.clients[index] = Client::default();
+        self.overlaps[index] = false;
         let rows = self.rows.iter_mut().chain(self.reconciliation.as_mut().map(|it| &mut it.row));
         let watermarks = self.independents.iter_mut().map(|it| &mut it.writer);
         for writer in rows.map(|row| &mut row.writer).chain(watermarks) {

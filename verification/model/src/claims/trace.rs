@@ -11,11 +11,8 @@ impl Trace for ClaimModel {
     fn describe_step(&self, before: &State, action: Action, after: &State) -> String {
         let text = match action {
             Action::Client { index, copy } => {
-                return format!(
-                    "{} {}.",
-                    client_name(index),
-                    self.client_step(*before, index, copy)
-                );
+                let step = self.client_step(*before, index, copy);
+                return format!("{} {step}.", client_name(index));
             }
             Action::Resume { index, .. } => {
                 return format!("{} relies on its earlier reads.", client_name(index));
@@ -51,7 +48,8 @@ impl Trace for ClaimModel {
     }
 
     fn describe_store(&self, state: &State) -> String {
-        let (row, independent) = (state.rows[0], state.independents[0]);
+        let row = state.rows[0];
+        let independent = state.independents[0];
         let note = |applies, text| if applies { text } else { "" };
         let watermarks: Vec<_> = (0..=usize::from(self.with(Feature::NewTables)))
             .map(|it| format!("{}{}", independent.values[it], note(!independent.listed[it], "?")))

@@ -56,7 +56,8 @@ impl CrashModel {
     /// the store that no crash within the setup's bounds can return to.
     fn forget_unused(&self, state: &mut State) {
         for server in state.servers.iter_mut().filter(|server| server.phase == Phase::Idle) {
-            (server.view, server.follows_drop) = (0, false);
+            server.view = 0;
+            server.follows_drop = false;
         }
         if state.start == self.setup.crashes {
             state.unsynced.clear();

@@ -26,7 +26,9 @@ impl From<Event> for u16 {
 }
 
 pub(super) fn all(setup: Setup) -> Vec<Property<CrashModel>> {
-    let (always, sometimes) = (Property::<CrashModel>::always, Property::<CrashModel>::sometimes);
+    let always = Property::<CrashModel>::always;
+    let sometimes = Property::<CrashModel>::sometimes;
+
     let mut all = vec![
         always(UNIQUE, |_, state| state.violation != Some(Violation::Duplicate)),
         always(NO_REVIVAL, |_, state| state.violation != Some(Violation::Revival)),
@@ -34,6 +36,7 @@ pub(super) fn all(setup: Setup) -> Vec<Property<CrashModel>> {
             model.coverage.contains(Event::Burned)
         }),
     ];
+
     all.push(if setup.bounded {
         sometimes("a refused skip stops the sequence", |model, _| {
             model.coverage.contains(Event::SkipRefused)
@@ -43,6 +46,7 @@ pub(super) fn all(setup: Setup) -> Vec<Property<CrashModel>> {
             model.coverage.contains(Event::Resumed)
         })
     });
+
     if !setup.independent {
         all.extend([
             always(NO_NEEDLESS_SKIP, |_, state| state.violation != Some(Violation::NeedlessSkip)),

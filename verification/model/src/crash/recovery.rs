@@ -29,9 +29,12 @@ impl CrashModel {
         if !is_due || state.store.is_dropped {
             return None;
         }
+
         state.servers[index].view = state.start;
         state.servers[index].follows_drop = state.operator == Operator::Done;
-        let (row, evidence) = (state.store.row, state.evidence(index));
+        let row = state.store.row;
+        let evidence = state.evidence(index);
+
         Some(if self.setup.independent {
             if evidence.contradicts(row) {
                 Phase::Moving(row, evidence.0.value + 1)
@@ -51,10 +54,11 @@ impl CrashModel {
         Some(match state.servers[index].phase {
             // The row that was read may precede the other server's skip.
             Phase::Planning(_) if state.store.recorded >= Some(view) => {
-                self.plan(state, index, state.store.row, true)
+                let is_recorded = true;
+                self.plan(state, index, state.store.row, is_recorded)
             }
-            Phase::Planning(row) => self.plan(state, index, row, false),
-            Phase::PlanningLate => self.plan(state, index, state.store.row, false),
+            Phase::Planning(row) => self.plan_unrecorded(state, index, row),
+            Phase::PlanningLate => self.plan_unrecorded(state, index, state.store.row),
             Phase::Skipping(old, value) => self.skip(state, index, old, value),
             Phase::Waiting => {
                 state.unsynced.clear();
@@ -76,18 +80,30 @@ impl CrashModel {
         })
     }
 
+    /// Plans the skip for a restart that the server has found unrecorded.
+    fn plan_unrecorded(&self, state: &mut State, index: usize, row: Position) -> Phase {
+        let is_recorded = false;
+        self.plan(state, index, row, is_recorded)
+    }
+
     /// Decides how far the row must move, given whether the store records the restart.
     fn plan(&self, state: &mut State, index: usize, row: Position, is_recorded: bool) -> Phase {
-        let (view, evidence) = (state.servers[index].view, state.evidence(index));
+        let view = state.servers[index].view;
+        let evidence = state.evidence(index);
         let is_this_skip = |start| start >= view || self.has(Flaw::OldSkipAccepted);
         let is_skipped = is_recorded || row.skip_for.is_some_and(is_this_skip);
         let margin = if is_skipped { 0 } else { MARGIN };
+
         // No ID was issued from a skip that was lost.
         let is_lost_skip = evidence.0.skip_for.is_some() && !self.has(Flaw::LostSkipCounted);
         let is_behind = evidence.contradicts(row);
-        if is_behind && !is_lost_skip && (evidence.0.value - row.value).max(1) > margin {
-            return self.stop_for_good(state);
+        if is_behind && !is_lost_skip {
+            let lost_ids = (evidence.0.value - row.value).max(1);
+            if lost_ids > margin {
+                return self.stop_for_good(state);
+            }
         }
+
         if self.setup.bounded && !is_skipped {
             if !self.has(Flaw::RefusedSkipResumed) {
                 state.write(|store| store.is_in_doubt = true);
@@ -95,12 +111,15 @@ impl CrashModel {
             }
             return self.wait();
         }
+
         if self.has(Flaw::RecordedBeforeSkip) {
             state.record(index, view);
         }
         if !is_skipped || is_behind {
-            return Phase::Skipping(row, evidence.0.value.max(row.value) + margin.max(1));
+            let furthest = evidence.0.value.max(row.value);
+            return Phase::Skipping(row, furthest + margin.max(1));
         }
+
         if !is_recorded {
             return self.wait();
         }

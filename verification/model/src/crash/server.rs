@@ -9,15 +9,16 @@ impl CrashModel {
     /// Takes the next step of a server, and returns its new phase.
     pub(super) fn step(&self, state: &mut State, index: usize) -> Option<Phase> {
         let server = state.servers[index];
-        let is_current = server.view == state.start;
+        let knows_latest_start = server.view == state.start;
         let may_reserve = state.reservations < self.setup.reservations;
+
         Some(match server.phase {
             Phase::Starting => self.start(state, index),
             Phase::Idle if may_reserve && !self.must_wait(state, index) => {
                 state.servers[index].view = state.start;
                 Phase::Reading(state.evidence(index))
             }
-            Phase::Reading(_) if !is_current && !self.has(Flaw::UncheckedBeforeWrite) => {
+            Phase::Reading(_) if !knows_latest_start && !self.has(Flaw::UncheckedBeforeWrite) => {
                 Phase::Idle
             }
             Phase::Reading(evidence) => self.read(state, index, evidence),
@@ -30,13 +31,13 @@ impl CrashModel {
                 }
                 None => Phase::Idle,
             },
-            Phase::Syncing(new) if is_current => {
+            Phase::Syncing(new) if knows_latest_start => {
                 state.unsynced.clear();
                 state.checkpoint = new.value;
                 Phase::Confirmed(new)
             }
             Phase::Confirmed(new) if self.has(Flaw::CheckedBeforeRaising) => {
-                if is_current {
+                if knows_latest_start {
                     Phase::Checked(new)
                 } else {
                     Phase::Idle
@@ -50,7 +51,7 @@ impl CrashModel {
                 self.raise(state, index, new);
                 self.issue(state, new.value)
             }
-            Phase::Raised(id) if is_current || self.has(Flaw::UncheckedAfterWrite) => {
+            Phase::Raised(id) if knows_latest_start || self.has(Flaw::UncheckedAfterWrite) => {
                 self.issue(state, id)
             }
             Phase::Raised(_) | Phase::Syncing(_) => {

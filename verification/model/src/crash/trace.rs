@@ -39,6 +39,7 @@ impl Trace for CrashModel {
                 return format!("The operator {step}.");
             }
         };
+
         format!("{} {step}.", client_name(server))
     }
 
@@ -81,6 +82,7 @@ fn server_step(before: &State, after: &State, server: usize) -> String {
             "starts, finds no start times and records the current ones"
         }
         (Phase::Starting, _) => "starts",
+
         (Phase::Idle, _) => "starts a reservation and reads the watermarks",
         (_, Phase::Stopped) if before.store.is_dropped => "finds the sequence dropped and STOPS",
         (Phase::Reading(_), Phase::Idle) => "notices the restart and abandons the attempt",
@@ -101,6 +103,7 @@ fn server_step(before: &State, after: &State, server: usize) -> String {
         (Phase::Syncing(_) | Phase::Confirmed(_) | Phase::Raised(_), _) => {
             "notices the restart and burns the ID"
         }
+
         (Phase::Planning(_), Phase::Idle) => "finds the restart recorded and RESUMES",
         (Phase::Planning(_), Phase::Skipping(..)) if before.store != after.store => {
             "records the restart and decides to skip"

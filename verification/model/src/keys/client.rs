@@ -48,7 +48,8 @@ impl KeyModel {
         let identity = state.parent?.identity;
         self.accepts(state, identity).then(|| {
             let client = &mut state.clients[index];
-            (client.identity, client.call_identity) = (identity, identity);
+            client.identity = identity;
+            client.call_identity = identity;
             if self.has_host(index) { Phase::Sampling } else { Phase::Idle }
         })
     }
@@ -60,7 +61,8 @@ impl KeyModel {
             return None;
         }
         state.calls += 1;
-        (client.key, client.ghost.floor) = (key, state.ghost.highest[key]);
+        client.key = key;
+        client.ghost.floor = state.ghost.highest[key];
         client.adopt_identity();
         self.read_watermarks(state, index);
         let client = state.clients[index];
@@ -107,20 +109,25 @@ impl KeyModel {
     /// Reads the key row serially, checks it against the watermarks (S4, S17) and acts on it.
     fn read(&self, state: &mut State, index: usize) -> Phase {
         let client = state.clients[index];
-        let (cached, row) = (client.cached[client.key], state.rows[client.key]);
+        let cached = client.cached[client.key];
+        let row = state.rows[client.key];
+
         let compares_node =
             !self.has(Flaw::CachedNodeIgnored) || matches!(client.phase, Phase::Confirming(_));
-        let is_behind = |seen: Row| {
-            let is_same = |row: Row| row.value == seen.value && (row == seen || !compares_node);
-            !row.is_some_and(|row| row.value > seen.value || is_same(row))
+        let contradicts_row = |seen: Row| match row {
+            None => true,
+            Some(row) if row.value == seen.value => compares_node && row != seen,
+            Some(row) => row.value < seen.value,
         };
-        if cached.is_some_and(is_behind) || self.is_behind(row, client.evidence) {
+        if cached.is_some_and(contradicts_row) || self.is_behind(row, client.evidence) {
             return self.detect(state, index);
         }
+
         if row.is_some_and(|row| row.node == Node::Legacy) {
             self.coverage.record(Event::NotAKey);
             return state.clients[index].finish();
         }
+
         state.clients[index].cached[client.key] = row;
         match (client.phase, row) {
             (Phase::Confirming(write), _) => self.claim(write),

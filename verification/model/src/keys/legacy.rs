@@ -9,6 +9,7 @@ impl KeyModel {
     pub(super) fn step_legacy(&self, state: &mut State) -> Option<()> {
         let row =
             if self.has(Flaw::SeparateTable) { &mut state.other_row } else { &mut state.rows[0] };
+
         state.legacy = match state.legacy {
             Legacy::Reading | Legacy::Inserting if row.is_some() => {
                 self.coverage.record(Event::LegacyRefused);
@@ -24,7 +25,8 @@ impl KeyModel {
                 Legacy::Reserving
             }
             Legacy::Reserving => {
-                row.as_mut().filter(|row| row.node == Node::Legacy)?.value = 1;
+                let own_row = row.as_mut().filter(|row| row.node == Node::Legacy)?;
+                own_row.value = 1;
                 self.observe_issue(state, ClientGhost::default(), 0, 1);
                 Legacy::Done
             }

@@ -27,7 +27,9 @@ const fn setups(calls: u8, extra: u8) -> [Setup; 11] {
         Setup { calls: 2 + extra, faults: extra, locations: Locations::Independent, ..base };
     let recovered = Setup { recovery: Some(Recovery::Watermarks), is_idle: true, ..independent };
     let hosts = Setup { calls: 2, locations: Locations::Hosts, claim: None, ..recovered };
-    let (key, backup, table) = (Some(Loss::Key), Some(Loss::Backup), Some(Loss::Table));
+    let key = Some(Loss::Key);
+    let backup = Some(Loss::Backup);
+    let table = Some(Loss::Table);
     [
         Setup { faults: 2, ..base },
         Setup { legacy_client: true, ..base },

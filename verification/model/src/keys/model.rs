@@ -90,6 +90,25 @@ impl KeyModel {
         }
         self.observe_loss(state, loss);
     }
+
+    fn client_actions(&self, state: &State, client: usize, actions: &mut Vec<Action>) {
+        actions.extend([Action::Step(client), Action::Resume(client)]);
+        for key in self.setup.keys() {
+            actions.extend([Action::Begin(client, key), Action::Evict(client, key)]);
+        }
+        let locations = self.setup.locations(client).iter();
+        actions.extend(locations.map(|location| Action::Raise(client, *location)));
+
+        let samples = self.has_host(client) && !self.has(Flaw::RecentUnchecked);
+        if samples && state.clients[client].phase == Phase::Idle {
+            actions.push(Action::Sample(client));
+        }
+
+        if state.faults < self.setup.faults {
+            let faults = [Fault::Crash, Fault::Timeout, Fault::Abandon];
+            actions.extend(faults.map(|fault| Action::Fault(client, fault)));
+        }
+    }
 }
 
 fn inject(state: &mut State, index: usize, fault: Fault) -> Option<()> {
@@ -124,24 +143,15 @@ impl Model for KeyModel {
         if state.violation.is_some() {
             return;
         }
+
         for client in 0..CLIENTS {
-            actions.extend([Action::Step(client), Action::Resume(client)]);
-            for key in self.setup.keys() {
-                actions.extend([Action::Begin(client, key), Action::Evict(client, key)]);
-            }
-            let locations = self.setup.locations(client).iter();
-            actions.extend(locations.map(|location| Action::Raise(client, *location)));
-            let samples = self.has_host(client) && !self.has(Flaw::RecentUnchecked);
-            if samples && state.clients[client].phase == Phase::Idle {
-                actions.push(Action::Sample(client));
-            }
-            if state.faults < self.setup.faults {
-                let faults = [Fault::Crash, Fault::Timeout, Fault::Abandon];
-                actions.extend(faults.map(|fault| Action::Fault(client, fault)));
-            }
+            self.client_actions(state, client, actions);
         }
         actions.extend((0..state.delayed.len()).map(Action::Deliver));
-        actions.extend(self.setup.legacy_client.then_some(Action::Legacy));
+        if self.setup.legacy_client {
+            actions.push(Action::Legacy);
+        }
+
         if state.ghost.is_data_lost {
             actions.push(Action::Recover);
         } else if let Some(loss) = self.setup.loss {
@@ -149,7 +159,8 @@ impl Model for KeyModel {
             if has_backups && state.backup == Rows::default() {
                 actions.push(Action::BackUp);
             }
-            if !(self.setup.is_idle && state.clients.iter().any(Client::is_reserving)) {
+            let must_wait = self.setup.is_idle && state.clients.iter().any(Client::is_reserving);
+            if !must_wait {
                 actions.push(Action::Lose(loss));
             }
         }

@@ -21,15 +21,12 @@ impl KeyModel {
     }
 
     pub(super) fn recover(&self, state: &mut State) -> Option<()> {
-        let is_reversed = self.has(Flaw::ParentRestoredFirst);
+        let renews_parent_first = self.has(Flaw::ParentRestoredFirst);
         state.operator = match self.next_operation(state) {
             Operator::Publishing(host) => {
                 for key in self.setup.keys() {
-                    state.raise(
-                        Location::Store,
-                        key,
-                        state.furthest(&[Location::HOSTS[host]], key),
-                    );
+                    let watermark = state.furthest(&[Location::HOSTS[host]], key);
+                    state.raise(Location::Store, key, watermark);
                 }
                 self.mark_if_behind(state);
                 if host + 1 < CLIENTS { Operator::Publishing(host + 1) } else { Operator::Marking }
@@ -46,19 +43,21 @@ impl KeyModel {
                 self.advance(state, key)?;
                 if self.setup.keys().contains(&(key + 1)) {
                     Operator::Advancing(key + 1)
-                } else if is_reversed {
+                } else if renews_parent_first {
                     Operator::Done
                 } else {
                     Operator::Renewing
                 }
             }
             Operator::Renewing => {
-                state.parent = Some(Parent::unmarked(u8::from(!self.has(Flaw::IdentityKept))));
+                let identity = u8::from(!self.has(Flaw::IdentityKept));
+                state.parent = Some(Parent::unmarked(identity));
                 state.ghost.is_reported = false;
-                if is_reversed { Operator::Advancing(0) } else { Operator::Done }
+                if renews_parent_first { Operator::Advancing(0) } else { Operator::Done }
             }
             Operator::Waiting | Operator::Done => return None,
         };
+
         if state.operator == Operator::Done {
             self.observe_recovery(state);
         }

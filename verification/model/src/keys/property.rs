@@ -40,7 +40,9 @@ impl From<Event> for u16 {
 }
 
 pub(super) fn all(setup: Setup) -> Vec<Property<KeyModel>> {
-    let (always, sometimes) = (Property::<KeyModel>::always, Property::<KeyModel>::sometimes);
+    let always = Property::<KeyModel>::always;
+    let sometimes = Property::<KeyModel>::sometimes;
+
     let no_gap = if setup.claim == Some(Claim::Gapless) { GAPLESS } else { NO_GAP };
     let mut all = vec![
         always(no_gap, |_, state| state.violation != Some(Violation::Gap)),
@@ -52,6 +54,7 @@ pub(super) fn all(setup: Setup) -> Vec<Property<KeyModel>> {
         sometimes("several IDs are issued", |_, state| state.ghost.issued.count_ones() > 1),
         sometimes("two creators race", |model, _| model.coverage.contains(Event::InsertConflict)),
     ];
+
     if setup.faults > 0 {
         all.extend([
             sometimes("an abandoned insert is applied", |model, _| {
@@ -62,15 +65,18 @@ pub(super) fn all(setup: Setup) -> Vec<Property<KeyModel>> {
             }),
         ]);
     }
+
     if setup.claim == Some(Claim::Unique) {
         all.push(always(UNIQUE, |_, state| state.violation != Some(Violation::Duplicate)));
         all.push(always(ORDERED, |_, state| state.violation != Some(Violation::OutOfOrder)));
     }
+
     if setup.legacy_client {
         all.push(sometimes("either kind of client can take the name", |model, _| {
             model.coverage.contains(Event::NotAKey) && model.coverage.contains(Event::LegacyRefused)
         }));
     }
+
     if setup.loss.is_some() {
         all.push(sometimes("a client stops", |model, _| model.coverage.contains(Event::Stopped)));
     }
@@ -79,6 +85,7 @@ pub(super) fn all(setup: Setup) -> Vec<Property<KeyModel>> {
             model.coverage.contains(Event::Marked)
         }));
     }
+
     if setup.has_complete_evidence() {
         all.push(always(REPAIRED, |_, state| state.violation != Some(Violation::Unrepaired)));
     }

@@ -40,7 +40,8 @@ impl KeyModel {
         if self.has(Flaw::RecentUnchecked) || !self.is_behind(state.rows[key], watermark) {
             return Phase::Idle;
         }
-        (client.key, client.evidence) = (key, watermark);
+        client.key = key;
+        client.evidence = watermark;
         self.detect(state, index)
     }
 

@@ -190,7 +190,8 @@ impl Setup {
 
 impl fmt::Display for Setup {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (calls, faults) = (quantity(self.calls, "call"), quantity(self.faults, "fault"));
+        let calls = quantity(self.calls, "call");
+        let faults = quantity(self.faults, "fault");
         write!(f, "2 clients, {}, {calls}, {faults}", quantity(self.keys, "key"))?;
         let options = [
             (self.locations == Locations::None, "; no watermarks"),

@@ -173,7 +173,8 @@ impl Client {
     /// Ends the current call.
     pub(super) fn finish(&mut self) -> Phase {
         let ClientGhost { reported, must_refuse, .. } = self.ghost;
-        (self.key, self.evidence) = (0, None);
+        self.key = 0;
+        self.evidence = None;
         self.ghost = ClientGhost { reported, must_refuse, ..ClientGhost::default() };
         Phase::Idle
     }

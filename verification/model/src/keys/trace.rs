@@ -11,25 +11,11 @@ impl Trace for KeyModel {
     fn describe_step(&self, before: &State, action: Action, after: &State) -> String {
         let (client, step) = match action {
             Action::Step(client) => {
-                let (from, to) = (before.clients[client].phase, after.clients[client].phase);
+                let from = before.clients[client].phase;
+                let to = after.clients[client].phase;
                 return format!("{} {}.", client_name(client), self.client_step(from, to));
             }
-            Action::Begin(client, key) => {
-                let (name, after) = (client_name(client), after.clients[client]);
-                let mut step = "starts a call".to_owned();
-                if self.setup.keys > 1 {
-                    step += [" for the first key", " for the second key"][key];
-                }
-                if self.has(Flaw::ParentReadEarly) {
-                    step += " by reading the parent";
-                }
-                let seen = after.evidence.map(|row| format!(", sees the watermark {}", row.value));
-                return format!(
-                    "{name} {step}{}{}.",
-                    seen.unwrap_or_default(),
-                    step_result(after.phase)
-                );
-            }
+            Action::Begin(client, key) => return self.describe_begin(client, key, after),
             Action::Raise(client, Location::Store) => (client, "raises the store's watermark"),
             Action::Raise(client, Location::Independent) => {
                 (client, "raises the independent watermark")
@@ -122,6 +108,22 @@ impl KeyModel {
             Operator::Renewing => "gives the parent a new identity",
             Operator::Waiting | Operator::Done => "waits",
         }
+    }
+
+    fn describe_begin(&self, client: usize, key: usize, after: &State) -> String {
+        let name = client_name(client);
+        let after = after.clients[client];
+
+        let mut step = "starts a call".to_owned();
+        if self.setup.keys > 1 {
+            step += [" for the first key", " for the second key"][key];
+        }
+        if self.has(Flaw::ParentReadEarly) {
+            step += " by reading the parent";
+        }
+
+        let seen = after.evidence.map(|row| format!(", sees the watermark {}", row.value));
+        format!("{name} {step}{}{}.", seen.unwrap_or_default(), step_result(after.phase))
     }
 }
 

@@ -71,11 +71,12 @@ impl LeaseModel {
                 state.clients[client].phase = Phase::Watching { row: state.row, watched };
             }
             Phase::Acquiring { grant, condition, waited } => {
-                let held = state.row.filter(|row| !row.free).map(|row| row.node);
+                let holder = state.row.filter(|row| !row.free).map(|row| row.node);
                 let applied = state.execute(&Write { condition, sets: Sets::All(grant) });
-                if applied && held.is_some() && held != state.clients[client].abandoned {
+                if applied && holder.is_some() && holder != state.clients[client].abandoned {
                     self.coverage.record(Event::TookOver);
                 }
+
                 state.clients[client].phase = Phase::Checking { grant, waited };
                 if !applied {
                     // S1: a definite conflict is never claimed.
@@ -99,7 +100,8 @@ impl LeaseModel {
 
     /// S1: returns whether `row` proves that `grant` was applied.
     fn proves(&self, row: Row, grant: Row) -> bool {
-        let (token, node) = (row.token == grant.token, row.node == grant.node);
+        let token = row.token == grant.token;
+        let node = row.node == grant.node;
         match self.rules.proof {
             Proof::NodeAndValue => token && node,
             Proof::Node => node,
@@ -158,7 +160,8 @@ impl LeaseModel {
         }
         // L2: a renewal is also measured from its request.
         lease.left = lease.left.max(TTL - waited);
-        (lease.tampered, lease.reused) = (false, None);
+        lease.tampered = false;
+        lease.reused = None;
         let phase = if lease.left == 0 { Phase::Idle } else { Phase::Holding(lease) };
         state.clients[client].phase = phase;
     }
@@ -166,6 +169,7 @@ impl LeaseModel {
     /// S3: times out the client's write, which may already be applied or be applied later.
     pub(crate) fn time_out(&self, state: &mut State, client: usize) {
         state.abandon(client);
+
         match &mut state.clients[client].phase {
             phase @ Phase::Acquiring { .. } => {
                 if let Phase::Acquiring { grant, waited, .. } = *phase {
@@ -176,15 +180,17 @@ impl LeaseModel {
                 let Some(Renewing { write, waited }) = lease.renewing.take() else {
                     return;
                 };
+
                 // L3: the old deadline stays.
                 if self.rules.renewal_timeout == RenewalTimeout::CountsAsRenewed {
                     lease.left = lease.left.max(TTL - waited);
                 }
-                if let (Renewal::Count, Sets::Renewal { renewal, .. }) =
-                    (self.rules.renewal, write.sets)
+                if self.rules.renewal == Renewal::Count
+                    && let Sets::Renewal { renewal, .. } = write.sets
                 {
                     lease.reused = Some(renewal);
                 }
+
                 if lease.left == 0 {
                     state.clients[client].phase = Phase::Idle;
                 }

@@ -44,9 +44,10 @@ impl LeaseModel {
 
     fn client_actions(&self, state: &State, client: usize, actions: &mut Vec<Action>) {
         let own = &state.clients[client];
-        let idle = Client { phase: Phase::Idle, abandoned: None };
+        let can_grant = state.budget.grants > 0;
+
         match own.phase {
-            Phase::Idle if state.budget.grants > 0 => actions.push(Action::Poll(client)),
+            Phase::Idle if can_grant => actions.push(Action::Poll(client)),
             Phase::Idle => {}
             Phase::Polling { .. } | Phase::Checking { .. } => {
                 actions.push(Action::Respond(client));
@@ -56,10 +57,10 @@ impl LeaseModel {
                 }
             }
             Phase::Watching { row, .. } => {
-                if state.budget.grants > 0 && self.may_acquire(own) {
+                if can_grant && self.may_acquire(own) {
                     actions.push(Action::Acquire(client));
                 }
-                if state.budget.grants > 0 && row != state.row {
+                if can_grant && row != state.row {
                     actions.push(Action::Poll(client));
                 }
             }
@@ -68,7 +69,9 @@ impl LeaseModel {
             }
             Phase::Holding(lease) => Self::holder_actions(state, client, &lease, actions),
         }
-        if *own != idle {
+
+        let restarted = Client { phase: Phase::Idle, abandoned: None };
+        if *own != restarted {
             actions.push(Action::Restart(client));
         }
     }
@@ -234,13 +237,17 @@ impl Model for LeaseModel {
             Action::Proceed(index) => self.proceed(&mut state, index),
             Action::ApplyDelayed(index) => self.apply_delayed(&mut state, index),
             Action::Tick { slips } => {
-                let ticking = (0..CLIENTS).filter(|client| slips != Some(*client));
-                ticking.for_each(|client| self.tick(&mut state, client));
+                for client in 0..CLIENTS {
+                    if slips != Some(client) {
+                        self.tick(&mut state, client);
+                    }
+                }
                 state.budget.slips -= u8::from(slips.is_some());
             }
             Action::ExpireShadow => state.shadow = Shadow::None,
             Action::Disaster(kind) => Self::apply_fault(&mut state, kind),
         }
+
         self.check_exclusion(&mut state);
         if self.reduces {
             self.reduce(&mut state);

@@ -29,36 +29,47 @@ pub(crate) fn all(setup: &Setup) -> Vec<Property<LeaseModel>> {
         }),
         Property::always(FREE, |_, state: &State| state.violation != Some(Violation::Resurrected)),
     ];
-    let (timed, works) = (setup.drift != Drift::Unbounded, setup.operations > 1);
+
+    let has_reliable_clocks = setup.drift != Drift::Unbounded;
+    let uses_resource = setup.operations > 1;
     let is_tampered = setup.kinds.intersects(Kinds::of(&[Kind::Lose, Kind::Restore, Kind::Break]));
+    let in_every_setup = true;
     let reachable: [Reachable; 8] = [
-        (true, "a client takes over an unreleased lease", |m, _| {
-            m.coverage.contains(Event::TookOver)
+        (in_every_setup, "a client takes over an unreleased lease", |model, _| {
+            model.coverage.contains(Event::TookOver)
         }),
-        (true, "a grant is applied after timing out", |m, _| {
-            m.coverage.contains(Event::AppliedAfterTimeout)
+        (in_every_setup, "a grant is applied after timing out", |model, _| {
+            model.coverage.contains(Event::AppliedAfterTimeout)
         }),
-        (timed, "a client recognizes its own delayed grant", |m, _| {
-            m.coverage.contains(Event::RecognizedOwnGrant)
+        (has_reliable_clocks, "a client recognizes its own delayed grant", |model, _| {
+            model.coverage.contains(Event::RecognizedOwnGrant)
         }),
-        (timed && setup.renewals > 0, "a renewal extends the deadline", |m, _| {
-            m.coverage.contains(Event::Renewed)
-        }),
+        (
+            has_reliable_clocks && setup.renewals > 0,
+            "a renewal extends the deadline",
+            |model, _| model.coverage.contains(Event::Renewed),
+        ),
         // With reliable clocks and an intact row, a lease cannot be lost before its deadline.
         (
-            setup.renewals > 0 && (!timed || is_tampered),
+            setup.renewals > 0 && (!has_reliable_clocks || is_tampered),
             "a renewal reveals that the lease is lost",
-            |m, _| m.coverage.contains(Event::LostByRenewal),
+            |model, _| model.coverage.contains(Event::LostByRenewal),
         ),
-        (works, "the resource rejects a stale token", |m, _| m.coverage.contains(Event::Refused)),
-        (works, "the resource is written by a later holder", |m, _| {
-            m.coverage.contains(Event::WrittenLater)
+        (uses_resource, "the resource rejects a stale token", |model, _| {
+            model.coverage.contains(Event::Refused)
         }),
-        (is_tampered, "two clients hold the lease for a moment", |m, _| {
-            m.coverage.contains(Event::HeldTwice)
+        (uses_resource, "the resource is written by a later holder", |model, _| {
+            model.coverage.contains(Event::WrittenLater)
+        }),
+        (is_tampered, "two clients hold the lease for a moment", |model, _| {
+            model.coverage.contains(Event::HeldTwice)
         }),
     ];
-    let reachable = reachable.into_iter().filter(|(needed, _, _)| *needed);
-    all.extend(reachable.map(|(_, name, condition)| Property::sometimes(name, condition)));
+
+    for (applies, name, condition) in reachable {
+        if applies {
+            all.push(Property::sometimes(name, condition));
+        }
+    }
     all
 }

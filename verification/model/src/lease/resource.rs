@@ -12,7 +12,8 @@ impl LeaseModel {
             && let Some(slot) = state.operations.iter_mut().find(|slot| slot.is_none())
         {
             state.budget.operations -= 1;
-            let (lease, token) = (lease.grant.renewal, lease.grant.token);
+            let token = lease.grant.token;
+            let lease = lease.grant.renewal;
             *slot = Some(Operation { lease, token, stage: Stage::Begun });
         }
     }

@@ -41,7 +41,8 @@ pub enum Drift {
 impl Setup {
     /// Creates a setup without clock drift, a wall clock or disasters.
     pub const fn new(grants: u8, renewals: u8, operations: u8) -> Self {
-        let (drift, kinds) = (Drift::None, Kinds::of(&[]));
+        let drift = Drift::None;
+        let kinds = Kinds::of(&[]);
         Self {
             grants,
             renewals,

@@ -31,11 +31,8 @@ impl Trace for LeaseModel {
                 format!("{} times out{phase_text}.", client_name(client))
             }
             Action::Release(client) => {
-                let write = after
-                    .delayed
-                    .iter()
-                    .flatten()
-                    .find(|write| !before.delayed.contains(&Some(**write)));
+                let mut delayed = after.delayed.iter().flatten();
+                let write = delayed.find(|write| !before.delayed.contains(&Some(**write)));
                 let write = write.map_or_else(String::new, write_text);
                 format!("{} finishes and sends {write}.", client_name(client))
             }
@@ -168,6 +165,7 @@ fn response_text(before: &State, client: usize, after: &State) -> String {
         Phase::Watching { .. } => "finds the lease available".to_owned(),
         _ => "does not hold the lease".to_owned(),
     };
+
     let name = client_name(client);
     match before.clients[client].phase {
         Phase::Polling { .. } | Phase::Checking { .. } => {
@@ -181,10 +179,8 @@ fn response_text(before: &State, client: usize, after: &State) -> String {
                 _ => None,
             };
             let applied = if matches!(own.phase, Phase::Idle) { "not applied" } else { "applied" };
-            format!(
-                "{name} receives `{applied}` for {} and {outcome}.",
-                sets.map_or_else(String::new, sets_text)
-            )
+            let write = sets.map_or_else(String::new, sets_text);
+            format!("{name} receives `{applied}` for {write} and {outcome}.")
         }
     }
 }

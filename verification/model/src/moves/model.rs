@@ -174,7 +174,8 @@ impl Model for MoveModel {
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        let (always, sometimes) = (Property::<Self>::always, Property::<Self>::sometimes);
+        let always = Property::<Self>::always;
+        let sometimes = Property::<Self>::sometimes;
         vec![
             always(UNIQUE, |_, state| !state.has_duplicate),
             always(ONE_SUCCEEDS, |_, state| state.movers != [Mover::Refused; 2]),

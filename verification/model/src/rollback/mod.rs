@@ -21,7 +21,8 @@ pub const SUITE: Suite<Setup> =
 const fn setups(reservations: u8) -> [Setup; 9] {
     let base = Setup { reservations, faults: 1, ..Setup::BASE };
     let unique = Setup { claim: Some(Claim::Unique), timing: Timing::Idle, ..base };
-    let (row, keyspace) = (Some(Loss::Row), Some(Loss::Keyspace));
+    let row = Some(Loss::Row);
+    let keyspace = Some(Loss::Keyspace);
     [
         Setup { hosts: Hosts::Separate, independent: true, coalesced: true, ..unique },
         Setup { legacy_client: true, command: Some(Command::Advance), ..unique },

@@ -89,7 +89,9 @@ impl RollbackModel {
                 state.watermarks[Location::Cluster] = Watermark(row);
             }
             state.ghost.protected[Location::Cluster] &= ids_through(Watermark(row).value());
-            (state.floor, state.notice, state.token) = (0, false, false);
+            state.floor = 0;
+            state.notice = false;
+            state.token = false;
             for client in &mut state.clients {
                 client.ghost.lost_cluster_write = matches!(client.phase, Phase::Confirmed(_))
                     && client.unwritten[Location::Cluster].is_none();

@@ -10,20 +10,23 @@ pub(super) const FLOOR: u8 = 1;
 
 impl RollbackModel {
     pub(super) fn operate(&self, state: &mut State) -> Option<()> {
-        let (first, second) = if self.has(Flaw::TokenBeforeNotice) {
+        let (first_write, second_write) = if self.has(Flaw::TokenBeforeNotice) {
             (Operator::WriteToken, Operator::WriteNotice)
         } else {
             (Operator::WriteNotice, Operator::WriteToken)
         };
-        let after = |write| if write == first { second } else { Operator::Done };
+        let after = |write| if write == first_write { second_write } else { Operator::Done };
+
         let has_floor =
             self.setup.command == Some(Command::Advance) && !self.has(Flaw::FloorUnrecorded);
-        let notify = if has_floor { Operator::WriteFloor } else { first };
+        let notify = if has_floor { Operator::WriteFloor } else { first_write };
+
         state.operator = match state.operator {
             Operator::Plan => match self.setup.command? {
                 Command::Advance => Operator::Move(FLOOR),
                 Command::Recover if state.ghost.is_rolled_back => {
-                    Operator::Move(state.furthest(self.setup.remote_locations()).value() + 1)
+                    let watermark = state.furthest(self.setup.remote_locations());
+                    Operator::Move(watermark.value() + 1)
                 }
                 Command::Recover => return None,
             },
@@ -35,12 +38,14 @@ impl RollbackModel {
             Operator::Move(_) if self.has(Flaw::NoticeOnlyIfMoved) => Operator::Done,
             Operator::Move(_) => notify,
             Operator::Record(row) => {
-                self.setup.remote_locations().for_each(|to| state.watermarks[to].raise(Some(row)));
+                for location in self.setup.remote_locations() {
+                    state.watermarks[location].raise(Some(row));
+                }
                 notify
             }
             Operator::WriteFloor => {
                 state.floor = FLOOR;
-                first
+                first_write
             }
             Operator::WriteNotice => {
                 state.notice = true;

@@ -26,19 +26,22 @@ impl From<Event> for u16 {
 }
 
 pub(super) fn all(setup: Setup) -> Vec<Property<RollbackModel>> {
-    let (always, sometimes) =
-        (Property::<RollbackModel>::always, Property::<RollbackModel>::sometimes);
+    let always = Property::<RollbackModel>::always;
+    let sometimes = Property::<RollbackModel>::sometimes;
+
     let mut all = vec![
         always(PROTECTED, |_, state| state.violation != Some(Violation::EvidenceIgnored)),
         always(NO_FALSE_ALARM, |_, state| state.violation != Some(Violation::FalseAlarm)),
         sometimes("several IDs are issued", |_, state| state.ghost.issued.count_ones() > 1),
     ];
+
     all.extend(setup.claim.map(|claim| match claim {
         Claim::Unique => always(UNIQUE, |_, state| state.violation != Some(Violation::Duplicate)),
         Claim::ImmediateStop => always(IMMEDIATE_STOP, |_, state| {
             state.violation != Some(Violation::IssuedAfterPublication)
         }),
     }));
+
     all.extend(setup.command.map(|command| match command {
         Command::Advance => {
             always(FOLLOWS, |_, state| state.violation != Some(Violation::BelowFloor))
@@ -47,6 +50,7 @@ pub(super) fn all(setup: Setup) -> Vec<Property<RollbackModel>> {
             model.coverage.contains(Event::Resumed)
         }),
     }));
+
     if setup.loss.is_some() {
         all.push(sometimes("a new process detects the rollback", |model, _| {
             model.coverage.contains(Event::NewProcessRefused)
@@ -58,14 +62,16 @@ pub(super) fn all(setup: Setup) -> Vec<Property<RollbackModel>> {
 impl RollbackModel {
     pub(super) fn observe_reservation(&self, state: &mut State, client: usize) {
         let ghost = &mut state.clients[client].ghost;
-        (ghost.protected, ghost.lost_cluster_write) = (0, false);
+        ghost.protected = 0;
+        ghost.lost_cluster_write = false;
         for location in self.setup.locations(client) {
             ghost.protected |= state.ghost.protected[location];
         }
     }
 
     pub(super) fn observe_issue(&self, state: &mut State, index: usize, id: u8) {
-        let (client, bit) = (&mut state.clients[index].ghost, 1 << id);
+        let client = &mut state.clients[index].ghost;
+        let bit = 1 << id;
         state.violation = match self.setup.claim {
             _ if (client.issued | client.protected) & bit != 0 => Some(Violation::EvidenceIgnored),
             _ if client.knows_of_advance && id <= FLOOR => Some(Violation::BelowFloor),
@@ -75,7 +81,8 @@ impl RollbackModel {
             }
             _ => None,
         };
-        (client.issued, client.protected) = (client.issued | bit, 0);
+        client.issued |= bit;
+        client.protected = 0;
         state.ghost.issued |= bit;
         self.protect(state, index, bit);
     }

@@ -144,6 +144,7 @@ impl fmt::Display for Setup {
         let reservations = quantity(self.reservations, "reservation");
         let faults = quantity(self.faults, "fault");
         write!(f, "2 clients, {reservations}, {faults}; watermarks in the cluster")?;
+
         let options = [
             (self.coalesced, " (coalesced)"),
             (self.hosts == Hosts::Separate, " and on each host"),
@@ -153,7 +154,12 @@ impl fmt::Display for Setup {
             (self.command == Some(Command::Advance), "; A follows `advance --above 1`"),
             (self.command == Some(Command::Recover), "; A follows `recover`"),
         ];
-        options.iter().filter(|(is_set, _)| *is_set).try_for_each(|(_, text)| f.write_str(text))?;
+        for (is_set, text) in options {
+            if is_set {
+                f.write_str(text)?;
+            }
+        }
+
         let data = match self.loss {
             None => return f.write_str("; no rollback"),
             Some(Loss::Row) => "row",

@@ -39,21 +39,25 @@ impl SequenceModel {
         if state.violation.is_some() || self.is_over(state) {
             return;
         }
+
         for client in 0..usize::from(self.setup.clients) {
             self.client_actions(state, client, actions);
         }
+
         if let Some(Write::Reserve(decided)) = state.store.local {
             actions.push(Action::CommitLocal { newer: true });
             if state.store.row.is_some_and(|row| row.value != decided.old) {
                 actions.push(Action::CommitLocal { newer: false });
             }
         }
+
         for (index, write) in state.delayed.iter().enumerate() {
             let applies = |write| state.store.admits(write, &self.rules, &self.setup);
             if write.as_ref().is_some_and(applies) {
                 actions.push(Action::ApplyDelayed(index));
             }
         }
+
         if state.operator.is_some() {
             actions.push(Action::FinishRecreate);
         }
@@ -76,7 +80,7 @@ impl SequenceModel {
     }
 
     fn client_actions(&self, state: &State, client: usize, actions: &mut Vec<Action>) {
-        let waits = match state.clients[client].phase {
+        let awaits_response = match state.clients[client].phase {
             Phase::Down => return actions.push(Action::Start(client)),
             Phase::Idle => return actions.push(Action::Begin(client)),
             Phase::Done | Phase::Exhausted | Phase::Stopped(_) | Phase::Refused(_) => return,
@@ -87,12 +91,14 @@ impl SequenceModel {
             Phase::WritingRecord { ours, .. } => ours.is_none(),
             Phase::Inserting { found, .. } => found.is_none(),
         };
-        if !waits {
+        if !awaits_response {
             return actions.push(Action::Receive(client));
         }
+
         if client == 0 && state.store.local.is_some() {
             return;
         }
+
         actions.push(Action::Execute(client));
         for lags in [false, true] {
             if self.peeked(state, client, lags).is_some() {

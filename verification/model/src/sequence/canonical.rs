@@ -34,19 +34,20 @@ impl Hash for State {
 
 /// Returns a cheap sort key that is invariant under renaming.
 fn signature(client: &Client) -> u32 {
-    let (kind, a, b) = match &client.phase {
+    let (kind, detail, values) = match &client.phase {
         Phase::Down => (0, 0, 0),
         Phase::Idle => (1, 0, 0),
         Phase::Reading { purpose, sent, seen } => {
             let row = seen.and_then(|seen| seen.row);
-            let about = match purpose {
+            let detail = match purpose {
                 ReadPurpose::Open => 0,
                 ReadPurpose::Refresh => 1,
                 ReadPurpose::Confirm(attempt, _) => attempt.to + 2,
                 ReadPurpose::Resolve(attempt) => attempt.to + 32,
             };
             let sent = sent.map_or(0, |sent| sent.value);
-            (2 + u8::from(seen.is_some()), about, row.map_or(0, |row| row.value + 1) << 4 | sent)
+            let read = row.map_or(0, |row| row.value + 1);
+            (2 + u8::from(seen.is_some()), detail, (read << 4) | sent)
         }
         Phase::Writing { attempt, response } => (4 + u8::from(response.is_some()), attempt.to, 0),
         Phase::ReadingRecord { seen, .. } => (6 + u8::from(seen.is_some()), 0, 0),
@@ -57,7 +58,8 @@ fn signature(client: &Client) -> u32 {
         Phase::Stopped(_) => (12, 0, 0),
         Phase::Refused(_) => (13, 0, 0),
     };
-    u32::from_be_bytes([kind, client.done, a, b])
+
+    u32::from_be_bytes([kind, client.done, detail, values])
 }
 
 /// Equality ignores UUID numbering and fields that are only used for reporting.

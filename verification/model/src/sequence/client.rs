@@ -135,10 +135,10 @@ impl SequenceModel {
             return self.stop(state, client, cause);
         }
         self.raise(state, client, Watermark::from(row));
+
         match purpose {
             ReadPurpose::Open if self.setup.checks_record() => {
-                let (row, seen) = (Some(row), None);
-                state.clients[client].phase = Phase::ReadingRecord { row, seen };
+                state.clients[client].phase = Phase::ReadingRecord { row: Some(row), seen: None };
             }
             ReadPurpose::Open => self.next_reservation(state, client),
             ReadPurpose::Refresh => self.attempt(state, client, row.value, Some(row.node)),
@@ -150,10 +150,13 @@ impl SequenceModel {
                 if row.value > attempt.to {
                     self.coverage.record(Event::ClaimedAfterOvertake);
                 }
+
                 // A write that is visible in the row belongs to the read's epoch. An overtaken
                 // write belongs to the epoch in which it was applied.
-                let shown = shows(&row, &attempt);
-                let epoch = seen.epoch.filter(|_| shown).unwrap_or(epoch);
+                let epoch = match seen.epoch {
+                    Some(read_epoch) if shows(&row, &attempt) => read_epoch,
+                    _ => epoch,
+                };
                 self.confirm(state, client, attempt, &row, epoch);
             }
             ReadPurpose::Resolve(attempt) if self.proves(&row, &attempt) => {
@@ -173,8 +176,7 @@ impl SequenceModel {
         sent: Option<Watermark>,
     ) {
         if purpose == ReadPurpose::Open && sent.is_none() && self.setup.checks_record() {
-            let (row, seen) = (None, None);
-            state.clients[client].phase = Phase::ReadingRecord { row, seen };
+            state.clients[client].phase = Phase::ReadingRecord { row: None, seen: None };
             return;
         }
         state.handles[self.handle(client)].contradicted |= sent.is_some();

@@ -175,6 +175,7 @@ impl Encoding {
     }
 
     fn phase(&mut self, client: &Client, epoch: u8) {
+        // Each phase starts with a tag of its own. Epochs are encoded relative to the current one.
         match &client.phase {
             Phase::Down => self.put(0),
             Phase::Idle => self.put(1),
@@ -182,9 +183,9 @@ impl Encoding {
                 self.put(2);
                 self.purpose(purpose, epoch);
                 self.option(sent.as_ref(), |encoding, watermark| encoding.watermark(*watermark));
-                self.option(seen.as_ref(), |encoding, ReadResult { row, epoch: then }| {
+                self.option(seen.as_ref(), |encoding, ReadResult { row, epoch: read_epoch }| {
                     encoding.option(row.as_ref(), Self::row);
-                    encoding.put(then.map_or(0, |then| epoch - then + 1));
+                    encoding.put(read_epoch.map_or(0, |read_epoch| epoch - read_epoch + 1));
                 });
             }
             Phase::Writing { attempt, response } => {
@@ -192,8 +193,8 @@ impl Encoding {
                 self.attempt(attempt);
                 match response {
                     None => self.put(0),
-                    Some(Response::Applied { epoch: then, node_differed }) => {
-                        self.pair(1 + u8::from(*node_differed), epoch - then);
+                    Some(Response::Applied { epoch: write_epoch, node_differed }) => {
+                        self.pair(1 + u8::from(*node_differed), epoch - write_epoch);
                     }
                     Some(Response::NotApplied { hint: None }) => self.put(3),
                     Some(Response::NotApplied { hint: Some((value, node)) }) => {

@@ -60,6 +60,7 @@ impl SequenceModel {
     fn enabled_disasters(&self, state: &State, add: &mut impl FnMut(Fault)) {
         let row = state.store.row;
         let kinds = self.setup.kinds;
+
         if let Some(row) = row {
             if kinds.contains(Kind::Restore) {
                 self.restores(state, row, add);
@@ -67,25 +68,31 @@ impl SequenceModel {
             if kinds.contains(Kind::Reset) && row.value > 0 && row.written.shadow == Shadow::None {
                 add(Fault::Reset);
             }
+
             for (kind, brief) in [(Kind::Shadow, false), (Kind::BriefShadow, true)] {
                 if kinds.contains(kind) && row.written.shadow == Shadow::None {
                     add(Fault::Shadow { cells: Shadow::Value, brief });
                     add(Fault::Shadow { cells: Shadow::Row, brief });
                 }
             }
-            let early = kinds.contains(Kind::LoseEarly);
-            if early || kinds.contains(Kind::Lose) && !state.insert_in_flight() {
+
+            let may_lose_row = kinds.contains(Kind::LoseEarly)
+                || (kinds.contains(Kind::Lose) && !state.insert_in_flight());
+            if may_lose_row {
                 add(Fault::Lose);
             }
             if kinds.contains(Kind::Drop) && !row.retired {
                 add(Fault::Drop);
             }
         }
+
         if kinds.contains(Kind::Skew) && !state.store.skewed {
             add(Fault::Skew);
         }
-        let intact = row.is_some_and(|row| !row.retired && Some(row.created) == state.store.record);
-        if kinds.contains(Kind::Recreate) && state.store.record.is_some() && !intact {
+
+        let is_intact =
+            row.is_some_and(|row| !row.retired && Some(row.created) == state.store.record);
+        if kinds.contains(Kind::Recreate) && state.store.record.is_some() && !is_intact {
             add(Fault::Recreate);
         }
     }
@@ -147,6 +154,7 @@ impl SequenceModel {
             }
             _ => state.disasters -= 1,
         }
+
         match fault {
             Fault::Timeout(client) => self.time_out(state, client),
             Fault::GiveUp(client) => self.next_reservation(state, client),
@@ -160,8 +168,7 @@ impl SequenceModel {
             Fault::Reset => {
                 let torn = |row: Row| {
                     let written = WriteTimes { torn: true, ..row.written };
-                    let value = 0;
-                    Row { value, written, ..row }
+                    Row { value: 0, written, ..row }
                 };
                 let row = state.store.row.map(torn);
                 state.roll_back(row);

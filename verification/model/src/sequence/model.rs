@@ -43,25 +43,29 @@ impl SequenceModel {
     fn execute(&self, state: &mut State, client: usize) {
         let epoch = state.epoch;
         let mut phase = state.clients[client].phase;
+
         match &mut phase {
             Phase::Reading { purpose, seen, .. } => {
-                let claims = matches!(purpose, ReadPurpose::Resolve(_) | ReadPurpose::Confirm(..));
-                let epoch = claims.then_some(epoch);
+                let may_claim =
+                    matches!(purpose, ReadPurpose::Resolve(_) | ReadPurpose::Confirm(..));
+                let epoch = may_claim.then_some(epoch);
                 let row = state.store.row;
                 *seen = Some(ReadResult { row, epoch });
             }
             Phase::Writing { attempt, response } => {
                 let write = Write::Reserve(*attempt);
-                let local =
+                let decides_locally =
                     self.rules.serial_consistency == SerialConsistency::FirstIsLocal && client == 0;
-                if local && state.store.admits(&write, &self.rules, &self.setup) {
+                if decides_locally && state.store.admits(&write, &self.rules, &self.setup) {
                     state.store.local = Some(write);
                     return;
                 }
+
                 let current = state.store.row;
-                *response = Some(if state.store.execute(&write, &self.rules, &self.setup) {
-                    let other = |node| current.is_some_and(|row| row.node != node);
-                    let node_differed = attempt.old_node.is_some_and(other);
+                let is_applied = state.store.execute(&write, &self.rules, &self.setup);
+                *response = Some(if is_applied {
+                    let differs_from_row = |node| current.is_some_and(|row| row.node != node);
+                    let node_differed = attempt.old_node.is_some_and(differs_from_row);
                     Response::Applied { epoch, node_differed }
                 } else {
                     if current.is_some_and(|row| row.node == attempt.node) {
@@ -92,6 +96,7 @@ impl SequenceModel {
             | Phase::Stopped(_)
             | Phase::Refused(_) => {}
         }
+
         state.clients[client].phase = phase;
     }
 
@@ -122,7 +127,8 @@ impl SequenceModel {
 
     /// S8: serves a read from a replica that has not received the latest write.
     fn read_stale(state: &mut State, client: usize) {
-        let (row, epoch) = (state.store.previous, Some(state.epoch));
+        let row = state.store.previous;
+        let epoch = Some(state.epoch);
         if let Phase::Reading { seen, .. } = &mut state.clients[client].phase {
             *seen = Some(ReadResult { row, epoch });
         }
@@ -192,6 +198,7 @@ impl Model for SequenceModel {
             auxiliary: Auxiliary::default(),
             symmetry: self.symmetry,
         };
+
         vec![match self.setup.initial_state {
             InitialState::Created | InitialState::Absent => initial,
             InitialState::JustCreated => initial.just_created(),

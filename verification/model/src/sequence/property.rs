@@ -26,11 +26,15 @@ pub(crate) fn all(setup: &Setup) -> Vec<Property<SequenceModel>> {
             !matches!(state.violation, Some(Violation::FalseStop(_)))
         }),
     ];
-    let needed = reachable().into_iter().filter(|(kinds, _, _)| {
-        let enough = setup.faults > 0 || !kinds.intersects(Kinds::NETWORK);
-        kinds.is_empty() || enough && setup.kinds.intersects(*kinds)
-    });
-    all.extend(needed.map(|(_, name, condition)| Property::sometimes(name, condition)));
+
+    for (kinds, name, condition) in reachable() {
+        let has_budget = setup.faults > 0 || !kinds.intersects(Kinds::NETWORK);
+        let can_occur = has_budget && setup.kinds.intersects(kinds);
+        if kinds.is_empty() || can_occur {
+            all.push(Property::sometimes(name, condition));
+        }
+    }
+
     if setup.initial_state == InitialState::Absent {
         all.push(Property::sometimes(
             "a client creates the sequence",
@@ -51,49 +55,61 @@ pub(crate) fn all(setup: &Setup) -> Vec<Property<SequenceModel>> {
 type Reachable = (Kinds, &'static str, fn(&SequenceModel, &State) -> bool);
 
 fn reachable() -> [Reachable; 14] {
-    let (always, timeout) = (Kinds::of(&[]), Kinds::of(&[Kind::Timeout]));
+    let always = Kinds::of(&[]);
+    let timeout = Kinds::of(&[Kind::Timeout]);
+
     [
         (always, "every client makes all its reservations", completed),
-        (always, "two writes conflict", |m, _| m.coverage.contains(Event::Conflict)),
-        (always, "a range is claimed by `applied`", |m, _| {
-            m.coverage.contains(Event::ClaimedByResponse)
+        (always, "two writes conflict", |model, _| model.coverage.contains(Event::Conflict)),
+        (always, "a range is claimed by `applied`", |model, _| {
+            model.coverage.contains(Event::ClaimedByResponse)
         }),
-        (always, "a range is claimed after another client has overtaken it", |m, _| {
-            m.coverage.contains(Event::ClaimedAfterOvertake)
+        (always, "a range is claimed after another client has overtaken it", |model, _| {
+            model.coverage.contains(Event::ClaimedAfterOvertake)
         }),
-        (timeout, "an unknown outcome is claimed by a serial read", |m, _| {
-            m.coverage.contains(Event::ClaimedByRead)
+        (timeout, "an unknown outcome is claimed by a serial read", |model, _| {
+            model.coverage.contains(Event::ClaimedByRead)
         }),
-        (timeout, "a write is applied after its client has moved on", |m, _| {
-            m.coverage.contains(Event::AppliedLate)
+        (timeout, "a write is applied after its client has moved on", |model, _| {
+            model.coverage.contains(Event::AppliedLate)
         }),
         (
             Kinds::of(&[Kind::Duplicate]),
             "a duplicate of an applied write returns `not applied`",
-            |m, _| m.coverage.contains(Event::DuplicateRejected),
+            |model, _| model.coverage.contains(Event::DuplicateRejected),
         ),
-        (Kinds::of(&[Kind::Crash]), "a client that has crashed makes a reservation", |m, _| {
-            m.coverage.contains(Event::ClaimedAfterCrash)
+        (Kinds::of(&[Kind::Crash]), "a client that has crashed makes a reservation", |model, _| {
+            model.coverage.contains(Event::ClaimedAfterCrash)
         }),
-        (Kinds::ROLLBACK, "a client stops because the row is behind its watermark", |m, s| {
-            s.epoch > 0 && stopped(m, s, Cause::Regressed)
+        (
+            Kinds::ROLLBACK,
+            "a client stops because the row is behind its watermark",
+            |model, state| state.epoch > 0 && stopped(model, state, Cause::Regressed),
+        ),
+        (Kinds::ROLLBACK, "an ID is reissued in a later epoch", |model, _| {
+            model.coverage.contains(Event::Reissued)
         }),
-        (Kinds::ROLLBACK, "an ID is reissued in a later epoch", |m, _| {
-            m.coverage.contains(Event::Reissued)
+        (
+            Kinds::of(&[Kind::Shadow]),
+            "a client stops because its write is shadowed",
+            |model, state| {
+                let shadow = state.store.row.map(|row| row.written.shadow);
+                shadow == Some(Shadow::Row) && stopped(model, state, Cause::Regressed)
+            },
+        ),
+        (Kinds::of(&[Kind::Lose]), "a client stops because the row is missing", |model, state| {
+            stopped(model, state, Cause::Missing)
         }),
-        (Kinds::of(&[Kind::Shadow]), "a client stops because its write is shadowed", |m, s| {
-            let shadow = s.store.row.map(|row| row.written.shadow);
-            shadow == Some(Shadow::Row) && stopped(m, s, Cause::Regressed)
-        }),
-        (Kinds::of(&[Kind::Lose]), "a client stops because the row is missing", |m, s| {
-            stopped(m, s, Cause::Missing)
-        }),
-        (Kinds::of(&[Kind::Drop]), "a client stops because the sequence was dropped", |m, s| {
-            stopped(m, s, Cause::Retired)
-        }),
-        (Kinds::of(&[Kind::Recreate]), "IDs are issued after the sequence is recreated", |m, _| {
-            m.coverage.contains(Event::IssuedAfterRecreate)
-        }),
+        (
+            Kinds::of(&[Kind::Drop]),
+            "a client stops because the sequence was dropped",
+            |model, state| stopped(model, state, Cause::Retired),
+        ),
+        (
+            Kinds::of(&[Kind::Recreate]),
+            "IDs are issued after the sequence is recreated",
+            |model, _| model.coverage.contains(Event::IssuedAfterRecreate),
+        ),
     ]
 }
 

@@ -16,34 +16,41 @@ impl SequenceModel {
     }
 
     pub(crate) fn reduce(&self, state: &mut State) {
-        let back = self.may_roll_back(state);
-        if !back && self.rules.serial_consistency == SerialConsistency::Serial {
+        let may_roll_back = self.may_roll_back(state);
+        if !may_roll_back && self.rules.serial_consistency == SerialConsistency::Serial {
             for slot in &mut state.delayed {
                 *slot = slot.filter(|write| may_apply(&state.store, write, self.rules.condition));
             }
         }
-        let restores = state.disasters > 0 && self.setup.kinds.contains(Kind::Restore);
-        let lags = self.setup.peeks || self.rules.verification_read == VerificationRead::OneReplica;
-        if !restores && !lags {
+
+        let may_restore = state.disasters > 0 && self.setup.kinds.contains(Kind::Restore);
+        let may_read_stale =
+            self.setup.peeks || self.rules.verification_read == VerificationRead::OneReplica;
+        if !may_restore && !may_read_stale {
             state.store.previous = None;
         }
         if !self.setup.kinds.contains(Kind::Recreate) {
             state.store.reached = 0;
         }
+
+        self.forget_unused_handles(state);
+        self.forget_epochs(state);
+    }
+
+    /// Resets each handle whose clients have all finished.
+    fn forget_unused_handles(&self, state: &mut State) {
         for handle in 0..MAX_CLIENTS {
-            let finished = |client: usize| {
-                let phase = state.clients[client].phase;
-                let over = matches!(
-                    phase,
+            let uses_handle = |client: usize| {
+                let has_finished = matches!(
+                    state.clients[client].phase,
                     Phase::Done | Phase::Exhausted | Phase::Stopped(_) | Phase::Refused(_)
                 );
-                over || self.handle(client) != handle
+                !has_finished && self.handle(client) == handle
             };
-            if (0..usize::from(self.setup.clients)).all(finished) {
+            if !(0..usize::from(self.setup.clients)).any(uses_handle) {
                 state.handles[handle] = Handle::default();
             }
         }
-        self.forget_epochs(state);
     }
 
     /// Clears the issued IDs of past epochs in which no pending claim can complete.

@@ -144,13 +144,14 @@ impl Setup {
 impl fmt::Display for Setup {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let clients = usize::from(self.clients);
-        let shared = self.handles[..clients].windows(2).any(|pair| pair[0] == pair[1]);
+        let shares_process = self.handles[..clients].windows(2).any(|pair| pair[0] == pair[1]);
         write!(f, "{clients} clients x {}", quantity(self.reservations, "reservation"))?;
-        f.write_str(match (shared, clients) {
+        f.write_str(match (shares_process, clients) {
             (false, _) => ", in separate processes",
             (true, 2) => ", in one process",
             (true, _) => ", two of them in one process",
         })?;
+
         if self.blocks[..clients].iter().any(|block| *block != 1) {
             f.write_str(", blocks of 1 and 2")?;
         }
@@ -163,6 +164,7 @@ impl fmt::Display for Setup {
             InitialState::Absent => ", creating the sequence",
             InitialState::Recreating => ", while a lost row is being recreated",
         })?;
+
         if self.faults > 0 {
             write!(f, "; up to {} of: {}", self.faults, self.kinds.describe_faults())?;
         }

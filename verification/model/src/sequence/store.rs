@@ -72,7 +72,8 @@ impl Store {
     pub(crate) fn apply(&mut self, write: &Write) {
         match (write, self.row) {
             (Write::Reserve(attempt), Some(row)) => {
-                let (node, after) = (attempt.node, attempt.after);
+                let node = attempt.node;
+                let after = attempt.after;
                 self.put(Some(row.overwritten(attempt.to, node, after, self.skewed)));
             }
             (Write::Recreate { to, created, .. }, Some(row)) => {
@@ -105,7 +106,8 @@ fn matches_condition(row: &Row, attempt: &Attempt, rules: &Rules, setup: &Setup)
 
 impl Row {
     pub(crate) fn unused(value: u8, created: u8) -> Self {
-        let (node, written) = (Node::NIL, WriteTimes::default());
+        let node = Node::NIL;
+        let written = WriteTimes::default();
         Self { value, node, after: None, created, retired: false, written }
     }
 

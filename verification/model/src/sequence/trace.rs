@@ -94,14 +94,14 @@ impl SequenceModel {
                 format!("The store returns {} to {name}.", self.row(seen.row))
             }
             (Phase::Writing { .. }, Phase::Writing { attempt, response }) => {
-                let to = self.attempt_text(attempt);
+                let write = self.attempt_text(attempt);
                 match response {
                     Some(response) => {
                         let response = response_text(*response);
-                        format!("The store executes {to}: {response}.")
+                        format!("The store executes {write}: {response}.")
                     }
                     None if self.rules.serial_consistency == SerialConsistency::FirstIsLocal => {
-                        format!("The local replicas decide on {to}: applied.")
+                        format!("The local replicas decide on {write}: applied.")
                     }
                     None => String::new(),
                 }
@@ -169,10 +169,8 @@ impl SequenceModel {
                 let clients = (0..usize::from(self.setup.clients))
                     .filter(|client| self.setup.handles[*client] == handle)
                     .map(client_name);
-                format!(
-                    "The process running {} crashes.",
-                    clients.collect::<Vec<_>>().join(" and ")
-                )
+                let names = clients.collect::<Vec<_>>().join(" and ");
+                format!("The process running {names} crashes.")
             }
             Fault::Restore => "The row is restored to its previous version.".to_owned(),
             Fault::RestoreFirst => "The row is restored to its initial version.".to_owned(),

@@ -41,7 +41,8 @@ async fn run() -> Result<Vec<Sample>, Error> {
                 sleep(Duration::from_secs(1) / TICKS_PER_SECOND).await;
             }
             let statistics = sequence.statistics();
-            let (block, reservations) = (statistics.block_size, statistics.reservations);
+            let block = statistics.block_size;
+            let reservations = statistics.reservations;
             seconds.push(Sample { demand, block, reservations });
         }
     }
@@ -54,17 +55,26 @@ const LEFT: f64 = 70.0;
 
 /// Plots demand and block size on a logarithmic scale, above the reservations per minute.
 fn draw(seconds: &[Sample]) -> String {
-    let x = |second: usize| LEFT + WIDTH * count(second) / count(seconds.len());
-    let log = |value: f64| 20.0 + HEIGHT * (1.0 - value.max(1.0).log10() / 6.0);
-    let line = |value: &dyn Fn(&Sample) -> f64| {
-        let point =
-            |(i, second): (usize, &Sample)| format!("{:.0},{:.0}", x(i), log(value(second)));
-        seconds.iter().enumerate().step_by(2).map(point).collect::<Vec<_>>().join(" ")
-    };
     let mut svg = String::from(HEAD);
-    for power in (0..=6).step_by(2) {
-        let y = log(10_f64.powi(power));
-        let label = ["1", "100", "10,000", "1,000,000"][usize::try_from(power / 2).unwrap_or(0)];
+    draw_grid(&mut svg);
+    draw_line(&mut svg, "demand", seconds, |sample| sample.demand.into());
+    draw_line(&mut svg, "block", seconds, |sample| count(sample.block));
+    draw_reservations(&mut svg, seconds);
+    svg + FOOT
+}
+
+fn x_position(second: usize, total_seconds: usize) -> f64 {
+    LEFT + WIDTH * count(second) / count(total_seconds)
+}
+
+/// Places a value on a logarithmic axis from one to a million.
+fn y_position(value: f64) -> f64 {
+    20.0 + HEIGHT * (1.0 - value.max(1.0).log10() / 6.0)
+}
+
+fn draw_grid(svg: &mut String) {
+    for (power, label) in [(0, "1"), (2, "100"), (4, "10,000"), (6, "1,000,000")] {
+        let y = y_position(10_f64.powi(power));
         let _ = writeln!(
             svg,
             "<path class='grid' d='M{LEFT} {y:.0}h{WIDTH}'/>\
@@ -73,26 +83,40 @@ fn draw(seconds: &[Sample]) -> String {
             y + 4.0
         );
     }
-    let _ = writeln!(svg, "<polyline class='demand' points='{}'/>", line(&|s| s.demand.into()));
-    let _ = writeln!(svg, "<polyline class='block' points='{}'/>", line(&|s| count(s.block)));
+}
+
+fn draw_line(svg: &mut String, class: &str, seconds: &[Sample], value: fn(&Sample) -> f64) {
+    let mut points = Vec::new();
+    for (second, sample) in seconds.iter().enumerate().step_by(2) {
+        let x = x_position(second, seconds.len());
+        let y = y_position(value(sample));
+        points.push(format!("{x:.0},{y:.0}"));
+    }
+    let _ = writeln!(svg, "<polyline class='{class}' points='{}'/>", points.join(" "));
+}
+
+/// Draws a bar for the reservations of each minute.
+fn draw_reservations(svg: &mut String, seconds: &[Sample]) {
+    let x = |second| x_position(second, seconds.len());
     let mut before = 0;
     for (minute, seconds) in seconds.chunks(60).enumerate() {
         let Some(last) = seconds.last() else { continue };
-        let made = last.reservations - before;
+        let reservations = last.reservations - before;
         before = last.reservations;
-        let (left, height) = (x(minute * 60), count(made) * 3.0);
+
+        let left = x(minute * 60);
+        let height = count(reservations) * 3.0;
         let width = x(60) - x(0) - 4.0;
         let _ = writeln!(
             svg,
             "<rect class='reservations' x='{left:.0}' y='{:.0}' width='{width:.0}' \
              height='{height:.0}'/>\
-             <text x='{:.0}' y='{:.0}' text-anchor='middle'>{made}</text>",
+             <text x='{:.0}' y='{:.0}' text-anchor='middle'>{reservations}</text>",
             330.0 - height,
             left + width / 2.0,
             325.0 - height
         );
     }
-    svg + FOOT
 }
 
 #[expect(clippy::cast_precision_loss, reason = "chart coordinates need not be exact")]

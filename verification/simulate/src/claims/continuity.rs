@@ -32,7 +32,8 @@ impl Scenario {
         self.monitor.issued(BUFFERED, sequence.next_id().await?);
         sleep(REACTION_TIME).await;
         let dropped = self.catalog().drop(BUFFERED.0).await?;
-        let (last, definition) = (dropped.timestamp.value, dropped.definition);
+        let last = dropped.timestamp.value;
+        let definition = dropped.definition;
         // Only the generator knows this floor. It refuses one if it has already stopped.
         let observed = last + OBSERVED_JUMP * definition.increment_by();
         let floor = sequence.observe(observed).map_or(last, |()| observed);

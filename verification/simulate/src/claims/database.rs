@@ -36,7 +36,8 @@ impl Database {
 
     /// Restores the latest backup or any other, even one that an earlier restore has undone.
     pub(super) fn restore_any(&self) {
-        let (backups, rng) = (lock(&self.backups), &self.servers().rng);
+        let backups = lock(&self.backups);
+        let rng = &self.servers().rng;
         let backup = if rng.happens(400) { backups.last() } else { rng.choose(&backups) };
         self.servers().restore(backup.expect("a backup was taken"));
     }

@@ -14,11 +14,15 @@ impl Scenario {
     /// Widens, drops and revives a sequence. After each decision, the store goes back to any
     /// earlier one, and a client reserves while it is being repaired.
     pub(super) async fn lose_decisions(&self) -> Result<(), Error> {
-        let (name, mut max, mut is_dropped) = (REFUNDS.0, 1000, false);
+        let name = REFUNDS.0;
+        let mut max = 1000;
+        let mut is_dropped = false;
         let definition = Definition::builder().max_value(max).build()?;
+
         let mut backups = vec![self.store.servers().backup()];
         admin::reconcile(&self.catalog(), &mut |_| ()).await?;
         self.catalog().create(name, definition).await?;
+
         for _ in 0..4 {
             backups.push(self.store.servers().backup());
             if is_dropped {
@@ -36,15 +40,18 @@ impl Scenario {
                 self.catalog().alter(name, None, Some(max)).await?;
                 self.count("widening");
             }
+
+            // Both a client and a reconciliation then meet a store that lacks the decision.
             self.store.servers().restore(self.rng.choose(&backups).expect("there is a backup"));
-            let (mut client, catalog) = (Process::start(self, Role::Command), self.catalog());
+            let mut client = Process::start(self, Role::Command);
+            let catalog = self.catalog();
             let (call, repaired) =
-                join(client.call(REFUNDS, true), admin::reconcile(&catalog, &mut |_| ())).await;
+                join(client.reserve(REFUNDS), admin::reconcile(&catalog, &mut |_| ())).await;
             repaired?;
+
             let found = catalog.get(name).await?;
-            if (call.is_err(), found.retired, found.definition.max_value())
-                != (is_dropped, is_dropped, max)
-            {
+            let is_drop_kept = call.is_err() == is_dropped && found.retired == is_dropped;
+            if !is_drop_kept || found.definition.max_value() != max {
                 self.monitor.report(format!("a decision was lost: {call:?}, {found:?}"));
             }
         }

@@ -27,9 +27,9 @@ impl Scenario {
         let counter = self.pick(&[STRICT, (PER_KEY, Some("a"))]);
         let store = self.store.servers().backup();
         let independent = self.independent.servers().backup();
-        Process::start_on(self, Role::Command, None).call(counter, true).await?;
+        Process::start_on(self, Role::Command, None).reserve(counter).await?;
 
-        // This spans an election, its comparison and the refill.
+        // This spans an election, its comparison and the reconciliation.
         let pause = || sleep(self.rng.millis(0..=10_000));
         let lose = async {
             for _ in 0..self.rng.number(1..=2) {
@@ -44,6 +44,7 @@ impl Scenario {
                 servers.pop();
             }
         };
+
         self.degrade_networks();
         join(lose, end_servers).await;
         self.store.heal();
@@ -53,6 +54,6 @@ impl Scenario {
 
         self.store.servers().restore(&store);
         self.count("loss during an election");
-        Process::start_on(self, Role::Command, None).call(counter, true).await
+        Process::start_on(self, Role::Command, None).reserve(counter).await
     }
 }

@@ -99,7 +99,8 @@ pub fn run(seed: u64) -> Run {
 
 impl Scenario {
     fn new(losses: Losses, rng: Chance) -> Self {
-        let (store, independent) = (Database::new(&rng), Database::new(&rng));
+        let store = Database::new(&rng);
+        let independent = Database::new(&rng);
         let cluster = (losses == Losses::Crashes)
             .then(|| Cluster::start(store.network.clone(), NodeStatus::DEFAULT_SYNC_PERIOD));
         Self { rng, losses, store, independent, cluster, monitor: Monitor::default() }
@@ -121,31 +122,32 @@ impl Scenario {
 
     async fn simulate(&self) -> Result<(), Error> {
         self.set_up().await?;
+
         let roles = match self.losses {
             Losses::Crashes => [Role::Legacy, Role::Server, Role::Command],
-            _ => [(); 3].map(|()| {
-                self.pick(&[
-                    Role::Server,
-                    Role::Library,
-                    Role::Library,
-                    Role::Command,
-                    Role::Command,
-                ])
-            }),
+            _ => {
+                let choices =
+                    [Role::Server, Role::Library, Role::Library, Role::Command, Role::Command];
+                std::array::from_fn(|_| self.pick(&choices))
+            }
         };
         let mut clients = roles.map(|role| Process::start(self, role));
         for process in &mut clients {
             process.client().await?;
         }
-        let (first, mut used) = (self.rng.number(0..=1), Vec::new());
-        for round in first..first + self.rng.number(2..=3) {
+
+        let first_round = self.rng.number(0..=1);
+        let mut used = Vec::new();
+        for round in first_round..first_round + self.rng.number(2..=3) {
             // The other counters stay idle, so that only a reconciliation repairs them.
             let counter = self.pick(&COUNTERS);
             used.push(counter);
             let calls = join_all(clients.iter_mut().map(|client| client.work(counter)));
-            self.disturb(round, roles.contains(&Role::Server), join(calls, self.operate(counter)))
-                .await?;
+            let work = join(calls, self.operate(counter));
+            let has_server = roles.contains(&Role::Server);
+            self.disturb(round, has_server, work).await?;
         }
+
         // This client has no evidence of its own. Without a follower, only a new process can
         // continue after release 0.1.4 has stopped a sequence.
         let role = if self.losses == Losses::Crashes { Role::Command } else { Role::Library };
@@ -153,6 +155,12 @@ impl Scenario {
         for client in &mut clients {
             client.await_service(&used).await;
         }
+
+        self.run_final_scenarios(clients).await
+    }
+
+    /// Runs the scripted scenarios for this kind of loss, which start clients of their own.
+    async fn run_final_scenarios(&self, clients: [Process<'_>; 3]) -> Result<(), Error> {
         if self.losses == Losses::AtRest {
             self.count("keys checked for gaps");
             self.monitor.check_consecutive();
@@ -185,20 +193,24 @@ impl Scenario {
         }
         catalog.create_per_key(PER_KEY, Definition::default()).await?;
         self.store.back_up();
-        let (mut client, counter) =
-            (Process::start(self, Role::Unconfigured), self.pick(&COUNTERS));
-        client.call(counter, true).await?;
+
+        let mut client = Process::start(self, Role::Unconfigured);
+        let counter = self.pick(&COUNTERS);
+        client.reserve(counter).await?;
+
         declare(&self.catalog(), Declaration::Independent).await?;
         admin::reconcile(&self.catalog(), &mut |_| ()).await?;
         self.independent.back_up();
+
         // S34: the callers of a running client may retry, because a restarted one can serve them.
-        let running = client.call(counter, true).await;
-        let started = Process::start(self, Role::Unconfigured).call(counter, true).await;
-        if !running.is_err_and(|it| it.is_retryable())
-            || !matches!(started, Err(Error::Refused { .. }))
-        {
+        let running = client.reserve(counter).await;
+        let started = Process::start(self, Role::Unconfigured).reserve(counter).await;
+        let running_may_retry = running.is_err_and(|error| error.is_retryable());
+        let started_is_refused = matches!(started, Err(Error::Refused { .. }));
+        if !running_may_retry || !started_is_refused {
             self.monitor.report("a client without the watermark store was not refused".to_owned());
         }
+
         // Release 0.1.4 needs the sequences to have reached the disks.
         sleep(2 * NodeStatus::DEFAULT_SYNC_PERIOD).await;
         Ok(())
@@ -222,7 +234,8 @@ impl Scenario {
     async fn crash_during_claim(&self) {
         let name = &SequenceName::new(STRICT.0).expect("the name is valid");
         let value = || self.store.servers().current(name).map_or(0, |row| row.timestamp.value);
-        let (before, backup) = (value(), self.store.servers().backup());
+        let before = value();
+        let backup = self.store.servers().backup();
         let crash = async {
             while value() == before {
                 sleep(Duration::from_millis(1)).await;
@@ -235,7 +248,8 @@ impl Scenario {
             }
             self.store.servers().restore(&backup);
         };
-        drop(join(Process::start(self, Role::Library).call(STRICT, false), crash).await);
+        let must_reserve = false;
+        drop(join(Process::start(self, Role::Library).call(STRICT, must_reserve), crash).await);
     }
 
     /// Replaces the store with empty tables, and later lets the watermark store lose a drop.
@@ -257,7 +271,7 @@ impl Scenario {
         self.store.change_instance();
         admin::reconcile(&self.catalog(), &mut |_| ()).await?;
         self.independent.restore_first();
-        if Process::start(self, Role::Command).call(DROPPED, true).await.is_ok() {
+        if Process::start(self, Role::Command).reserve(DROPPED).await.is_ok() {
             self.monitor.report("a dropped sequence is in service again".to_owned());
         }
         Ok(())
@@ -271,12 +285,12 @@ impl Scenario {
             self.pick(&[Role::Library, Role::Command]),
             Some(MemoryStore::new()),
         );
-        witness.call(counter, true).await?;
+        witness.reserve(counter).await?;
         self.count("double loss");
         self.store.restore_first();
         self.independent.restore_first();
         for mut client in [witness, Process::start(self, Role::Command)] {
-            let result = client.call(counter, true).await;
+            let result = client.reserve(counter).await;
             if !matches!(result, Err(Error::Stopped(_))) {
                 self.monitor
                     .report(format!("{counter:?} did not stop after a double loss: {result:?}"));

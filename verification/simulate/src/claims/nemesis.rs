@@ -33,10 +33,12 @@ impl Scenario {
             join(calls, self.cut_power(cluster)).await;
             return Ok(());
         }
+
         let is_in_turn = self.losses == Losses::InTurn;
         let is_independent = self.losses == Losses::Independent || (is_in_turn && round % 2 == 1);
         let database = if is_independent { &self.independent } else { &self.store };
         database.back_up();
+
         if self.losses == Losses::AtRest {
             calls.await;
             if self.rng.happens(500) {
@@ -73,11 +75,11 @@ impl Scenario {
     ) -> Result<(), Error> {
         let mut process = Process::start(self, Role::Library);
         let counter = self.pick(&[STRICT, (PER_KEY, Some("a"))]);
-        process.call(counter, true).await?;
+        process.reserve(counter).await?;
         // No reconciliation may be pending for another reason.
         sleep(SETTLING_TIME).await;
         let backup = database.servers().backup();
-        process.call(counter, true).await?;
+        process.reserve(counter).await?;
         database.servers().restore(&backup);
         if is_independent {
             database.disconnect();
@@ -92,18 +94,23 @@ impl Scenario {
     /// lets the store lose the same reservation. Only a refill in between prevents a duplicate.
     pub(super) async fn lose_during_restart(&self) -> Result<(), Error> {
         let counter = self.pick(&[STRICT, (PER_KEY, Some("a"))]);
-        let call = async || Process::start_on(self, Role::Command, None).call(counter, true).await;
+        let call = async || Process::start_on(self, Role::Command, None).reserve(counter).await;
         let serve = async |delay| {
             sleep(delay).await;
             let mut server = Process::start_on(self, Role::Server, None);
             server.client().await?;
             Ok::<_, Error>(server)
         };
+
         call().await?;
         let old = serve(Duration::ZERO).await?;
         sleep(SETTLING_TIME).await;
-        let [store, independent] = [&self.store, &self.independent].map(|it| it.servers().backup());
+
+        // Both backups lack the next reservation.
+        let store = self.store.servers().backup();
+        let independent = self.independent.servers().backup();
         call().await?;
+
         let delay = || self.rng.millis(0..=4000);
         let lose = async {
             sleep(delay()).await;
@@ -116,6 +123,8 @@ impl Scenario {
         let servers = servers?;
         sleep(2 * SETTLING_TIME).await;
         drop(servers);
+
+        // This repeats an ID unless a server has repaired the watermark store by now.
         self.store.servers().restore(&store);
         self.count("loss during a restart");
         call().await
@@ -142,7 +151,10 @@ impl Scenario {
             sleep(self.rng.millis(0..=100)).await;
             database.back_up();
             sleep(self.rng.millis(0..=60)).await;
-            let event = match self.rng.number(0..=if is_independent { 5 } else { 7 }) {
+
+            // The last two faults apply only to the store.
+            let last_fault = if is_independent { 5 } else { 7 };
+            let event = match self.rng.number(0..=last_fault) {
                 0..=3 => {
                     database.restore_any();
                     if is_independent { "watermark store went back" } else { "store went back" }
@@ -161,6 +173,7 @@ impl Scenario {
                 }
             };
             self.count(event);
+
             if !is_independent && self.rng.happens(150) {
                 database.change_instance();
                 self.count("new tables");

@@ -53,28 +53,29 @@ pub(super) struct Process<'a> {
 }
 
 pub(super) fn connect(scenario: &Scenario, role: Role, host: Option<&MemoryStore>) -> StoreHandle {
-    let route = || ConnectionOptions {
+    let random_route = || ConnectionOptions {
         to_copy: scenario.pick(&[0, 0, 500, 1000, 1000]),
         hides_declaration: role == Role::Legacy,
         ..ConnectionOptions::default()
     };
-    let reach =
-        |network: &SimulatedStore, storage| watermark_location(route().connect(network), storage);
+    let location = |network: &SimulatedStore, storage| {
+        watermark_location(random_route().connect(network), storage)
+    };
+
     let mut options = WatermarkOptions::default();
     if let Some(host) = host {
-        options = options.host(reach(&SimulatedStore::new(scenario.rng.clone()), host));
+        options = options.host(location(&SimulatedStore::new(scenario.rng.clone()), host));
     }
     if role != Role::Unconfigured {
-        options = options.independent(reach(
-            &scenario.independent.network,
-            &scenario.independent.servers().memory,
-        ));
+        let database = &scenario.independent;
+        options = options.independent(location(&database.network, &database.servers().memory));
     }
+
     let store = ConnectionOptions {
         upkeep: Some(Upkeep::Coalesced),
         has_notices: true,
         cluster: scenario.cluster.clone().map(|cluster| cluster as Arc<dyn NodeView>),
-        ..route()
+        ..random_route()
     }
     .connect(&scenario.store.network);
     StoreHandle::with_clock(store, Arc::new(SimulatedClock::new())).with_watermarks(options)
@@ -120,10 +121,10 @@ impl<'a> Process<'a> {
 
     /// Reserves from each of `counters` that is in service.
     pub(super) async fn await_service(&mut self, counters: &[Counter]) {
-        let (mut end, mut may_restart) =
-            (Instant::now() + RECOVERY_TIME, self.role == Role::Legacy);
+        let mut end = Instant::now() + RECOVERY_TIME;
+        let mut may_restart = self.role == Role::Legacy;
         for counter in counters.iter().copied() {
-            while let Err(error) = self.call(counter, true).await
+            while let Err(error) = self.reserve(counter).await
                 && counter != DROPPED
             {
                 // Release 0.1.4 leaves a sequence stopped if the watermark store lacks a burned
@@ -142,6 +143,12 @@ impl<'a> Process<'a> {
                 sleep(Duration::from_secs(1)).await;
             }
         }
+    }
+
+    /// Makes a call that no buffer can serve.
+    pub(super) async fn reserve(&mut self, counter: Counter) -> Result<(), Error> {
+        let must_reserve = true;
+        self.call(counter, must_reserve).await
     }
 
     pub(super) async fn call(&mut self, counter: Counter, must_reserve: bool) -> Result<(), Error> {

@@ -55,8 +55,8 @@ pub(super) async fn drop_and_revive(scenario: Arc<Scenario>) {
     let Scenario { rng, monitor, .. } = &*scenario;
     while !monitor.is_healed() {
         sleep(rng.millis(0..=20_000)).await;
-        let (catalog, advance) =
-            (scenario.catalog(), Advance::above(1).recreate(Definition::default()));
+        let catalog = scenario.catalog();
+        let advance = Advance::above(1).recreate(Definition::default());
         let revived = timeout(rng.millis(500..=20_000), catalog.advance(REVIVED, advance));
         let used = async {
             sleep(rng.millis(500..=2_000)).await;

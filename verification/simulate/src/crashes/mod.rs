@@ -106,15 +106,16 @@ async fn simulate(deployment: Deployment, seed: u64) -> Run {
     if let Err(error) = scenario.create().await {
         monitor.report(format!("cannot create the sequences: {error}"));
     }
+
     let mut nemesis = Nemesis::new(&scenario);
     let mut jobs = JoinSet::new();
     if deployment == Deployment::Declared {
         sleep(scenario.rng.millis(0..=2_000)).await;
-        if let Err(error) =
-            declare(&scenario.catalog(), Declaration::Skip { allows_keys: false }).await
-        {
+        let declaration = Declaration::Skip { allows_keys: false };
+        if let Err(error) = declare(&scenario.catalog(), declaration).await {
             monitor.report(format!("cannot declare the protection: {error}"));
         }
+
         for name in [BUFFERED, BULK, BULK, STEADY] {
             jobs.spawn(commands::repeat(scenario.clone(), name));
         }
@@ -125,10 +126,12 @@ async fn simulate(deployment: Deployment, seed: u64) -> Run {
         // The sequences and the first record of the start times must reach the disks.
         sleep(NodeStatus::DEFAULT_SYNC_PERIOD + Duration::from_secs(2)).await;
     }
+
     nemesis.inject_faults().await;
     nemesis.await_progress().await;
-    finish(jobs, Instant::now() + 2 * server::RECOVERY_TIME, |message| monitor.report(message))
-        .await;
+    let deadline = Instant::now() + 2 * server::RECOVERY_TIME;
+    finish(jobs, deadline, |message| monitor.report(message)).await;
+
     scenario.check_rows();
     scenario.store.servers().result(seed, monitor.violations())
 }

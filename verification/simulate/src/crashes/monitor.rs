@@ -31,7 +31,8 @@ impl State {
 
 impl Monitor {
     pub(super) fn issued_range(&self, name: &'static str, range: IdRange) {
-        let (first, last) = (range.first(), range.last());
+        let first = range.first();
+        let last = range.last();
         lock(&self.0).add(name, 0, first.min(last), first.max(last));
     }
 

@@ -64,9 +64,14 @@ impl<'a> Nemesis<'a> {
             self.drop_sequence().await;
         }
         if rng.happens(500) {
-            let (rare, slow) = (10, 100);
-            let (request_lost, answer_lost, late, refused) = (rare, rare, rare, rare);
-            store.set_faults(Faults { request_lost, answer_lost, late, slow, refused });
+            let rare = 10;
+            store.set_faults(Faults {
+                request_lost: rare,
+                answer_lost: rare,
+                late: rare,
+                slow: 100,
+                refused: rare,
+            });
         }
         for _ in 0..rng.number(1..=3) {
             self.lose_power().await;
@@ -84,6 +89,7 @@ impl<'a> Nemesis<'a> {
     async fn inject_harmless_fault(&mut self) {
         let scenario = self.scenario;
         let Scenario { rng, cluster, .. } = &**scenario;
+
         match rng.number(0..=3) {
             0 => {
                 scenario.count("rolling restart");
@@ -102,9 +108,9 @@ impl<'a> Nemesis<'a> {
                 cluster.boot(node, rng.millis(5_000..=40_000)).await;
             }
             2 => {
-                let time = rng.millis(1_000..=40_000);
-                self.any_server().process.cut_off(Instant::now() + time);
-                sleep(time).await;
+                let outage = rng.millis(1_000..=40_000);
+                self.any_server().process.cut_off(Instant::now() + outage);
+                sleep(outage).await;
             }
             _ => self.any_server().restart(scenario),
         }
@@ -148,8 +154,8 @@ impl<'a> Nemesis<'a> {
     async fn await_reservation(&self) {
         let Scenario { rng, store, .. } = &**self.scenario;
         let name = SequenceName::new(STRICT).expect("the name is valid");
-        let (before, end) =
-            (store.servers().current(&name), Instant::now() + Duration::from_secs(2));
+        let before = store.servers().current(&name);
+        let end = Instant::now() + Duration::from_secs(2);
         while store.servers().current(&name) == before && Instant::now() < end {
             sleep(Duration::from_millis(5)).await;
         }
@@ -158,7 +164,8 @@ impl<'a> Nemesis<'a> {
 
     /// Lets time pass, often too little for a recovery, while servers restart or stall.
     async fn disturb_recovery(&mut self) {
-        let (scenario, rng) = (self.scenario, &self.scenario.rng);
+        let scenario = self.scenario;
+        let rng = &self.scenario.rng;
         let steps = rng.number(1..=4);
         if steps == 1 {
             scenario.count("recovery cut short");

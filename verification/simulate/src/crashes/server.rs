@@ -74,7 +74,8 @@ impl Process {
 
     /// Waits until every caller has finished.
     pub(super) async fn finish(&mut self, scenario: &Scenario) {
-        let (tasks, end) = (std::mem::take(&mut self.tasks), Instant::now() + 2 * RECOVERY_TIME);
+        let tasks = std::mem::take(&mut self.tasks);
+        let end = Instant::now() + 2 * RECOVERY_TIME;
         finish(tasks, end, |message| scenario.monitor.report(message)).await;
     }
 }
@@ -168,7 +169,8 @@ impl Caller<'_> {
 
     async fn open(&self) -> Result<Generator, Error> {
         let rng = &self.scenario.rng;
-        let (entropy, timeout) = (Arc::new(rng.clone()), rng.millis(2_000..=30_000));
+        let entropy = Arc::new(rng.clone());
+        let timeout = rng.millis(2_000..=30_000);
         if self.name == PER_KEY {
             let builder = PerKeySequence::open(self.handle, self.name);
             return builder.timeout(timeout).entropy(entropy).await.map(Generator::PerKey);

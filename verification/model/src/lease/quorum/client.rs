@@ -77,15 +77,19 @@ impl QuorumModel {
                 let Some(condition) = sent.to[store].take() else {
                     return;
                 };
+
                 let write = Write { condition, sets: Sets::All(*grant) };
-                let held = state.rows[store].is_some_and(|row| !row.free);
+                let was_held = state.rows[store].is_some_and(|row| !row.free);
                 let applied = state.execute(store, &write);
-                if applied && held {
+                if applied && was_held {
                     self.coverage.record(Event::TookOver);
                 }
+
                 sent.applied += u8::from(applied);
-                let (grant, sent) = (*grant, *sent);
+                let grant = *grant;
+                let sent = *sent;
                 state.clients[client].phase = phase;
+
                 if sent.has_quorum() {
                     state.abandon(client);
                     // L2: the TTL is measured from the first request.
@@ -100,12 +104,15 @@ impl QuorumModel {
                 if sent.to[store].take().is_none() {
                     return;
                 }
+
                 sent.applied += u8::from(state.execute(store, write));
-                let (sent, renewed) = (*sent, (*left).max(TTL - sent.waited));
+                let sent = *sent;
+                let renewed = (*left).max(TTL - sent.waited);
                 if sent.has_quorum() {
                     *left = renewed;
                 }
                 state.clients[client].phase = phase;
+
                 if sent.has_quorum() {
                     state.abandon(client);
                 } else if !sent.may_succeed() {

@@ -25,10 +25,10 @@ impl QuorumModel {
         let own = &state.clients[client];
         match own.phase {
             Phase::Idle if state.grants > 0 => {
-                let changed = |at: usize| {
-                    own.seen[at].is_none_or(|observation| observation.row != state.rows[at])
+                let has_changed = |store: usize| {
+                    own.seen[store].is_none_or(|observation| observation.row != state.rows[store])
                 };
-                if (0..STORES).any(changed) {
+                if (0..STORES).any(has_changed) {
                     actions.push(Action::Poll(client));
                 }
                 if own.available().count() > STORES / 2 {
@@ -37,16 +37,16 @@ impl QuorumModel {
             }
             Phase::Idle => {}
             Phase::Acquiring { sent, .. } => {
-                let available = (0..STORES).filter(|store| sent.to[*store].is_some());
-                actions.extend(available.map(|store| Action::Respond(client, store)));
+                let unanswered = (0..STORES).filter(|store| sent.to[*store].is_some());
+                actions.extend(unanswered.map(|store| Action::Respond(client, store)));
                 actions.push(Action::Release(client));
             }
             Phase::Holding { renewing, .. } => {
                 match renewing {
                     Some(renewing) => {
-                        let available =
+                        let unanswered =
                             (0..STORES).filter(|store| renewing.sent.to[*store].is_some());
-                        actions.extend(available.map(|store| Action::Respond(client, store)));
+                        actions.extend(unanswered.map(|store| Action::Respond(client, store)));
                     }
                     None if state.renewals > 0 => actions.push(Action::Renew(client)),
                     None => {}
@@ -155,7 +155,8 @@ impl Model for QuorumModel {
             }
             Action::Tick => (0..CLIENTS).for_each(|client| Self::tick(&mut state, client)),
             Action::Lose(store) => {
-                (state.rows[store], state.row_lost) = (None, true);
+                state.rows[store] = None;
+                state.row_lost = true;
                 state.losses -= 1;
             }
         }

@@ -11,13 +11,15 @@ impl Trace for QuorumModel {
             Phase::Acquiring { grant, .. } | Phase::Holding { grant, .. } => row_text(grant),
             Phase::Idle => String::new(),
         };
+
         match action {
             Action::Poll(client) => format!("{} reads all stores.", client_name(client)),
             Action::Acquire(client) => {
                 format!("{} sends the grant {} to all stores.", client_name(client), grant(client))
             }
             Action::Respond(client, store) => {
-                let (name, store) = (client_name(client), store + 1);
+                let name = client_name(client);
+                let store = store + 1;
                 let changed = before.rows != after.rows;
                 let applied = if changed { "applied" } else { "not applied" };
                 let holds = match (before.clients[client].phase, after.clients[client].phase) {
