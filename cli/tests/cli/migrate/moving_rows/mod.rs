@@ -135,7 +135,7 @@ impl<'d> Operator<'d> {
     }
 
     fn divide_the_ids(&mut self) {
-        let [_picture, discover, seed_and_fence] = step("3. Divide the IDs");
+        let [discover, seed_and_fence] = step("3. Divide the IDs");
         let [_, password, ..] = self.database.parts();
         self.database.env.write("source-password", &password);
 
