@@ -144,7 +144,8 @@ pub mod __private {
         pub use crate::catalog::moves::store_tag;
         pub use crate::catalog::per_key::unusable_keys;
         pub use crate::catalog::protection::{
-            can_lose_reservations, is_waiting_for_disks, read_protection, skip_obstacles,
+            can_lose_reservations, check_own_watermarks, is_waiting_for_disks, read_protection,
+            skip_obstacles,
         };
         pub use crate::catalog::read::{inspect, inspect_key, last_known};
         pub use crate::catalog::skipping::{await_skip, await_skip_of};

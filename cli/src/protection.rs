@@ -8,8 +8,7 @@ use crate::connection::Connection;
 /// Reads the protection, without writing anything.
 pub(crate) fn read(connection: &Connection) -> Result<Declaration, Error> {
     let catalog = connection.client().catalog();
-    // This fails for a store that is not initialized, which must not pass for an unprotected one.
-    connection.wait(admin::store_tag(&catalog))?;
+    connection.wait(admin::check_own_watermarks(&catalog))?;
     connection.wait(admin::read_protection(&catalog))
 }
 

@@ -4,7 +4,7 @@ use tokio::time::Instant;
 
 use super::{Catalog, inventory};
 use crate::error::Error;
-use crate::evidence::{Declaration, Durability, POLL_TIMEOUT, SkipObstacle};
+use crate::evidence::{Declaration, Durability, POLL_TIMEOUT, SkipObstacle, WatermarkKind};
 use crate::handle::StoreHandle;
 use crate::runtime::{boxed, deadline};
 use crate::store::Listed;
@@ -20,6 +20,15 @@ pub async fn read_protection(catalog: &Catalog) -> Result<Declaration, Error> {
         Ok(found) => Ok(found.current().unwrap_or_default().choice.declaration()),
         Err(error) => Err(Error::from_read_error(store.location_arc().clone(), *timeout, error)),
     }
+}
+
+/// Fails if the store is not initialized, or if its own watermarks exist but cannot be read.
+/// [`read_protection`] would take such a store to have no protection.
+#[boxed]
+pub async fn check_own_watermarks(catalog: &Catalog) -> Result<(), Error> {
+    let (_, mut failures) = catalog.store.list_watermarks(catalog.timeout).await?;
+    failures.retain(|failure| failure.origin.kind == WatermarkKind::Store);
+    catalog.store.check_watermark_failures(failures, catalog.timeout).await
 }
 
 /// Returns whether a crash can lose reservations. That is assumed if no node responds.

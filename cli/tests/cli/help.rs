@@ -93,8 +93,9 @@ fn help_is_also_a_command() {
 #[test]
 fn examples_that_need_no_cluster_work_as_printed() {
     let env = TestEnv::with_sequence(&["orders"]);
+    // `recover` precedes `create`, whose per-key sequence would need a list of its keys.
     for command in [
-        "init", "create", "alloc", "status", "advance", "list", "backup", "recover", "alter",
+        "init", "recover", "create", "alloc", "status", "advance", "list", "backup", "alter",
         "drop",
     ] {
         let help = env.ok(&[command, "--help"]);

@@ -188,6 +188,9 @@ fn overwritten_pages_are_reported_as_damage() {
     let shown = env.run(&["doctor"]);
     assert!(shown.contains("outage  damaged-file: the file is damaged: "), "{shown}");
     assert!(shown.ends_with("--- exit 1\n"), "{shown}");
+
+    assert!(shown.contains("protection unknown\n"), "{shown}");
+    env.fails(1, "is damaged", &["status"]);
 }
 
 #[test]
