@@ -217,7 +217,8 @@ impl<I: Input> Transfer<I> {
                 continue;
             }
 
-            // A failed attempt to create a sequence under a key's name leaves a creation record.
+            // A creator that lost a race with a key's first use leaves a creation record under the
+            // key's name. That key was moved with its sequence.
             let is_key = matches!(self.source.read_row(&name).await, Err(Error::IsKey { .. }));
             if !is_key {
                 return Err(blocked(&name, "it was created during the move; run the move again"));

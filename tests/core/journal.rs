@@ -3,6 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use futures::future::join_all;
 use lamport_seq::recovery::{Action, Recovery, RecoveryOptions, Transfer};
 use lamport_seq::store::{
@@ -365,4 +366,39 @@ async fn s28_a_move_that_was_canceled_at_any_time_continues_without_a_gap() {
             return assert!(limit > 20, "the move took only {limit} ms");
         }
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_creation_record_of_a_key_does_not_hide_a_sequence_created_during_a_move() {
+    let options = nowhere();
+    let source = Cluster::in_use(&options).await;
+    let target = Cluster::new("new", 2);
+    let deadline = || Instant::now() + SECOND;
+
+    // An earlier release has tried to create a sequence with this name while the key was first
+    // used. The name sorts before `users`, so the move examines it first.
+    let key: SequenceName = "tickets:acme".parse().unwrap();
+    source.catalog(&options).create_per_key("tickets", Definition::default()).await.unwrap();
+    let tickets = PerKeySequence::open(&source.handle(&options), "tickets").await.unwrap();
+    tickets.next_id("acme").await.unwrap();
+    source.rows.write_birth(&key, Uuid::from_u128(7), None, deadline()).await.unwrap();
+
+    // Pause the move after it has listed the sequences, and before it forbids new ones.
+    let mut moving = Box::pin(source.move_to(&target, &options));
+    while target.rows.read(&orders(), deadline()).await.unwrap().is_none() {
+        let result = moving.as_mut().now_or_never();
+        assert!(result.is_none(), "the move has ended early: {result:?}");
+        sleep(Duration::from_millis(1)).await;
+    }
+    source.catalog(&options).create("users", Definition::default()).await.unwrap();
+
+    let error = moving.await.unwrap_err();
+    let Error::RecoveryBlocked { sequence, reason, .. } = &error else { panic!("{error}") };
+    assert_eq!(sequence.as_str(), "users");
+    assert_contains!(reason, "created during the move");
+
+    // The key's creation record alone does not fail a move.
+    source.move_to(&target, &options).await.unwrap();
+    assert!(source.catalog(&options).get("users").await.unwrap().retired);
+    assert!(!target.catalog(&options).get("users").await.unwrap().retired);
 }
