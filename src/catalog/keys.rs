@@ -48,12 +48,12 @@ pub struct KeyScan {
     after: Option<SequenceName>,
 }
 
-/// Whether reading a key may write to the store.
+/// What a read does if it finds that a key has lost writes.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum KeyAccess {
     /// Lost writes are only reported to the caller.
     ReadOnly,
-    /// Lost writes are also published, so that other clients stop.
+    /// Lost writes are repaired if possible, and otherwise published so that other clients stop.
     ReadWrite,
 }
 

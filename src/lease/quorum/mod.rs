@@ -1,4 +1,4 @@
-//! Redlock-style leases over unrelated stores: the holder is the client with a majority.
+//! Redlock-style leases over independent stores: the holder is the client with a majority.
 //!
 //! The rest of the library sees one store, in which a write is applied once a majority has applied
 //! it. A member grants the lease only if it is free or expired there, and leftovers of a failed
