@@ -31,7 +31,7 @@ pub async fn check_own_watermarks(catalog: &Catalog) -> Result<(), Error> {
     catalog.store.check_watermark_failures(failures, catalog.timeout).await
 }
 
-/// Returns whether a crash can lose reservations. That is assumed if no node responds.
+/// Returns whether a crash can lose reservations. That is assumed if a node does not respond.
 #[boxed]
 pub async fn can_lose_reservations(catalog: &Catalog) -> bool {
     let deadline = Instant::now() + catalog.timeout;
