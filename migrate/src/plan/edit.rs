@@ -18,8 +18,13 @@ const SEEDED_COMMENT: &str = "# Written by `lseq migrate seed`: where the sequen
 type EditResult<T = ()> = Result<T, Box<dyn std::error::Error>>;
 
 impl Plan {
-    /// Appends the entries of `added` to `[sequences]`, each preceded by its remarks as comments,
-    /// its new `ignored` and `independent` names to `[scope]`, and `columns` to existing entries.
+    /// Merges a later discovery into this plan and its file. The plan changes only once the file
+    /// has been written.
+    ///
+    /// The entries of `added` are appended to `[sequences]`, each below its remarks from `review`.
+    /// Its new `ignored` and `independent` names go to `[scope]`, and each of `columns` goes to the
+    /// existing entry that it names. Comments that ask a question which is now answered are
+    /// removed.
     pub(crate) fn add(
         &mut self,
         added: &Self,
@@ -39,6 +44,7 @@ impl Plan {
             return Ok(());
         }
 
+        // `rewrite` compares the edited file with the entries that it should now have.
         let mut sequences = [&self.sequences[..], &added.sequences].concat();
         for planned in &mut sequences {
             let new_columns = columns.iter().filter(|(name, _)| *name == planned.name);
@@ -71,12 +77,14 @@ impl Plan {
 
         self.sequences = sequences;
         self.details.extend(added.details.clone());
+        // The lists of `added` began as copies of this plan's, so they include the old names.
         self.scope.ignored.clone_from(&added.scope.ignored);
         self.independent.clone_from(&added.independent);
         Ok(())
     }
 
-    /// Sets `rows = "stay"`, and leaves the entries in `opened` with only a counter fence.
+    /// Sets `rows = "stay"` in this plan and its file. The entries named in `opened` change from a
+    /// table fence to a counter fence, so that their tables can store target IDs.
     pub(crate) fn save_rows_stay(
         &mut self,
         opened: &[SequenceName],
@@ -152,6 +160,7 @@ impl Plan {
             return Err("the file was modified concurrently".into());
         }
 
+        // The file keeps its line endings and byte-order mark, which only its raw bytes show.
         let original = std::fs::read(&self.file)?;
         Ok(atomic_write::replace(&self.file, &text::saved_like(&original, &edited))?)
     }

@@ -74,6 +74,7 @@ struct Entry {
     shards: Vec<ShardPosition>,
 }
 
+/// Parses a plan of any supported version. [`Plan::parse`] checks that its entries are consistent.
 pub(super) fn parse(text: &str) -> Result<Plan, ParseError> {
     let file: File = toml::from_str(text).map_err(|error| {
         let at = error.span().map_or(0, |span| span.start);
@@ -86,6 +87,8 @@ pub(super) fn parse(text: &str) -> Result<Plan, ParseError> {
         )));
     }
 
+    // Version 1 lists its entries as `[[sequence]]` tables, each with a `name`. Version 2 has one
+    // `[sequences]` table, whose keys are the names.
     let mut entries = Vec::new();
     for mut entry in file.sequence {
         let name = entry.name.take().ok_or("a [[sequence]] has no `name`")?;
@@ -118,6 +121,7 @@ pub(super) fn parse(text: &str) -> Result<Plan, ParseError> {
     Ok(plan)
 }
 
+/// Validates one entry of the file, and splits it into its public part and its private details.
 fn parse_entry(name: String, entry: Entry) -> Result<(Planned, Details), ParseError> {
     let name = SequenceName::new(name).map_err(|error| error.to_string())?;
 
@@ -259,6 +263,7 @@ fn line(planned: &Planned, details: &Details) -> String {
         members.push(format!("increment_by = {increment}"));
     }
 
+    // A bound is written only if it differs from the one that parsing would choose without it.
     let default = Definition::builder().start_value(start).increment_by(increment).build().ok();
     if default.map(|default| default.min_value()) != Some(definition.min_value()) {
         members.push(format!("min_value = {}", definition.min_value()));

@@ -250,6 +250,8 @@ impl Plan {
             )));
         }
 
+        // A shard with `keeps_range` never moves past the target's IDs. At least one shard has to,
+        // in `extend` and `rollback`.
         let positions = &self.details(planned).shards;
         if !positions.is_empty() && positions.iter().all(|position| position.keeps_range) {
             return Err(ParseError(format!(
@@ -257,7 +259,8 @@ impl Plan {
             )));
         }
 
-        // `self.shards` omits the first shard, which is `self.source`.
+        // A plan for a single database records no positions. Otherwise, there is one for
+        // `self.source`, which is the first shard, and one for each of `self.shards`.
         let shard_count = if self.shards.is_empty() { 0 } else { self.shards.len() + 1 };
         if positions.len() != shard_count {
             return Err(ParseError(format!(

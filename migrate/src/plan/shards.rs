@@ -33,11 +33,14 @@ impl Plan {
     }
 
     /// Fails unless `source` is the database that the plan belongs to, with all of its shards.
+    ///
+    /// Also sorts the databases of `source` into the order in which the plan lists them.
     pub async fn check_source(&self, source: &mut Source) -> Result<(), Error> {
         let mut order = Vec::new();
         for database in &mut source.databases {
             let found = database.identity().await?;
             let address = &database.address;
+            // Cloned shards report the same identity, so the plan records each with its address.
             let is_found =
                 |expected: &Identity| *expected == found || *expected == found.at(address);
             match self.identities().position(is_found) {

@@ -67,7 +67,7 @@ impl Counter {
     }
 
     /// Returns whether a rollback must move it past its rows, even if the target is unused.
-    pub(crate) fn is_behind(&self) -> bool {
+    pub(crate) fn is_behind_source_ids(&self) -> bool {
         matches!(
             self.state,
             State::Behind | State::Repeating | State::Bypassed { may_be_reset: true, .. }
@@ -86,7 +86,10 @@ struct Comparison<'a> {
 }
 
 impl Comparison<'_> {
-    /// Returns the state, and any evidence that moving the counter would not move the IDs.
+    /// Classifies the counter by comparing its position with the plan and the stored IDs.
+    ///
+    /// The second value describes any evidence that moving the counter would not move the IDs. Only
+    /// the operator can advance such a generator.
     async fn state(mut self) -> Result<(State, Option<String>), Error> {
         let Self { plan, planned, survey, reading, position, .. } = self;
         if let Some(evidence) = deleted_rows(plan, planned, reading) {
@@ -97,18 +100,23 @@ impl Comparison<'_> {
         }
 
         // The catalog shows that the IDs are the counter's values.
-        let is_proven = bypass(planned, survey).is_none()
+        let ids_are_counter_values = bypass(planned, survey).is_none()
             && survey.of(planned).all(|found| found.feed == Feed::Counter);
         if let Some(evidence) = self.ids_ahead().await? {
-            return Ok(self.state_with_ids_ahead(evidence, is_proven).await);
+            return Ok(self.state_with_ids_ahead(evidence, ids_are_counter_values).await);
         }
 
         let furthest = reading.furthest(planned.direction());
-        let state = if self.explained() != position {
+        // Rows with fixed keys may still lie ahead of the counter: either the seed rows that the
+        // plan records, or others that a query finds.
+        let has_seed_rows_ahead = self.explained() != position;
+        let state = if has_seed_rows_ahead {
             State::Behind
-        } else if is_proven && self.repeats_ids().await? {
+        } else if ids_are_counter_values && self.repeats_ids().await? {
             State::Repeating
-        } else if is_proven && self.has_rows_after(position, furthest, FIXED_KEY_ROWS).await? {
+        } else if ids_are_counter_values
+            && self.has_rows_after(position, furthest, FIXED_KEY_ROWS).await?
+        {
             State::Behind
         } else {
             State::Normal

@@ -106,12 +106,15 @@ pub(crate) async fn missing_row(
     survey: &Survey,
 ) -> Result<Option<String>, Error> {
     let Some((value, labels)) = layout(source, &planned.supply, survey) else { return Ok(None) };
+    // Rows need not be named after their tables. Every table can still have one if there are as
+    // many rows as tables, or if there is a row that all tables share.
     let has_enough_rows = source.counter_rows(&value).await?.len() >= planned.supply.columns.len()
         || !source.named_values(&value, &labels, &SHARED_ROWS).await?.is_empty();
 
     let mut missing = Vec::new();
     for key in &planned.supply.columns {
-        // A table that has taken IDs has a row, whatever its name.
+        // Look for a row that is named after the table. Failing that, a table that has already
+        // taken IDs is assumed to have a row under another name.
         let has_row = !source.named_values(&value, &labels, &[&key[1]]).await?.is_empty()
             || (has_enough_rows && source.has_rows(key, [1, planned.last_of_source()], 1).await?);
         if !has_row {

@@ -125,6 +125,9 @@ fn candidates_note(keys: &[&Found], survey: &Survey) -> String {
 
 impl Decisions {
     /// Merges keys into the counters named for them, and records the other answers in `plan`.
+    ///
+    /// Answers that name a key are applied first. The general answers, given for `*`, then cover
+    /// the keys that are still undecided.
     pub(crate) fn apply(&self, plan: &mut Plan, survey: &mut Survey) -> Result<(), Error> {
         let counters = self.counters.iter().map(|(key, name)| (key, Answer::Counter(name)));
         let independent = self.independent.iter().map(|key| (key, Answer::Independent));
@@ -142,6 +145,8 @@ impl Decisions {
                 apply_to_named(key, answer, plan, survey)?;
             }
         }
+        // Schema migration tools cannot take IDs from the target, so their history tables are
+        // ignored before a general answer can apply to them.
         history::ignore(plan, survey);
 
         // A key keeps the first answer that applies to it, so the counters go first.
@@ -152,6 +157,8 @@ impl Decisions {
         }
 
         self.ignore_counters(plan, survey);
+        // Unless the operator has said what all other keys do, a named counter may also feed keys
+        // outside the scope.
         if settles_rest { Ok(()) } else { self.check_other_tables(plan, survey) }
     }
 
@@ -249,6 +256,7 @@ fn apply_to_named(
     survey: &mut Survey,
 ) -> Result<(), Error> {
     let Named { columns, counters } = find_named(key, answer, plan, survey);
+    // Ignoring a key a second time is not an error.
     let is_ignored =
         |found: &Found| plan.scope.ignores(&found.supply) && selects(key, &found.supply);
     let is_repeated = answer == Answer::Ignored && survey.found.iter().any(is_ignored);
@@ -260,6 +268,7 @@ fn apply_to_named(
         )));
     }
 
+    // Counters without a column are named only in order to ignore them.
     plan.scope.ignored.extend(counters);
     for column in &columns {
         if decide(column, answer, plan, survey)? == Outcome::NoSuchCounter {
@@ -278,27 +287,32 @@ struct Named {
 
 /// Finds the keys and counters that `key` names, among those that can still take `answer`.
 fn find_named(key: &str, answer: Answer<'_>, plan: &Plan, survey: &Survey) -> Named {
-    let is_open = |found: &Found| match answer {
+    // Anything without a plan entry can be ignored, even if the survey could not resolve it. The
+    // other answers are for keys whose generator is in doubt.
+    let can_take_answer = |found: &Found| match answer {
         Answer::Ignored => plan.entry_of(&found.supply).is_none(),
         // A default may combine a clock with a sequence.
         Answer::Clock(_) => found.fence == Fence::Table && plan.entry_of(&found.supply).is_none(),
         _ => is_undecided(plan, found) && !plan.scope.ignores(&found.supply),
     };
-    let open = survey.found.iter().filter(|found| is_open(found)).map(|found| &found.supply);
-    let mut open: Vec<_> = open.collect();
+    let candidates =
+        survey.found.iter().filter(|found| can_take_answer(found)).map(|found| &found.supply);
+    let mut candidates: Vec<_> = candidates.collect();
     if answer == Answer::Ignored {
-        open.extend(survey.unresolved.iter().map(|(supply, _)| supply));
+        candidates.extend(survey.unresolved.iter().map(|(supply, _)| supply));
     }
 
-    let columns = open.iter().flat_map(|supply| &supply.columns);
+    let columns = candidates.iter().flat_map(|supply| &supply.columns);
     let columns = columns.filter(|column| is_named(key, *column) || is_named(key, &column[..2]));
     let columns: Vec<_> = columns.cloned().collect();
 
-    let standalone = open.iter().filter(|supply| supply.columns.is_empty());
+    let standalone = candidates.iter().filter(|supply| supply.columns.is_empty());
     let counters = standalone.filter_map(|supply| supply.counter.as_ref());
     let mut counters: Vec<_> =
         counters.filter(|path| is_named(key, *path)).map(|path| dotted(path)).collect();
     if answer == Answer::Ignored {
+        // The survey does not list a table as a counter merely because it looks like one, but the
+        // operator can still ignore it.
         let tables = counter_tables::likely(survey);
         let tables = tables.filter(|path| is_named(key, &path[..2]) && !columns.contains(path));
         counters.extend(tables.map(|path| dotted(&path)));
@@ -377,7 +391,10 @@ fn assign_counter(
     Ok(Outcome::NoSuchCounter)
 }
 
-/// Adds a supply for the table that `counter` names, with or without its column, if there is one.
+/// Adds a counter table to the survey, so that `key` can then be assigned to it.
+///
+/// `counter` names either the table or its column that holds the next ID. The outcome is
+/// `NoSuchCounter` if it names neither, or only `key` itself. An ambiguous name is an error.
 fn add_counter_table(
     key: &ColumnPath,
     counter: &str,

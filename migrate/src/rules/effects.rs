@@ -43,9 +43,11 @@ pub(crate) fn dynamic_trigger<'s>(source: &Database, survey: &'s Survey) -> Opti
     survey.analysis.opaque.iter().find_map(|opaque| opaque.trigger.as_deref())
 }
 
-/// Says why advancing the entry's counter does not move the source past the target's IDs.
+/// Returns why advancing the entry's counter would not move the source past the target's IDs, or
+/// `None` if it would.
 ///
-/// This uses only the catalog. [`other_generators`] reports stored code, which is no obstacle.
+/// This uses only the catalog. Stored code that may write IDs does not block a step, and
+/// [`other_generators`] warns about it instead.
 pub(super) fn manual_generator(
     planned: &Planned,
     survey: &Survey,
@@ -70,6 +72,8 @@ pub(super) fn manual_generator(
         return Some("an expression computes its IDs".to_owned());
     }
 
+    // An entry that names no counter may still have an auto-increment column. If the survey does
+    // not list its columns, only the reading can show that.
     let is_counted = if survey.of(planned).next().is_none() {
         reading.counter.is_some()
     } else {

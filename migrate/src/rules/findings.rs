@@ -144,6 +144,7 @@ pub(crate) fn unplanned(plan: &Plan, Found { supply, fence, .. }: &Found) -> Pro
 
     match (&entries[..], &supply.counter) {
         ([], _) => Problem::new(supply, missing_entry_advice(plan, supply, fence)),
+        // One entry has some of the columns, but not the counter that feeds them now.
         ([planned], Some(counter @ [schema, name])) if planned.supply.counter != supply.counter => {
             let problem = format!(
                 "{supply} now takes its IDs from {}: set `counter = [\"{schema}\", \"{name}\"]` \
@@ -153,8 +154,11 @@ pub(crate) fn unplanned(plan: &Plan, Found { supply, fence, .. }: &Found) -> Pro
             );
             Problem::new(&planned.name, problem)
         }
+        // One entry has part of the supply, and lacks some of its columns.
         ([planned], _) => {
             let fence = if needs_review(planned) { fence } else { "" };
+            // `discover` can add a column to the entry of its counter, but does not change the
+            // fence.
             let or_run = if fence.is_empty() && supply.counter.is_some() {
                 format!(", or run {}", plan.add_columns())
             } else {
@@ -169,6 +173,7 @@ pub(crate) fn unplanned(plan: &Plan, Found { supply, fence, .. }: &Found) -> Pro
             );
             Problem::new(&some_of(new.map(|column| dotted(column))), problem)
         }
+        // The supply is spread over several entries.
         _ => {
             let problem = format!(
                 "share a counter, but are in the separate plan entries {}, which would issue the \
@@ -251,6 +256,8 @@ fn foreign_counters<'a>(
     survey: &'a Survey,
 ) -> Vec<ForeignCounter<'a>> {
     let mut counters = Vec::new();
+    // A table fence stops the IDs of any counter. An entry that is not accepted is covered by the
+    // checks that `accepted` waives.
     if planned.fence == Fence::Table || planned.accepted.is_none() {
         return counters;
     }
@@ -262,6 +269,8 @@ fn foreign_counters<'a>(
             counters.push(ForeignCounter { counter, column, is_proven: true });
         }
 
+        // If neither the catalog nor the operator says where a key's IDs come from, any counter
+        // that code links to it, or that has no column, could be its generator.
         let is_unexplained = !has_counter
             && !plan.independent.contains(&dotted(column))
             && survey
@@ -299,6 +308,7 @@ pub(crate) fn dependents<'p>(
 fn unbounded_counter(planned: &Planned, plan: &Plan, survey: &Survey) -> Option<Problem> {
     let direction = planned.direction();
     let boundary = planned.last_of_source();
+    // A counter is harmless if its own entry stops it at or before this entry's boundary.
     let is_bounded = |counter: &CounterPath| {
         plan.sequences.iter().any(|owner| {
             owner.supply.counter.as_ref() == Some(counter)

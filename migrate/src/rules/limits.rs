@@ -30,6 +30,8 @@ pub(crate) async fn pending_statements(
     Ok(batches)
 }
 
+/// Returns the statements that fence, close or extend an entry, as `limit` requires. Fails if the
+/// database cannot enforce the fence, unless the operator has accepted the entry.
 async fn fence_statements(
     source: &mut Database,
     planned: &Planned,
@@ -53,10 +55,13 @@ async fn fence_statements(
         return source.statements(supply, *fence, limit).await;
     }
 
-    // These tables generate no IDs, so they need no triggers and may hold target IDs already.
-    // Any table fence that the entry had before is removed once the counter is bounded.
+    // What remains is a counter fence in MySQL, MariaDB or SQLite, on tables that do not generate
+    // their own IDs. The counter gets `limit` first, and the tables then get a limit of their own.
     let counter = supply.without_columns();
     let mut statements = source.statements(&counter, *fence, limit).await?;
+    // The tables may hold target IDs already, so they are closed without a boundary. While the
+    // counter is open, they need no triggers: reopening them after `i64::MIN` removes any earlier
+    // table fence and advances nothing.
     let limit = match limit {
         Limit::Close(_) => Limit::Close(NO_BOUNDARY),
         Limit::Extend { boundary, .. } => Limit::Reopen { last: i64::MIN, boundary },

@@ -84,25 +84,28 @@ impl Survey {
         counters
     }
 
-    /// Returns for each supply whether the plan selects it, directly or through a counter: the
-    /// counters that feed its columns count, and so do the keys that may draw on those.
+    /// Returns whether the plan applies to each supply in `self.found`, in the same order.
+    ///
+    /// It applies to the supplies in its scope or its entries. It also applies to the counters that
+    /// feed those, and to other keys that may use the same counters, unless the operator has
+    /// ignored them.
     pub(super) fn selected(&self, plan: &Plan) -> Vec<bool> {
         let scope = &plan.scope;
         let is_covered = |supply: &Supply| scope.covers(supply) || plan.entry_of(supply).is_some();
 
         let supplies = self.found.iter().map(|found| &found.supply);
         let supplies = supplies.chain(self.unresolved.iter().map(|(supply, _)| supply));
-        let mut feeding = BTreeSet::new();
+        let mut covered_counters = BTreeSet::new();
         for Supply { counter, columns } in supplies.filter(|supply| is_covered(supply)) {
-            feeding.extend(counter);
-            feeding.extend(columns.iter().flat_map(|column| self.proven_counters(column)));
+            covered_counters.extend(counter);
+            covered_counters.extend(columns.iter().flat_map(|column| self.proven_counters(column)));
         }
 
         let is_linked = |found: &Found| match (&found.supply.counter, found.supply.columns.first())
         {
-            (Some(counter), _) => feeding.contains(counter),
+            (Some(counter), _) => covered_counters.contains(counter),
             (None, Some(key)) if found.lacks_counter() => {
-                !self.possible_counters(key).is_disjoint(&feeding)
+                !self.possible_counters(key).is_disjoint(&covered_counters)
             }
             (None, _) => false,
         };

@@ -34,13 +34,15 @@ pub(crate) async fn positions(
     sharding: Sharding,
 ) -> Result<Vec<ShardPosition>, EntryError> {
     let direction = first.direction();
-    // Only the operator moves a generator that has no counter.
+    // `counters` is `None` unless every shard has a counter that a step can move. Only the operator
+    // moves other generators, so there is nothing to check for them.
     let counters: Option<Vec<i64>> = parts.iter().map(|part| part.reading.counter).collect();
     let counters = counters.filter(|_| parts[0].source.has_counters());
 
     let mut furthest_counter = None;
     match (sharding, &counters) {
         (_, None) => {}
+        // The offset of an auto-increment column is a session setting, so only its rows show it.
         (Sharding::Interleaved, Some(_)) if first.supply.counter.is_none() => {
             let tables = parts.iter_mut().map(|part| (&mut *part.source, &part.supply)).collect();
             if let Some(evidence) = against_interleaving(tables, [i64::MIN, i64::MAX]).await? {
@@ -54,6 +56,8 @@ pub(crate) async fn positions(
         }
     }
 
+    // With separate ranges, only the furthest shard ever moves past the target's IDs. The others
+    // keep their ranges.
     let position = |Part { reading, .. }: &Part<'_>| ShardPosition {
         furthest: reading.furthest(direction),
         keeps_range: furthest_counter.is_some() && reading.counter != furthest_counter,

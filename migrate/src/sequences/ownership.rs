@@ -46,6 +46,8 @@ impl Sequences {
     }
 
     /// Compares the stored sequences with the identities that the plan recorded when seeding them.
+    ///
+    /// Fails if this is another store, or if a sequence was recreated and `adopt` is not set.
     fn check_identities(&self, plan: &Plan, lookups: &[Lookup], adopt: bool) -> Result<(), Error> {
         let Some(seeded) = &plan.seeded else { return Ok(()) };
 
@@ -149,10 +151,12 @@ impl Sequences {
         plan: &mut Plan,
         results: &[SeedResult<'_>],
     ) -> Result<Vec<Problem>, Error> {
-        // Sequences that this run created need no second lookup.
-        let found: Vec<_> =
+        // The identity of a sequence that this run created is already known. The others are read
+        // again, and the loop below consumes those lookups in the same order.
+        let preexisting: Vec<_> =
             results.iter().filter(|result| result.placement.created.is_none()).collect();
-        let mut lookups = self.lookup(found.iter().map(|result| result.planned)).await.into_iter();
+        let mut lookups =
+            self.lookup(preexisting.iter().map(|result| result.planned)).await.into_iter();
 
         let mut records = BTreeMap::new();
         let mut problems = Vec::new();
@@ -188,6 +192,9 @@ impl Sequences {
 }
 
 /// Checks that the plan can safely create or take over the sequence.
+///
+/// `furthest` is the source's high-water mark, and `adopt` is whether the operator passed
+/// `--adopt`.
 pub(crate) async fn check_ownership(
     plan: &Plan,
     planned: &Planned,
@@ -199,14 +206,15 @@ pub(crate) async fn check_ownership(
     plan.check_name(planned)?;
 
     match lookup {
-        // The rollback may be incomplete. A complete one moves the source past this plan's
-        // boundary.
+        // A rollback drops the sequence before it moves the source, so it may be unfinished. Either
+        // way, this plan cannot be used again: the source resumes beyond its boundary.
         Some(Ok(stored)) if is_rolled_back(plan, planned, stored) => Err(EntryError(format!(
             "the sequence was dropped by a rollback: finish {}, then discover again",
             Suggestion::RollBack(&plan.file)
         ))),
         Some(Ok(stored)) if is_owned(plan, planned, stored) => Ok(()),
-        // `lookup_plan` has required `--adopt`.
+        // The sequence has a new identity, as it does after a recovery. `lookup_plan` has already
+        // refused this case unless the operator passed `--adopt`.
         Some(Ok(stored))
             if plan.is_replaced(planned, &stored.identity) && plan.has_seeded_start(planned) =>
         {
@@ -242,12 +250,14 @@ async fn check_takeover(
     adopt: bool,
     source: &mut Database,
 ) -> Result<(), EntryError> {
+    // An earlier fence can be as far out as the sequence's current value. The statements that would
+    // remove it are not run: they show that it exists, and go into the advice.
     let boundary =
         planned.direction().furthest(planned.last_of_source(), stored.info.timestamp.value);
     let removal = removal(planned, boundary, source).await;
-    let is_limited = !removal.is_empty();
+    let has_existing_fence = !removal.is_empty();
 
-    if is_limited && let Some(start) = plan.start_of(planned, &stored.identity) {
+    if has_existing_fence && let Some(start) = plan.start_of(planned, &stored.identity) {
         return Err(EntryError(format!(
             "the sequence was seeded and fenced to start at {start}, and the plan was \
              edited since: revert the edit"
@@ -255,7 +265,8 @@ async fn check_takeover(
     }
 
     check_adoptable(plan, planned, stored, furthest, adopt)?;
-    if is_limited && !is_fenced_at_boundary(planned, source).await {
+    // A fence exactly at this boundary is expected when the operator has rewritten a lost plan.
+    if has_existing_fence && !is_fenced_at_boundary(planned, source).await {
         return Err(EntryError(format!(
             "the source is fenced by an earlier plan: roll that plan back first. {}",
             existing_fence_hint(&removal)
@@ -316,10 +327,12 @@ async fn check_recovered(
 
     let Planned { supply, fence, .. } = planned;
     let boundary = planned.last_of_source();
-    let nearer = boundary.saturating_sub(planned.direction().unit());
-    // A plan with an earlier boundary has issued IDs that this one would leave to the source.
+    let before_boundary = boundary.saturating_sub(planned.direction().unit());
+    // If the sequence starts earlier than planned and the source is also fenced earlier, both
+    // belong to another plan. Its target issues IDs that this plan would leave to the source. A
+    // closed source is exempt, because `cutover` also stops it before the boundary.
     if starts_before(&stored.info.definition, planned)
-        && is_fenced(source, planned, nearer).await
+        && is_fenced(source, planned, before_boundary).await
         && !source.holds(supply, *fence, Limit::Close(boundary)).await
     {
         return Err("the source is fenced by another plan: continue with that plan".into());
@@ -370,7 +383,8 @@ fn check_adoptable(
         )));
     }
 
-    // The default start indicates a sequence that was created manually, not by a plan.
+    // No other plan uses a dropped sequence. One with the default start, 1 or -1, is taken to have
+    // been created manually.
     let is_free = is_dropped || first.unsigned_abs() == 1;
     if is_free || adopt || plan.seed_record(planned).is_some() {
         return Ok(());
@@ -410,8 +424,10 @@ async fn is_fenced_at_boundary(planned: &Planned, source: &mut Database) -> bool
     is_fenced(source, planned, boundary).await && !is_fenced(source, planned, nearer).await
 }
 
-/// Builds the seed record, unless another client may have allocated IDs before the boundary since
-/// the first lookup.
+/// Builds the seed record of a sequence. `before` is the lookup from before seeding, and `now` is
+/// the one from after it.
+///
+/// Fails if another client may have allocated IDs on the source's side of the boundary in between.
 fn confirm_record(
     plan: &Plan,
     planned: &Planned,
@@ -420,11 +436,12 @@ fn confirm_record(
     now: StoredSequence,
 ) -> Result<SeedRecord, EntryError> {
     let is_owned = plan.check_seed_record(planned, Some(&now.identity)).is_ok();
-    let found_value = match placed {
+    let value_when_seeded = match placed {
         Placed::Advanced { before, .. } => before,
         Placed::Created | Placed::Unchanged => now.info.timestamp.value,
     };
-    let is_untouched = before.is_some_and(|stored| stored.info.timestamp.value == found_value);
+    let is_untouched =
+        before.is_some_and(|stored| stored.info.timestamp.value == value_when_seeded);
 
     // Clients may keep using a recovered sequence while it is adopted.
     let is_adopted = plan.has_seeded_start(planned)
@@ -432,8 +449,10 @@ fn confirm_record(
             stored.identity == now.identity && stored.may_be_recovered(planned)
         });
 
+    // Only a sequence that starts on the source's side can have issued the source's IDs. It is safe
+    // if it belongs to this plan, or if nobody has moved it since it was checked.
     let is_safe =
-        is_owned || is_adopted || is_untouched || plan.is_pending_at(planned, found_value);
+        is_owned || is_adopted || is_untouched || plan.is_pending_at(planned, value_when_seeded);
     if starts_before(&now.info.definition, planned) && !is_safe {
         return Err(EntryError(format!(
             "another client created or used the sequence during seeding: inspect it with {} before \
@@ -442,6 +461,7 @@ fn confirm_record(
         )));
     }
 
+    // Seeding again must not forget the ranges that `extend` has given the source.
     let ranges = if plan.has_seeded_start(planned) { plan.ranges(planned) } else { &[] };
     Ok(SeedRecord { ranges: ranges.to_vec(), ..SeedRecord::new(planned, now.identity) })
 }

@@ -94,7 +94,8 @@ async fn place(
 ) -> Result<Placement, Error> {
     let name = &planned.name;
 
-    // Skip the lookup to save one round trip per sequence.
+    // A sequence that was absent is created without another lookup, which saves a round trip. If it
+    // exists by now, or has a creation record but no row, the code below handles it.
     if before == PriorState::Absent && mode.execute {
         match create(catalog, planned).await {
             Ok(Some(created)) => return Ok(Placement::of_new(created)),
@@ -104,7 +105,9 @@ async fn place(
     }
 
     let found = match catalog.get(name).await {
+        // The row is missing, and the operator allows `advance_to_start` to restore it.
         Err(error) if is_missing(&error) && mode.recreate => None,
+        // A dry run reports the creation without making it.
         Err(Error::NotFound { .. }) if !mode.execute => {
             return Ok(Placement { placed: Placed::Created, created: None });
         }
@@ -136,7 +139,8 @@ async fn advance_to_start(
 ) -> Result<Placed, Error> {
     let Planned { name, definition, .. } = planned;
 
-    // S12: the reviewed plan confirms the jump, and its starts were checked against the columns.
+    // The usual limit on a jump guards against mistyped values (S12). It is lifted here, because
+    // the operator has reviewed the plan, and its starts were checked against the columns.
     let mut advance = Advance::above(planned.last_of_source()).max_jump(u64::MAX);
     if !mode.execute {
         advance = advance.dry_run();

@@ -100,6 +100,8 @@ pub async fn verify_targets(
 }
 
 impl Sequences {
+    /// Scans one target column. Fails if it has an ID that its sequence has not reserved, or if its
+    /// type cannot hold the next ID. Adds a warning if the type is too narrow only for later IDs.
     async fn check_target(
         &self,
         target: &Target,
@@ -140,6 +142,8 @@ impl Sequences {
         Ok(Targeted { sequence: name.clone(), value, furthest })
     }
 
+    /// Reads a whole target column, without a rate limit, and reports the progress. Fails if the
+    /// scan had to ignore a value, because that cannot be compared with the sequence.
     async fn scan(
         &self,
         session: &Arc<Session>,

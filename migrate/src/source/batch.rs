@@ -70,13 +70,16 @@ impl Database {
         Ok(())
     }
 
+    /// Runs or rehearses one batch, and tries again while its lock is busy, for up to `timeout`.
     async fn retry(
         &mut self,
         batch: &Batch,
         timeout: Duration,
         mode: RunMode,
     ) -> Result<(), Error> {
-        // Nothing queues behind a SQLite connection that waits for a lock.
+        // On a server, the application's queries queue behind a waiting lock request, so each
+        // attempt waits only briefly. Nothing queues in SQLite, so one attempt can use the whole
+        // timeout.
         let is_server = matches!(self.driver, Driver::Postgres(_) | Driver::MySql(_));
         let first = if is_server { FIRST_WAIT } else { timeout };
         let mut wait = first.min(timeout);
@@ -101,6 +104,7 @@ impl Database {
                     dotted(&batch.object)
                 )));
             };
+            // The pause lets the queries that queued behind this attempt run.
             sleep(remaining.min(wait * 2)).await;
             wait = (wait * 2).min(LONGEST_WAIT.max(timeout / 100)).min(timeout);
         }

@@ -59,6 +59,11 @@ impl Database {
         self.select(&value, &format!("{table} WHERE {value} IS NOT NULL")).await
     }
 
+    /// Reads a counter table, whose values are in `column`, and the ID columns `keys` that it
+    /// feeds.
+    ///
+    /// The highest row counts as the counter's position. The reading also has sums over all rows
+    /// and all keys, because the maxima do not change when a lower one issues IDs.
     pub(super) async fn read_counter_table(
         &mut self,
         column: &ColumnPath,
@@ -96,11 +101,14 @@ impl Database {
     ) -> Result<Vec<Batch>, Error> {
         let values = self.counter_rows(&column).await?;
 
-        // The pool before a value must not reach into a gap either. Rows that an earlier extension
-        // left closer to one must be able to go on.
+        // A gap holds target IDs. An ORM issues the pool of IDs before the value that it reads, so
+        // the fence must also reject values less than one pool after a gap. If a row is already
+        // there, the widened gap ends just before it, unless this extension is about to move the
+        // row.
         let widen = |&[low, high]: &Gap| {
-            let stays = |value: &i64| *value > high && !matches!(limit, Limit::Extend { .. });
-            let values = values.iter().copied().filter(stays);
+            let stays_after_gap =
+                |value: &i64| *value > high && !matches!(limit, Limit::Extend { .. });
+            let values = values.iter().copied().filter(stays_after_gap);
             [low, values.fold(high.saturating_add(pool.into()), i64::min) - 1]
         };
         let gaps: Vec<_> = self.gaps.get(&column).into_iter().flatten().map(widen).collect();
@@ -125,7 +133,9 @@ impl Database {
             if let (Driver::MySql(mysql), Limit::Reopen { .. }) = (&mut self.driver, limit)
                 && unlock.is_some()
             {
-                // Each statement commits alone, and a killed step must leave a fence.
+                // MySQL commits each statement separately, so a step killed between dropping the
+                // fence and updating the rows would leave the table unguarded. A temporary fence
+                // covers that time. It is created right after the first statement, `LOCK TABLES`.
                 let [create, drop] = mysql.temporary_fence(&column, boundary, resume).await?;
                 statements.insert(1, create);
                 statements.push(drop);

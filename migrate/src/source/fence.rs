@@ -191,7 +191,8 @@ impl Table {
         Reading::new(counter, self.largest)
     }
 
-    /// Returns the statements that enforce `limit`.
+    /// Returns the statements that enforce `limit` on this table, or none if it is already
+    /// enforced. `table` becomes part of the names of new triggers.
     pub(super) fn statements(
         &self,
         table: &str,
@@ -215,8 +216,12 @@ impl Table {
             }
         };
 
+        // A table that is closed exactly at its boundary would look like one that has only used up
+        // its headroom, so the name of its trigger gets a marker.
         let is_closing_at_boundary = fence == Fence::Table && limit == Limit::Close(last);
         let marker = if is_closing_at_boundary { CLOSED_MARKER } else { "" };
+        // An installed trigger suffices if it is intact and at least as strict as the new one. An
+        // extension loosens the fence, so it always replaces the trigger.
         let holds = |trigger: &FenceTrigger| {
             trigger.rejects == rejects
                 && (trigger.last <= last || trigger.last == NO_BOUNDARY)
@@ -248,6 +253,8 @@ impl Table {
     /// Returns the statements that check the table against `limit` under its lock, and then replace
     /// its fence with `new`.
     fn install(&self, new: &FenceTrigger, limit: Limit, dialect: &dyn Dialect) -> Vec<String> {
+        // A table that is already closed may hold target IDs beyond its boundary. The check ignores
+        // those, provided that the table stays closed.
         let closed_boundary = match new.rejects {
             Rejects::BeyondBoundary => None,
             Rejects::MissingId => self.triggers.closed_boundary(),
@@ -270,8 +277,9 @@ impl Table {
         let old = helpers.chain(dialect.drop_strays()).chain(main);
         statements.extend(dialect.replace(dialect.create(new), old.collect()));
 
-        // The counter moves last, because the new fence accepts both ranges. Rejected rows may have
-        // taken it beyond the new one, so it is set either way.
+        // An extension moves the counter last, because the new fence accepts both the old range and
+        // the new one. Rows that the old fence rejected have also advanced the counter, possibly
+        // beyond the new range, so it is set even if it is not behind.
         if let (Limit::Extend { last, .. }, Some(counter)) = (limit, self.counter)
             && (counter < last || self.triggers.last().is_some_and(|fence| fence <= last))
         {

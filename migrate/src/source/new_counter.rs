@@ -14,6 +14,8 @@ impl Database {
         last: i64,
     ) -> Result<Option<Vec<String>>, Error> {
         let path = &supply.columns[0];
+        // An existing counter only has to advance. In SQLite, our Django integration may also have
+        // disabled it with triggers, which must be dropped.
         if supply.counter.is_some() || key.is_auto_increment() {
             let limit = Limit::Reopen { last, boundary: last };
             let advance = flatten(self.statements(supply, Fence::Counter, limit).await?);

@@ -104,6 +104,8 @@ impl Database {
         id: i64,
     ) -> Result<Option<String>, Error> {
         let table = dotted(&column[..2]);
+        // Nothing is inserted. Each condition is tested on a subquery that is named like the table,
+        // and has `id` as its only value.
         let row =
             format!("(SELECT {id} AS {}) AS {}", self.name(&column[2..]), self.name(&column[1..2]));
 

@@ -41,8 +41,9 @@ impl Seal {
 }
 
 impl Database {
-    /// Returns the statements that are missing from the seal of a closed supply, or `None` if it
-    /// needs no seal.
+    /// Returns the statements that seal a closed supply, so that it stays closed even if its
+    /// counter is reset. The list is empty if the seal is complete, and `None` if the supply needs
+    /// no seal.
     #[boxed]
     pub(crate) async fn seal(
         &mut self,
@@ -56,6 +57,8 @@ impl Database {
         if let Some((column, _)) = self.counter_table(supply) {
             seals.push((column, Seal::Updates));
         } else if let Some(counter) = &supply.counter {
+            // A restarted sequence always issues its start value. It is therefore narrowed to
+            // `ids`, which its tables then reject.
             let (statements, ids) = match &mut self.driver {
                 Driver::Postgres(postgres) => postgres.seal_sequence(counter, boundary).await?,
                 Driver::MySql(mariadb) => mariadb.seal_sequence(counter, boundary).await?,
@@ -68,7 +71,8 @@ impl Database {
             }
         }
 
-        // A closed counter fence rejects rows without an ID already.
+        // After a reset, an auto-increment column would generate IDs low enough to pass a table
+        // fence. A closed counter fence needs no seal here, because it rejects rows without an ID.
         for column in supply.columns.iter().filter(|_| fence == Fence::Table) {
             if self.has_counters() && self.generates_ids(&Supply::of(column.clone())) {
                 seals.push((column.clone(), Seal::MissingId));
@@ -78,7 +82,8 @@ impl Database {
         for (column, seal) in seals {
             let mut statements =
                 dispatch!(self, database => database.seal(&column, seal, boundary).await)?;
-            // Unlike a trigger, a constraint would also reject every update of a stored row.
+            // PostgreSQL seals a column with a constraint, which would also reject every update of
+            // a row that already has one of these IDs. Such a column is left unsealed.
             if let Seal::Ids(ids) = seal
                 && self.is_postgres()
                 && !statements.is_empty()

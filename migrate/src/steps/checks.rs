@@ -104,6 +104,8 @@ pub(super) async fn check_sharding(
 ) -> Result<(), EntryError> {
     let Shard { plan, survey, source, .. } = &shards[0];
     let planned = &plan.sequences[entry];
+    // The rows are evidence only for auto-increment columns in a live database, and only if the
+    // operator has not moved them between shards.
     if plan.sharding != Some(Sharding::Interleaved)
         || planned.accepted.as_ref().is_some_and(|reason| reason.contains(MOVED_ROWS))
         || !source.has_counters()
@@ -112,6 +114,8 @@ pub(super) async fn check_sharding(
         return Ok(());
     }
 
+    // After `extend`, only the rows of the current range are compared. Before it, all rows up to
+    // the boundary are.
     let last = planned.last_of_source();
     let range = plan.ranges(planned).iter().copied().find(|range| range[1] == last);
     let tables = shards.iter_mut().map(|shard| shard.entry(entry));
@@ -194,6 +198,8 @@ fn target(
         )));
     }
     if info.retired {
+        // Lost reservations are reported first, because they need a recovery before the rollback
+        // that is suggested below.
         check_ranges(plan, planned, value)?;
         return Err(EntryError(format!(
             "it was dropped: if the source is to issue its IDs again, run {} with `--only {}`. Then \
@@ -216,11 +222,12 @@ fn target(
 
     check_ranges(plan, planned, value)?;
     let start = planned.definition.start_value();
-    let is_behind = planned.direction().is_beyond(planned.last_of_source(), value);
+    let is_before_start = planned.direction().is_beyond(planned.last_of_source(), value);
     match plan.check_seed_record(planned, Some(&identity)) {
-        // A plan edited after seeding is the more useful explanation of a low value.
+        // If the entry was seeded and then edited, the edit is reported, since it also explains a
+        // sequence that is before its start.
         Err(problem) if plan.seed_record(planned).is_some() => Err(problem),
-        _ if is_behind => Err(EntryError(format!(
+        _ if is_before_start => Err(EntryError(format!(
             "the sequence is at {value} but must start at {start}: run {}",
             Suggestion::Seed(&plan.file)
         ))),

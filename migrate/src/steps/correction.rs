@@ -20,8 +20,10 @@ const AHEAD_OF_COUNTER: &str = "it has rows ahead of its counter. If they were o
 const ACCEPTED: &str = "its `accepted` would waive the checks that a counter fence needs. If that \
     reason holds without a table fence, remove `fence = \"table\"` from the entry";
 
-/// Changes the plan and its file to `rows`. Returns a problem for each table that will still reject
-/// target IDs.
+/// Corrects a seeded plan and its file from `rows = "move"` to `"stay"`, and refuses any other
+/// change of `rows`. Table fences become counter fences wherever that is safe.
+///
+/// Returns a problem for each table that will still reject target IDs.
 #[boxed]
 pub(super) async fn correct_rows(
     plan: &mut Plan,
@@ -37,6 +39,7 @@ pub(super) async fn correct_rows(
 
     for (entry, planned) in plan.sequences.iter().enumerate() {
         let name = &planned.name;
+        // A column can reject explicit IDs whatever its fence, as `GENERATED ALWAYS` does.
         let rejections = shards[0].survey.of(planned).flat_map(|found| &found.rejections);
         problems.extend(rejections.map(|rejection| format!("{name}: {rejection}")));
 
@@ -94,8 +97,8 @@ async fn reason_for_table_fence(
             return Ok(Some(ACCEPTED));
         }
 
-        // Such rows suggest another generator, or hi/lo. However, a shard with its own range may
-        // have received them from a later shard.
+        // Rows ahead of the counter, other than the known seed rows, suggest another generator or
+        // hi/lo. However, a shard with its own range may have received them from a later shard.
         let last_seed_row = shard.plan.details(planned).last_seed_row;
         let is_ahead = reading.is_ahead(planned.direction()) && reading.stored > last_seed_row;
         if is_ahead && !shard.has_own_range(entry) {

@@ -102,14 +102,16 @@ pub async fn cutover_with(
     let mut blockers: Vec<_> = shards.iter().flat_map(Shard::coverage_problems).collect();
     blockers.extend(sequences.orphaned(plan).await);
 
-    // Such a trigger may insert into any table, so the operator must choose what to close.
+    // A trigger that runs dynamic SQL may insert into any table, and would fail if that table were
+    // closed. Unless the operator has chosen what to close, every entry then stays fenced.
     let dynamic = shards.iter().find_map(|shard| dynamic_trigger(shard.source, &shard.survey));
     let dynamic = dynamic.filter(|_| only.is_empty() && !only_idle).map(str::to_owned);
 
-    // Check every entry before closing any.
+    // Every entry is checked before any is closed. One blocker cancels the whole step, whereas a
+    // problem in the report affects only its own entry.
     let mut report = Report::new();
     let mut ready = Vec::new();
-    let mut undecided = 0;
+    let mut left_open_count = 0;
     let checked = check_entries(&mut shards, plan, &sequences, *over).await?;
     for (entry, status) in checked.into_iter().enumerate() {
         if !chosen.contains(&entry) {
@@ -117,10 +119,12 @@ pub async fn cutover_with(
         }
 
         let planned = &plan.sequences[entry];
+        // An entry that a trigger inserts into is left fenced instead of closed, so it need not be
+        // idle.
         let filling = filling_trigger_in_any(&shards, entry);
-        let may_move = *in_use || filling.is_some();
+        let may_be_active = *in_use || filling.is_some();
         if filling.is_none() && dynamic.is_some() {
-            undecided += 1;
+            left_open_count += 1;
         }
         let filled_by = filling.or_else(|| dynamic.clone());
 
@@ -131,7 +135,7 @@ pub async fn cutover_with(
                 continue;
             }
         };
-        if !may_move && let Err(problem) = check_idle(&shards, &measured) {
+        if !may_be_active && let Err(problem) = check_idle(&shards, &measured) {
             let problems = if only_idle { &mut report.problems } else { &mut blockers };
             problems.push(Problem::new(&planned.name, problem));
             continue;
@@ -149,10 +153,10 @@ pub async fn cutover_with(
         let closed = close(&mut shards, entry, closed, change).await;
         report.add(&plan.sequences[entry].name, closed);
     }
-    if undecided > 0
+    if left_open_count > 0
         && let Some(trigger) = dynamic
     {
-        report.problems.push(left_open(plan, &trigger, undecided));
+        report.problems.push(left_open(plan, &trigger, left_open_count));
     }
     Ok(Ok(report))
 }

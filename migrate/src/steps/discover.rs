@@ -145,6 +145,8 @@ pub async fn extend_with(
         return add_entries(plan, source, options, decisions).await;
     };
 
+    // The operator has changed `rows`. That correction is saved first, so any later error must say
+    // that the plan has changed.
     let mut problems = correct_rows(plan, source, rows).await?;
     let interrupted = |error: Error| error.after("the plan now says that the rows stay");
     let mut added = add_entries(plan, source, options, decisions).await.map_err(interrupted)?;

@@ -48,7 +48,8 @@ impl<'a> Draft<'a> {
         options: &'a Discover,
         decisions: &'a Decisions,
     ) -> Result<Self, Error> {
-        if existing.shards.is_empty() == existing.sharding.is_some() {
+        let has_shards = !existing.shards.is_empty();
+        if has_shards != existing.sharding.is_some() {
             return Err(Error::invalid("--shards and a repeated --source need each other").with_hint(
                 "nothing was written: pass --source for each shard, with `--shards interleaved` if \
                  each has its own offset, or `--shards ranges` if each has its own range of IDs",
@@ -56,11 +57,14 @@ impl<'a> Draft<'a> {
         }
 
         let mut shards = Shard::unscoped(existing, source).await?;
+        // The draft starts as a copy of the existing plan, and uses the schema of the first shard.
         let mut plan = Plan { shards: existing.shards.clone(), ..existing.of_shard(0) };
         let Shard { survey, source, .. } = &mut shards[0];
         decisions.apply(&mut plan, survey)?;
         survey.keep(&plan);
 
+        // The answers and the scope needed the existing entries. From here on, only what is new is
+        // kept.
         plan.sequences.clear();
         survey.found.retain(|found| existing.entry_of(&found.supply).is_none());
         survey.unresolved.retain(|(supply, _)| existing.entry_of(supply).is_none());
@@ -76,8 +80,10 @@ impl<'a> Draft<'a> {
         Ok(Self { existing, options, decisions, plan, review, shards, found, columns })
     }
 
-    /// Measures the supplies and proposes their entries.
+    /// Measures the supplies and proposes their entries. Returns those with their review notes, and
+    /// the columns to add to existing entries.
     pub(super) async fn finish(mut self) -> Result<(Discovery, Columns), Error> {
+        // The ID rate is needed only to choose a default headroom.
         let over =
             if self.options.head_room.is_some() { Duration::ZERO } else { self.options.measure };
         let mut found = std::mem::take(&mut self.found);
@@ -87,7 +93,8 @@ impl<'a> Draft<'a> {
         let parts: Vec<_> = found.iter().map(|found| named_part(source, survey, found)).collect();
         let names = names(&parts, &self.existing.sequences);
         let others = other_counters(&found, &measured, survey);
-        let tables = generators::unexplained_tables(&self.plan, &found, source, survey).await;
+        let possible_counter_tables =
+            generators::unexplained_tables(&self.plan, &found, source, survey).await;
 
         let mut proposals = Vec::new();
         let inputs = measured.into_iter().zip(others).zip(names);
@@ -95,9 +102,15 @@ impl<'a> Draft<'a> {
             proposals.push(self.propose(name, found, measured, others).await);
         }
 
-        // A counter table that is ahead of one key may feed the others too.
+        // A table that looks like a counter and is ahead of a supposedly independent key may be its
+        // generator. It may feed the other independent keys too, so `add_entry` leaves them all
+        // out.
         let table_problem = found.iter().zip(&proposals).find_map(|(found, proposal)| {
-            generators::table_ahead(&tables, found, &proposal.as_ref().ok()?.planned)
+            generators::table_ahead(
+                &possible_counter_tables,
+                found,
+                &proposal.as_ref().ok()?.planned,
+            )
         });
         let has_table_ahead = table_problem.is_some();
         self.review.missing.extend(table_problem);
@@ -192,6 +205,8 @@ impl<'a> Draft<'a> {
             let mut supplies = Vec::new();
             for found in found {
                 let supply = plan.supply_in(index, &found.supply);
+                // A new counter table is in no plan yet, so the connection must be told which
+                // column to read.
                 let column = found.counter_column.clone();
                 let table = column.map(|column| CounterTable { column, ..CounterTable::default() });
                 shard.source.counter_tables.extend(supply.counter.clone().zip(table));
@@ -201,6 +216,7 @@ impl<'a> Draft<'a> {
         });
         let by_shard = try_join_all(shards.collect::<Vec<_>>()).await?;
 
+        // The results are grouped by shard, and the caller needs them grouped by supply.
         let of_supply = |supply: usize| {
             let each = self.shards.iter().zip(&by_shard).map(|(shard, measured)| {
                 measured[supply].as_ref().copied().map_err(|error| unreadable(shard, error))
@@ -212,6 +228,9 @@ impl<'a> Draft<'a> {
 
     /// Proposes the entry of a supply from its measurements in `all` shards. `others` is the
     /// high-water mark of any other counters that feed its columns.
+    ///
+    /// Also relaxes `found.fence` if a counter fence suffices, and adds to the review what the
+    /// operator must resolve.
     async fn propose(
         &mut self,
         name: SequenceName,
@@ -229,14 +248,17 @@ impl<'a> Draft<'a> {
             let keeps_range = shards.get(index).is_some_and(|shard| shard.keeps_range);
             reading.is_ahead(direction) && reading.stored > last_seed_row && !keeps_range
         });
-        let keeps_fence = needs_table_fence(&self.plan, found)
+        let keeps_table_fence = needs_table_fence(&self.plan, found)
             || found.lacks_counter()
             || found.clock.is_some()
             || is_ahead;
-        if self.plan.rows == Some(Rows::Stay) && !keeps_fence {
+        // If the rows stay in the source, its tables must store target IDs, which a table fence
+        // rejects.
+        if self.plan.rows == Some(Rows::Stay) && !keeps_table_fence {
             found.fence = Fence::Counter;
         }
 
+        // The target must start beyond the furthest shard, with enough headroom for the fastest.
         let further = |a: Measured, b: &Measured| {
             if direction.is_beyond(b.furthest, a.furthest) { *b } else { a }
         };
@@ -250,6 +272,8 @@ impl<'a> Draft<'a> {
         };
         let (planned, mut remarks) = propose(name, found, &measured, wishes)?;
 
+        // A table that rejects target IDs must be fixed now only if the rows are known to stay.
+        // Otherwise it may never get such an ID, and a remark is enough.
         if self.plan.rows.is_none() && found.fence == Fence::Counter {
             remarks.extend(found.rejections.iter().cloned());
         }
@@ -264,6 +288,7 @@ impl<'a> Draft<'a> {
         let pool_size = self.decisions.pool_size;
         let rows = all.iter().map(|measured| measured.reading.counter_rows()).min().unwrap_or(0);
         let column = found.counter_column.clone();
+        // `block` is only read from the plans of release 0.1.4.
         let counter_table = column.map(|column| CounterTable { column, pool_size, rows, block: 0 });
         let details =
             Details { shards, counter_table, is_clock: found.clock.is_some(), last_seed_row };

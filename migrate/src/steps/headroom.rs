@@ -65,6 +65,8 @@ pub async fn add_headroom(
 ) -> Result<Report<Extended>, Error> {
     let chosen = plan.chosen(&options.only)?;
     let mut shards = Shard::locked(plan, source, change, options.over).await?;
+    // Another run may have recorded a range while this one waited for the lock. The shards have the
+    // latest records.
     plan.seeded.clone_from(&shards[0].plan.seeded);
     let sequences = Sequences::checked(store, &shards[0].source.options).await?;
 
@@ -75,11 +77,13 @@ pub async fn add_headroom(
             continue;
         }
 
+        // A failure in this block affects only this entry. `None` means that it needs no more IDs.
         let extended = async {
             let (target, measured) = status?;
             let value = target.timestamp.value;
             check_sharding(&mut shards, entry).await?;
 
+            // Of shards with separate ranges, only the furthest moves to the new range.
             let shards = shards.iter_mut().zip(measured);
             let mut shards: Vec<_> =
                 shards.filter(|(shard, _)| !shard.has_own_range(entry)).collect();
@@ -113,7 +117,11 @@ struct Need {
 }
 
 impl Need {
-    /// Checks that an entry can be extended past `value`. Returns `None` if it does not have to be.
+    /// Works out how many IDs an entry needs, and checks that its shards can move past `value`, the
+    /// last ID that the target has reserved.
+    ///
+    /// Returns `None` if the entry is closed or has enough headroom, unless the operator has named
+    /// it.
     async fn of(
         plan: &Plan,
         entry: usize,
@@ -125,6 +133,7 @@ impl Need {
         let is_named = !options.only.is_empty();
         let direction = planned.direction();
 
+        // This starts without any restriction, and `add_shard` adds those of each shard.
         let mut need =
             Self { ids: 0, fewest: 1, skipped: 0, end: direction.after(0, u64::MAX), manual: None };
         let mut is_needed = is_named;
@@ -139,13 +148,15 @@ impl Need {
                 return Ok(None);
             }
 
-            let is_soon =
+            let runs_out_soon =
                 measured.days(watched.left).is_some_and(|days| days < options.days.into());
-            is_needed |= is_soon || is_low(plan, &watched);
+            is_needed |= runs_out_soon || is_low(plan, &watched);
             per_day = per_day.max(measured.per_day());
 
             let counter = shard.counter(entry, measured.reading).await;
             let counter = counter.map_err(|error| shard.locate(error))?;
+            // A new range also repairs an interrupted extension, a restore, or a counter that was
+            // set back.
             is_needed |= shard.lacks_last_range(entry)
                 || counter.state == State::BeforeRange
                 || (counter.state == State::Repeating && counter.manual.is_none());
@@ -161,6 +172,8 @@ impl Need {
         check_shards(shards, &counters, entry, value).await?;
 
         let ids = options.ids.unwrap_or_else(|| default_headroom(per_day, need.end));
+        // The counter cannot issue the IDs that it skips at the start of the range, so they are
+        // extra.
         need.ids = ids.max(need.fewest).saturating_add(need.skipped);
         need.fewest = need.fewest.saturating_add(need.skipped);
         Ok(Some(need))
@@ -209,7 +222,8 @@ impl Need {
         Ok(())
     }
 
-    /// Reserves a range from the sequence, which is at `value`, and records it.
+    /// Reserves a range for the source from the target sequence, which is at `value`, and records
+    /// it in the plan. Returns its first and last ID. A dry run only predicts them.
     async fn reserve(
         &self,
         plan: &mut Plan,
@@ -223,7 +237,8 @@ impl Need {
         let definition = planned.definition;
         let target_end = direction.furthest(definition.min_value(), definition.max_value());
 
-        // The target keeps at least half of its IDs.
+        // The range must fit in the source's columns, and leave the target at least half of its
+        // IDs.
         let ids = self.ids.min(direction.distance(value, self.end));
         let ids = ids.min(direction.distance(value, target_end) / 2);
 
@@ -251,6 +266,8 @@ impl Need {
         let reserved = async { sequence.await?.reserve(ids).await }.await;
         let reserved = reserved.map_err(|error| with_hint(&error))?;
 
+        // The target's clients may have reserved more since `value` was read, so the range can lie
+        // partly or wholly beyond the end of the columns.
         let range = [reserved.first(), direction.nearest(reserved.last(), self.end)];
         if direction.is_beyond(range[0], range[1]) {
             return Err(EntryError(no_ids_left(reserved.last())));
@@ -263,6 +280,9 @@ impl Need {
     }
 
     /// Moves the counter and the fence of each shard to the range.
+    ///
+    /// If only the operator can move the generator, the fence still moves, and the error says what
+    /// is left to do.
     async fn grant(
         &self,
         plan: &Plan,
@@ -277,14 +297,17 @@ impl Need {
         let mut changes = Vec::new();
         let mut has_gap = false;
         for (shard, measured) in shards {
+            // The IDs between the source's ranges are the target's, so the new fence must reject
+            // them. The shard's copy of the plan also needs the range that was just recorded.
             shard.set_gaps(&plan.gaps(planned, Some(range)), entry);
             shard.plan.seeded.clone_from(&plan.seeded);
             let in_shard = &shard.plan.sequences[entry];
             has_gap |= in_shard.last_of_source() != before;
 
-            // IDs that are computed from a counter would pass the new range if it jumped there.
-            let is_ahead = measured.reading.is_ahead(planned.direction());
-            let supply = if self.manual.is_some() && is_ahead {
+            // IDs that are computed from a counter would overshoot the new range if the counter
+            // jumped there. Such a counter is left alone, and only the fences of the tables move.
+            let has_ids_ahead_of_counter = measured.reading.is_ahead(planned.direction());
+            let supply = if self.manual.is_some() && has_ids_ahead_of_counter {
                 in_shard.supply.without_counter()
             } else {
                 in_shard.supply.clone()
@@ -299,6 +322,8 @@ impl Need {
         };
         let statements = collect_all(changes).map_err(unfinished)?.concat();
 
+        // A generator reaches the new range unaided if that adjoins the old one, or if it is a
+        // clock.
         match &self.manual {
             Some(why) if has_gap && !plan.details(planned).is_clock => Err(EntryError(format!(
                 "the fence {} the IDs from {first} to {last}, but the source may not have moved \

@@ -12,11 +12,15 @@ use crate::sequences::{STORE_UNAVAILABLE, Sequences, StoredSequence};
 use crate::source::{Database, Feed, Found, Limit};
 use crate::supply::{Fence, Supply};
 
-/// Returns a warning for each such table. The shard's survey must cover the whole schema.
+/// Warns about tables outside the plan that may take their IDs from a target sequence, because a
+/// rollback does not return them to a counter.
+///
+/// A table is matched with the sequence of the same name. The shard's survey must cover the whole
+/// schema.
 pub(super) async fn warnings(shard: &mut Shard<'_>, sequences: &Sequences) -> Vec<Problem> {
     let Shard { plan, survey, source, .. } = shard;
     let mut warnings = Vec::new();
-    let mut unknown = Vec::new();
+    let mut keys_without_generator = Vec::new();
 
     for key in survey.found.iter().filter(|key| key.feed != Feed::Expression) {
         let [column] = &key.supply.columns[..] else { continue };
@@ -29,6 +33,8 @@ pub(super) async fn warnings(shard: &mut Shard<'_>, sequences: &Sequences) -> Ve
             continue;
         }
 
+        // A key without a default may still have a counter, which the survey lists without a
+        // column.
         let mut supply = key.supply.clone();
         if key.lacks_counter() {
             let mut counters = survey.standalone.iter();
@@ -38,10 +44,12 @@ pub(super) async fn warnings(shard: &mut Shard<'_>, sequences: &Sequences) -> Ve
 
         let warning = match StoredSequence::get(&sequences.catalog(), &name).await {
             Ok(stored) => advice(source, key, &supply, &stored).await,
+            // No ordinary sequence has the table's name, but a key without a counter may use one
+            // with another name. The history tables of schema migration tools never do.
             Err(StoreError::NotFound { .. } | StoreError::KeyRequired { .. }) => {
                 let lacks_counter = key.lacks_counter() && supply.counter.is_none();
                 if lacks_counter && !history::is_history(column, survey) {
-                    unknown.push(supply.to_string());
+                    keys_without_generator.push(supply.to_string());
                 }
                 continue;
             }
@@ -56,10 +64,10 @@ pub(super) async fn warnings(shard: &mut Shard<'_>, sequences: &Sequences) -> Ve
         warnings.extend(warning.map(|warning| Problem::new(&supply, warning)));
     }
 
-    if !unknown.is_empty() {
+    if !keys_without_generator.is_empty() {
         let warning = "has no known counter. If it takes its IDs from a sequence outside the plan, \
             drop that sequence, and give the table a counter that starts beyond it";
-        warnings.push(Problem::new(&unknown.join(", "), warning));
+        warnings.push(Problem::new(&keys_without_generator.join(", "), warning));
     }
     warnings
 }
@@ -75,12 +83,14 @@ async fn advice(
     let value = info.timestamp.value;
     let direction = key.direction();
 
-    // A fence belongs to another plan, whose rollback returns this key.
+    // If there is a fence to remove, the key belongs to another plan, whose rollback handles it.
+    // These statements only test for that, and are not run.
     let unfence = Limit::Reopen { last: direction.before_all(), boundary: value };
     if !source.statements(supply, Fence::Counter, unfence).await?.is_empty() {
         return Ok(None);
     }
 
+    // The counter must resume after both the sequence's reservations and the stored IDs.
     let last = direction.furthest(value, source.read(supply).await?.stored.unwrap_or(value));
     let repair = match source.counter_after(key, supply, last).await? {
         Some(statements) if statements.is_empty() && info.retired => return Ok(None),

@@ -25,6 +25,8 @@ pub struct Measured {
 }
 
 impl Measured {
+    /// Derives the position and the number of issued IDs from two readings taken `over` apart. That
+    /// number is the largest movement of the counter, the stored IDs or a counter table's rows.
     pub(super) fn new(
         earlier: Reading,
         reading: Reading,
@@ -41,13 +43,16 @@ impl Measured {
         };
         let counted = distance(earlier.counter, reading.counter);
 
-        // After `rollback` the counter is far ahead of the stored IDs. That gap is not traffic.
+        // After `rollback`, the counter is far ahead of the stored IDs, and the next insert makes
+        // them jump. That jump is not traffic, so they are measured from the counter's earlier
+        // position.
         let stored = match (earlier.stored, earlier.counter) {
             (Some(stored), Some(last)) if counted > 0 => Some(direction.furthest(stored, last)),
             _ => earlier.stored,
         };
 
-        // Any row of a counter table may be the busy one, and so may any of its tables.
+        // The maxima miss activity in the lower rows of a counter table, so the sums are compared
+        // too. While an ORM uses up a pool, only the stored IDs grow, which counts as one ID.
         let by_row = earlier.rows.zip(reading.rows).map_or(0, |(from, to)| {
             let has_new_ids = to.stored > from.stored && reading.stored.is_some();
             u64::try_from(to.counted - from.counted).unwrap_or(0).max(has_new_ids.into())
@@ -76,9 +81,11 @@ impl Measured {
                 direction.is_beyond(id, boundary) && !direction.is_beyond(id, value)
             });
             match reading.counter {
-                // Explicit IDs do not move a sequence or the reading of a fenced table.
+                // The counter alone gives the source's position, because inserting a target ID
+                // moves neither a sequence nor the counter that is reported for a fenced table.
                 Some(_) if is_target_id => Reading { stored: None, ..reading },
-                // The target's rows hide the source's, so the last known position stands.
+                // Without a counter, nothing shows which side issued the ID. If the operator has
+                // accepted the entry, the position at discovery stands in for the source's.
                 None if is_target_id && planned.accepted.is_some() => {
                     Reading { stored: Some(planned.furthest), ..reading }
                 }

@@ -31,8 +31,9 @@ impl Shard<'_> {
         Watched { sequence: planned.name.clone(), left, measured, is_closed }
     }
 
-    /// Like [`check_position`](Self::check_position), but also fails for what has happened outside
-    /// the steps: IDs from elsewhere, a deleted counter row or a restore.
+    /// Fails if an open counter cannot safely issue its next ID. Besides running
+    /// [`check_position`](Self::check_position), this detects changes that no step has made: IDs
+    /// from another generator, a deleted row of a counter table, or a restore of the source.
     pub(super) async fn audit_position(
         &mut self,
         entry: usize,
@@ -89,6 +90,9 @@ impl Shard<'_> {
     }
 
     /// Fails unless an open counter's next ID is in its range and accepted by its tables.
+    ///
+    /// `left` is the source's remaining headroom. Having none is an error unless the plan intends
+    /// it.
     async fn check_position(
         &mut self,
         entry: usize,
@@ -96,7 +100,8 @@ impl Shard<'_> {
         left: u64,
     ) -> Result<(), EntryError> {
         let problem = match (&counter.state, &counter.manual) {
-            // `extend` leaves such a counter where it is.
+            // Only the operator can move this generator, so `extend` may have left its counter
+            // behind. It need not have been set back.
             (State::BeforeRange, Some(_)) => {
                 "the source has no IDs left, because its counter is before its range"
             }
@@ -207,6 +212,7 @@ impl Shard<'_> {
         entry: usize,
         limit: Limit,
     ) -> Result<(), EntryError> {
+        // After an extension, the checks below must use the new boundary.
         if let Limit::Extend { boundary, .. } = limit {
             self.plan.sequences[entry].move_boundary(boundary);
         }
@@ -215,6 +221,8 @@ impl Shard<'_> {
         let reading = source.read(&planned.supply).await;
         let reading = reading.map_err(|error| read_failure(planned, error))?;
 
+        // A rollback leaves no boundary to check. The fence must be gone, and the tables must
+        // accept the counter's next ID.
         if let Limit::Reopen { .. } = limit {
             if source.has_counters() && !source.holds(&planned.supply, planned.fence, limit).await {
                 return Err("the source was changed meanwhile".into());
@@ -223,6 +231,7 @@ impl Shard<'_> {
             return self.check_next_id(entry, &counter).await;
         }
 
+        // Only the position matters here, not the rate, so one reading serves as both.
         let measured = Measured::new(reading, reading, Duration::ZERO, planned.direction());
         let position = self.position(entry, measured).await;
         self.check_fence(entry).await?;

@@ -51,9 +51,11 @@ pub(super) fn propose(
     // The headroom starts beyond the other counters too, unless they have reached the columns' end.
     let others = others.filter(|id| direction.is_beyond(end, *id));
     let from = others.map_or(furthest, |id| direction.furthest(furthest, id));
-    let left = direction.distance(from, end);
+    let source_left = direction.distance(from, end);
     let target_left = direction.distance(from, direction.furthest(min, max));
 
+    // This is the headroom: the IDs that the source keeps. For a clock, the operator has given the
+    // boundary. The default leaves the target at least half of the remaining IDs.
     let wanted = match found.clock {
         Some(last) if direction.is_beyond(last, from) => direction.distance(from, last),
         Some(last) => {
@@ -64,7 +66,7 @@ pub(super) fn propose(
         None => headroom.unwrap_or_else(|| default_headroom(per_day, end).min(target_left / 2)),
     };
     // If the target's range is wider, the source still cannot pass the end of its columns.
-    let wanted = if target_left > left { wanted.min(left) } else { wanted };
+    let wanted = if target_left > source_left { wanted.min(source_left) } else { wanted };
     if wanted >= target_left {
         return Err(EntryError(format!(
             "the source is at {furthest} of {end}, so a headroom of {wanted} leaves no IDs for \
@@ -73,6 +75,8 @@ pub(super) fn propose(
         )));
     }
 
+    // The sequence ends where its range does. Its other bound is the usual 1, or -1 if it descends,
+    // unless the start lies outside that.
     let start = direction.after(from, wanted + 1);
     let is_ascending = direction.unit() > 0;
     let definition = Definition::builder()
@@ -84,8 +88,9 @@ pub(super) fn propose(
         .build()
         .map_err(|error| error.to_string())?;
 
-    let mut remarks = remarks(found, measured, end, left);
-    if target_left > left && !remarks.is_empty() {
+    let mut remarks = remarks(found, measured, end, source_left);
+    // This note is added only to an entry whose measurement already needs a review.
+    if target_left > source_left && !remarks.is_empty() {
         remarks.push(format!("once the target passes {end}, a rollback needs a wider column"));
     }
     remarks.extend(found.remarks.iter().cloned());

@@ -51,7 +51,8 @@ impl Resumption {
         }
     }
 
-    /// Checks that the database can resume. Returns `None` if an earlier run has resumed it.
+    /// Works out where one database resumes after the target sequence `info`, and checks that it
+    /// can. Changes nothing. Returns `None` if an earlier run has resumed it.
     pub(super) async fn prepare(
         shard: &mut Shard<'_>,
         entry: usize,
@@ -67,18 +68,24 @@ impl Resumption {
             return Ok(None);
         }
 
+        // A tenant outside the plan may have taken IDs from this sequence. The rollback would not
+        // advance that tenant's counter, which could then issue them again.
         if !is_unused(info) {
             let first = info.definition.start_value();
             tenants::check_rollback(shard.source, &shard.plan, planned, &shard.survey, first)
                 .await?;
         }
 
+        // A counter that is behind the source's own IDs must pass those too, even if the target has
+        // reserved nothing.
         let counter = shard.counter(entry, reading).await?;
-        if counter.is_behind() {
+        if counter.is_behind_source_ids() {
             let direction = planned.direction();
             resumption.ahead =
                 Some(direction.furthest(planned.furthest, reading.furthest(direction)));
         }
+        // Any one reason why this step cannot advance the generator makes `limit` ask for the
+        // operator's confirmation.
         let missing = missing_row(shard.source, planned, &shard.survey).await?;
         resumption.manual = resumption.manual.or(missing).or_else(|| counter.manual.clone());
 
@@ -87,6 +94,8 @@ impl Resumption {
             shard.check_move(entry, &counter, last).await?;
         }
 
+        // Dropping the sequence stops the target. The statements are rehearsed before that, so that
+        // a missing privilege does not leave both sides unable to issue IDs.
         let batches = pending_statements(shard.source, planned, limit).await?;
         if change.execute && !info.retired {
             let rehearsed =
@@ -125,7 +134,9 @@ impl Resumption {
         planned: &Planned,
         info: &SequenceInfo,
     ) -> Result<Limit, EntryError> {
+        // If the counter has no ID to pass, only the fence is removed.
         let Some(last) = self.last(info) else { return Ok(self.reopen(planned, info)) };
+        // The columns need room after `last` for one ID, or for a whole pool of a counter table.
         if planned.direction().distance(last, self.end) < self.pool {
             return Err(EntryError(format!(
                 "the target has reserved IDs up to {last}, but the source's columns end at {}: \
@@ -158,6 +169,8 @@ impl Resumption {
         reading: Reading,
         info: &SequenceInfo,
     ) -> bool {
+        // A counter that is still bounded at or before the ID to resume after has not been
+        // reopened.
         let counter = planned.supply.without_columns();
         let last = self.last(info);
         let fence = Limit::Fence(last.unwrap_or(planned.last_of_source()));
@@ -165,9 +178,11 @@ impl Resumption {
             return false;
         }
 
+        // If the counter has no ID to pass, only the fences of the tables are left to check.
+        // Otherwise the source must also have reached that ID.
         let Some(last) = last else { return !has_fenced_table(source, planned).await };
-        let furthest = reading.counter.or(reading.stored);
-        if furthest.is_none_or(|id| planned.direction().is_beyond(last, id)) {
+        let position = reading.counter.or(reading.stored);
+        if position.is_none_or(|id| planned.direction().is_beyond(last, id)) {
             return false;
         }
 

@@ -56,21 +56,23 @@ pub async fn rollback(
     let mut shards = Shard::locked(plan, source, change, Duration::ZERO).await?;
     let sequences = Sequences::checked(store, &shards[0].source.options).await?;
 
+    // An interrupted run may have left sequences partly dropped. Those drops are completed first.
     let mut finished = vec![Ok(()); chosen.len()];
     if change.execute {
         let names = chosen.iter().map(|entry| plan.sequences[*entry].name.clone());
         finished = sequences.finish_drops(names.collect()).await;
     }
 
-    // A counter returns only after the entries that rely on its fence.
+    // The fence of one entry's counter may be all that bounds the IDs of other entries. Such a
+    // counter is reopened in a second stage, after those entries have been rolled back.
     let mut report = Report::new();
     let mut first_stage = Vec::new();
     let mut second_stage = Vec::new();
     for (entry, finished) in chosen.into_iter().zip(finished) {
-        let waiting = dependents(&plan.sequences[entry], plan, &shards[0].survey);
+        let dependent_entries = dependents(&plan.sequences[entry], plan, &shards[0].survey);
         match finished {
-            Ok(()) if waiting.is_empty() => first_stage.push((entry, waiting)),
-            Ok(()) => second_stage.push((entry, waiting)),
+            Ok(()) if dependent_entries.is_empty() => first_stage.push((entry, dependent_entries)),
+            Ok(()) => second_stage.push((entry, dependent_entries)),
             Err(problem) => report.problems.push(problem),
         }
     }
@@ -95,8 +97,8 @@ async fn prepare_stage(
     report: &mut Report<Returned>,
 ) -> Vec<Ready> {
     let mut ready = Vec::new();
-    for (entry, waiting) in stage {
-        if let Some(other) = first_active(plan, &waiting, &report.done, sequences).await {
+    for (entry, dependent_entries) in stage {
+        if let Some(other) = first_active(plan, &dependent_entries, &report.done, sequences).await {
             let problem = format!(
                 "its counter may feed `{other}`, which has no other fence: roll that back \
                  first, or list its key in `independent` under [scope] if no counter feeds it"
@@ -192,8 +194,9 @@ async fn prepare(
     }
     let resumptions = collect_all(resumptions).map_err(|problem| Problem::new(name, problem))?;
 
+    // A counter fence admits explicit IDs, unlike a table fence. If one of them is beyond the
+    // sequence's reservations, the store has lost writes or another generator is at work.
     let ahead = resumptions.iter().flatten().filter_map(|resumption| resumption.ahead);
-    // A table fence has admitted no explicit ID.
     if planned.fence == Fence::Counter
         && let Some(id) = ahead.reduce(|a, b| planned.direction().furthest(a, b))
     {
@@ -203,7 +206,8 @@ async fn prepare(
     Ok(Some(Ready { entry, info: stored.info, resumptions }))
 }
 
-/// Resumes every shard after the sequence, which is dropped unless this is a dry run.
+/// Moves every shard past the sequence's reservations, and removes its fence. The caller has
+/// already dropped the sequence, unless this is a dry run.
 async fn resume(
     plan: &Plan,
     Ready { entry, info, resumptions }: Ready,
@@ -213,7 +217,8 @@ async fn resume(
     let name = &info.name;
     let direction = plan.sequences[entry].direction();
 
-    // The store may have lost writes since the last check, and a drop succeeds regardless.
+    // `info.rollback` means that the store has lost writes, and is unrelated to this step's name.
+    // That may have happened since the last check, and a drop succeeds regardless.
     if let Some(cause) = &info.rollback {
         return Err(needs_recovery(plan, name, cause));
     }
@@ -223,6 +228,7 @@ async fn resume(
     for (shard, resumption) in shards.iter_mut().zip(resumptions) {
         let planned = shard.plan.sequences[entry].clone();
         let resumed = async {
+            // A shard that an earlier run has resumed needs no change.
             if let Some(resumption) = resumption {
                 // The sequence may have reserved more IDs before it was dropped.
                 let limit = resumption.limit(&planned, &info).map_err(|why| shard.locate(why))?;
@@ -346,15 +352,16 @@ async fn seeded_sequence(
         stored => Some(stored.map_err(|error| Problem::from_store(&planned.name, &error))?),
     };
 
-    let is_owned = stored.as_ref().is_some_and(|StoredSequence { info, .. }| {
-        // Another plan may have recreated and dropped the sequence. Resuming after its value is
-        // still safe.
+    // Two kinds of sequence need not match the recorded identity. One was dropped in the plan's
+    // store: even if another plan recreated it first, resuming after its value is safe. The other
+    // was left by an interrupted `seed`, which had not recorded an identity yet.
+    let skips_identity_check = stored.as_ref().is_some_and(|StoredSequence { info, .. }| {
         let is_dropped = info.retired && plan.is_seeded_into(sequences.store.location());
         is_dropped || plan.is_pending_at(planned, info.timestamp.value)
     });
 
     let refused = |problem: EntryError| Problem::new(&planned.name, problem);
-    if !is_owned {
+    if !skips_identity_check {
         let identity = stored.as_ref().map(|stored| &*stored.identity);
         if let Some(identity) = identity {
             plan.check_identity(planned, identity, sequences.store.location()).map_err(refused)?;

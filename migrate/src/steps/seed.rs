@@ -86,6 +86,8 @@ pub async fn seed(
 
     let mut report = Report::new();
     let ready = ready(plan, &mut shards, &before, adopt, &mut report).await?;
+    // New sequences are recorded as pending before they are created, so that the run after an
+    // interruption can tell them from another plan's.
     if execute && !ready.is_empty() {
         let new: Vec<_> = ready.iter().filter(|ready| ready.is_new(plan)).collect();
         sequences.save_pending(plan, new.iter().map(|ready| &ready.planned))?;
@@ -101,6 +103,7 @@ pub async fn seed(
         }
     }
 
+    // The plan now gets the identity of each sequence, which later steps compare with the store.
     if execute {
         let results: Vec<_> = placed
             .iter()
@@ -182,15 +185,15 @@ async fn check_entry<'b>(
     adopt: bool,
 ) -> Result<Ready<'b>, EntryError> {
     let planned = &plan.sequences[entry];
-    let mut marks = Vec::new();
+    let mut high_water_marks = Vec::new();
     for (shard, measured) in shards.iter_mut().zip(readings) {
         let mark = check_shard(plan, shard, entry, measured, lookup, adopt).await;
-        marks.push(mark.map_err(|problem| shard.locate(problem)));
+        high_water_marks.push(mark.map_err(|problem| shard.locate(problem)));
     }
 
     let mut furthest = planned.direction().before_all();
     let mut left = u64::MAX;
-    for (shard, mark) in shards.iter().zip(collect_all(marks)?) {
+    for (shard, mark) in shards.iter().zip(collect_all(high_water_marks)?) {
         furthest = planned.direction().furthest(furthest, mark);
         left = left.min(shard.plan.sequences[entry].left(mark));
     }
@@ -201,11 +204,14 @@ async fn check_entry<'b>(
         _ if plan.seed_record(planned).is_some() => PriorState::Seeded,
         _ => PriorState::Active,
     };
+    // A sequence that is behind the IDs already given to the source has lost writes. It needs a
+    // recovery, and seeding must not hide that by advancing it.
     if let Some(stored) = stored(lookup) {
         check_ranges(plan, planned, stored.info.timestamp.value)?;
     }
 
-    // Once the entry is recorded as pending, it cannot be renamed.
+    // If a dropped sequence has an unsuitable definition, the entry needs another name. That must
+    // be reported now: `seed` next records the name in the plan, and refuses a rename from then on.
     if let Some(dropped) = stored(lookup).filter(|stored| stored.info.retired)
         && let Err(error) = check_definition(&dropped.info, planned, prior)
     {
@@ -227,6 +233,9 @@ async fn check_shard(
     lookup: &Lookup,
     adopt: bool,
 ) -> Result<i64, EntryError> {
+    // `in_shard` has the boundary that this database enforces, which `extend` may have moved. The
+    // store must be compared with the original boundary, so `planned` combines that with this
+    // shard's names.
     let in_shard = &shard.plan.sequences[entry];
     let planned = Planned { supply: in_shard.supply.clone(), ..plan.sequences[entry].clone() };
 
@@ -237,6 +246,7 @@ async fn check_shard(
     let boundary = check_crossing(shard.source, in_shard, &measured).await;
     boundary.map_err(|problem| explain_crossing(plan, &planned, lookup, problem))?;
 
+    // Once the sequence is seeded, `verify` compares its actual range with the columns instead.
     if plan.seed_record(&planned).is_none() {
         check_bounds(&planned, &shard.survey)?;
     }

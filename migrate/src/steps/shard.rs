@@ -114,6 +114,8 @@ impl<'s> Shard<'s> {
     /// the last one, if `extend` was interrupted or the database was restored.
     async fn find_boundary(&mut self, entry: usize, ranges: &[[i64; 2]]) {
         let planned = &mut self.plan.sequences[entry];
+        // A fence also satisfies every later boundary, so the one in force is the first that needs
+        // no statements.
         let mut candidate = planned.clone();
         let ends = ranges.iter().map(|[_, last]| *last);
         for boundary in [planned.last_of_source()].into_iter().chain(ends) {
@@ -125,7 +127,8 @@ impl<'s> Shard<'s> {
             }
         }
 
-        // No fence holds, so the position decides. The step's own reading reports a failure.
+        // No fence holds, so the range is the last one that the source's next ID has reached. A
+        // read error can be ignored here, because the step reads the supply again and reports it.
         let Ok(reading) = self.source.read(&planned.supply).await else { return };
         let direction = planned.direction();
         let position = match planned.fence {

@@ -130,7 +130,8 @@ async fn check_target(
     target: &SequenceInfo,
 ) -> Result<Option<String>, EntryError> {
     let planned = &shard.plan.sequences[entry].clone();
-    // Of shards with separate ranges, the one with the last range is checked.
+    // A table fence admits no target IDs. Of shards with separate ranges, only the one with the
+    // last range is checked.
     if planned.fence == Fence::Table || shard.has_own_range(entry) {
         return Ok(None);
     }
@@ -147,6 +148,7 @@ async fn check_target(
              them, or cut over and stop writing to the source"
         )));
     }
+    // If the rows stay in the source, its partitions and constraints must accept the ID too.
     if shard.plan.rows == Some(Rows::Stay) {
         shard.check_accepts(planned, next).await?;
     }

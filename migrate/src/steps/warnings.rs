@@ -28,10 +28,13 @@ pub async fn rollback_warnings(
 
     for mut shard in Shard::unscoped(plan, source).await? {
         let mut found = Vec::new();
+        // Tables outside the plan matter only when the whole plan is rolled back.
         if only.is_empty() && shard.source.has_counters() {
             found = later_tables::warnings(&mut shard, &sequences).await;
         }
 
+        // Finding the tenants that the plan leaves out takes the whole schema, so the survey is
+        // narrowed to the plan's scope only afterward.
         let Shard { plan: shard_plan, survey, .. } = &mut shard;
         let stranded =
             |entry: &usize| tenants::left_out(shard_plan, &shard_plan.sequences[*entry], survey);

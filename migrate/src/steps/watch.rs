@@ -58,7 +58,7 @@ async fn watch_entry(
     let mut positions = Vec::new();
     for (shard, measured) in shards.iter_mut().zip(readings) {
         let position = shard.position(entry, measured).await;
-        // The result itself shows an exhausted source.
+        // An exhausted source is not also reported as a problem, because `left` already shows it.
         if position.left > 0
             && let Err(problem) = shard.audit_position(entry, &position).await
         {
@@ -67,6 +67,8 @@ async fn watch_entry(
         positions.push(position);
     }
 
+    // `false` sorts first: open shards precede closed ones, and those that are low on headroom
+    // precede the rest. The time that is left breaks ties.
     positions.sort_by_key(|position| {
         (position.is_closed, !is_low(plan, position), position.measured.urgency(position.left))
     });

@@ -151,7 +151,10 @@ impl Effects {
     }
 
     /// Consumes one construct that precedes a statement, such as `BEGIN` or `IF ... THEN`.
+    ///
+    /// Returns the nodes after the construct, or `None` if `nodes` do not start with one.
     fn control_prefix<'n>(&mut self, nodes: &'n [Node]) -> Option<&'n [Node]> {
+        // The string of an `EXECUTE` is plain SQL, which has no control flow.
         if self.section == Section::Quoted {
             return None;
         }
@@ -162,6 +165,7 @@ impl Effects {
 
         // A construct with a condition yields the keyword that ends it. All others return here.
         let terminator = match (keyword(nodes, 0), keyword(nodes, 1)) {
+            // This is an assignment, even if its variable is named like a keyword.
             (_, ":=" | "=") => return None,
             // A PL/pgSQL label or option.
             ("<<", _) | ("#", "variable_conflict") => return nodes.get(3..),
@@ -190,6 +194,7 @@ impl Effects {
             ("else" | "loop" | "repeat", _) => return Some(rest),
             // The action of a PostgreSQL rule. In `DO $$...$$`, the string is then rejected.
             ("do", _) if !is_mysql => return Some(skip_any(rest, &["instead"])),
+            // The condition of a SQLite trigger is followed directly by its body.
             ("when", _) if self.engine == Engine::Sqlite => "begin",
             ("if" | "elsif" | "elseif" | "case" | "when", _) => "then",
             ("while", _) => end_of_loop_header,
@@ -221,6 +226,7 @@ impl Effects {
             ("set", Engine::MySql) => {
                 return items(rest).try_for_each(|item| self.assignment(item));
             }
+            // `GET DIAGNOSTICS a = ..., b = ...` assigns to the name before each equals sign.
             ("get", _) => {
                 let targets =
                     rest.windows(2).filter(|pair| matches!(pair[1].keyword(), "=" | ":="));
@@ -240,7 +246,10 @@ impl Effects {
             // Inside a trigger, MySQL's DO discards errors from the functions it calls.
             ("do", Engine::MySql) => self.catches_errors = true,
             ("declare", Engine::MySql) => self.mysql_declaration(rest)?,
+            // `expression` handles `EXECUTE` wherever it occurs, so it must see the keyword too.
             ("execute", _) => rest = nodes,
+            // DDL is allowed only on temporary tables. The resolver checks the changed tables
+            // later.
             ("create" | "drop", _) => match temporary::parse(nodes)? {
                 Ddl::Create { name, definition } => {
                     self.temporary_tables.insert(name.clone());
@@ -309,7 +318,10 @@ impl Effects {
         self.scan(nodes, Actions::Rejected);
     }
 
-    /// Like [`expression`](Self::expression), but may allow the clauses of an upsert or `MERGE`.
+    /// Records the calls, sequences and `INTO` targets in `nodes`, at any depth. An embedded
+    /// statement whose writes cannot be recorded makes the routine opaque.
+    ///
+    /// `actions` says whether the caller has already recorded the writes of an upsert or `MERGE`.
     fn scan(&mut self, nodes: &[Node], actions: Actions) {
         let has_actions = actions == Actions::Recorded;
 
@@ -320,6 +332,7 @@ impl Effects {
             let is_call = matches!(rest.first(), Some(Node::Parens(_)));
 
             match (previous, node.keyword()) {
+                // `DO UPDATE`, `ON DUPLICATE KEY UPDATE`, and the `THEN` clauses of a `MERGE`.
                 ("do" | "key" | "then", "update") | ("then", "insert") if has_actions => {}
                 // Row locks, and MySQL's INSERT() string function.
                 ("for" | "key", "update") if split_before(rest, &["set"]).1.is_empty() => {}
@@ -341,6 +354,7 @@ impl Effects {
                 _ => {}
             }
 
+            // Only PostgreSQL allows a write inside parentheses, as in `WITH x AS (INSERT ...)`.
             let inner = node.children();
             if !may_write(inner) || self.engine != Engine::Postgres {
                 self.expression(inner);

@@ -43,6 +43,8 @@ pub(super) fn parse(nodes: &[Node], engine: Engine) -> Option<(Vec<Write>, &[Nod
     let (table, rest) = skip_any(skip(nodes, 1), &MODIFIERS).split_first()?;
     let mut parser = Parser { engine, tables: vec![name(table)?], writes: Vec::new() };
 
+    // An alias or a second table brings names into scope that can shadow the routine's variables,
+    // including `NEW` and `OLD`.
     let has_aliases = match keyword(nodes, 0) {
         "update" => {
             parser.update(rest)?;
@@ -61,7 +63,8 @@ pub(super) fn parse(nodes: &[Node], engine: Engine) -> Option<(Vec<Write>, &[Nod
 
     for write in &mut parser.writes {
         for value in &mut write.values {
-            // In a `SET` list, a bare name may be one of the table's own columns.
+            // A name that may be shadowed counts as an unknown value. Even without aliases, a bare
+            // name in the `SET` list of an update may be one of the table's own columns.
             if has_aliases || !(write.is_insert || matches!(value, Value::Field { .. })) {
                 value.distrust_variables();
             }
@@ -122,6 +125,7 @@ impl Parser {
 
     /// Parses what follows the table name of an `INSERT`.
     fn insert(&mut self, mut nodes: &[Node]) -> Option<()> {
+        // Skip `AS alias`.
         if keyword(nodes, 0) == "as" {
             nodes = skip(nodes, 2);
         }
@@ -133,6 +137,7 @@ impl Parser {
             columns = self.columns(list)?;
             nodes = rest;
         }
+        // Skip `OVERRIDING SYSTEM VALUE` or `OVERRIDING USER VALUE`.
         if keyword(nodes, 0) == "overriding" {
             nodes = skip(nodes, 3);
         }
@@ -140,6 +145,7 @@ impl Parser {
         let is_compound = has_clause(nodes, &["union", "except", "intersect"]);
         let rest = skip(nodes, 1);
         match keyword(nodes, 0) {
+            // `DEFAULT VALUES` stores no explicit value.
             "default" => self.push(columns, Vec::new(), WriteKind::Insert),
             "set" => self.assignments(rest, WriteKind::Insert)?,
             "values" | "value" if !is_compound => {
@@ -152,6 +158,8 @@ impl Parser {
                 let (list, _) = split_before(rest, &["from", "where"]);
                 self.push(columns, self.values(list), WriteKind::Insert);
             }
+            // Any other query is treated like `SELECT *`, which gives every column an unknown
+            // value.
             _ if is_query(nodes) || is_query(nodes.first()?.children()) => {
                 self.push(columns, vec![Value::Star(String::new())], WriteKind::Insert);
             }
@@ -187,9 +195,11 @@ impl Parser {
         Some(())
     }
 
+    /// Parses the `column = value` pairs of a `SET` list, and records them as one write.
     fn assignments(&mut self, nodes: &[Node], kind: WriteKind) -> Option<()> {
-        // Only reserved words can end the list. MySQL allows a column named `returning`, and both
-        // it and SQLite allow one named `end`, which would expose the WHEN of a CASE.
+        // The list ends at the next clause, which only a reserved word can identify. MySQL allows a
+        // column named `returning`. Both it and SQLite allow one named `end`, which would seem to
+        // close a `CASE` early, so that its next `WHEN` would cut the list short.
         let terminators: &[&str] = match self.engine {
             Engine::Postgres => &["where", "from", "returning", "when"],
             Engine::MySql => &["where", "order", "on"],
@@ -202,6 +212,8 @@ impl Parser {
         for item in items(list) {
             let (target, value) = split_before(item, &["=", ":="]);
             let value = value.get(1..)?;
+            // In `(a, b) = ...`, the values are not matched to their columns, and all count as
+            // computed.
             if let [Node::Parens(list)] = target {
                 columns.extend(self.columns(list)?);
                 values.resize(columns.len(), Value::Computed);

@@ -13,9 +13,12 @@ const KEEPS_ROWS: &str = "the server keeps rows that the fence rejects: remove i
 const RETURNS_IDS: &str =
     "LAST_INSERT_ID() returns IDs that the fence rejects: end its handler with RESIGNAL";
 
-/// Returns lowercase table names, each with a description of the problem and its solution.
+/// Finds the tables whose fence an error handler can defeat. Returns their lowercase names, each
+/// with a description of the problem and its solution.
 pub(super) fn exposed_tables(schema: &Schema, graph: &Graph<'_>) -> BTreeMap<String, String> {
     let is_mysql = |routine: &Routine| routine.dialect.engine == Engine::MySql;
+    // Triggers, functions and all that they call run inside another statement. If they catch the
+    // fence's error, the rejected row is kept. Other routines can only leak the row's ID.
     let nested = graph.called_from(|routine| {
         is_mysql(routine) && !matches!(routine.kind, RoutineKind::Procedure | RoutineKind::Event)
     });

@@ -146,6 +146,8 @@ pub(super) fn tokenize(text: &str, dialect: Dialect) -> Result<Vec<Node>, ParseE
     }
 }
 
+/// Tokenizes `text`, and nests the contents of each pair of brackets in one node. Fails if the
+/// brackets are unbalanced or too deep, or if the server might read the text differently.
 fn build_tree(text: &str, dialect: Dialect) -> Result<Vec<Node>, ParseError> {
     const UNBALANCED: &str = "unbalanced brackets";
     let tokens = Tokenizer::new(&dialect, text).with_unescape(false).tokenize();
@@ -173,6 +175,7 @@ fn build_tree(text: &str, dialect: Dialect) -> Result<Vec<Node>, ParseError> {
                 if *token == Token::RParen { Node::Parens(inner) } else { Node::Brackets(inner) }
             }
             Token::Word(word) => word_node(word, &mut nodes, dialect),
+            // `*` is treated as a name, so that `t.*` becomes one path, like `t.id`.
             Token::Mul => Node::Name(qualify(&mut nodes, "*".to_owned())),
             Token::SingleQuotedString(text) => Node::String(text.replace("''", "'")),
             Token::DollarQuotedString(string) => Node::String(string.value.clone()),

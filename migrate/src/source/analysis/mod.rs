@@ -86,17 +86,23 @@ pub(crate) struct Analysis {
 }
 
 impl Analysis {
+    /// Analyzes the stored code of a schema: which columns it writes, where the values come from,
+    /// and which routines cannot be understood.
     pub(super) fn new(schema: &Schema) -> Self {
         let graph = Graph::new(&schema.routines);
         let triggers = schema.routines.iter().enumerate();
         let triggers = triggers.filter(|(_, routine)| routine.trigger_name().is_some());
         let triggered = graph.reachable(triggers.map(|(index, _)| index), Follow::Strings);
 
+        // The application's routines are analyzed, and so is the extension code that they refer to.
+        // A view only links routines to tables, and a compiled extension has no SQL to read.
         let mut active = graph.called_from(|routine| routine.kind != RoutineKind::Extension);
         active.retain(|index| {
             let routine = &schema.routines[*index];
             routine.kind != RoutineKind::View && !routine.is_compiled_extension()
         });
+        // A routine can hold values of the sequences that it uses itself, and of those that its
+        // callers pass to it as arguments.
         let used: BTreeMap<_, _> =
             active.iter().map(|index| (*index, used_sequences(schema, &graph, *index))).collect();
         let mut passed = passed_sequences(&graph, &used);
@@ -108,7 +114,8 @@ impl Analysis {
             let sequences = &used | &passed.remove(&index).unwrap_or_default();
             let is_triggered = triggered.contains(&index);
 
-            // `None` stands for a direct call, which is how a routine without triggers runs.
+            // A routine is resolved once for each trigger, whose table gives `NEW` and `OLD` their
+            // meaning. One without triggers is resolved once, with `None` for a direct call.
             let direct_call = routine.triggers.is_empty().then_some(None);
             for trigger in routine.triggers.iter().map(Some).chain(direct_call) {
                 let mut resolved = Resolver::run(schema, &graph, index, trigger);
@@ -144,6 +151,9 @@ impl Analysis {
             self.row_triggers.entry(column).or_default().insert(name.clone());
         }
 
+        // Each write is paired with whether it is a side effect of another statement, which would
+        // fail if the written table were closed. A trigger that only fills in the row being
+        // inserted is part of that insert, so it does not count.
         let fills_own_insert = trigger.is_some_and(|trigger| trigger.is_insert_only);
         let writes = resolved.writes.into_iter().zip(repeat(is_triggered));
         let row_writes = resolved.row_writes.into_iter().zip(repeat(!fills_own_insert));

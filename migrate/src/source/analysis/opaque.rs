@@ -78,7 +78,9 @@ pub(crate) struct Obstacle {
     detail: String,
 }
 
-/// Describes the `active` routines that have an obstacle, or that reach one from a string.
+/// Describes the routines that the operator must review. `active` has the indexes of all analyzed
+/// routines, and `obstacles` says what stopped the analysis of some. A routine that may call such
+/// code from a string needs a review too.
 pub(super) fn describe(
     schema: &Schema,
     graph: &Graph<'_>,
@@ -88,19 +90,20 @@ pub(super) fn describe(
     let callees = |follow| -> BTreeMap<usize, BTreeSet<usize>> {
         active.iter().map(|index| (*index, graph.reachable([*index], follow))).collect()
     };
-    let named = callees(Follow::Identifiers);
-    let possible = callees(Follow::Strings);
+    let named_callees = callees(Follow::Identifiers);
+    let possible_callees = callees(Follow::Strings);
 
     let mut opaque = Vec::new();
-    for (index, reached) in &named {
+    for (index, reached) in &named_callees {
         let obstacle = obstacles
             .get(index)
             .cloned()
             .or_else(|| quoted_call(schema, graph, active, obstacles, *index));
         let Some(Obstacle { reason, detail }) = obstacle else { continue };
 
-        // Callers and callees can supply the SQL that an opaque routine runs.
-        let related = named
+        // Callers and callees can supply the SQL that an opaque routine runs. Their definitions go
+        // into its digest, so that changing any of them revokes the operator's acceptance.
+        let related = named_callees
             .iter()
             .filter(|(other, called)| called.contains(index) || reached.contains(other));
         let definitions = related.map(|(other, _)| {
@@ -112,7 +115,7 @@ pub(super) fn describe(
         opaque.push(Opaque {
             detail,
             may_write: mentions(routine, &["insert", "update", "merge", "replace", "copy"]),
-            trigger: inserting_trigger(schema, &possible, *index),
+            trigger: inserting_trigger(schema, &possible_callees, *index),
             ..Opaque::new(routine.label.clone(), reason.phrase().to_owned(), definitions.collect())
         });
     }

@@ -49,6 +49,8 @@ pub(super) struct Resolver<'a> {
 }
 
 impl<'a> Resolver<'a> {
+    /// Finds the columns that the routine at `index` writes when `trigger` runs it, or when it is
+    /// called directly. The results are in the fields of the returned resolver.
     pub(super) fn run(
         schema: &'a Schema,
         graph: &'a Graph<'a>,
@@ -83,11 +85,14 @@ impl<'a> Resolver<'a> {
         if !effects.changed_tables.iter().all(|table| resolver.is_temporary(table)) {
             resolver.opaque.get_or_insert_with(|| Reason::Statement.at("DDL on a permanent table"));
         }
+        // The server keeps a read-only routine from writing rows, so the parts that were not
+        // understood do not matter.
         if routine.is_read_only {
             resolver.opaque = None;
         }
 
-        // The caller is what the operator can review, and it is one decision for all overloads.
+        // A compiled extension function has no SQL to review, so its caller is reported instead.
+        // That also takes only one decision for all overloads of the function.
         let callees = effects.identifiers.iter().flat_map(|name| graph.named(name));
         let mut callees = callees.map(|index| &schema.routines[index]);
         if let Some(callee) = callees.find(|callee| callee.is_compiled_extension()) {

@@ -33,6 +33,7 @@ pub(super) enum Value {
 }
 
 impl Value {
+    /// Classifies an expression by its shape. Anything that is not recognized counts as computed.
     pub(super) fn parse(nodes: &[Node], engine: Engine) -> Self {
         let parse = |nodes: &[Node]| Self::parse(nodes, engine);
         let uncast = without_casts(nodes, &INTEGER_TYPES);
@@ -42,6 +43,7 @@ impl Value {
             [word] if matches!(word.keyword(), "null" | "default") => Self::Default,
             [Node::Name(path)] if path.len() == 2 && path[1] == "*" => Self::Star(path[0].clone()),
             _ if has_star(nodes) => Self::Star(String::new()),
+            // `(t.*) alias` still expands to several columns.
             [value @ Node::Parens(_), Node::Word(_) | Node::Name(_)]
                 if matches!(parse(std::slice::from_ref(value)), Self::Star(_)) =>
             {
@@ -58,6 +60,7 @@ impl Value {
             [Node::Symbol(number)] if number.parse::<u64>().is_ok() => Self::Constant,
 
             [function, Node::Parens(arguments)] => Self::call(function, arguments, engine),
+            // A cast to an integer type passes its operand on unchanged.
             _ if uncast.len() < nodes.len() => Self::one_of([parse(uncast)]),
             // `NEXT VALUE FOR name`.
             [_, _, _, _] => {

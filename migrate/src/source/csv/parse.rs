@@ -25,6 +25,7 @@ const COLUMNS: [&str; 5] = ["table", "column", "type", "max_id", "counter"];
 /// Parses a CSV source, skipping titles, blank rows, table borders and extra columns. Errors
 /// include the line number.
 pub(super) fn parse(text: &str) -> Result<Vec<Entry>, TableError> {
+    // The file's separator is the first candidate with which some row reads as the header.
     let found = separators(text)?.into_iter().find_map(|separator| {
         let mut reader = Reader::new(separator);
         let index = reader.rows(text).map_while(Result::ok).position(|row| is_header(&row))?;
@@ -39,6 +40,8 @@ pub(super) fn parse(text: &str) -> Result<Vec<Entry>, TableError> {
     let titles = &rows[..index];
     let header_row = &rows[index];
     let rows = &rows[index + 1..];
+    // Rows above the header are skipped as titles. One that names an integer type is probably data,
+    // and skipping it would leave an ID column out of the plan.
     for title in titles {
         if title.cells.iter().any(|cell| bounds_of(&normalize(cell)).is_some()) {
             return Err(title.problem("data row before the header"));
@@ -96,6 +99,7 @@ impl<'r> Header<'r> {
             let name = self.names.get(index).map_or("", String::as_str);
             let is_numeric = cell.starts_with(|c: char| c.is_numeric());
             let follows_id = index > 0 && [max_id, counter].contains(&Some(index - 1));
+            // An unquoted `12,345` is split into two cells, and the ID would be read as 12.
             let is_digit_group =
                 follows_id && is_numeric && cell.len() == 3 && !row.cells[index - 1].is_empty();
 
@@ -121,6 +125,8 @@ impl<'r> Header<'r> {
         Ok(())
     }
 
+    /// Parses a data row. It must have a table, a column, an integer type, and at least one of
+    /// `max_id` and `counter`.
     fn entry(&self, row: &Row<'_>) -> Result<Entry, TableError> {
         self.check_extra_cells(row)?;
 

@@ -103,6 +103,10 @@ impl MySql {
         self.change(&statements).await
     }
 
+    /// Takes the write lock of a table or sequence in MariaDB, or returns [`Error::busy`].
+    ///
+    /// A queued request makes the server abort any transaction that has read the table and then
+    /// writes to it. This therefore polls first, and queues for up to `wait` only if that is safe.
     async fn lock_mariadb(
         &mut self,
         object: &[String; 2],
@@ -119,10 +123,12 @@ impl MySql {
             }
         }
 
-        let bounded = format!("SET STATEMENT max_statement_time = {:.3} FOR ", wait.as_secs_f64());
-        // Taking a value from a sequence involves no earlier read.
+        let time_limit =
+            format!("SET STATEMENT max_statement_time = {:.3} FOR ", wait.as_secs_f64());
+        // A transaction does not read a sequence before it takes a value, so queuing cannot abort
+        // it.
         if is_sequence {
-            return self.try_lock(format!("{bounded}{lock}")).await;
+            return self.try_lock(format!("{time_limit}{lock}")).await;
         }
 
         // MariaDB does not show who holds which lock. It is safe to queue only for a single table,
@@ -131,20 +137,26 @@ impl MySql {
         if !related.read.is_empty() || !related.written.is_empty() {
             return Err(Error::busy());
         }
-        self.pause_writes(object, &bounded).await?;
+        self.pause_writes(object, &time_limit).await?;
         sleep(PAUSE).await;
 
         let conflicts = "SELECT 1 FROM information_schema.INNODB_TRX JOIN \
              information_schema.PROCESSLIST ON ID = trx_mysql_thread_id WHERE ID <> \
              CONNECTION_ID() AND NOT STATE <=> 'Waiting for table metadata lock'";
-        self.try_lock(format!("{}; {bounded}{lock}", fail_if_any(conflicts))).await
+        self.try_lock(format!("{}; {time_limit}{lock}", fail_if_any(conflicts))).await
     }
 
+    /// Takes the write lock of a table in MySQL, or returns [`Error::busy`].
+    ///
+    /// A queued request makes the server abort any transaction that has read the table and then
+    /// writes to it. This therefore pauses the table's writes, and waits for up to `wait` until no
+    /// open transaction is at risk.
     async fn lock_mysql(&mut self, object: &[String; 2], wait: Duration) -> Result<(), Error> {
         let lock = write_lock(object);
 
-        // Without `performance_schema`, the open transactions cannot be checked, only waited for.
-        // This query finds its own locks, unless they are hidden or not recorded.
+        // This query finds its own locks, unless `performance_schema` is hidden or disabled. In
+        // that case the open transactions cannot be checked, so a read lock pauses the writes while
+        // they get time to end.
         let own_locks =
             format!("SELECT 1 FROM {METADATA_LOCKS} AND OWNER_THREAD_ID = PS_CURRENT_THREAD_ID()");
         match self.connection.row(own_locks).await {
@@ -164,15 +176,19 @@ impl MySql {
             return Err(Error::busy());
         }
 
-        self.pause_writes(object, "").await?;
+        // If the table is in use, a longer pause lets the application's connections all block on
+        // their writes, so that none begins a transaction just before the lock request.
+        let no_time_limit = "";
+        self.pause_writes(object, no_time_limit).await?;
         let paused = Instant::now();
         sleep(INTERVAL).await;
         if !self.connection.rows(users.clone()).await?.is_empty() {
             sleep(PAUSE).await;
         }
 
-        // The server locks the related tables after this one. A transaction that uses them in the
-        // opposite order would deadlock, and a writer is likely to repeat the order that it shows.
+        // A session is safe if it is in autocommit mode, or if it is blocked or read-only and used
+        // this table first. The order matters because the server locks the related tables after
+        // this one, and would deadlock with a transaction that does the opposite.
         let table = literal(&object[1]);
         let conflicts = format!(
             "{users} HAVING (MAX(AUTOCOMMIT = 'YES') OR MAX(LOCK_STATUS = 'PENDING' OR ACCESS_MODE \
@@ -180,7 +196,8 @@ impl MySql {
              MIN(OWNER_EVENT_ID)) IS NOT TRUE"
         );
 
-        // One request leaves the least time for a new transaction to read the table.
+        // The check and the lock share one request, which leaves the least time for a new
+        // transaction to read the table. The check fails with `TWO_ROWS` while there is a conflict.
         let request = format!("{}; {lock}", fail_if_any(&conflicts));
         loop {
             match self.connection.refusal(request.clone()).await?.as_deref() {
@@ -225,12 +242,15 @@ impl MySql {
         self.connection.refusal(request).await?.map_or(Ok(()), |_| Err(Error::busy()))
     }
 
-    /// Finds the tables that foreign keys or triggers connect to this one.
+    /// Finds the tables that the server may lock along with this one, because foreign keys or
+    /// triggers connect them.
     async fn related_tables(&mut self, object: &[String; 2]) -> Result<RelatedTables, Error> {
         let [schema, table] = object.each_ref().map(|name| literal(name));
         let mut read = Vec::new();
         let mut written = Vec::new();
 
+        // These are the foreign keys with exactly one end in this table. The table at the other end
+        // is only read, unless it is a child that an update or a deletion here would change.
         let keys = format!(
             "REFERENTIAL_CONSTRAINTS WHERE CONSTRAINT_SCHEMA = {schema} AND (TABLE_NAME = {table}) \
              <> (REFERENCED_TABLE_NAME = {table})"
@@ -265,6 +285,7 @@ impl MySql {
                 continue;
             };
 
+            // The only queries in a batch are checks, which fail if an ID is beyond the boundary.
             if statement.starts_with("SELECT")
                 && error.kind() == ErrorKind::Refused
                 && !error.is_busy()
@@ -276,6 +297,7 @@ impl MySql {
                 return Err(Error::refused(message).with_source(error.in_one_line()));
             }
 
+            // Earlier DDL cannot be rolled back, so the error must say if any has run.
             let changes = ["CREATE", "DROP", "ALTER"];
             let is_change =
                 |statement: &String| changes.iter().any(|word| statement.starts_with(word));

@@ -53,6 +53,8 @@ impl Column {
 
     /// Describes the column's supply, or says why its type is unsupported. `engine` is given only
     /// if the table is non-transactional.
+    ///
+    /// `has_period` is whether the table has a MariaDB application-time period.
     pub(super) fn found(
         &self,
         database: &str,
@@ -68,6 +70,8 @@ impl Column {
             )
         })?;
 
+        // An ordinary `AUTO_INCREMENT` column has no generator besides its counter. A parenthesis
+        // marks a default that is an expression rather than a constant.
         let generator = if has_period {
             Some(Generator::Database("updating part of a period generates new IDs".to_owned()))
         } else if self.default.contains('(') {
@@ -81,6 +85,8 @@ impl Column {
         if self.is_auto_increment || self.is_plain_call() {
             found.feed = Feed::Counter;
         }
+        // A default that only calls a sequence was classified as an expression above, but it stores
+        // the sequence's values unchanged.
         if self.is_plain_call() {
             found.remarks.clear();
             found.is_computed = has_period;

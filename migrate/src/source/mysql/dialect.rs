@@ -106,6 +106,9 @@ impl Dialect for MySqlDialect {
         )
     }
 
+    /// Returns the statements that create `trigger` and its guards. The update guard keeps an ID
+    /// from being changed to one of the target's. The insert guard rejects an explicit ID before it
+    /// can advance the counter.
     fn create(&self, trigger: &FenceTrigger) -> Vec<String> {
         let column = &self.column;
         let last = trigger.last;

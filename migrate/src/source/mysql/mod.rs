@@ -234,6 +234,8 @@ impl Catalog for MySql {
         supply.columns.iter().try_for_each(|column| self.check_bypass(column, supply))
     }
 
+    /// Returns the batches that enforce `limit`: one for the supply's sequence, if it has one, and
+    /// one for each column.
     async fn statements(
         &mut self,
         supply: &Supply,
@@ -251,10 +253,13 @@ impl Catalog for MySql {
             dialect.is_overridden = self.is_fence_overridden(path).await?;
             dialect.gaps = gaps.to_vec();
 
-            // The AUTO_INCREMENT column and the primary key can differ, and need distinct names.
+            // A table can have two fences, if its `AUTO_INCREMENT` column is not its primary key.
+            // The triggers of that column are named after the table, and others after the column
+            // too.
             let name = if table.counter.is_some() { &dialect.label } else { &dialect.path };
             let statements = table.statements(name, fence, limit, &dialect);
-            // Check fenced tables too: the schema may have changed since they were fenced.
+            // A boundary holds only if the storage engine undoes a rejected insert. That is checked
+            // even if the table is fenced already, because its engine may have changed since.
             if !matches!(limit, Limit::Reopen { .. } | Limit::Close(NO_BOUNDARY)) {
                 self.check_engine(path)?;
             }

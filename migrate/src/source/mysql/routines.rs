@@ -90,6 +90,8 @@ pub(super) async fn load(source: &mut MySql) -> Result<Schema, Error> {
 
 /// Loads the routine in a row of [`CODE`], unless it is a fence or cannot write to this database.
 /// `with_outputs` names the routines that have output parameters.
+///
+/// Also records this database's fence triggers in `source.fences`.
 async fn load_routine(
     source: &mut MySql,
     row: [String; 9],
@@ -101,6 +103,7 @@ async fn load_routine(
         source.fences.push((name.clone(), table.clone()));
     }
 
+    // The name alone does not exempt code from the analysis: it must also have a fence's message.
     let is_fence = name.starts_with("lseq_") && body.contains("'lseq migrate: ");
     if is_fence || !(is_local || uses_database(&body, &source.database)) {
         return Ok(None);
@@ -120,6 +123,7 @@ async fn load_routine(
         let syntax = ["ORACLE", "MSSQL"].into_iter().find(|syntax| mode.contains(syntax));
         syntax.map(|syntax| Reason::Language.at(format!("sql_mode {syntax}")))
     };
+    // `with_outputs` covers only this database, so a routine of another is assumed to have some.
     let has_out_parameters = !is_local || with_outputs.contains(std::array::from_ref(&name));
 
     let path = [database, name];
@@ -202,7 +206,8 @@ async fn load_database(
     schema: &mut Schema,
 ) -> Result<(), Error> {
     let filter = format!("WHERE TABLE_SCHEMA = {}", literal(database));
-    // An INSERT without a column list skips invisible columns.
+    // An `INSERT` without a column list skips invisible columns. They are sorted last, so that the
+    // positions of the others match its values.
     let from = format!("COLUMNS {filter} ORDER BY EXTRA LIKE '%INVISIBLE%', ORDINAL_POSITION");
     let mut columns: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for [table, column] in source.catalog(["TABLE_NAME", "COLUMN_NAME"], &from).await? {
@@ -226,6 +231,8 @@ async fn load_database(
         });
     }
 
+    // A view is also recorded as a routine, so that the analysis can follow it to the tables and
+    // functions that it names.
     for [name, text] in
         source.catalog(["TABLE_NAME", "VIEW_DEFINITION"], &format!("VIEWS {filter}")).await?
     {

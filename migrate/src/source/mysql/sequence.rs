@@ -26,6 +26,7 @@ pub(super) struct Sequence {
 }
 
 impl MySql {
+    /// Reads the definition and position of a MariaDB sequence. Refuses a descending one.
     pub(super) async fn sequence(&mut self, path: &CounterPath) -> Result<Sequence, Error> {
         let name = path.each_ref().map(|part| quoted(part)).join(".");
         let fields = [
@@ -47,9 +48,11 @@ impl MySql {
         let increment = number(3)?;
         let original_start = number(5)?;
 
-        // An exhausted sequence stops just after its end, whatever its offset.
-        let value = if next > end { original_start } else { next };
-        let start = Direction::Ascending.align(original_start, value, increment.max(1));
+        // Interleaved shards rely on a sequence's offset: its values modulo the increment.
+        // `RESTART WITH` can change that, so the start is aligned with the next value. An exhausted
+        // sequence stops just after its end whatever its offset, so its start is left as it is.
+        let value_with_offset = if next > end { original_start } else { next };
+        let start = Direction::Ascending.align(original_start, value_with_offset, increment.max(1));
         let mut sequence = Sequence {
             name,
             next,
@@ -62,7 +65,8 @@ impl MySql {
             cycles: number(4)? != 0,
         };
 
-        // `RESTART WITH` accepts a value beyond the end, which the sequence never issues.
+        // A sequence that `cutover` has sealed may have been restarted far beyond its end. It never
+        // issues those values, so they must not count as used.
         if sequence.is_sealed() {
             sequence.next = next.min(end.saturating_add(1));
         }

@@ -42,6 +42,8 @@ struct Layout {
     periods: Vec<String>,
 }
 
+/// Finds the database's ID columns and sequences, and analyzes its stored code. Also caches in
+/// `source` what is needed later to check and build fences.
 pub(super) async fn survey(source: &mut MySql) -> Result<Survey, Error> {
     let rows = source.catalog(Column::FIELDS, COLUMNS).await?;
     let columns: Vec<_> = rows.into_iter().map(Column::new).collect();
@@ -98,11 +100,15 @@ fn add_columns(
         let is_whole_key = column.is_key && key_parts[&*column.table] == 1;
         let has_counter = column.is_auto_increment || column.default.contains("nextval(");
         let path = supply.columns[0].each_ref().map(|name| name.to_lowercase());
-        let is_fed = fed.get(&path).is_some_and(|is_certain| *is_certain || column.is_key);
-        if !has_counter && !is_whole_key && !is_fed {
+        // Stored code may fill a column from a sequence. If that is only a possibility, the column
+        // must also be part of the primary key to count.
+        let is_filled_by_code =
+            fed.get(&path).is_some_and(|is_certain| *is_certain || column.is_key);
+        if !has_counter && !is_whole_key && !is_filled_by_code {
             continue;
         }
 
+        // A column that only repeats the IDs of another table needs no sequence.
         let is_copy =
             survey.analysis.copied_from(&supply.columns[0], &supply, has_counter).is_some();
         if is_copy || (foreign_keys.contains(&key) && !column.is_auto_increment) {
@@ -118,12 +124,16 @@ fn add_columns(
                 None => survey.found.push(found),
             },
             Err(problem) if has_counter => survey.unresolved.push((supply, problem.0)),
+            // A column with neither an integer type nor a counter, such as a UUID key, is not
+            // migrated.
             Err(_) => {}
         }
     }
 }
 
 /// Describes the database's MariaDB sequences, and those of other databases that a default calls.
+///
+/// A sequence that is unreadable or unsupported is added to `survey.unresolved` instead.
 async fn sequences(
     source: &mut MySql,
     columns: &[Column],
@@ -163,6 +173,8 @@ async fn hidden(
 ) -> Result<Vec<String>, Error> {
     let name = &source.database;
     let database = quoted(&source.database);
+    // Only a user with access to the whole database is told that this table does not exist. One
+    // with grants on single tables is denied access.
     let probe = format!("SELECT 1 FROM {database}.`lseq: no such table`");
     let sees_tables = source.connection.refusal(probe).await?.as_deref() != Some(ACCESS_DENIED);
     // Another user's routine can be listed without its body.

@@ -52,6 +52,7 @@ impl MySql {
             quoted(schema),
             quoted(table)
         );
+        // In a closed table, the IDs beyond the boundary came from the target.
         let generated = match triggers.closed_boundary() {
             Some(boundary) => format!("{largest} WHERE {} <= {boundary}", quoted(column)),
             None => largest.clone(),
@@ -74,7 +75,8 @@ impl MySql {
         };
         let next = number(0)?;
         let largest = number(1)?;
-        // The server may read the counter before the rows.
+        // `AUTO_INCREMENT` is the next ID, so the last one issued is one less. The server may read
+        // it before the rows, in which case a concurrent insert makes the largest row more recent.
         let counter = next.map(|next| next.saturating_sub(1).max(largest.unwrap_or(0)));
         Ok(Table { triggers, counter, largest, largest_generated: number(2)? })
     }
@@ -89,7 +91,8 @@ impl MySql {
         Ok(self.table(path).await?.1.temporary_fence(boundary, resume))
     }
 
-    /// Returns the end of a table's last range partition, and its `CHECK` constraints.
+    /// Returns the conditions that a new row must meet, each as a description and its SQL: the
+    /// table's `CHECK` constraints, and the end of its last range partition.
     pub(super) async fn limits(&mut self, path: &ColumnPath) -> Result<Vec<Condition>, Error> {
         let table = is_table(path, "TABLE_SCHEMA", "TABLE_NAME");
         let last = format!(
@@ -103,6 +106,8 @@ impl MySql {
         let bounds: Vec<_> = bounds.collect();
 
         let schema = literal(&path[0]);
+        // MySQL's view of the constraints has no table name, and includes those that are not
+        // enforced.
         let of_table = if self.is_mariadb {
             is_table(path, "CONSTRAINT_SCHEMA", "TABLE_NAME")
         } else {
@@ -114,7 +119,8 @@ impl MySql {
         let from = format!("CHECK_CONSTRAINTS WHERE {of_table}");
         let checks = self.catalog(["CONSTRAINT_NAME", "CHECK_CLAUSE"], &from).await?.into_iter();
 
-        // The catalog does not preserve the escaping of strings, so those are never run.
+        // The caller runs these conditions as SQL. The catalog does not preserve the escaping of
+        // strings, so any condition with a quote or a semicolon is left out.
         let checks = checks.map(|[name, sql]| [format!("constraint {name}"), sql]);
         Ok(checks.chain(bounds).filter(|[_, sql]| !sql.contains(['\'', ';'])).collect())
     }

@@ -3,17 +3,23 @@
 use super::{is_text, literal, path};
 use crate::supply::ColumnPath;
 
-/// Returns the query for the description and the SQL of each limit. A row must fit in one leaf
-/// partition. Levels that are not partitioned by ranges of the column accept every ID.
+/// Returns a query for the conditions that an ID in this column must meet. Each row has a
+/// description, `name`, and the condition, `sql`.
+///
+/// Each `CHECK` constraint on the column alone gives one row, except for our fences. The partitions
+/// together give another: the query collects the range bounds on the way to each leaf partition,
+/// and an ID must fit one leaf. A text column gives no rows.
 pub(super) fn query([schema, table, name]: &ColumnPath) -> String {
     let path = path([schema, table]);
     let is_text = is_text(&path, name);
     let table = literal(&path);
     let column = literal(name);
 
-    let number = |table: &str| {
+    let column_number = |table: &str| {
         format!("(SELECT attnum FROM pg_attribute WHERE attrelid = {table} AND attname = {column})")
     };
+    // This turns a partition's `FROM (10)` into ` AND id >= 10`. Without such a number it yields
+    // NULL, which `concat` skips.
     let bound = |keyword: &str, operator: &str| {
         format!(
             "' AND ' || quote_ident({column}) || ' {operator} ' || (SELECT \
@@ -38,9 +44,9 @@ pub(super) fn query([schema, table, name]: &ColumnPath) -> String {
                  AND conname !~ '^lseq_(fence|sealed)_'
          )
          SELECT name, sql FROM limits WHERE sql <> 'true' AND NOT {is_text}",
-        number("id"),
+        column_number("id"),
         bound("FROM", ">="),
         bound("TO", "<"),
-        number("conrelid"),
+        column_number("conrelid"),
     )
 }

@@ -87,7 +87,11 @@ impl Postgres {
         Ok(ours.map(drop).collect())
     }
 
-    /// Describes the copies that may belong to another plan, or be on another server.
+    /// Returns warnings about copies of a column's fence that a step cannot remove, because they
+    /// may belong to another plan or be on a replication subscriber.
+    ///
+    /// `boundaries` are all that the entry has had, and `is_planned` tells whether a column is in
+    /// this plan. Copies that are certainly ours need no warning, because the step drops them.
     pub(in crate::source) async fn other_copies(
         &mut self,
         column: &ColumnPath,

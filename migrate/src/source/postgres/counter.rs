@@ -111,6 +111,8 @@ impl State {
 
     /// Bounds the sequence at its current value, so that a rollback can resume there if the target
     /// issued nothing.
+    ///
+    /// `last` is the boundary of its fence.
     fn close(&self, path: &str, last: i64) -> Vec<String> {
         let direction = self.direction();
         // A sequence that ends at the fence needs a marker to distinguish closed from exhausted.
@@ -120,11 +122,12 @@ impl State {
                 if ends_before_fence { ClosedMarker::NotRequired } else { ClosedMarker::Required };
             self.annotate(path, last, marker)
         };
+        // An exhausted sequence needs no new bound.
         if !self.is_open() && !self.bound.cycles {
             return annotate(self.bound.end).into_iter().collect();
         }
 
-        // `MINVALUE` and `MAXVALUE` must differ.
+        // `MINVALUE` and `MAXVALUE` must differ, so a sequence at its first value ends one later.
         let end = if self.last_value == self.start {
             direction.after(self.start, 1)
         } else {
@@ -132,7 +135,9 @@ impl State {
         };
         let mut statements = vec![self.alter(path, end)];
 
-        // A larger increment already steps over the end, and must keep its offset.
+        // Any value that is left within the bound must be marked as issued. With an increment of 1,
+        // that means moving to the end. A larger increment steps over the end anyway, so the
+        // sequence stays at its value and keeps the offset that other shards rely on.
         let value = if self.increment.unsigned_abs() == 1 { end } else { self.last_value };
         if !self.is_called || value != self.last_value {
             statements.push(format!("SELECT setval({}, {value})", literal(path)));
@@ -142,18 +147,20 @@ impl State {
         statements
     }
 
-    /// Restores the bound from before the fence, and moves the sequence past `last`.
+    /// Returns the statements that remove the fence at `boundary` and move the sequence past
+    /// `last`. The original bound is restored if the fence saved it in the sequence's comment.
     fn reopen(&self, path: &str, last: i64, boundary: i64) -> Vec<String> {
         let direction = self.direction();
         let (_, saved) = self.parse_comment();
-        // A cycling bound is never a fence.
+        // A bound has to go if it may be the fence, or if it leaves no value after `last`. A fence
+        // never cycles, so only the second reason applies to a sequence that does.
         let boundary = if self.bound.cycles { last } else { direction.furthest(boundary, last) };
-        let is_limited =
+        let has_blocking_bound =
             !direction.is_beyond(self.bound.end, boundary) && self.bound.end != self.end_of_type;
-        let is_behind = self.next().is_none_or(|next| !direction.is_beyond(next, last));
+        let must_advance = self.next().is_none_or(|next| !direction.is_beyond(next, last));
 
         let mut statements = Vec::new();
-        if is_limited || saved.is_some() {
+        if has_blocking_bound || saved.is_some() {
             // Restoring a bound that either side has reached would leave no IDs.
             let furthest = direction.furthest(last, self.last_value);
             let saved = saved.filter(|saved| direction.is_beyond(saved.end, furthest));
@@ -164,13 +171,13 @@ impl State {
                 }
                 _ => format!("ALTER SEQUENCE {path} NO {}", self.keyword()),
             });
-        } else if is_behind {
+        } else if must_advance {
             // This `ALTER` takes the lock that blocks `nextval` between reading and setting the
             // value.
             statements.push(self.alter(path, self.bound.end));
         }
 
-        if is_behind {
+        if must_advance {
             statements.push(self.advance(path, last));
         }
         statements
@@ -218,7 +225,9 @@ impl State {
     /// is fenced. The saved bound comes last, where earlier releases expect it.
     pub(super) fn annotated(&self, boundary: i64, marker: ClosedMarker) -> Option<String> {
         let (comment, saved) = self.parse_comment();
-        // A fence of the first release has no note. It is at the boundary, unless it was closed.
+        // The current bound is saved only if it is the application's own. The first release left no
+        // note with its fences, so a bound also counts as a fence if it is at the boundary, or if
+        // the sequence is exhausted before it.
         let is_fence = self.bound.end == self.fence_bound(boundary) || !self.is_open();
         let is_original =
             self.bound.cycles || self.direction().is_beyond(self.bound.end, boundary) || !is_fence;

@@ -43,6 +43,7 @@ impl Postgres {
         };
 
         for column in &supply.columns {
+            // A view or a foreign table cannot enforce a constraint.
             let Some(mut checks) = self.checks(column).await? else { continue };
             checks.gaps = gaps;
             let mut statements = match (limit, last) {
@@ -50,10 +51,14 @@ impl Postgres {
                 _ => checks.statements(direction, last),
             };
 
+            // When the source moves on to new IDs, the seal from a cutover has to go. So do copies
+            // of the old fence on other tables, which would reject those IDs.
             if matches!(limit, Limit::Reopen { .. } | Limit::Extend { .. }) {
                 statements.extend(checks.unseal());
                 statements.extend(self.drop_copies(column, supply).await?);
             }
+            // Without a label, a table that is closed exactly at its boundary would look merely
+            // fenced.
             if let Limit::Close(boundary) = limit
                 && last == Some(boundary)
             {
@@ -120,7 +125,8 @@ impl Postgres {
         )))
     }
 
-    /// Returns the fences of a column, or `None` if it is not in a local table.
+    /// Reads the `CHECK` constraints that fence a column. Returns `None` for a column of a view or
+    /// foreign table, which cannot enforce them.
     pub(super) async fn checks<'c>(
         &mut self,
         column: &'c ColumnPath,
@@ -144,6 +150,7 @@ impl Postgres {
 
         let mut constraints = Vec::new();
         for row in &rows {
+            // For a column without constraints, the outer join yields one row without a name.
             let Some(name) = get(row, "name")? else { continue };
             let inherited = get(row, "inherited")?;
             let definition = get(row, "definition")?;

@@ -123,8 +123,11 @@ impl Catalog for Postgres {
         survey::survey(self).await
     }
 
+    /// Reads the last ID that the supply's sequence may have issued, and the furthest ID in its
+    /// columns, in one query.
     async fn read(&mut self, supply: &Supply) -> Result<Reading, Error> {
-        // `greatest` and `least` ignore NULLs.
+        // This builds the arguments of `greatest` or `least`, one for each column. Both ignore the
+        // leading NULL, which keeps the list valid if there are no columns.
         let of_columns = |aggregate: &str| {
             let columns = supply.columns.iter().map(|column| stored(aggregate, column));
             format!("NULL::bigint{}", columns.collect::<String>())
@@ -150,6 +153,8 @@ impl Catalog for Postgres {
         );
         let row = self.row(&sql).await?;
 
+        // Sealing a closed sequence moves it to values that it has never issued. Its real last
+        // value is then saved in its comment.
         let (last, is_called) =
             match reset::sealed_value(get(&row, "comment")?, get(&row, "bounds")?) {
                 Some(value) => (value, true),

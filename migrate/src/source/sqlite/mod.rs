@@ -128,11 +128,14 @@ impl Sqlite {
     fn dialect(&self, path: &ColumnPath) -> rusqlite::Result<SqliteDialect> {
         let [table, column] = self.exact_names(path)?;
         let rowid_key = self.rowid_key(path);
+        // The names of the column's fence triggers end in this suffix.
         let name = if rowid_key.is_some() { table.clone() } else { format!("{table}.{column}") };
 
         let mut triggers = BTreeMap::new();
         let mut strays = Vec::new();
-        // A truncated trigger name ends in a hash instead of the table name.
+        // The query finds the table's own triggers, and strays: fence triggers with this suffix
+        // that a rename has left on another table. A truncated name ends in a hash instead of the
+        // suffix, so all names of the maximum length are candidates.
         let sql = format!(
             "SELECT name, tbl_name, sql FROM sqlite_schema WHERE type = 'trigger' AND (tbl_name \
              = ?1 COLLATE NOCASE OR (name LIKE 'lseq\\_%' ESCAPE '\\' AND (length(name) >= \
@@ -143,6 +146,7 @@ impl Sqlite {
             let (trigger, on, text): (String, String, String) = row?;
             let mentions_column = text.contains(&format!("NEW.{}", quoted(&column)));
             let is_on_table = on.eq_ignore_ascii_case(&table);
+            // A fence trigger that does not mention this column belongs to another column's fence.
             if is_on_table && (mentions_column || !trigger.starts_with("lseq_")) {
                 triggers.insert(trigger, text);
             } else if !is_on_table && belongs(&trigger, &name) {
@@ -153,6 +157,7 @@ impl Sqlite {
         let is_derived = rowid_key.is_some_and(|key| key.parent.is_some());
         let mut query = self.connection.prepare(SKIPPABLE)?;
         let skippable = query.query_map([&table], |row| row.get(0))?.collect::<Result<_, _>>()?;
+        // Only `statements` needs the gaps, and it fills them in.
         let gaps = Vec::new();
         Ok(SqliteDialect { table, column, name, is_derived, triggers, skippable, strays, gaps })
     }
@@ -227,6 +232,8 @@ impl Catalog for Sqlite {
         supply.columns.iter().any(|column| self.rowid_key(column).is_some())
     }
 
+    /// Returns one batch that enforces `limit` on the supply's columns, and on the rowid keys of
+    /// other tables that hold their IDs.
     async fn statements(
         &mut self,
         supply: &Supply,
@@ -241,6 +248,9 @@ impl Catalog for Sqlite {
             let state = self.table(&dialect).map_err(failure)?;
             let table = &*dialect.table;
 
+            // Without `AUTOINCREMENT`, there is no counter to advance: SQLite continues after the
+            // largest row. The table can therefore resume after `last` only if it has a row that
+            // far.
             if let Limit::Reopen { last, .. } = limit
                 && fence == Fence::Counter
                 && state.counter.is_none()
@@ -255,6 +265,9 @@ impl Catalog for Sqlite {
             }
 
             statements.extend(state.statements(&dialect.name, fence, limit, &dialect));
+            // A rowid key that holds this table's IDs still generates one if an insert omits it, so
+            // it needs a fence too. That is always a counter fence, which accepts explicit IDs once
+            // it is closed.
             for key in self.derived_keys(table) {
                 let gaps = dialect.gaps.clone();
                 let dialect = SqliteDialect { gaps, ..self.dialect(key).map_err(failure)? };

@@ -72,6 +72,8 @@ enum Contents {
 }
 
 impl Sqlite {
+    /// Finds the keys that need a sequence, and analyzes the triggers. Also caches the rowid keys,
+    /// for which SQLite generates IDs, in `self.rowid_keys`.
     pub(super) fn scan_schema(&mut self) -> Result<Survey, Error> {
         let keys = self.query(KEYS, (), |row| {
             Ok(Key {
@@ -87,6 +89,8 @@ impl Sqlite {
         self.rowid_keys.clear();
         for Key { column, is_rowid, is_integer, parent } in keys {
             let supply = Supply::of(column.clone());
+            // A key has a parent if a foreign key or a trigger gives it the IDs of another table.
+            // It then needs no sequence of its own.
             let copied = survey.analysis.copied_from(&column, &supply, is_rowid);
             let parent = parent.or_else(|| copied.map(|[_, table, _]| table.clone()));
             if is_rowid {
@@ -97,6 +101,8 @@ impl Sqlite {
                 continue;
             }
 
+            // SQLite can store integers in a column of another declared type, so there the values
+            // decide.
             let contents = if is_integer { Contents::Integers } else { self.contents(&column)? };
             match contents {
                 Contents::Integers => survey.found.push(self.describe_key(&column, is_rowid)?),
@@ -137,6 +143,8 @@ impl Sqlite {
         })
     }
 
+    /// Loads the built-in functions, tables, views and triggers for the analysis of stored code.
+    /// `keys` shows which column of each table is its rowid.
     fn schema(&self, keys: &[Key]) -> Result<Schema, Error> {
         let mut schema = Schema::default();
         let path = |name: String| ["main".to_owned(), name];

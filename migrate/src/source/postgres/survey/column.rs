@@ -30,11 +30,14 @@ pub(super) struct Column {
 }
 
 impl Column {
+    /// Parses a row of the catalog query for ID columns, and determines what generates its IDs.
     pub(super) fn new(row: &PgRow) -> Result<Self, Error> {
         let path: ColumnPath = get(row, "path")?;
         let kind: String = get(row, "kind")?;
 
-        // An identity column has no default expression.
+        // The generator is `None` if the IDs are exactly a sequence's values. That holds for a
+        // plain `nextval` default, and for an identity column, which has no default expression. A
+        // parenthesis tells a default that calls a function from a constant.
         let expression: Option<&str> = get(row, "expression")?;
         let generator = match expression {
             Some(default) if default.contains('(') => {

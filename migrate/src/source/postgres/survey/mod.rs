@@ -51,9 +51,14 @@ struct Columns {
     derived: Vec<Column>,
 }
 
-/// Parses the rows of [`COLUMNS`], and records the sequences that defaults use through functions.
+/// Parses the rows of [`COLUMNS`], and separates the columns that get new IDs from those that
+/// repeat the IDs of another table.
+///
+/// Also records in `survey.indirect` the sequences that defaults use through functions.
 fn classify_columns(rows: &[PgRow], survey: &mut Survey) -> Result<Columns, Error> {
     let all = rows.iter().map(Column::new).collect::<Result<Vec<_>, _>>()?;
+    // The columns are grouped by sequence, because code that copies an ID within such a group does
+    // not make a column derived.
     let mut supplies = BTreeMap::new();
     for Column { sequence, path, .. } in all.iter().filter(|column| column.sequence.is_some()) {
         let empty = Supply { counter: sequence.clone(), columns: Vec::new() };
@@ -110,7 +115,7 @@ fn add_supplies(
         survey.owners.extend(sequence.owner.clone().map(|owner| (sequence.path.clone(), owner)));
         let columns = grouped.by_sequence.remove(&sequence.path).unwrap_or_default();
 
-        // A sequence that belongs only to an archive table is never used.
+        // A sequence is never used if its only columns copy their IDs, as in an archive table.
         let is_unused = columns.is_empty()
             && derived.iter().any(|key| key.sequence.as_ref() == Some(&sequence.path));
         if !is_unused {
@@ -118,6 +123,8 @@ fn add_supplies(
         }
     }
 
+    // The sequences that remain were not listed, because they belong to extensions. Their columns
+    // are treated like those without a sequence.
     grouped.others.extend(grouped.by_sequence.into_values().flatten());
     survey.found.extend(grouped.others.into_iter().filter_map(Column::found));
     survey.derived.extend(derived.into_iter().map(|key| Supply::of(key.path)));
@@ -137,13 +144,17 @@ struct Grouped {
 }
 
 impl Grouped {
+    /// Groups the columns by sequence. The column of a partition or child table is merged into that
+    /// of its topmost ancestor in the same ID space, through which it is read and fenced.
     fn new(columns: Vec<Column>, ancestors: &BTreeMap<TablePath, Vec<TablePath>>) -> Self {
         let mut sequences: BTreeMap<ColumnPath, BTreeSet<CounterPath>> = BTreeMap::new();
         for column in &columns {
             sequences.entry(column.path.clone()).or_default().extend(column.sequence.clone());
         }
 
-        // Partitions and children of one table may generate IDs in different ways.
+        // Partitions and children of one table may generate IDs in different ways. Only the
+        // ancestor's column is kept, so their generators are collected for it. One in the database
+        // takes precedence over the application.
         let mut merged: BTreeMap<(ColumnPath, Option<CounterPath>), Column> = BTreeMap::new();
         let mut by_database = BTreeMap::new();
         let mut by_application = BTreeMap::new();
@@ -175,10 +186,12 @@ impl Grouped {
                     grouped.by_sequence.entry(sequence).or_default().push(column);
                 }
                 (None, 0) => grouped.others.push(column),
-                // Report the column only once.
+                // A column with several sequences occurs once for each, and is reported with the
+                // first.
                 (sequence, 2..) if sequence.as_ref() == counters.first() => {
                     grouped.ambiguous.push((column.path, counters.clone()));
                 }
+                // Another occurrence of the same column stands for this one.
                 _ => {}
             }
         }
@@ -270,15 +283,17 @@ impl Sequence {
         }
     }
 
+    /// Returns review notes if the sequence cycles, has been given an early end, or skips values.
+    /// `bounds` are the lowest and highest ID that its columns can store.
     fn remarks(&self, bounds: (i64, i64)) -> Vec<String> {
         let mut remarks = Vec::new();
         let direction = Direction::of(self.increment_by);
-        let last = if direction == Direction::Ascending { bounds.1 } else { bounds.0 };
+        let end_of_columns = if direction == Direction::Ascending { bounds.1 } else { bounds.0 };
 
         if self.cycles {
             remarks.push("its counter cycles, so IDs may already have been reissued".to_owned());
         } else if self.end != end_of_type(&self.kind, direction)
-            && direction.is_beyond(last, self.end)
+            && direction.is_beyond(end_of_columns, self.end)
         {
             remarks.push(format!(
                 "its counter ends at {} because of its own limit or an earlier fence: if that is \

@@ -255,6 +255,8 @@ fn trigger(row: &PgRow, views: &Views) -> Result<Trigger, Error> {
 /// Parses a row of [`FUNCTIONS`], with the rows of [`TRIGGERS`] that run it.
 fn function(row: &PgRow, trigger_rows: &[PgRow], views: &Views) -> Result<Routine, Error> {
     let mut triggers = Vec::new();
+    // The settings go into the digest with which the operator accepts a routine. Each partition
+    // repeats its table's trigger, so repeats are removed to keep the digest stable.
     let mut settings = vec![get::<_, &str>(row, "settings")?];
     for row in trigger_rows {
         triggers.push(trigger(row, views)?);
@@ -264,6 +266,8 @@ fn function(row: &PgRow, trigger_rows: &[PgRow], views: &Views) -> Result<Routin
 
     let language: &str = get(row, "language")?;
     let extension: Option<&str> = get(row, "extension")?;
+    // An extension's function counts as application code if an object outside any extension depends
+    // on it.
     let is_active = extension.is_none() || get(row, "is_used")?;
     // Even a read-only trigger can change the row that is being stored.
     let is_read_only = !get::<_, bool>(row, "is_volatile")?
@@ -279,6 +283,7 @@ fn function(row: &PgRow, trigger_rows: &[PgRow], views: &Views) -> Result<Routin
             (true, false) => RoutineKind::Function,
         },
         text: get(row, "text")?,
+        // If the text is a whole `CREATE FUNCTION`, the body starts at one of these keywords.
         starts_at: if get(row, "has_header")? { &["begin", "return"] } else { &[] },
         settings: settings.concat(),
         unsupported: (!matches!(language, "sql" | "plpgsql"))
