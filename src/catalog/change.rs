@@ -43,10 +43,12 @@ async fn apply_advance(
     mut operation: Operation,
     advance: Advance,
 ) -> Result<Advanced, Error> {
+    // A recovery has already compared its target with the evidence, when it made its plan.
     if !advance.is_recovery {
         prepare_advance(catalog, &operation, advance).await?;
     }
 
+    // A sequence that turns out not to need recreating gets an ordinary advance.
     let advanced = if let Some(definition) = advance.recreate
         && let Some(recreated) = operation.recreate(advance, definition).await?
     {
@@ -62,6 +64,8 @@ async fn apply_advance(
     };
 
     if !advance.dry_run {
+        // After an ordinary advance, followers may keep the buffered IDs beyond the floor. A notice
+        // without a floor makes them discard all of theirs.
         let discards_all_buffers = advance.is_recovery || advanced.recreated;
         let floor = if discards_all_buffers { None } else { Some(advance.above) };
         catalog.notify_above(&operation.protocol, floor, operation.deadline).await;
@@ -86,8 +90,12 @@ async fn warn_if_others_wait(catalog: &Catalog, name: &SequenceName, row: &Row, 
     }
 }
 
-/// Fails unless clients would accept the sequence after `advance`. Repeats a drop that the row
-/// has lost, so that a recreation gives the sequence a new identity.
+/// Fails if clients would still refuse the sequence after `advance`, or if `advance` would revive a
+/// sequence that has moved to another store.
+///
+/// Except in a dry run, this may also write. It repairs the row from a declared watermark store.
+/// Before a recreation, it repeats a drop that the row has lost, so that the sequence gets a new
+/// identity.
 #[boxed]
 async fn prepare_advance(
     catalog: &Catalog,

@@ -126,7 +126,8 @@ impl Creation {
         Ok(created)
     }
 
-    /// Fails unless the request accepts the sequence that already has its name.
+    /// Decides whether an existing sequence satisfies the request. Fails unless the request allows
+    /// one, and its `row` has the requested kind and definition.
     fn check_existing(
         self,
         catalog: &Catalog,
@@ -147,6 +148,7 @@ impl Creation {
                 Err(Error::DefinitionMismatch { sequence, expected: self.definition, found })
             }
             (true, true) => {
+                // Keys are always strict, whether or not the request says so.
                 let expected = self.definition.to_strict();
                 let found = row.definition().to_strict();
                 if found != expected {

@@ -45,7 +45,10 @@ pub(super) async fn drop_sequence(
     dropped
 }
 
-/// Drops a sequence, for a move to the store `target` unless that is nil.
+/// Drops a sequence, notifies its followers and returns its final state.
+///
+/// `target` identifies the store that the sequence is moving to, and is nil for an operator's drop.
+/// Such a drop fails if it overlaps a move, which may revive the sequence in the new store.
 #[boxed]
 pub(crate) async fn retire(
     catalog: &Catalog,
@@ -56,19 +59,23 @@ pub(crate) async fn retire(
     let deadline = operation.deadline;
     let result = operation.retire(target).await;
 
-    // An earlier drop may have been interrupted before its notice.
+    // Notify even if the sequence was dropped already, because that earlier drop may have been
+    // interrupted before its notice.
     if result.is_ok() || result.as_ref().is_err_and(Error::is_dropped) {
         catalog.notify(protocol, deadline).await;
     }
     let Retired { info, is_first } = result?;
 
-    // Of a drop and a move at the same time, at least one sees the other's entry.
+    // A drop and a move each write to the journal and then read it. If they run at the same time,
+    // at least one of them therefore sees the other.
     let decisions = protocol.read_decisions(deadline).await.map_err(Error::after_change)?;
     let is_own_move = !target.is_nil();
     if is_own_move || decisions.target().is_none() {
         return Ok(info);
     }
 
+    // Another command has begun to move the sequence. It overlaps this drop if it had not yet
+    // recorded a drop of its own, or if it is still unfinished.
     let races_with_move = is_first
         || moves::read_move(catalog, &info.name, &decisions)
             .await?
@@ -90,14 +97,17 @@ pub(crate) enum Clones {
     Exclude,
 }
 
-/// Flags a row that has lost its drop, so that clients without the evidence refuse it too.
-/// Returns whether the sequence is dropped.
+/// Drops a sequence again if the journal shows a drop that the row has lost, so that clients which
+/// cannot see that entry refuse it too. Returns whether the sequence is dropped.
+///
+/// `clones` says whether to act on entries that may come from a clone of the store.
 #[boxed]
 pub(crate) async fn repeat_drop(
     catalog: &Catalog,
     name: &SequenceName,
     clones: Clones,
 ) -> Result<bool, Error> {
+    // The catalog of an automatic recovery holds back notices, but this drop must send one.
     let catalog = Catalog { automatic: None, ..catalog.for_recovery() };
     let runner = catalog.clone();
     let repeat = runner.run(name, |operation| async move {
@@ -113,6 +123,8 @@ pub(crate) async fn repeat_drop(
             verdict => return Ok(matches!(verdict, Verdict::Dropped(_))),
         }
 
+        // Copy the entries to the locations that lack them. If the drop was part of a move, also
+        // record again that the target has replaced this store.
         protocol.publish_decisions(&evidence.decisions, deadline).await?;
         if let Some(target) = evidence.decisions.target() {
             moves::set_replaced(&catalog, Some(target)).await?;
@@ -122,6 +134,8 @@ pub(crate) async fn repeat_drop(
         let sequence = protocol.name();
         let is_flagged = operation.flag(row).await?.is_some();
         catalog.notify(protocol, deadline).await;
+
+        // Only automatic recovery excludes clones. It has no report for an operator, so it logs.
         if is_flagged && clones == Clones::Exclude {
             tracing::warn!(%sequence, "dropped the sequence again, because its row lacked that");
         }
@@ -131,7 +145,11 @@ pub(crate) async fn repeat_drop(
 }
 
 impl Operation {
-    /// Records the drop in the journal, and then flags the row.
+    /// Records the drop in the journal, flags the row as dropped, and raises the watermarks to its
+    /// final value. The result also says whether the row had lost writes.
+    ///
+    /// `target` identifies the store that the sequence is moving to, and is nil for an operator's
+    /// drop.
     async fn retire(&self, target: Uuid) -> Result<Retired, Error> {
         let protocol = &self.protocol;
         let deadline = self.deadline;
@@ -140,14 +158,18 @@ impl Operation {
         loop {
             let before = protocol.repaired_position(deadline).await?;
             let row = self.existing().await?;
-            // The watermark links the entry to the sequence after a restore into new tables.
+            // After a restore into new tables, clients find the drop's journal entry through the
+            // sequence's watermark, so make sure that there is one.
             protocol.raise_unmoved(&row, deadline).await?;
 
-            let recorded = before.evidence.decisions.without_clones().drop();
-            let Some(last) = self.record_and_flag(row, recorded, target).await? else {
+            let earlier_drop = before.evidence.decisions.without_clones().drop();
+            let Some(last) = self.record_and_flag(row, earlier_drop, target).await? else {
+                // The row was recreated or lost in the meantime, so start over.
                 self.back_off(&mut retry).await?;
                 continue;
             };
+
+            // Clients may have reserved more IDs before the flag was written.
             if last.timestamp != row.timestamp {
                 protocol.raise_watermarks(&last, deadline).await?;
             }
@@ -155,7 +177,7 @@ impl Operation {
             let rollback = self.find_lost_writes(before, &last).await?;
             let info =
                 SequenceInfo { rollback, ..SequenceInfo::new(protocol.name().clone(), &last) };
-            return Ok(Retired { info, is_first: recorded.is_none() });
+            return Ok(Retired { info, is_first: earlier_drop.is_none() });
         }
     }
 

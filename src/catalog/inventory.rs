@@ -139,8 +139,10 @@ pub async fn restore_creations(catalog: &Catalog, dry_run: bool) -> Result<u64, 
     while let Some(page) = pages.next().await? {
         // S21: keys have no creation records.
         for Listed { name, row } in page.into_iter().filter(|listed| !listed.is_key()) {
+            // A row that is corrupt or has no identity offers nothing to restore.
             let Some(created) = row.ok().and_then(|row| row.created) else { continue };
 
+            // The operation returns how many records it has restored, or would restore: 0 or 1.
             let restore = catalog.run(&name, |operation| async move {
                 let protocol = &operation.protocol;
                 let deadline = operation.deadline;
@@ -151,7 +153,8 @@ pub async fn restore_creations(catalog: &Catalog, dry_run: bool) -> Result<u64, 
                     return Ok(1);
                 }
 
-                let creator = protocol.write_creation(created, None, deadline).await?;
+                let replaces = None;
+                let creator = protocol.write_creation(created, replaces, deadline).await?;
                 Ok(u64::from(creator == Creator::ThisCall))
             });
             count += restore.await?;

@@ -98,6 +98,8 @@ impl Operation {
         advance: Advance,
     ) -> Result<(), Error> {
         let definition = row.map(|row| row.definition()).or(advance.recreate);
+        // Without a stop, clients accept the sequence already. Without a definition, there is no
+        // row to advance or recreate, which the advance itself reports.
         let (Some(stop), Some(definition)) = (stop.clone(), definition) else { return Ok(()) };
         if stop.is_per_key {
             return Err(Error::KeyRequired { sequence: self.protocol.name().clone() });
@@ -111,6 +113,7 @@ impl Operation {
         predicted.timestamp = LamportTimestamp::new(after, Uuid::max());
 
         let verdict = evidence.verdict(row.as_ref());
+        // A sequence that is in service is not recreated, so it keeps its identity.
         if let Some(row) = row
             && !row.retired
             && verdict != Verdict::DropLost
@@ -122,6 +125,8 @@ impl Operation {
         let stays_behind = evidence
             .applicable(row.as_ref())
             .any(|found| found.watermark.contradicts(Some(&predicted)));
+
+        // A sequence that is in doubt must move by a recovery's margin, which no advance replaces.
         if verdict == Verdict::InDoubt || stays_dropped || stays_behind {
             return Err(stop.into());
         }
@@ -132,8 +137,11 @@ impl Operation {
         self.protocol.state.describe(cause).into()
     }
 
+    /// Moves the row so that all later IDs lie beyond `advance.above`. A dry run only reports the
+    /// effect.
     #[boxed]
     pub(crate) async fn advance(&self, advance: Advance) -> Result<Advanced, Error> {
+        // The protocol calls this with the current row, and again after each conflict.
         let plan = |row: &Row| {
             let definition = row.definition();
             let before = row.timestamp.value;
@@ -149,7 +157,8 @@ impl Operation {
                 return Err(changed(self.protocol.name()));
             }
 
-            // `after` lies beyond `before`, so there is an ID between them.
+            // The record of this write names the first ID that is passed over. There is one,
+            // because `after` lies beyond `before`.
             let first = definition.ids_after(before, 1).map_or(after, |ids| ids.first());
             let fields = RecordFields { kind: RecordKind::Advanced, first, given: before };
             Ok(Plan::Move { value: after, output, fields })
@@ -190,7 +199,8 @@ impl Operation {
     }
 
     /// Recreates a sequence that was dropped, lost its row (S6) or is unknown to the store. Returns
-    /// `None` if it does not need recreating.
+    /// `None` if it does not need recreating. `fallback` is the definition to use if there is no
+    /// row.
     #[boxed]
     pub(crate) async fn recreate(
         &self,
@@ -204,6 +214,8 @@ impl Operation {
             // S22: only a recovery of its keys may recreate a per-key sequence.
             self.check_ordinary(creation)?;
 
+            // A row without a creation record must be adopted instead. An adopted row may have no
+            // identity to compare with its record.
             let awaits_adoption = creation.is_none() && row.is_some();
             let alive = row.filter(|row| !row.retired);
             let is_intact =
@@ -230,6 +242,8 @@ impl Operation {
     }
 
     /// Recreates the sequence if `row` and `creation` are unchanged. Returns `None` on a conflict.
+    ///
+    /// `fallback` is the definition to use if there is no row.
     async fn try_recreate(
         &self,
         advance: Advance,
@@ -247,13 +261,16 @@ impl Operation {
         }
 
         let new = self.new_row_at(after, definition)?;
+        // Without a creation record, there is nothing to replace. The journal may still remember a
+        // drop, which would stop the new row.
         if creation.is_none() {
             self.end_drop(&new).await?;
             return Ok(self.protocol.create_unchecked(new, self.deadline).await?.map(|_| advanced));
         }
 
-        // S30: once the drop has ended, a repair may put an older row into service. The watermark
-        // store must by then cover the IDs that another system has issued in the meantime.
+        // As soon as `replace` has ended the drop, a client may repair the sequence from the
+        // watermark store and use it. Another system may have issued IDs up to `after` since the
+        // drop, so first move the dropped row and its watermarks there (S30).
         if let Some(row) = row.as_mut().filter(|row| row.retired)
             && self.protocol.handle.has_independent_store()
         {
@@ -275,7 +292,7 @@ impl Operation {
     }
 
     /// Gives the sequence the timestamp and identity of `new` if `row` and `creation` are
-    /// unchanged.
+    /// unchanged. If the row is dropped or missing, this also ends any drop in the journal.
     #[boxed]
     pub(crate) async fn replace(
         &self,
@@ -295,12 +312,15 @@ impl Operation {
             Creator::Other => Outcome::Conflict,
         };
 
+        // Concurrent calls may each have written a creation record, but only one has written the
+        // row. The winner and the losers all make the record match that row.
         self.match_creation_record_to_row().await?;
         if outcome == Outcome::Applied {
             self.protocol.raise_watermarks(&new, self.deadline).await?;
         }
 
-        // S30: a repair must also find the identity that replaces that of a revival.
+        // A repair takes the identity of a revived sequence from the journal. With a watermark
+        // store, that entry must therefore also follow any later change of the identity (S30).
         if is_revival || self.protocol.handle.has_independent_store() {
             self.confirm_revival().await.map_err(Error::after_change)?;
         }
@@ -339,6 +359,8 @@ impl Operation {
         }
     }
 
+    /// Widens the sequence's bounds, and returns its new definition. A bound of `None` stays as it
+    /// is. Fails if either bound would become narrower.
     pub(crate) async fn alter(
         &self,
         min: Option<i64>,
@@ -364,7 +386,8 @@ impl Operation {
                 }
             }
 
-            // Record even unchanged bounds, because an earlier call may have been interrupted here.
+            // A repair learns of the bounds from the watermark store. Record them there even if the
+            // row has them already, because an earlier call may have been interrupted here.
             self.protocol.record_bounds(wanted, self.deadline).await?;
             return Ok(wanted);
         }

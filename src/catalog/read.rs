@@ -87,6 +87,9 @@ pub async fn last_known(
 ) -> Option<SequenceInfo> {
     let state = catalog.store.tracked(name)?;
     let row = state.furthest_row()?;
+
+    // Start from what the handle remembers. For a key, that is only the parent row, so the key
+    // counts as unused until a database shows otherwise.
     let (name, watermarks, known) = match key {
         None => (name.clone(), state.watermarks.clone(), row),
         Some(key) => {
@@ -96,6 +99,7 @@ pub async fn last_known(
         }
     };
 
+    // Ask both the store and the watermark store, because either may be unavailable.
     let deadline = Instant::now() + OUTAGE_TIMEOUT;
     let reads = select_ok([
         catalog.store.store().read_quorum(&name, deadline),
@@ -106,6 +110,7 @@ pub async fn last_known(
         _ => None,
     };
 
+    // The sequence is out of service if it was dropped or recreated, or has stopped on this handle.
     let is_replaced = found.is_some_and(|row| row.retired || row.created != known.created);
     if is_replaced || state.check().is_err() {
         return None;

@@ -53,7 +53,11 @@ pub(crate) async fn enter(catalog: &Catalog) -> Result<Admission, Error> {
     enter_for(catalog, None).await
 }
 
-/// Like [`enter`], but with a `name`, waits only for the skip of that sequence.
+/// Waits until the sequence `name`, or else every sequence, has skipped past the writes that a
+/// crash may have lost. Does not wait unless the store declares `skip-ahead`.
+///
+/// The result holds the current era, which ends at the next possible loss. With it, the caller can
+/// later tell whether a crash may have undone its own writes.
 #[boxed]
 pub(crate) async fn enter_for(
     catalog: &Catalog,
@@ -62,6 +66,8 @@ pub(crate) async fn enter_for(
     let store = &catalog.store;
     let guard = catalog.store.guard();
     let began = Instant::now();
+
+    // Only a cluster can skip. Checking the settings reads its declaration.
     if guard.has_nodes() {
         catalog.check_settings(Access::Read).await?;
     }
@@ -69,6 +75,7 @@ pub(crate) async fn enter_for(
     let mut skip_began = None::<Instant>;
     while guard.is_declared() {
         let error = match store.active_guard(&catalog.entropy).admit(name) {
+            // The guard does not watch the nodes, so there is no era.
             Ok(None) => break,
             Ok(era) => {
                 let delay = skip_began.map_or(Duration::ZERO, |since| since.elapsed());

@@ -137,7 +137,8 @@ impl Lines<'_> {
             if read == 0 {
                 return Ok(None);
             }
-            // Blank lines come from editors, not crashes, so they do not count as torn.
+            // Skip blank lines, which come from editors. A line that reaches the limit may have
+            // text beyond it, so it does not count as blank.
             if read == MAX_LINE_BYTES || !self.text.iter().all(u8::is_ascii_whitespace) {
                 break read;
             }
@@ -146,10 +147,13 @@ impl Lines<'_> {
         let number = self.number;
         let mut complete = self.text.pop_if(|last| *last == b'\n').is_some();
         let mut long = !complete && read == MAX_LINE_BYTES;
+
+        // A crash of the host can leave NUL bytes at the end of a line.
         let length = self.text.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
         self.text.truncate(length);
 
-        // Read the rest only if this may be a NUL-padded event or a torn line.
+        // The line has reached the limit, but may be a whole or partial event that is followed only
+        // by NUL bytes. Read the rest to find out. Any other long line is an error anyway.
         if long && (is_event(&self.text) || is_event_prefix(&self.text)) {
             let skipped = self.skip_line().map_err(|error| self.source.unreadable(error))?;
             complete = skipped.has_newline;

@@ -71,6 +71,7 @@ impl Options {
         }
 
         let ttl_ms = u32::try_from(ttl.as_millis()).unwrap_or(u32::MAX);
+        // Only worker IDs must wait until this machine's clock has passed the last holder's.
         let waits_for_wall_clock = false;
         Ok((Contender { store, rng, ttl_ms, holder, waits_for_wall_clock }, policy))
     }

@@ -221,8 +221,11 @@ impl Contender {
         self.confirm(name, row, sent, doubt).await
     }
 
-    /// Reads the grant `row` back, because only that proves that this client holds the lease (S3,
-    /// S7). `doubt` is the error of the write, if its outcome is unknown.
+    /// Reads the lease back after this client has written the grant `row`, because only that proves
+    /// that it holds the lease (S3, S7).
+    ///
+    /// `sent` is when the write was sent, which starts the TTL. `doubt` is the error of the write,
+    /// if its outcome is unknown.
     async fn confirm(
         self,
         name: SequenceName,
@@ -236,6 +239,7 @@ impl Contender {
         let found = match (self.store.retry_read(&self.rng, until, read).await, doubt) {
             (Ok(found), None) => found,
             (Ok(Some(found)), Some(_)) if found.is_same_grant(&row) => Some(found),
+            // A write with an unknown outcome may still be applied after this read.
             (Ok(_), Some(doubt)) => return Ok(Attempt::InDoubt(doubt)),
             (Err(_), doubt) => {
                 let unconfirmed = "the lease was granted, but the confirming read failed";
@@ -246,6 +250,8 @@ impl Contender {
 
         match found {
             Some(found) if found.is_same_grant(&row) => {
+                // Share the row with this handle's other contenders. That cannot fail for a
+                // linearizable read.
                 let is_linearizable = true;
                 drop(self.store.watch(&name).observe(Some(found), self.now(), is_linearizable));
 
@@ -254,9 +260,10 @@ impl Contender {
                 let is_over = lease.remaining().is_zero();
                 Ok(if is_over { Attempt::NotApplied(None) } else { Attempt::Granted(lease) })
             }
-            // A larger token or a missing row means the lease was since broken, taken over or
-            // deleted. Anything else means the write was shadowed.
+            // The write was applied, so only a grant with a larger token can have replaced it. This
+            // row was restored, or a write with a future timestamp hides the grant.
             Some(found) if found.fencing_token <= row.fencing_token => Err(self.shadowed(&name)),
+            // The lease has since been broken, taken over or deleted.
             _ => Ok(Attempt::NotApplied(None)),
         }
     }

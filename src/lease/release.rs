@@ -42,6 +42,8 @@ pub(crate) async fn free(
 
         match send(store, name, &change, deadline, deadline).await {
             Ok(Swapped::Applied) => {
+                // Tell this handle's contenders that the lease is free. An applied write is as
+                // current as a linearizable read, so the observation cannot be rejected.
                 let is_linearizable = true;
                 drop(store.watch(name).observe(
                     Some(row),

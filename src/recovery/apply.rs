@@ -26,13 +26,15 @@ pub(super) async fn recover(catalog: &Catalog, plan: &Plan) -> Result<(), Error>
     }
 }
 
+/// Gives an ordinary sequence the value and bounds of `target`, and raises its watermarks. If the
+/// plan says so, first recreates a missing row or revives a dropped one.
 async fn recover_ordinary(catalog: &Catalog, plan: &Plan, target: Target) -> Result<(), Error> {
     let name = &plan.evidence.name;
     let Target { value, definition, .. } = target;
 
     dropped::restore_decisions(catalog, plan).await?;
     let (row, _) = catalog.read_row(name).await?;
-    let stored = row.map_or(definition, |row| row.definition());
+    let stored_definition = row.map_or(definition, |row| row.definition());
 
     // If the row has changed since planning, recreating it could undo a new drop.
     let is_as_planned = row == plan.evidence.effective_row()
@@ -43,27 +45,36 @@ async fn recover_ordinary(catalog: &Catalog, plan: &Plan, target: Target) -> Res
         return dropped::recover(catalog, plan, target).await;
     }
     if is_recreated && plan.evidence.was_moved {
-        // A sequence counts as moved until its row covers the IDs of the other store.
+        // The sequence returns from another store. Advance its row past that store's IDs while it
+        // is still dropped, and only then remove the record of the move, which prevents a revival.
         dropped::recover(catalog, plan, target).await?;
         moves::forget_move(catalog, name).await?;
     }
 
-    // S12: planning has already checked the jump.
+    // Planning has already checked the size of the jump, so these advances have no limit (S12).
     let above = |value| Advance { is_recovery: true, ..Advance::above(value).max_jump(u64::MAX) };
     if is_recreated {
-        // A dropped sequence cannot be altered, so it returns with its stored bounds.
-        let value = if stored.is_beyond(value, stored.end()) { stored.end() } else { value };
+        // A dropped sequence cannot be widened, so it returns with its stored bounds, and moves
+        // only as far as they allow. The advance below covers the rest.
+        let value = if stored_definition.is_beyond(value, stored_definition.end()) {
+            stored_definition.end()
+        } else {
+            value
+        };
         catalog.advance(name, above(value).recreate(definition)).await?;
     }
-    if !definition.widens_to(&stored) {
+    let has_lost_bounds = !definition.widens_to(&stored_definition);
+    if has_lost_bounds {
         restore_bounds(catalog, name, definition).await?;
     }
 
+    // An automatic skip is conditional on the row that it has planned from, so that concurrent
+    // clients do not each add the margin.
     let expected_row = if plan.is_conditional { plan.evidence.row } else { None };
     let expected = expected_row.map(|row| row.timestamp);
     catalog.advance(name, Advance { expected, ..above(value) }).await?;
 
-    // S18: an advance that does not move the row leaves the watermarks alone.
+    // If the row was at the target already, the advance has not raised the watermarks (S18).
     let (recovered, _) = catalog.read_row(name).await?;
     raise_to(catalog, name, recovered).await?;
     catalog.store.flush_records(catalog.timeout).await;
@@ -94,8 +105,9 @@ pub(super) async fn publish(catalog: &Catalog, plan: &Plan) -> Result<(), Error>
     let instances = &evidence.instances();
     fresh.with_journal(|journal| decisions.publish(journal.of(instances), name)).await?;
 
-    // Without a stop, clients would take the copies in the watermark store for complete evidence,
-    // and repair the row from them (S30).
+    // If the watermark store may have lost writes too, stop the sequence first. Otherwise clients
+    // would take the copies below for complete evidence, and repair the row from them (S30). Keys
+    // that the operator has supplied prove no loss, because the list may be the wrong one.
     let has_lost_keys =
         plan.keys.as_ref().is_some_and(|keys| keys.lost > 0) && !evidence.has_key_values;
     let has_lost_writes = has_lost_keys || !lost.is_empty();
@@ -103,6 +115,7 @@ pub(super) async fn publish(catalog: &Catalog, plan: &Plan) -> Result<(), Error>
         fresh.with_journal(|journal| journal.of(instances).stop(name)).await?;
     }
 
+    // If the sequence was moved, also copy the entry that forbids new sequences in this store.
     if decisions.target().is_some() {
         let name = &Kind::Replacement.name();
         fresh.with_journal(|journal| journal.spread(Kind::Replacement, name)).await?;

@@ -219,6 +219,11 @@ pub(super) async fn plan_recovery(
     Ok(Plan::new(evidence, None, options))
 }
 
+/// Reads everything that shows how far a sequence has advanced: its watermarks, reservation
+/// records, row and journal entries. Adds the operator's evidence from `options`.
+///
+/// Watermarks and records that cannot be read are listed in the result, instead of causing an
+/// error.
 #[boxed]
 pub(super) async fn gather(
     catalog: &Catalog,
@@ -229,7 +234,8 @@ pub(super) async fn gather(
     let mut unreadable = options.unreadable.clone();
     unreadable.extend(watermarks.failures.iter().cloned().map(Unreadable::from));
 
-    // This read only determines the direction in which to search the records.
+    // Searching the records needs the sequence's direction, so read a preliminary row and
+    // definition. Only ordinary sequences have records.
     let (row, _) = catalog.read_row(&name).await?;
     let definition = find_definition(row, &watermarks, options, Layout::Ordinary);
     let mut record = None;
@@ -243,7 +249,8 @@ pub(super) async fn gather(
         }
     }
 
-    // S17: read the row last, or a concurrent reservation would look like a loss.
+    // Read the row again, after the watermarks and records. Otherwise a concurrent reservation
+    // would look like a loss (S17).
     let (row, creation) = catalog.read_row(&name).await?;
     let applicable = applicable(row.as_ref(), &watermarks, options);
 
@@ -258,6 +265,7 @@ pub(super) async fn gather(
     watermarks.decisions = decisions;
 
     let observations = observations(&applicable, record.as_ref(), options);
+    // The fields about keys and columns stay empty until a caller examines those.
     let mut evidence = Evidence {
         name,
         row,
@@ -283,6 +291,7 @@ pub(super) async fn gather(
     add_move(catalog, &mut evidence, options).await?;
 
     evidence.declaration = catalog.store.declaration();
+    // All sources are known now, so settle the kind of the sequence and its final definition.
     evidence.is_per_key = evidence.shows_per_key(options);
     let layout = if evidence.is_per_key { Layout::PerKey } else { Layout::Ordinary };
     evidence.definition = find_definition(row, &evidence.watermarks, options, layout);
@@ -316,7 +325,8 @@ async fn add_move(
     let Evidence { row, creation, .. } = *evidence;
     let is_dropped = row.is_some_and(|row| row.retired) || evidence.decisions().is_dropped();
 
-    // If the watermarks are unreadable, the plan has that as a blocker.
+    // Only a dropped sequence can be part of a move. The move's entry is in the store's table of
+    // watermarks. If that is unreadable, do not fail here, because the plan reports it.
     let failures = &evidence.watermarks.failures;
     let is_readable = failures.iter().all(|failure| failure.origin.kind != WatermarkKind::Store);
     if is_dropped && is_readable {
@@ -325,6 +335,7 @@ async fn add_move(
 
     if evidence.moved.is_none() {
         evidence.saved_move = find_saved_move(catalog, row.as_ref(), creation, options).await?;
+        // A move in a backup counts as a finished one, unless the sequence is in service here.
         if is_dropped || row.is_none() {
             evidence.moved = evidence.saved_move.map(|tag| Entry { tag, ..Entry::default() });
         }

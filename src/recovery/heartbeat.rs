@@ -58,6 +58,9 @@ impl<'a> Monitor<'a> {
         self.store.set_health(began, result);
     }
 
+    /// Checks this client's settings against the store's declaration. With a declared watermark
+    /// store, also writes a heartbeat to both databases, and requests a comparison of the two if
+    /// either may have lost writes.
     async fn send(&mut self, deadline: Instant) -> Result<(), StoreError> {
         // A failure or a panic leaves no previous heartbeat, so the next one counts as a loss.
         let previous = self.previous.take();
@@ -65,18 +68,23 @@ impl<'a> Monitor<'a> {
         let journal = store.locations().journal(deadline);
 
         let claims = || store.guard().due_method() == Some(Method::Claims);
-        // This also returns the declaration to a store that has lost it.
+        // This reads the declaration, so `claims` may change. It also writes the declaration back
+        // to a store that has lost it.
         journal.check_settings(if claims() { Access::Reserve } else { Access::Read }).await?;
         if !claims() {
             return Ok(());
         }
 
+        // Alternate between two entries, so that this heartbeat does not overwrite the previous
+        // one, which has yet to be checked.
         self.number ^= 1;
         let name = &SequenceName::new(self.number.to_string()).expect("a number is a valid name");
         let is_first = self.comparisons.is_starting();
         let exchanged = exchange(journal, name, previous, is_first).await;
         let Exchange { heartbeat, is_intact, entry } = match exchanged {
-            // Reservations do not need the store's own table of watermarks, but they need its rows.
+            // The store permanently refuses the heartbeat, which goes to its table of watermarks.
+            // Reservations work without that table, so test what they do need: the rows and the
+            // watermark store. This client then cannot share comparisons with others.
             Err(error) if !error.is_transient() && error.watermark_place().is_none() => {
                 store.store().read_quorum(name, deadline).await?;
                 self.comparisons.set_alone();
@@ -85,6 +93,8 @@ impl<'a> Monitor<'a> {
             sent => sent?,
         };
 
+        // A loss is possible if the previous heartbeat is gone, or if a row has needed a repair
+        // since. The first heartbeat has no predecessor, but may follow a change of the SQL server.
         let repairs = store.auto_recoveries().iter().map(|recovered| recovered.count).sum();
         let may_have_lost = if is_first { journal.has_taken_over() } else { !is_intact };
         if may_have_lost || repairs != self.repairs {

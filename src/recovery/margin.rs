@@ -28,8 +28,9 @@ impl Plan {
         options.answer() != Complete && (self.is_in_doubt || self.evidence.may_be_incomplete())
     }
 
-    /// Chooses the margin that follows the `furthest` evidence, and reports a default that falls
-    /// short.
+    /// Chooses how many IDs to skip beyond the `furthest` evidence: the operator's margin, or else
+    /// a default. Adds a blocker or a warning to the plan if the default is too small, or takes the
+    /// IDs beyond 32 bits.
     pub(super) fn choose_margin(
         &mut self,
         definition: Definition,
@@ -40,7 +41,9 @@ impl Plan {
             return options.margin.map_or(Margin::Default(0), Margin::Given);
         }
 
-        // A smaller margin than that of an automatic skip needs the operator's consent.
+        // `required` covers a crash, as an automatic skip does, and anything less needs the
+        // operator's consent. If evidence may be missing, `wanted` also covers the restore of a
+        // daily backup.
         let records = self.evidence.record.as_slice();
         let required = margin_for(records, definition);
         let is_new = self.evidence.has_no_history() && !self.is_in_doubt;
@@ -50,7 +53,9 @@ impl Plan {
             required
         };
 
-        // A column that is already full receives no more IDs, whatever the margin.
+        // Reduce the margin to a small share of the room in the application's narrowest column.
+        // Ignore columns that are already full, because they receive no more IDs, whatever the
+        // margin.
         let remaining = definition.remaining(furthest);
         let columns = self.evidence.columns.iter();
         let rooms = columns.map(|column| column.column_type.room(definition, furthest));
@@ -73,6 +78,7 @@ impl Plan {
                 self.warnings.push(Concern::ReducedMargin(ids));
             }
 
+            // No column is known, so warn if the margin would use up the rest of a 32-bit one.
             let room_in_int = ColumnType::Int.room(definition, furthest);
             if self.evidence.columns.is_empty() && (1..=ids).contains(&room_in_int) {
                 self.warnings.push(Concern::MarginPastInt);

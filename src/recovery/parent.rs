@@ -40,7 +40,8 @@ pub(super) async fn link_instances(catalog: &Catalog, plan: &Plan) -> Result<(),
     apply::raise_to(catalog, name, earlier.map(|found| found.watermark.row)).await
 }
 
-/// Puts a per-key sequence back into service. Its keys must have been advanced first (S22).
+/// Completes the recovery of a per-key sequence by writing its parent row, which puts it back into
+/// service unless the plan keeps it dropped. Its keys must have been advanced first (S22).
 #[boxed]
 pub(super) async fn recover(catalog: &Catalog, plan: &Plan, target: Target) -> Result<(), Error> {
     let name = &plan.evidence.name;
@@ -48,15 +49,17 @@ pub(super) async fn recover(catalog: &Catalog, plan: &Plan, target: Target) -> R
     dropped::restore_decisions(catalog, plan).await?;
     let (row, _) = catalog.read_row(name).await?;
 
-    // Only a new identity ends the stop of a per-key sequence (S22).
-    let is_renewed = match plan.action {
+    // A per-key sequence stops if it has lost its parent row or the writes of a key, and only a new
+    // identity ends that stop (S22).
+    let needs_new_identity = match plan.action {
         Action::Restore | Action::Revive => true,
         _ if plan.evidence.is_dropped() => false,
         _ => plan.is_behind() || plan.evidence.is_awaiting_recovery(),
     };
 
-    // Restoring the row now could undo a new drop or hide a new truncation.
-    let is_newly_marked = !is_renewed && row.is_some_and(|row| row.is_awaiting_recovery());
+    // Since planning, the sequence may have been dropped, truncated, or marked by a client that
+    // found a key behind. Continuing would undo or hide that.
+    let is_newly_marked = !needs_new_identity && row.is_some_and(|row| row.is_awaiting_recovery());
     if !is_as_planned(row, &plan.evidence) || is_newly_marked {
         return Err(changed(name));
     }
@@ -67,13 +70,14 @@ pub(super) async fn recover(catalog: &Catalog, plan: &Plan, target: Target) -> R
         return dropped::recover(catalog, plan, target).await;
     }
 
-    if is_renewed {
+    if needs_new_identity {
         if plan.evidence.was_moved {
             moves::forget_move(catalog, name).await?;
         }
         keys.restore().await?;
     }
-    if row.is_some_and(|row| !definition.widens_to(&row.definition())) {
+    let has_lost_bounds = row.is_some_and(|row| !definition.widens_to(&row.definition()));
+    if has_lost_bounds {
         apply::restore_bounds(catalog, name, definition).await?;
     }
     keys.notify().await;
@@ -140,32 +144,37 @@ impl Evidence {
 }
 
 impl Plan {
-    /// Decides how to recover a per-key sequence.
+    /// Chooses the action for a per-key sequence, sets the plan's target, and adds the warnings and
+    /// blockers about its keys.
     pub(super) fn decide_per_key(
         &mut self,
         definition: Definition,
         options: &RecoveryOptions,
     ) -> Action {
+        // A parent row holds no ID, so it keeps its initial value. The margin applies to each key.
         let margin = self.evidence.key_margin(definition, options);
         self.target = Some(Target { value: definition.initial_value(), margin, definition });
 
-        let is_behind =
+        let must_move_keys =
             self.is_in_doubt || self.keys.as_ref().is_some_and(|keys| keys.outdated() > 0);
         let is_stopped = self.evidence.is_awaiting_recovery();
         let action = match self.evidence.row {
             None => Action::Restore,
             Some(_) if self.evidence.is_dropped() => self.action_when_dropped(),
             Some(row) if row.created != self.evidence.creation => Action::Restore,
-            Some(row) if is_behind || is_stopped || row.definition() != definition => {
+            Some(row) if must_move_keys || is_stopped || row.definition() != definition => {
                 Action::Advance
             }
             Some(_) => Action::Keep,
         };
 
         let given_margin = options.key_margin.or(options.margin);
-        if !is_behind && given_margin.is_some_and(|ids| ids > 0) {
+        if !must_move_keys && given_margin.is_some_and(|ids| ids > 0) {
             self.warnings.push(Concern::margin_not_applied());
         }
+
+        // The default margin shrinks if a key has few IDs. It may then not cover the lost writes,
+        // so the operator must choose one.
         let is_default_small = given_margin.is_none() && margin < KEY_MARGIN_IDS;
         if self.is_in_doubt && !self.stays_dropped && is_default_small {
             self.blockers.push(Concern::SmallMargin(margin));

@@ -99,6 +99,9 @@ pub struct Plan {
 }
 
 impl Plan {
+    /// Plans the recovery of a sequence from its evidence. `keys` is the result of checking the
+    /// keys of a per-key sequence, if that was done. The action stays `Blocked` if there is any
+    /// blocker.
     pub(super) fn new(
         evidence: Evidence,
         keys: Option<KeyReport>,
@@ -117,6 +120,9 @@ impl Plan {
             is_in_doubt: options.is_in_doubt,
             is_conditional: false,
         };
+
+        // The only warnings so far are the unreadable sources. They become blockers unless the
+        // operator has chosen to ignore them.
         plan.block_on(|_| !options.ignore_unreadable);
 
         let decision = plan.decide(options);
@@ -173,22 +179,27 @@ impl Plan {
         let Evidence { row, creation, definition, is_per_key, .. } = self.evidence;
         self.evidence.check_kind(options)?;
 
-        let is_unknown = row.is_none() && self.evidence.observations.is_empty() && !is_per_key;
+        let has_no_evidence = row.is_none() && self.evidence.observations.is_empty() && !is_per_key;
+        // A watermark from other tables with the same names may belong to this store's past or to
+        // an unrelated store, and the operator must say which. If it is unrelated, and nothing else
+        // knows the name, the sequence is not this store's.
         if let Some(value) = self.foreign_watermark() {
             if !options.own_watermarks {
                 return Err(Concern::ForeignWatermark(value));
             }
-            if is_unknown && creation.is_none() {
+            if has_no_evidence && creation.is_none() {
                 return Ok(Action::Skip);
             }
         }
 
         let definition = definition.ok_or(Concern::NoDefinition)?;
-        if is_unknown {
+        if has_no_evidence {
             return Err(Concern::NoEvidence);
         }
         self.compare_definitions(definition, options)?;
 
+        // A dropped sequence returns to service if the operator asks for that, or if the row has
+        // lost an earlier revival. It must never be in service in two stores.
         if options.revive && self.is_in_service_elsewhere(options) {
             return Err(self.move_state());
         }
@@ -200,6 +211,7 @@ impl Plan {
         }
         self.stays_dropped = stays_dropped;
 
+        // Clients may have reserved more IDs after the list was saved, and no margin covers those.
         let was_saved_in_service = options.saved.iter().any(|saved| !saved.is_dropped);
         if row.is_none() && options.margin == Some(0) && was_saved_in_service {
             self.warnings.push(Concern::ListNotFinal);
@@ -314,8 +326,11 @@ impl Plan {
         Ok(())
     }
 
-    /// Returns whether to skip the sequence as dropped. Fails if the store has lost the drop and
-    /// could still issue IDs.
+    /// Returns whether the sequence was dropped or moved, and so stays out of service. Adds a
+    /// warning that says so or, for a missing row, what is assumed instead.
+    ///
+    /// Fails if only a saved list shows the drop while the row is in service, because the operator
+    /// must decide which is right.
     fn stays_dropped(
         &mut self,
         definition: Definition,
@@ -338,6 +353,7 @@ impl Plan {
             return if is_dropped_in_list { Err(Concern::DroppedInList) } else { Ok(false) };
         }
 
+        // The row is missing, so a drop may have been lost with it.
         let warning = if is_dropped_in_list {
             Concern::Dropped
         } else if options.definition.is_none() && self.evidence.has_no_history() {
@@ -368,7 +384,8 @@ impl Plan {
         })
     }
 
-    /// Returns the target of an ordinary sequence: its furthest evidence, plus the margin.
+    /// Returns the target of an ordinary sequence: its furthest evidence, plus the margin. Adds a
+    /// blocker if the jump needs the operator's confirmation.
     fn propose(
         &mut self,
         definition: Definition,
@@ -376,7 +393,8 @@ impl Plan {
     ) -> Result<Target, Concern> {
         let evidence = &self.evidence;
         let current = evidence.row.map_or(definition.initial_value(), |row| row.timestamp.value);
-        // Adding the margin only to a row that may be behind makes recovery idempotent.
+        // A row that has reached its evidence, and is not in doubt, gets no margin. Repeating a
+        // recovery therefore changes nothing.
         if !self.is_behind() {
             if options.margin > Some(0) && !evidence.is_dropped() {
                 self.warnings.push(Concern::margin_not_applied());
@@ -384,6 +402,7 @@ impl Plan {
             return Ok(Target { value: current, margin: 0, definition });
         }
 
+        // `furthest` covers all evidence, and `trusted` only the sources that need no confirmation.
         let mut furthest = current;
         let mut trusted = current;
         for observation in &evidence.observations {
@@ -391,6 +410,7 @@ impl Plan {
             match observation.source {
                 // The operator may have picked the wrong column, number or list.
                 Source::Data(_) | Source::Operator => {}
+                // A saved list is trusted only if the row is missing.
                 Source::Saved(_) if evidence.row.is_some() => {}
                 _ => trusted = definition.furthest(trusted, observation.value),
             }
@@ -399,12 +419,14 @@ impl Plan {
             return Err(Concern::OutOfBounds(furthest));
         }
 
-        // S17: clients refuse a row that has a watermark's value but another node.
+        // Move at least one ID beyond any existing row or watermark, because clients refuse a row
+        // that has a watermark's value but was written by another attempt (S17).
         let minimum = u64::from(evidence.row.is_some() || !evidence.applicable.is_empty());
         let remaining = definition.remaining(furthest);
         let choice = self.choose_margin(definition, furthest, options);
         let (Margin::Given(margin) | Margin::Default(margin)) = choice;
-        let is_cut = margin > remaining || (remaining == 0 && self.may_lack_ids(options));
+        let is_margin_past_end =
+            margin > remaining || (remaining == 0 && self.may_lack_ids(options));
         let margin = margin.max(minimum).min(remaining);
 
         // S12: only the part of the jump that rests on the operator's input needs confirmation.
@@ -416,7 +438,7 @@ impl Plan {
 
         let last = definition.ids_after(furthest, margin).map_or(furthest, |ids| ids.last());
         let value = definition.furthest(current, definition.align(last).unwrap_or(current));
-        if is_cut {
+        if is_margin_past_end {
             self.report_cut_margin(Concern::MarginPastEnd, options);
         }
         Ok(Target { value, margin, definition })

@@ -179,26 +179,35 @@ impl Reconciliation {
         }
     }
 
+    /// Repairs the rows of the sequences, raises the watermarks that are behind their rows, and
+    /// then repairs the keys. Returns the sequences whose watermarks were raised. Does nothing
+    /// unless the store has declared a watermark store.
     #[boxed]
     async fn reconcile(
         &self,
         on_progress: &mut (dyn FnMut(u64) + Send),
     ) -> Result<Vec<SequenceName>, Error> {
         let catalog = &self.catalog;
+        // This repairs each sequence. It also reads the declaration, which the next check depends
+        // on.
         let sequences = self.examine_all().await?;
         if !catalog.store.locations().claims() {
             return Ok(Vec::new());
         }
 
         if !sequences.is_empty() {
-            // The watermarks protect only the clients that have this scope.
+            // The watermarks protect only the clients that use the same scope. A check for
+            // reserving registers that scope, so that all others are refused.
             catalog.check_settings(Access::Reserve).await?;
         }
+
+        // Either database may also have lost the journal entries about the store as a whole.
         clones::record_original(catalog).await?;
         moves::spread(catalog).await?;
 
         let (reconciled, listed) = self.compare_rows(&sequences, u64::MAX, on_progress).await?;
         for (row, protocol) in sequences.into_values() {
+            // A parent row that awaits a recovery is left to the operator, together with its keys.
             if row.is_per_key() && !row.is_awaiting_recovery() {
                 let parent = Arc::new(Parent::unchecked(protocol, row.definition()));
                 self.defer_failure(self.repair_keys(&parent, &listed).await)?;
@@ -315,7 +324,8 @@ impl Reconciliation {
         Ok(row.map(|row| (row, protocol)))
     }
 
-    /// Gives both databases the decisions about a sequence, and repairs its row.
+    /// Gives both databases the journal entries about a sequence, such as its drop and its bounds,
+    /// and repairs its row from the watermark store.
     async fn repair_sequence(
         &self,
         protocol: &Protocol,
@@ -328,7 +338,8 @@ impl Reconciliation {
 
         let verdict = evidence.verdict(row.as_ref());
         if verdict == Verdict::DropLost {
-            // S29: the entries of every instance apply, even if new tables do not show it.
+            // After a restore into new tables, the drop looks like that of a clone. With a declared
+            // watermark store, it applies regardless (S29).
             dropping::repeat_drop(catalog, name, dropping::Clones::Include).await?;
         } else if matches!(verdict, Verdict::Dropped(_))
             && decisions.was_never_dropped()
@@ -340,7 +351,9 @@ impl Reconciliation {
 
         let deadline = deadline(catalog.timeout)?;
         let repaired = protocol.repair_even_if_dropped(deadline).await?;
-        // S27: this shows later tables that a revival in these ones does not come from a clone.
+        // No reservation raises the watermarks of a dropped sequence. Unless it was moved, give it
+        // one for the current tables. After a restore into new tables, that watermark shows that a
+        // revival which was recorded here does not come from a clone (S27).
         if let Some(row) = repaired.filter(|row| row.retired && decisions.target().is_none()) {
             protocol.raise_unmoved(&row, deadline).await?;
         }
@@ -353,8 +366,11 @@ impl Reconciliation {
         Ok(repaired)
     }
 
-    /// Returns the sequences with a row that is ahead of the watermark store, and the keys
-    /// that were listed. [`Mode::Repair`] also raises the watermark store.
+    /// Finds the sequences and keys whose row is ahead of the watermark store. [`Mode::Repair`]
+    /// also raises their watermarks. The scan for keys ends after about `max_rows` rows.
+    ///
+    /// Returns the affected sequences, and the keys that the scan has seen, which `repair_keys`
+    /// then need not read again.
     #[boxed]
     async fn compare_rows(
         &self,
@@ -362,6 +378,8 @@ impl Reconciliation {
         max_rows: u64,
         on_progress: &mut (dyn FnMut(u64) + Send),
     ) -> Result<(Vec<SequenceName>, ListedKeys), Error> {
+        // Start with the rows of the sequences themselves. `pending` holds the rows that seemed to
+        // be ahead when they were first compared.
         let own = sequences.iter().map(|(name, (row, sequence))| Counters {
             sequence,
             parent_row: None,
@@ -374,6 +392,8 @@ impl Reconciliation {
         let mut found = BTreeSet::new();
         let mut listed = ListedKeys::default();
         let batch_size = self.catalog.store.locations().batch_size();
+
+        // Only keys need a scan of the store.
         let mut has_more = sequences.values().any(|(row, _)| row.is_per_key());
 
         while has_more || !pending.is_empty() {
@@ -398,13 +418,14 @@ impl Reconciliation {
             if !pending.is_empty() {
                 sleep(CLAIM_WAIT).await;
             }
-            let behind = self.keep_unrecorded(take(&mut pending)).await?;
+            let still_ahead = self.keep_unrecorded(take(&mut pending)).await?;
             if self.mode == Mode::Repair {
-                self.raise_watermarks(&behind).await?;
+                self.raise_watermarks(&still_ahead).await?;
             }
-            found.extend(behind.iter().map(|counters| counters.sequence.name().clone()));
+            found.extend(still_ahead.iter().map(|counters| counters.sequence.name().clone()));
         }
 
+        // Lookups use a binary search.
         listed.hashes.sort_unstable();
         Ok((found.into_iter().collect(), listed))
     }
@@ -437,13 +458,16 @@ impl Reconciliation {
         try_join_limited(CONCURRENCY, writes).await.map(drop)
     }
 
-    /// Repairs the keys that are behind the watermark store. Those of a dropped sequence get
-    /// their final values, from which a revival continues.
+    /// Repairs the keys that are behind the watermark store. Those of a dropped sequence get their
+    /// final values, from which a revival continues. `listed` has the keys and values that a scan
+    /// of the store has just seen.
     #[boxed]
     async fn repair_keys(&self, parent: &Arc<Parent>, listed: &ListedKeys) -> Result<(), Error> {
         let catalog = &self.catalog;
         let Protocol { locations, state, .. } = &parent.protocol;
 
+        // Find where the watermark store keeps these keys. After a restore into new tables, that
+        // includes the scopes of earlier store instances.
         let (_, instances) = catalog
             .retry(&|until| Box::pin(locations.instances_of(&state.watermarks, until)))
             .await?;

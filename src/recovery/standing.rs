@@ -59,6 +59,11 @@ pub(super) struct Wait {
 impl Standing {
     /// Returns the standing after a heartbeat of `client`, and the entry to write. `entry` was read
     /// before that heartbeat, or after it if it was the first.
+    ///
+    /// Clients use this shared entry to avoid comparing the databases more often than necessary. An
+    /// open entry is a request from the client in its tag or, with a nil tag, a running comparison.
+    /// A closed entry is the answer that nothing was lost, and its tag holds the seconds until the
+    /// next comparison is due.
     pub(super) fn after_heartbeat(
         self,
         client: Uuid,
@@ -67,6 +72,7 @@ impl Standing {
     ) -> (Self, Option<Entry>) {
         let time = entry.time.saturating_add(1);
 
+        // The three things that a client can do: answer, ask, or compare the databases itself.
         let open = |tag| Entry { time, is_open: true, tag };
         let answer = |until: Instant| {
             let tag = Uuid::from_u64_pair(0, until.saturating_duration_since(now).as_secs());
@@ -80,8 +86,9 @@ impl Standing {
 
         let is_comparison = entry.is_open && entry.tag.is_nil();
         match self {
-            // The client that compares may have noticed a loss, and may not live to repair it. A
-            // request would hide its entry from the other clients.
+            // Another client is comparing. It may have noticed a loss and may exit before it is
+            // done, so wait for its answer. Write no request, which would hide its entry from the
+            // others.
             Self::Starting | Self::Complete(_) if is_comparison => {
                 (Self::Waiting(Wait { asked: time, latest: entry, unchanged: 0, waited: 0 }), None)
             }
@@ -91,11 +98,14 @@ impl Standing {
             Self::Complete(until) if now >= until => ask(time, 0),
             Self::Complete(until) if entry.is_open => answer(until),
             Self::Complete(_) => (self, None),
+            // Only an answer that was written after the request covers the time before this wait.
             Self::Waiting(Wait { asked, .. }) if !entry.is_open && entry.time > asked => {
                 let left = Duration::from_secs(entry.tag.as_u64_pair().1);
                 (Self::Complete(now + left.min(MAX_PAUSE)), None)
             }
             Self::Waiting(Wait { asked, latest, unchanged, waited }) => {
+                // Count the heartbeats since the entry changed, and since a comparison last showed
+                // progress.
                 let unchanged = if entry == latest { unchanged + 1 } else { 0 };
                 let waited = if is_comparison && unchanged == 0 { 0 } else { waited + 1 };
 
@@ -103,6 +113,7 @@ impl Standing {
                 if is_unanswered || waited >= MAX_WAIT {
                     compare
                 } else if !entry.is_open || unchanged >= ABANDONED_AFTER {
+                    // The answer is too old, or the writer of the open entry is gone.
                     ask(asked, waited)
                 } else {
                     (Self::Waiting(Wait { asked, latest: entry, unchanged, waited }), None)

@@ -85,12 +85,19 @@ impl<I: Input> Transfer<I> {
         self.check(target).await
     }
 
-    /// Asks running servers for their evidence, checks the move, and carries it out.
+    /// Moves all sequences to `target`, so that none is ever in service in both stores.
+    ///
+    /// First completes any skip or repair that is due, asks running servers for their evidence, and
+    /// checks the move. Then creates dropped copies in the target, drops the sequences in the
+    /// source, and revives the copies at their final values.
     ///
     /// # Errors
     ///
     /// See [`plan`](Self::plan). After any other error, calling again continues the move.
     pub async fn execute(&mut self, target: &Catalog) -> Result<(), Error> {
+        // `enter` waits for due skips, and takes no lock. Each later call of `leave` waits until
+        // that store's writes so far would survive a crash. Its argument names the sequences whose
+        // clients then need not wait for the disk again, so it is empty while they are dropped.
         let in_source = skipping::enter(&self.source).await?;
         let tag = moves::store_tag(target).await?;
         self.repair(target, tag).await?;
@@ -101,10 +108,11 @@ impl<I: Input> Transfer<I> {
         self.protect_target(target).await?;
         let in_target = skipping::enter(target).await?;
         self.create_dropped_copies(target, tag).await?;
-        // Wait for the target's disks. A crash there must not let a client create these sequences
-        // from their start (S33).
+        // The dropped copies must be durable first. Otherwise a crash of the target would let a
+        // client create these sequences from their start (S33).
         in_target.leave(Vec::new()).await?;
 
+        // The drops in the source must be durable before the target issues any ID.
         self.lock_source(target, tag).await?;
         self.depart_all(&mut sequences, tag).await?;
         in_source.leave(Vec::new()).await?;
@@ -238,7 +246,8 @@ impl<I: Input> Transfer<I> {
         Ok(())
     }
 
-    /// Finds the sequences and counts their keys. Fails if one of them cannot be moved.
+    /// Finds the sequences and counts their keys. Fails if one of them cannot be moved. A `target`
+    /// of `None` stands for an empty store.
     async fn check(&mut self, target: Option<&Catalog>) -> Result<(), Error> {
         self.source.check_settings(Access::Read).await?;
         let tag = match target {
@@ -254,7 +263,9 @@ impl<I: Input> Transfer<I> {
         }
 
         self.find_sequences(target, tag).await?;
-        // With a shared scope, the source appears to be behind the target's watermarks.
+        // The source must not have lost writes. Sequences that have already moved are exempt: if
+        // both stores share their watermarks, the target's reservations make the source appear to
+        // be behind.
         let is_exempt = |name: &SequenceName| {
             self.sequences.iter().any(|sequence| sequence.is_done && sequence.name == *name)
         };
@@ -267,6 +278,8 @@ impl<I: Input> Transfer<I> {
                 self.sequences[index].keys = keys.total();
                 values = Some(keys);
             }
+
+            // A recovery may have advanced the source since an earlier run moved this sequence.
             if sequence.is_done
                 && let Some(target) = target
             {
@@ -276,13 +289,15 @@ impl<I: Input> Transfer<I> {
         Ok(())
     }
 
-    /// Lists the source's sequences, and how far an earlier run has moved them.
+    /// Fills `self.sequences` with the source's sequences, and how far an earlier run has moved
+    /// them. `tag` identifies `target` in the journal. Fails if a move to another store is in the
+    /// way.
     async fn find_sequences(
         &mut self,
         target: Option<&Catalog>,
         tag: Option<Uuid>,
     ) -> Result<(), Error> {
-        let is_taken =
+        let is_replaced_by_other =
             moves::replacement(&self.source).await?.is_some_and(|other| Some(other) != tag);
 
         self.sequences.clear();
@@ -300,16 +315,21 @@ impl<I: Input> Transfer<I> {
 
             match evidence.moved {
                 None => sequence.is_live = !row.retired,
+                // An earlier run of this move may have dropped the row, so only the journal shows
+                // whether the sequence was in service.
                 Some(entry) if Some(entry.tag) == tag => {
                     sequence.is_live = !evidence.decisions().was_dropped_before_move();
                 }
-                Some(entry) if entry.is_open || is_taken => {
+                Some(entry) if entry.is_open || is_replaced_by_other => {
                     return Err(moved_elsewhere(&sequence.name));
                 }
+                // A move to another store was undone for other sequences, but this one has stayed
+                // there.
                 Some(entry) => sequence.kept_by = Some(entry.tag),
             }
 
             if let Some(target) = target {
+                // The entry of a move to another store says nothing about this target.
                 let moved = if sequence.kept_by.is_none() { evidence.moved } else { None };
                 sequence.is_done = is_done(target, &sequence, moved).await?;
             }
@@ -323,11 +343,14 @@ impl<I: Input> Transfer<I> {
         Ok(entry.is_some_and(|entry| entry.is_open) || self.source.store.locations().claims())
     }
 
-    /// Records the departure of a sequence, and drops it in the source.
+    /// Records that a sequence leaves for the store `tag`, and drops it in the source. Returns
+    /// whether the move has dropped it, or an operator's drop came first.
     async fn depart(&self, sequence: &Transferred, tag: Uuid) -> Result<DroppedBy, Error> {
         let source = self.source.clone();
-        let is_flagged = sequence.row.retired;
-        if !is_flagged {
+        // The `Move` entry marks the move as unfinished, and the `Departure` entry says where the
+        // sequence has gone. If the row is dropped already, an earlier run has written both.
+        let is_already_dropped = sequence.row.retired;
+        if !is_already_dropped {
             source.open_entry(Kind::Move, &sequence.name, tag).await?;
         }
 
@@ -335,7 +358,7 @@ impl<I: Input> Transfer<I> {
             .run(&sequence.name, |operation| async move {
                 let protocol = &operation.protocol;
                 let deadline = operation.deadline;
-                if !is_flagged {
+                if !is_already_dropped {
                     protocol.open_entry(Kind::Departure, tag, deadline).await?;
                 }
                 match dropping::retire(&source, &operation, tag).await {
@@ -406,11 +429,14 @@ impl<I: Input> Transfer<I> {
         }
     }
 
-    /// Copies the final state of a dropped sequence, and revives it if it was in service.
+    /// Copies the final value and the keys of a sequence that the source has dropped. Then ends its
+    /// move in the target, and revives it there if it was in service before the move.
     async fn copy(&mut self, target: &Catalog, sequence: &mut Transferred) -> Result<(), Error> {
         let name = &sequence.name.clone();
         let dropped = self.source.read_row(name).await?.0.filter(|row| row.retired);
         sequence.row = dropped.ok_or_else(|| changed(name))?;
+
+        // The watermark store may know of IDs that the source has lost since the move began.
         let (row, values) = self.read_claims(sequence).await?;
         let definition = row.definition();
 
@@ -426,14 +452,17 @@ impl<I: Input> Transfer<I> {
             sequence.keys = report.total;
         }
 
-        // S27: this entry takes over from that of the move, so it comes first.
+        // So far, the move's journal entries have kept the copy out of service. A sequence that
+        // stays dropped needs the entry of a drop before those are closed (S27).
         if !sequence.is_live {
             dropped::add_entry(target, name).await?;
         }
         match sequence.kept_by {
+            // A third store has the sequence. Naming it keeps the target from reviving the copy.
             Some(store) => target.close_entry(Kind::Move, name, store).await?,
             None => {
-                // If another run has revived the row, nothing else would close this run's entry.
+                // `forget_move` does not close this entry if another run has already revived the
+                // row.
                 target.close_entry(Kind::Arrival, name, Uuid::nil()).await?;
                 moves::forget_move(target, name).await?;
             }
@@ -452,8 +481,10 @@ impl<I: Input> Transfer<I> {
     }
 }
 
-/// Returns whether the target needs nothing more for a sequence. Fails if it cannot take it.
-/// `moved` is the source's entry of an earlier run.
+/// Returns whether the target needs nothing more for a sequence. Fails if the target has lost the
+/// sequence, or has an unrelated one with the same name.
+///
+/// `moved` is the journal entry that an earlier run of this move has left in the source.
 async fn is_done(
     target: &Catalog,
     sequence: &Transferred,
@@ -461,9 +492,10 @@ async fn is_done(
 ) -> Result<bool, Error> {
     let Transferred { name, row, is_live, creation, .. } = sequence;
     let evidence = target.evidence(name).await?;
-    let is_begun = moved.is_some_and(|entry| entry.is_open || evidence.is_moving);
-    // The source may have lost its entry, so the target's counts too.
-    let is_finished = match moved.filter(|_| !is_begun) {
+    let is_under_way = moved.is_some_and(|entry| entry.is_open || evidence.is_moving);
+    // An earlier run has finished only if neither store shows the move as open. The source alone
+    // cannot tell, because it may have lost its open entry.
+    let is_finished = match moved.filter(|_| !is_under_way) {
         Some(entry) => !moves::is_moving(target, name, entry.tag).await?,
         None => false,
     };
@@ -481,7 +513,8 @@ async fn is_done(
         return Ok(false);
     };
 
-    // The dropped copy has the source's identity, which only its revival replaces.
+    // The move creates a dropped copy with the source's identity, and its revival replaces that
+    // identity. If only a watermark still has it, the copy was revived, even if it is dropped now.
     let was_revived = found.created != Some(*creation)
         && evidence.applicable.iter().any(|found| {
             found.origin.kind == WatermarkKind::Store
@@ -493,10 +526,13 @@ async fn is_done(
         return Ok(true);
     }
 
-    let is_copy = found.created == Some(*creation) || is_begun;
+    // An earlier run has created the dropped copy, but has yet to complete it.
+    let is_copy = found.created == Some(*creation) || is_under_way;
     if found.retired && is_copy && found.is_per_key() == row.is_per_key() {
         return Ok(false);
     }
+
+    // The target's row is unrelated. That is harmless only if both sequences stay dropped.
     if found.retired && !is_live {
         return Ok(true);
     }

@@ -113,6 +113,9 @@ fn author(record: &Record) -> RecordAuthor {
 }
 
 impl<'a> Evidence<'a> {
+    /// Indexes `records` for the questions that decide the status of an ID: how far each generator
+    /// has issued IDs, when it last reported, and which attempts were applied. `value` is the row's
+    /// current timestamp.
     fn collect(records: &'a [Record], grid: &'a Grid, value: LamportTimestamp) -> Self {
         let mut given = BTreeMap::<Tag, Vec<_>>::new();
         let mut latest = BTreeMap::<Tag, &Record>::new();
@@ -120,6 +123,7 @@ impl<'a> Evidence<'a> {
         let mut before = Vec::new();
 
         for record in records {
+            // All attempts of one generator share a tag.
             let tag = Tag::of(record.attempt);
             // A write with an unknown outcome is no evidence of progress.
             if record.kind != RecordKind::Doubt {
@@ -131,12 +135,15 @@ impl<'a> Evidence<'a> {
                 *known = record;
             }
 
+            // A write names the state that it found in the row, which proves that the attempt
+            // behind that state was applied.
             if record.kind.is_write() {
                 applied.insert(record.before.node);
                 before.push((grid.index(record.before.value), record.before.node));
             }
         }
 
+        // These lists are used for binary searches.
         for given in given.values_mut() {
             given.sort_unstable();
         }
@@ -171,8 +178,11 @@ impl<'a> Evidence<'a> {
         }
     }
 
-    /// Returns the status of an ID that no single generator is known to have kept.
+    /// Returns the status of an ID that no single generator is known to have kept. `claims` are the
+    /// records that cover the ID at `index`.
     fn unowned_status(&self, index: i128, claims: &[Claim<'_>]) -> IdStatus {
+        // A strict generator merges its reservations into one record, which says only that it
+        // reserved some of the IDs in a range.
         let shared = claims.iter().filter(|claim| claim.is(RecordKind::Among));
         let among: BTreeSet<_> = shared.map(|claim| author(claim.record)).collect();
         if !among.is_empty() {

@@ -80,6 +80,8 @@ impl IdStatus {
     }
 }
 
+/// Explains what happened to the IDs between the two `ids`, inclusive, as ranges that share a
+/// status. The result is empty if the sequence has no ID there.
 pub(super) async fn explain(
     catalog: &Catalog,
     name: SequenceName,
@@ -98,6 +100,8 @@ pub(super) async fn explain(
     if let Some(cause) = info.rollback.clone()
         && ids.iter().any(is_past_row)
     {
+        // The row has lost writes, so the IDs beyond it may have been issued. Fail instead of
+        // reporting them as not reserved yet.
         // The row would show IDs that may have been issued as not reserved yet.
         return Err(catalog.store.track(&name).0.describe(cause).into());
     }

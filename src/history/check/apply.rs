@@ -97,6 +97,8 @@ impl Ledger {
         Ok(())
     }
 
+    /// Registers the generator of an `open` event, and merges its definition into that of its
+    /// sequence.
     fn open(&mut self, at: Location, open: &Open<'_>) -> Result<Update, InvalidEvent> {
         let sequence = self.sequence(open);
         let is_ascending = open.definition.increment_by.get() > 0;
@@ -107,6 +109,8 @@ impl Ledger {
             return Err(problem.into());
         }
 
+        // The generators of one sequence on one store handle share their state, which a register
+        // number identifies. The first of them takes the next unused number.
         let next = self.registers;
         let register = *self.current.registers.entry((open.handle, sequence)).or_insert(next);
         self.registers = self.registers.max(register.saturating_add(1));
@@ -115,8 +119,12 @@ impl Ledger {
         if self.current.generators.insert(open.generator, generator).is_some() {
             return Err(format!("generator {} is already open", open.generator).into());
         }
+
+        // Clear the cached result of the latest lookup of a generator.
         self.current.latest = None;
 
+        // Generators may have seen different definitions. Keep the widest bounds and, if the
+        // increment has changed, assume that any integer can be an ID.
         let Sequence { definition: known, min_step, .. } = &mut self.sequences[sequence as usize];
         known.min_value = known.min_value.min(open.definition.min_value);
         known.max_value = known.max_value.max(open.definition.max_value);
@@ -203,6 +211,8 @@ impl Ledger {
         }
     }
 
+    /// Handles a `give` event, in which a generator has issued an ID or a range, by finding the
+    /// reservation that the IDs came from.
     fn give(&mut self, line: u32, give: &Give) -> Result<Update, InvalidEvent> {
         let generator = self.generator(give.generator)?;
         let first = self.position(generator, give.id);
@@ -211,8 +221,8 @@ impl Ledger {
             return Err("the range runs against the sequence's direction".into());
         }
 
-        let own = &self.generators[generator as usize].reservations;
-        let origin = own.of(Ids { first, last, line }, &self.reservations);
+        let own_reservations = &self.generators[generator as usize].reservations;
+        let origin = own_reservations.of(Ids { first, last, line }, &self.reservations);
         let unambiguous = origin.is_some_and(|origin| origin.unambiguous);
         let reservation = origin.map(|origin| origin.reservation);
         // IDs prove that a reservation was applied only if no other one could contain them.

@@ -31,25 +31,29 @@ pub(super) fn locate(sources: &[Source], ledger: &Ledger, findings: &mut Finding
     }
 }
 
-/// Reads `source` once, and resolves each witness while the lines that it may be on go by.
+/// Finds the exact line on which each witness's ID was issued, in one pass over `source`.
+///
+/// Each witness is known to lie between its `at.line` and its `until` line. `unresolved` must be
+/// sorted by the former, in descending order.
 fn search(
     source: &Source,
     ledger: &Ledger,
     mut unresolved: Vec<&mut Witness>,
 ) -> Result<(), HistoryError> {
-    let mut near: Vec<&mut Witness> = Vec::new();
+    // The witnesses whose range of lines includes the current line.
+    let mut in_range: Vec<&mut Witness> = Vec::new();
     let mut lines = source.lines()?;
-    while !(unresolved.is_empty() && near.is_empty()) {
+    while !(unresolved.is_empty() && in_range.is_empty()) {
         let Some((line, _)) = lines.next()? else { break };
         while let Some(next) = unresolved.pop_if(|next| next.at.line <= line.number) {
-            near.push(next);
+            in_range.push(next);
         }
-        if near.is_empty() {
+        if in_range.is_empty() {
             continue;
         }
 
         if let Ok(Event::Give(give)) = line.event() {
-            for witness in &mut near {
+            for witness in &mut in_range {
                 let number = ledger.generators[witness.generator as usize].number;
                 let matches =
                     witness.unresolved.is_some_and(|unresolved| contains(&give, unresolved.id));
@@ -60,7 +64,7 @@ fn search(
             }
         }
 
-        near.retain(|witness| {
+        in_range.retain(|witness| {
             witness.unresolved.is_some_and(|unresolved| unresolved.until > line.number)
         });
     }

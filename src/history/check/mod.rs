@@ -127,6 +127,10 @@ impl<'a> Driver<'a> {
         }
     }
 
+    /// Passes every event of `source` to the checkers, and reports progress.
+    ///
+    /// A crash can leave a torn line, which is an event that was only partly written. That is
+    /// accepted at the end of a process run. Any other malformed line is an error.
     fn read(&mut self, source: &Source) -> Result<(), HistoryError> {
         self.ledger.begin_file(source.name());
         let mut lines = source.lines()?;
@@ -139,6 +143,7 @@ impl<'a> Driver<'a> {
                 Ok(event) => event,
                 Err(error) => {
                     torn.add(line, error)?;
+                    // Only the last line of a file can lack its newline, so the run has ended here.
                     if !line.complete {
                         torn.accept(source, &mut self.findings);
                     }

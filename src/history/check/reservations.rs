@@ -153,7 +153,12 @@ impl Reservations {
         self.oldest_unknown(issued, all)
     }
 
-    /// Searches each size class, and visits only the ranges that start near enough to `issued`.
+    /// Returns the oldest reservation with an unknown outcome that contains `issued`, and whether
+    /// it is the only one.
+    ///
+    /// The reservations are sorted by size class, and then by their start, `old`. A range of class
+    /// `n` is shorter than `2^(n + 1)`, so the cursor can jump over all ranges of a class except
+    /// those that start shortly before `issued`.
     fn oldest_unknown(&self, issued: Ids, all: &[Reservation]) -> Option<Origin> {
         let mut oldest: Option<Origin> = None;
         let mut cursor = UnknownKey::lowest(0, i64::MIN);
@@ -167,12 +172,15 @@ impl Reservations {
                 cursor = UnknownKey::lowest(size_class, earliest);
                 continue;
             }
+
+            // The remaining ranges of this class start too late.
             if old >= issued.first {
                 cursor = UnknownKey::lowest(size_class + 1, i64::MIN);
                 continue;
             }
 
             if all[number as usize].contains(issued) {
+                // Another attempt at the same range could have supplied the IDs too.
                 let next = self.unknown.range(key..).nth(1);
                 let is_repeated = next.is_some_and(|next| next.old == old && next.last == last);
                 oldest = Some(Origin {

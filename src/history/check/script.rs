@@ -100,6 +100,7 @@ fn named<'a, T: Deserialize<'a>>(name: &'a str) -> T {
     T::deserialize(name).unwrap()
 }
 
+/// Parses one line of the script `name`, in the notation that this module's documentation shows.
 fn event<'a>(name: &str, line: u64, words: &Words<'a>) -> Event<'a> {
     let time = line * 10;
     let began = words.number_after("since").unwrap_or(time);

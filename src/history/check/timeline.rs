@@ -36,6 +36,9 @@ pub(super) struct Edge {
 }
 
 /// Calls `found(earlier, later)` for each call whose IDs are not beyond those of an earlier call.
+///
+/// `calls` are grouped by their clock. Only `edges` order the calls of different clocks: each edge
+/// carries the completed call with the highest ID from its source clock to its target.
 pub(super) fn inversions(
     calls: BTreeMap<u32, Vec<Call>>,
     edges: &[Edge],
@@ -59,8 +62,9 @@ pub(super) fn inversions(
     loop {
         while let Some(clock) = ready.pop() {
             let Some(timeline) = timelines.get_mut(&clock) else { continue };
-            let mut left = |edge: usize| ready.push(edges[edge].to.clock);
-            match timeline.run(&mut carried, &mut left, &mut found) {
+            // Once the sweep has passed the source of an edge, the target clock can continue.
+            let mut on_leave = |edge: usize| ready.push(edges[edge].to.clock);
+            match timeline.run(&mut carried, &mut on_leave, &mut found) {
                 Some(edge) => waiting.insert(clock, edge),
                 None => waiting.remove(&clock),
             };
@@ -132,19 +136,24 @@ impl Timeline {
         [leave, begin, end, arrive].into_iter().flatten().min()
     }
 
-    /// Sweeps to the end, or returns the first incoming edge whose source has not been reached.
-    /// Calls `left` for each outgoing edge passed.
+    /// Visits this clock's events in order of time, and keeps the completed call with the highest
+    /// ID in `self.latest`. Calls `found` for each call that begins later, but whose IDs are not
+    /// beyond that call's.
+    ///
+    /// An outgoing edge takes `self.latest` to another clock through `carried`, and is reported to
+    /// `on_leave`. If an incoming edge carries nothing yet, this returns that edge, and the next
+    /// call continues there. Returns `None` after the last event.
     fn run(
         &mut self,
         carried: &mut [Carried],
-        left: &mut impl FnMut(usize),
+        on_leave: &mut impl FnMut(usize),
         found: &mut impl FnMut(&Call, &Call),
     ) -> Option<usize> {
         while let Some((_, next)) = self.next() {
             match next {
                 Next::Leave(edge) => {
                     carried[edge] = Carried::Latest(self.latest);
-                    left(edge);
+                    on_leave(edge);
                     self.cursor.leaving += 1;
                 }
                 Next::Begin => {

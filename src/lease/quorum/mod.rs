@@ -80,11 +80,14 @@ impl Quorum {
             return Ok(Some(row.clone()));
         }
 
-        // No client can hold a majority, so the lease is free.
+        // No client can hold a majority, so report the lease as free, which a TTL of 0 stands for.
+        // Keep the highest token, because the next grant must exceed it.
         let highest = rows.into_iter().max_by_key(|row| (row.fencing_token, row.renewal));
         Ok(highest.map(|row| LeaseRow { ttl_ms: 0, ..row }))
     }
 
+    /// Sends `change` to all stores, and reports it as applied if a majority applies it. Fails if
+    /// the result depends on stores that have not responded.
     async fn swap(
         &self,
         name: &SequenceName,
@@ -92,6 +95,7 @@ impl Quorum {
         deadline: Instant,
     ) -> Result<Swapped, StoreError> {
         let count = self.stores.len();
+        // A renewal needs this client's grant, to acquire the lease in the stores that lack it.
         let granted = self.granted();
         let mut votes = self.broadcast(|store| {
             let name = name.clone();

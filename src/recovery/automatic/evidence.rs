@@ -8,7 +8,11 @@ use crate::recovery::run::Proposal;
 use crate::recovery::{Action, Plan, RecoveryOptions, apply};
 use crate::values::SequenceName;
 
-/// Does what `lseq recover --execute` does, unless that would ask whether the evidence is complete.
+/// Moves a sequence and its keys up to their evidence without a margin, as `lseq recover --execute`
+/// does if the evidence is complete.
+///
+/// If it may be incomplete, this fails so that the caller tries again. The last attempt instead
+/// leaves the sequence stopped for an operator.
 pub(super) async fn recover(
     catalog: &Catalog,
     name: &SequenceName,
@@ -24,6 +28,7 @@ pub(super) async fn recover(
     }
 
     if let Some(reason) = objection(&catalog, plan)? {
+        // An obstacle to a recovery is no reason to stop a sequence that needs none.
         let is_healthy = plan.evidence.verdict() == Verdict::Continue && !plan.is_behind();
         if is_healthy {
             return Ok(Outcome::Ignored);
@@ -32,6 +37,7 @@ pub(super) async fn recover(
     }
 
     if plan.action == Action::Keep {
+        // This method never skips, so there is no skip that has yet to reach the disk.
         return Ok(Outcome::Kept { is_synced: true });
     }
 

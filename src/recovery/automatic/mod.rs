@@ -183,7 +183,11 @@ impl Automatic {
         self.method == Method::Skip && losses.count > 0 && !self.guard().is_released(name)
     }
 
-    /// Does whatever one sequence needs. Gives up `permit` before it waits for the disk.
+    /// Recovers one sequence by the handle's method, and lets its generators resume if that
+    /// succeeds.
+    ///
+    /// `permit` limits the number of concurrent recoveries. It is released before a wait for the
+    /// disk, so that other sequences can proceed meanwhile.
     async fn recover(
         &self,
         name: &SequenceName,
@@ -194,25 +198,33 @@ impl Automatic {
         let was_stopped = self.queue().is_due(name);
 
         if self.method != Method::Skip {
+            // A watermark store knows every reservation, so the row only has to catch up with it.
             let catalog = self.catalog();
             let outcome = self
                 .retry_or_refuse(name, losses, |is_last| evidence::recover(&catalog, name, is_last))
                 .await?;
+
+            // If a stopped sequence had to move, others have probably lost writes too. The flag
+            // requests an examination of all of them.
             let has_moved = was_stopped && matches!(outcome, Outcome::Moved { .. });
             self.has_moved.fetch_or(has_moved, Ordering::Relaxed);
 
-            // A stop that came during the examination must stay queued for one of its own.
+            // A sequence that was found healthy may have stopped since. Concluding would remove
+            // that stop from the queue before it has been examined.
             if was_stopped || !matches!(outcome, Outcome::Kept { .. }) {
                 self.conclude(name, outcome).await;
             }
         } else if must_skip && !self.guard().is_outdated(losses.era) {
+            // The sequence has yet to skip for `losses`, and no later crash has made that
+            // pointless.
             let outcome = self
                 .retry_or_refuse(name, losses, |is_last| self.skip(name, losses, is_last))
                 .await?;
             drop(permit);
             self.release(name, outcome, losses).await?;
         } else if was_stopped && self.guard().is_current(losses.era).unwrap_or(false) {
-            // No new crash explains this stop, so the margin may not cover its cause.
+            // No new crash explains this stop, so the margin may not cover its cause. The sequence
+            // is recovered only if all that it has lost is an earlier skip.
             let outcome = self.retry_or_refuse(name, losses, |_| self.pass_lost_skip(name)).await?;
             drop(permit);
 
@@ -224,8 +236,11 @@ impl Automatic {
         Ok(())
     }
 
-    /// Lets a sequence continue once its skip is on disk. A stop must be on disk too, before the
-    /// verdict is all that holds the sequence back.
+    /// Ends the pause that a possible loss has imposed on a sequence, once its `outcome` is on
+    /// disk.
+    ///
+    /// A refused sequence is released too. From then on, only its stop in the journal holds it
+    /// back, so that stop must be on disk just like a skip.
     async fn release(
         &self,
         name: &SequenceName,
@@ -234,20 +249,24 @@ impl Automatic {
     ) -> Result<(), Error> {
         let mut names = std::slice::from_ref(name);
         match outcome {
-            // A sequence that is created before all have skipped would have to skip too.
+            // Release no name. If the sequence is created before all have skipped, it must skip
+            // too.
             Outcome::Missing => names = &[],
             Outcome::Ignored | Outcome::Kept { is_synced: true } => {}
             _ => {
                 self.wait_for_sync(losses, names).await;
+                // The cluster may have crashed again, so the sequence must wait for the next skip.
                 if self.guard().is_outdated(losses.era) {
                     return Ok(());
                 }
-                // S25: the next reservation hides the skip, so other clients must find it recorded.
+                // The next reservation overwrites the UUID by which other clients recognize the
+                // skip in the row, so record the skip in the journal (S25).
                 self.save_skip(name, losses).await?;
             }
         }
 
-        // A crash during the wait may not have been seen yet, but a reservation waits for that.
+        // A crash during the wait may not have been noticed yet. Releasing is still safe, because
+        // each reservation checks the nodes itself.
         if self.guard().release(losses, names) {
             self.conclude(name, outcome).await;
         }
@@ -283,8 +302,11 @@ impl Automatic {
         (names, listed)
     }
 
-    /// Repeats `attempt`, which is told whether it is the last, and refuses the sequence if that
-    /// keeps failing. Fails only if the store is unavailable, or may have crashed since `losses`.
+    /// Runs `attempt` up to `ATTEMPTS` times, since another client's recovery can interfere with
+    /// it, and logs the outcome. Its argument says whether it is the last attempt.
+    ///
+    /// If all attempts fail, the outcome is a refusal. This function fails only if the store is
+    /// unavailable, or may have crashed again since `losses`.
     async fn retry_or_refuse<F: Future<Output = Result<Outcome, Error>>>(
         &self,
         name: &SequenceName,
@@ -303,6 +325,8 @@ impl Automatic {
             attempts += 1;
         };
 
+        // A sequence that cannot skip must stop for all clients. But a further crash may have
+        // caused the refusal, and the next skip would deal with that, so check the nodes first.
         if self.method == Method::Skip && matches!(outcome, Outcome::Refused(_)) {
             self.guard().await_view(Instant::now() + POLL_TIMEOUT).await;
             // What a further crash has lost is for the next skip to pass.

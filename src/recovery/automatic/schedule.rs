@@ -42,7 +42,7 @@ impl Automatic {
         recoveries.await;
     }
 
-    /// Recovers all of `names`, unless it fails or a further loss makes their skips pointless.
+    /// Recovers `names`, several at a time. If any of them fail, returns the latest error.
     pub(super) async fn sweep(
         &self,
         names: BTreeSet<SequenceName>,
@@ -59,12 +59,14 @@ impl Automatic {
         let recoveries = stream::iter(names)
             .then(|name| async { (name, permits.acquire().await.ok()) })
             .for_each_concurrent(None, |(name, mut permit)| async move {
-                // Further sequences would only wait as long for the store.
+                // After this many failures, the store is probably unavailable. Leave out the
+                // remaining sequences, which would each wait for their timeout too.
                 if lock(failures).len() >= 2 * CONCURRENCY {
                     return;
                 }
 
-                // Waiting for another recovery of the same sequence must not hold up the others.
+                // If the sequence is already being recovered for a caller, wait for that to end.
+                // Give up the permit, so that the wait does not hold up other sequences.
                 while !lock(&self.active).insert(name.clone()) {
                     permit = None;
                     self.guard().changed().await;

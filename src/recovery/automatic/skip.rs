@@ -48,7 +48,9 @@ impl Margin {
 }
 
 impl Automatic {
-    /// Skips the margin, unless another client has done so since the latest loss.
+    /// Advances a sequence by the margin, past the IDs that a crash may have lost, unless another
+    /// client has done so since the latest loss. If skipping is unsafe, publishes the evidence and
+    /// returns a refusal.
     pub(super) async fn skip(
         &self,
         name: &SequenceName,
@@ -56,15 +58,17 @@ impl Automatic {
         is_last_attempt: bool,
     ) -> Result<Outcome, Error> {
         let catalog = self.catalog_at(losses.time_of_skip()).on_fresh_handle();
-        // With less evidence, a skip is still safer than none.
+        // Ignore unreadable sources, because a skip with less evidence is still safer than none.
+        // This first plan treats the evidence as complete, so it has no margin yet.
         let options = RecoveryOptions::default().ignore_unreadable(true).own_watermarks(true);
         let mut plan = match catalog.plan_recovery(name, &options.clone().complete(true)).await {
-            // A caller can ask for any name.
+            // A caller has asked for a name that belongs to a key, and keys never skip.
             Err(Error::IsKey { .. }) => return Ok(Outcome::Ignored),
             plan => plan?,
         };
 
-        // S25: read this after the row, which a client that has finished may have moved again.
+        // Find out whether another client has recorded a skip as being on disk. This must follow
+        // the read of the row, in which a later reservation may have hidden that skip (S25).
         let is_synced = self.was_recovered_elsewhere(name, losses).await?;
         if is_synced && plan.action != Action::Keep {
             // The row may have been read before that client's skip.
@@ -74,25 +78,30 @@ impl Automatic {
         if keep_dropped(&catalog, &plan).await? {
             return Ok(Outcome::Ignored);
         }
-        // Keys and missing rows stop if a watermark shows a loss.
+        // Missing rows and per-key sequences never skip. They stop if a watermark shows a loss.
         let Some(row) = plan.evidence.row else { return Ok(Outcome::Missing) };
         if row.is_per_key() {
             return Ok(Outcome::Ignored);
         }
 
+        // A skip that is not recorded yet shows in the row, because its UUID names the restart.
         let last_skip = Tag::of(row.timestamp.node).recovery_time();
         let is_skipped = is_synced || last_skip.is_some_and(|time| losses.is_covered_by(time));
         let margin =
             if is_skipped { Margin::Skipped } else { self.margin(&catalog, &plan).await? };
 
-        // S4: a skip that ends behind the last known position would stop this client.
+        // The crash may have lost a block that ends beyond the margin, and was still waiting for
+        // the disk. Pass that too, because a row behind a position that it has seen stops this
+        // client (S4).
         let unsynced = self.lost_unsynced(name, &row).filter(|ids| *ids >= margin.ids());
         let jump = unsynced.map_or(margin.ids(), |ids| ids.saturating_add(MARGIN_IDS));
         if jump > 0 {
             let options = RecoveryOptions { is_in_doubt: true, ..options }.complete(false);
             plan = Plan::new(plan.evidence, None, &options.margin(jump).max_jump(jump));
         }
-        // A client that has not opted in may keep moving the row, and must not prevent the skip.
+        // Move the row only if it is unchanged, so that concurrent clients skip once. The last
+        // attempt omits that condition, because a client without automatic recovery may keep moving
+        // the row.
         plan.is_conditional = !is_last_attempt;
 
         if let Some(reason) = objection_to_skip(&catalog, &plan, &row, margin)? {
@@ -140,8 +149,12 @@ impl Automatic {
         is_lost.then(|| definition.ids_between(value, known.value))
     }
 
-    /// Moves a stopped sequence past a skip that a crash has lost, and that another client has
-    /// since repeated with the same or a slightly different result.
+    /// Recovers a stopped sequence if the only writes that its row has lost are skips. Ignores any
+    /// other stop.
+    ///
+    /// A crash can lose a skip but keep its watermark, which may contradict the row even after
+    /// another client has skipped again. A skip issues no IDs, so moving past that watermark is
+    /// enough.
     pub(super) async fn pass_lost_skip(&self, name: &SequenceName) -> Result<Outcome, Error> {
         let catalog = self.catalog().on_fresh_handle();
 
@@ -156,6 +169,9 @@ impl Automatic {
 
         let options = RecoveryOptions::default().complete(true);
         let mut plan = catalog.plan_recovery(name, &options).await?;
+
+        // A location keeps one watermark for each value. If two attempts have written the same
+        // value, the second may be known only to this handle, so add it to the evidence.
         if let Some(rival) = seen.into_iter().find_map(|row| unpublished_rival(&plan, row)) {
             plan.evidence.applicable.push(rival);
             plan = Plan::new(plan.evidence, None, &options);

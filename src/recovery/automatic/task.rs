@@ -25,10 +25,11 @@ pub fn recover_if_declared(mut follower: Follower) -> Follower {
     follower
 }
 
-/// Watches the nodes and recovers the handle's sequences, until the future is dropped.
+/// Runs a handle's background work until the future is dropped: it sends heartbeats, looks for
+/// possible losses and recovers the sequences.
 ///
-/// Each part is restarted by itself after a panic. Starting over as a whole would forget the
-/// possible losses that the guard and the comparisons have yet to deal with.
+/// Each of these parts is restarted by itself after a panic. Starting over as a whole would forget
+/// the possible losses that have yet to be dealt with.
 pub(crate) async fn run(store: StoreHandle, entropy: Arc<dyn Entropy>) {
     let comparisons = &Comparisons::default();
     let monitor = &Mutex::new(Monitor::new(&store, entropy.clone(), comparisons));
@@ -37,8 +38,11 @@ pub(crate) async fn run(store: StoreHandle, entropy: Arc<dyn Entropy>) {
             monitor.lock().await.beat().await;
         })
     };
+
+    // A heartbeat also reads the store's declaration, which determines the method of recovery.
     beat().await;
 
+    // Each iteration lasts until the method changes. Without a method, only the heartbeats run.
     loop {
         let method = store.guard().due_method();
         store.guard().reset(method);
@@ -50,13 +54,13 @@ pub(crate) async fn run(store: StoreHandle, entropy: Arc<dyn Entropy>) {
             let work = store.tasks().supervise("recovery", |start| recovery.start_work(start));
             join(recovery.find_losses(comparisons), work).await;
         };
-        let changed = async {
+        let beat_until_method_changes = async {
             while store.guard().due_method() == method {
                 sleep(heartbeat::INTERVAL).await;
                 beat().await;
             }
         };
-        select(Box::pin(protect), Box::pin(changed)).await;
+        select(Box::pin(protect), Box::pin(beat_until_method_changes)).await;
     }
 }
 

@@ -23,7 +23,9 @@ const DECISIONS: [Kind; 8] = [
     Kind::Replacement,
 ];
 
-/// Copies watermarks and decisions directly, because the store may lose writes at any time.
+/// Copies the watermarks and journal entries from the watermark store of `old` to that of
+/// `catalog`. It does not take them from the sequences' own store, which may lose writes at any
+/// time.
 pub(super) async fn copy_evidence(old: &Catalog, catalog: &Catalog) -> Result<(), Error> {
     let from = old.store.locations().independent_store().expect("only a replacement copies");
     let to = catalog.store.locations().independent_store().expect("only a replacement copies");
@@ -34,8 +36,9 @@ pub(super) async fn copy_evidence(old: &Catalog, catalog: &Catalog) -> Result<()
         DECISIONS.map(|kind| kind.scope(WatermarkKind::Independent, &identity))
     };
 
-    // The sequences come first, because their watermarks lead to the scopes of everything else.
-    // Each is read by its name, because a scan may return only one of its lineages.
+    // Copy the watermarks of the sequences first. They name the store instances, from which the
+    // scopes of the journal entries and of the keys follow. Read each sequence by name, because a
+    // recreated one has several watermarks, of which a scan may return only one.
     let root = &identity.scope;
     let mut scopes = BTreeSet::from(decision_scopes(identity.instance));
     for name in &catalog.retry(&|until| from.list_watermarks(root, until)).await? {
@@ -46,6 +49,7 @@ pub(super) async fn copy_evidence(old: &Catalog, catalog: &Catalog) -> Result<()
         }
     }
 
+    // Copy those scopes in full. Journal entries are stored as watermarks too.
     for scope in scopes.iter().flatten() {
         let mut pages = inventory::watermarks(catalog, from, scope);
         while let Some(page) = pages.next().await? {

@@ -66,7 +66,10 @@ pub async fn check_change(
     Ok(())
 }
 
-/// Plans a change without writing anything. `old` is the catalog that has read `declarations`.
+/// Plans a change without writing anything, and returns its steps and a driver to take them.
+///
+/// `catalog` has the new settings. `old` has the former watermark store instead, if one is given,
+/// and has read `declarations`.
 #[boxed]
 async fn prepare(
     catalog: &Catalog,
@@ -75,7 +78,10 @@ async fn prepare(
     wanted: Option<Declaration>,
     former: Former<Arc<dyn WatermarkStore>>,
 ) -> Result<(Driver, Vec<ChangeStep>), Error> {
+    // This random UUID identifies the command's heartbeat, and any watermark store that it
+    // declares.
     let run = catalog.begin().await?.0.attempt()?;
+    // A store can require a watermark store through a registration, even without a declaration.
     let registration = old.read_entry(Kind::Registration, &Kind::Registration.name()).await?;
     let registration = registration.map(DeclarationEntry::decode);
     let mut recorded = Recorded {
@@ -85,6 +91,9 @@ async fn prepare(
             .filter(|choice| choice.is_independent()),
         new: None,
     };
+
+    // Find out whether the new and the former database are the watermark store that is required
+    // now.
     recorded.new = examine(catalog, recorded.required(), run).await?;
 
     let former = match former {
@@ -97,6 +106,8 @@ async fn prepare(
     let steps =
         plan(&recorded, wanted, former).map_err(|refusal| checks::refusal(catalog, refusal))?;
 
+    // The latest declaration counts, so the next one must be later than the entry in every
+    // location.
     let in_new = catalog.with_journal(Journal::read_declarations).await?.independent;
     let entries = [declarations.current(), declarations.host, registration, in_new];
     let driver = Driver {
@@ -163,6 +174,8 @@ impl Driver {
         Catalog { store: catalog.store.with_watermarks(options), ..catalog.clone() }
     }
 
+    /// Carries out one step of the plan. [`ChangeStep`] describes the purpose of each.
+    /// `on_progress` receives the number of rows that a comparison has done.
     #[boxed]
     async fn take(
         &mut self,
@@ -206,11 +219,13 @@ impl Driver {
             ChangeStep::Register(choice) => self.register(choice).await?,
             ChangeStep::Suspend(side) => {
                 self.entry = self.on(side).with_journal(|journal| journal.suspend(entry)).await?;
+                // After this time, every client must read the declaration again before it reserves.
                 sleep(DECLARATION_LIFETIME).await;
             }
             ChangeStep::Copy(choice) => {
                 copy_evidence(&self.old, new).await?;
-                // The copies protect only the clients that have this scope.
+                // The copies protect only the clients that use the same scope. A check for
+                // reserving registers that scope, so that all others are refused.
                 new.with_journal(|journal| journal.check_registered(&choice, Access::Reserve))
                     .await?;
             }
@@ -223,6 +238,7 @@ impl Driver {
                     .on(side)
                     .with_journal(|journal| journal.choose_successor(entry, choice))
                     .await?;
+                // The declaration must be later than all that exist, to count in every location.
                 self.entry.time = self.entry.time.max(self.latest_time + 1);
             }
             ChangeStep::Unregister => {

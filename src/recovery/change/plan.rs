@@ -119,8 +119,8 @@ impl Recorded {
     }
 }
 
-/// Returns the steps that give the store the `wanted` protection, starting with the next one.
-/// Without a wanted protection, the store keeps as much of its own as `former` allows.
+/// Returns the remaining steps that give the store the `wanted` protection. `former` says what
+/// becomes of the watermark store that clients have used so far.
 pub(super) fn plan(
     recorded: &Recorded,
     wanted: Option<Declaration>,
@@ -128,8 +128,13 @@ pub(super) fn plan(
 ) -> Result<Vec<ChangeStep>, Refusal> {
     let current = recorded.current();
     let is_kept = former == Former::Kept;
+
+    // In a dispute, the store has given up a watermark store that has no record of that. The store
+    // may then lack issued IDs, so it must first return to a watermark store.
     let is_disputed = recorded.declarations.disputed().is_some();
 
+    // Without a request, the store keeps its protection, and only a watermark store may have work
+    // left to complete. Giving up a declared watermark store leaves the store without protection.
     let wanted = match wanted {
         Some(wanted) => wanted,
         None if is_kept && (current.is_independent() || is_disputed) => Declaration::Independent,
@@ -237,13 +242,15 @@ impl Transition<'_> {
     fn add_declaration(&self, steps: &mut Vec<ChangeStep>) {
         let Self { recorded, current, next, holder, is_kept, .. } = *self;
 
-        // A removal is always written again, because hosts may have entries that the store has
-        // lost.
+        // The removal of a watermark store is written even if the store already shows the result,
+        // because hosts may have declarations that the store has lost.
         let is_removal = !is_kept && !next.is_independent();
         let entry = recorded.declarations.current();
-        let decides =
+        let needs_new_entry =
             is_removal || entry.is_none_or(|entry| entry.is_suspended || entry.choice != next);
-        if decides {
+        if needs_new_entry {
+            // A declared watermark store must learn of its successor first. Otherwise the entry
+            // goes to the store.
             let side = if current.is_independent() { holder } else { Side::Neither };
             steps.push(ChangeStep::Decide(side, next));
         }
@@ -259,14 +266,18 @@ impl Transition<'_> {
         }
         if next.is_independent() {
             steps.push(ChangeStep::Reconcile);
+            // The handover has written a heartbeat. If it is gone, the rows that were just copied
+            // may have lost writes.
             if current == Choice::None {
                 steps.push(ChangeStep::StopIfRestored);
             }
         }
 
+        // Wait for the disk, unless the store already had this declaration of its watermark store.
         let is_routine = is_kept && next.is_independent() && recorded.declarations.store == entry;
-        if decides || !is_routine {
-            // A crash before the watch began may have lost the declaration.
+        if needs_new_entry || !is_routine {
+            // Only `skip-ahead` has skips to wait for. The declaration is spread a second time,
+            // because a crash before the watch began may have lost it.
             let watched = if next.is_skip() { next.declaration() } else { Declaration::None };
             steps.extend([ChangeStep::Watch(watched), ChangeStep::Spread, ChangeStep::AwaitDisk]);
         }
@@ -279,14 +290,18 @@ impl Transition<'_> {
         let register = ChangeStep::Register(next);
         let watch = ChangeStep::Watch(current.declaration());
 
-        // Claims would repair a row from incomplete evidence, and so end its stop. What a disputing
-        // watermark store has beyond the rows was claimed, and can be repaired.
+        // Check for lost writes before a watermark store is added. Afterward, clients would repair
+        // the row from incomplete evidence, and so end its stop. If the store is returning to a
+        // watermark store that never recorded its removal, leave that database out of the check:
+        // its evidence is complete, so a repair from it is safe.
         let is_disputed = recorded.declarations.disputed().is_some();
         let check = ChangeStep::CheckNoLoss(if is_disputed { Side::Neither } else { Side::New });
 
         match (current, next) {
             _ if current == next => Vec::new(),
             (Choice::None, Independent { .. }) => vec![ChangeStep::WriteHeartbeat, check, register],
+            // The rows are final and on disk only after the suspension and the wait, so they are
+            // checked again before they are copied.
             (Skip { .. }, Independent { .. }) => vec![
                 watch,
                 ChangeStep::WriteHeartbeat,
@@ -298,8 +313,10 @@ impl Transition<'_> {
                 ChangeStep::Fill,
                 ChangeStep::StopIfRestored,
             ],
-            // The database has lost its contents, so its clients are refused already.
+            // The same database gets a new tag after it has lost its contents. Its clients are
+            // refused already, so there is nothing to suspend.
             (Independent { .. }, Independent { .. }) if is_kept => vec![register],
+            // The old watermark store is lost, so there is nothing to copy.
             (Independent { .. }, Independent { .. }) if holder == Side::Neither => {
                 vec![register, ChangeStep::Suspend(holder)]
             }
@@ -307,12 +324,16 @@ impl Transition<'_> {
                 vec![register, ChangeStep::Suspend(holder), ChangeStep::Copy(next)]
             }
             (Independent { .. }, _) => self.end_of_claims(),
+            // Complete any skip that is due, because no client will skip afterward.
             (Skip { .. }, Choice::None) => vec![watch, ChangeStep::AwaitDisk],
             (Choice::None, _) | (Skip { .. }, Skip { .. }) => Vec::new(),
         }
     }
 
+    /// Returns the steps that give up a declared watermark store. They bring the rows up to every
+    /// ID that was claimed there, and make sure that the rows are on disk.
     fn end_of_claims(&self) -> Vec<ChangeStep> {
+        // If the watermark store is lost, there is nothing to repair the rows from.
         let can_repair = self.holder != Side::Neither;
         let mut steps = Vec::new();
 
@@ -323,6 +344,8 @@ impl Transition<'_> {
         if matches!(self.next, Choice::Skip { allows_keys: false }) {
             steps.push(ChangeStep::CheckKeys);
         }
+
+        // The repair makes up for the restarts so far, so they need no skip.
         if can_repair && self.next.is_skip() {
             steps.push(ChangeStep::RecordNodes);
         }

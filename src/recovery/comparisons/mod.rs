@@ -144,6 +144,8 @@ impl Comparisons {
         }
     }
 
+    /// Waits until `at`, and then gives the store and its watermark store what only the other has.
+    /// Signals `on_success` if that completes, and otherwise queues another comparison.
     #[boxed]
     async fn compare(
         &self,
@@ -173,7 +175,9 @@ impl Comparisons {
             }
         }
 
-        // An overloaded database misses heartbeats, and must not get even more work.
+        // Rest for as long as the comparison has run since its start or the latest outage. An
+        // overloaded database misses heartbeats, and would otherwise get one comparison after
+        // another.
         sleep(resumed.elapsed()).await;
     }
 

@@ -84,6 +84,9 @@ impl KeyAdvance {
         }
     }
 
+    /// Compares a key with `evidence`, its furthest known ID. If the key has to move, the mode
+    /// decides whether to advance its row, to raise only its watermarks, or just to report the
+    /// change.
     async fn try_apply(self, keys: &KeyCatalog, key: Key, evidence: i64) -> Result<Outcome, Error> {
         let definition = keys.definition();
         let access =
@@ -92,14 +95,15 @@ impl KeyAdvance {
         let from = read.row.timestamp.value;
         let before = (!read.row.is_absent_key()).then_some(from);
 
-        // Adding the margin only to a key that is behind makes this idempotent.
+        // The margin starts at `base`. A key that has reached its evidence gets none, so that a
+        // second run changes nothing, unless `all_keys` asks for it.
         let lost = definition.align(evidence).filter(|id| definition.is_beyond(*id, from));
         let base = match lost {
             None if self.all_keys => Some(from),
             lost => lost,
         };
-        let skip = |id| definition.ids_after(id, self.margin).map_or(id, |ids| ids.last());
-        let mut after = base.map_or(from, skip);
+        let add_margin = |id| definition.ids_after(id, self.margin).map_or(id, |ids| ids.last());
+        let mut after = base.map_or(from, add_margin);
         let is_exhausted = base.is_some_and(|id| definition.remaining(id) < self.margin);
 
         if after == from {
@@ -115,6 +119,7 @@ impl KeyAdvance {
 
         match self.mode {
             Mode::Advance => {
+                // The size of the jump was checked above.
                 after = read.advance(Advance::above(after).max_jump(u64::MAX)).await?.after;
             }
             Mode::Publish => {

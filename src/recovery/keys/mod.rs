@@ -63,7 +63,9 @@ pub async fn compare_keys(catalog: &Catalog, evidence: &mut Evidence) -> Result<
 }
 
 impl KeyRecovery {
-    /// Adds the keys to a `plan` of the parent row.
+    /// Completes the `plan` of a parent row with the sequence's keys. Adds their watermarks to the
+    /// caller's `values`, compares those with the stored keys, and plans again. Changes nothing in
+    /// the store.
     pub(super) async fn new(
         catalog: Catalog,
         plan: Plan,
@@ -75,8 +77,11 @@ impl KeyRecovery {
         let mut this = Self { catalog, plan, values, advance: None, ignore_unreadable };
         let Self { catalog, plan: Plan { evidence, target, .. }, values, .. } = &mut this;
 
-        let is_skipped_as_dropped = evidence.is_per_key && evidence.is_dropped();
-        if target.is_none() && !is_skipped_as_dropped {
+        // A plan without a target is blocked or skipped, so its keys do not matter. A dropped
+        // sequence is the exception: its keys may be behind, and a revival would continue from
+        // them.
+        let has_dropped_keys = evidence.is_per_key && evidence.is_dropped();
+        if target.is_none() && !has_dropped_keys {
             return Ok(this);
         }
         if evidence.definition != Some(values.definition) {
@@ -87,6 +92,8 @@ impl KeyRecovery {
         let keys = catalog.keys_unchecked(&evidence.name, values.definition).await?;
         values.compare(&keys, on_progress).await?;
 
+        // Reading the watermarks has widened `values.definition` if they show bounds that the
+        // parent row has lost.
         evidence.definition = Some(values.definition);
         evidence.has_key_values = values.has_supplied;
         evidence.has_saved_keys = values.has_saved;

@@ -140,7 +140,11 @@ impl KeyValues {
         self.advance(keys, options.dry_run(true), on_progress).await
     }
 
-    /// Scans the stored keys, and discards the values of those that are not behind.
+    /// Scans the stored keys, and discards the values of those that have reached them. Only keys
+    /// that may need to advance remain in the table.
+    ///
+    /// Also judges how complete the evidence is, by counting the keys that the caller's values and
+    /// the watermark store lack.
     #[boxed]
     pub(super) async fn compare(
         &mut self,
@@ -152,7 +156,9 @@ impl KeyValues {
         while let Some(page) = scan.next_rows().await? {
             for (key, row) in page {
                 let entry = self.table.get(&key)?;
-                // A key that the caller's values lack may be spelled differently there.
+                // Count the stored keys without evidence. If the caller has supplied values, a
+                // watermark is not enough, because the key may be spelled differently among those
+                // values.
                 let is_known = entry.is_some_and(|entry| entry.is_supplied || !self.has_supplied);
                 self.findings.unchecked += u64::from(!is_known);
 
@@ -168,6 +174,7 @@ impl KeyValues {
                     continue;
                 }
 
+                // Note which sources lack this key before its entry is discarded.
                 let Entry { is_supplied, is_independent, .. } = entry.unwrap_or_default();
                 discarded.from_caller += u64::from(!is_supplied);
                 discarded.in_watermark_store += u64::from(!is_independent);
@@ -221,6 +228,7 @@ impl KeyValues {
         options: KeyAdvance,
         mut on_progress: impl FnMut(u64, u64) + Send,
     ) -> Result<KeyReport, Error> {
+        // The keys that an earlier check has found to be up to date count as done.
         let Self { total, current: mut done, definition, .. } = *self;
         let mut report = KeyReport { total, ..self.findings.clone() };
 

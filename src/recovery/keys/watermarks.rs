@@ -19,6 +19,8 @@ pub(in crate::recovery) async fn read_key_watermarks(
     values: &mut KeyValues,
     on_progress: &mut Progress<'_>,
 ) -> Result<(), Error> {
+    // After a restore into new tables, the keys also have watermarks under earlier store instances.
+    // The parent row's watermarks name those instances.
     let related = evidence.applicable.iter().map(|found| found.watermark.instance);
     let instances = related.chain([evidence.watermarks.instance]).collect();
     let locations = catalog.store.locations();
@@ -30,11 +32,13 @@ pub(in crate::recovery) async fn read_key_watermarks(
     sources.sort_by_key(|source| source.origin.kind == WatermarkKind::Independent);
     for source in sources {
         let origin = Source::Watermark(source.origin.clone());
+        // Leave out a location that has already failed, so that it is reported once.
         if evidence.unreadable.iter().any(|unreadable| unreadable.source == origin) {
             continue;
         }
 
         match read_source(catalog, &source, &evidence.name, values, on_progress).await? {
+            // A location can have a source for each instance, but gets a single total.
             Ok(count) => match evidence.key_watermarks.last_mut() {
                 Some((last, total)) if *last == source.origin => *total += count,
                 _ => evidence.key_watermarks.push((source.origin, count)),
@@ -45,7 +49,11 @@ pub(in crate::recovery) async fn read_key_watermarks(
     Ok(())
 }
 
-/// Returns the number of watermarks in `source`, or the reason why it could not be read.
+/// Adds the watermarks of the keys of `parent` from one source to `values`, and returns their
+/// number.
+///
+/// The inner error means that the source is unreadable or corrupt, which a plan can report. The
+/// outer error means that `values` could not store a key.
 async fn read_source(
     catalog: &Catalog,
     KeySource { store, scope, origin }: &KeySource,
@@ -81,6 +89,8 @@ async fn read_source(
             values.add_watermark(&key, &watermark.row, is_independent)?;
             count += 1;
         }
+
+        // No key is done yet; only their total grows.
         on_progress(0, values.total());
     }
 }

@@ -11,15 +11,21 @@ use crate::recovery::{Action, Concern, Plan, Target, apply, dropped, parent, tra
 use crate::store::{NoticeKind, StoreErrorKind};
 
 impl<I: Input> Recovery<I> {
+    /// Carries out the plans, and waits until running servers have had time to react and the
+    /// changes are on disk. Fails if any plan is blocked or fails.
     pub(super) async fn apply(&mut self) -> Result<(), Error> {
         let began = Instant::now();
         if self.is_unanswered {
+            // The operator has yet to say whether the evidence is complete, so block the plans that
+            // depend on the answer.
             for proposal in
                 self.candidates.iter_mut().flat_map(|candidate| candidate.proposal.as_mut())
             {
                 proposal.plan_mut().block_on(|concern| matches!(concern, Concern::Unanswered));
             }
         } else {
+            // Stop the sequences that need the margin first, so that an interrupted run cannot
+            // leave one in service without it.
             self.open_margins().await?;
         }
 
@@ -35,7 +41,8 @@ impl<I: Input> Recovery<I> {
         self.check_result()?;
 
         if self.has_loss() && self.omitted().next().is_none() {
-            // These hosts must not count in the next recovery.
+            // The loss is dealt with in every sequence. Reset the list of the hosts that have
+            // published their evidence, so that they do not count in the next recovery.
             self.close_hosts().await?;
         }
 
@@ -61,18 +68,21 @@ impl<I: Input> Recovery<I> {
         Ok(())
     }
 
-    /// S33: waits until a skip would pass the rows, if the store skips. A skip would hide a
-    /// restore, so one that is due runs only now, and the rows must then show that no crash has
-    /// undone the work.
+    /// If the store declares `skip-ahead`, waits for any skip that is due, and until the recovered
+    /// rows are on disk (S33). Fails if a crash has undone the recovery.
+    ///
+    /// The skip runs only after the recovery, because moving the rows earlier would hide a restore.
     async fn await_skip(&mut self) -> Result<(), Error> {
         let catalog = self.catalog.for_recovery();
         let entered = match skipping::enter_if_declared(&catalog).await {
+            // The store is not known to skip, and the operator has accepted unreadable sources.
             Err(_) if self.options.ignore_unreadable && !catalog.store.guard().is_declared() => {
                 return Ok(());
             }
             entered => entered.map_err(Error::after_change)?,
         };
-        if entered.era.is_none() {
+        let store_skips = entered.era.is_some();
+        if !store_skips {
             return Ok(());
         }
 
@@ -80,6 +90,8 @@ impl<I: Input> Recovery<I> {
         let plans: Vec<_> = plans.filter(|plan| plan.action != Action::Skip).collect();
         entered.leave(plans.iter().map(|plan| plan.evidence.name.clone()).collect()).await?;
 
+        // The wait notices only the crashes since it began, so check that each row still has its
+        // target.
         for plan in plans {
             let Some(Target { value, definition, .. }) = plan.target else { continue };
             let is_kept = match catalog.get(&plan.evidence.name).await {
@@ -114,9 +126,12 @@ impl<I: Input> Recovery<I> {
         Ok(())
     }
 
-    /// Recovers the candidates. After an outage, removes those whose recovery has not finished.
+    /// Recovers the candidates, and stores each failure in its candidate. Fails only if the store
+    /// is unavailable, and then removes the unfinished candidates so that they are not reported as
+    /// done.
     async fn apply_each(&mut self, candidates: &mut Vec<Candidate>) -> Result<(), Error> {
-        // Keys can take long, so everything that must stop does so first.
+        // Recovering keys can take a long time, so first stop every sequence that is unsafe
+        // meanwhile.
         let mut timeouts = Timeouts::default();
         for index in 0..candidates.len() {
             let candidate = &mut candidates[index];
@@ -129,7 +144,8 @@ impl<I: Input> Recovery<I> {
             }
         }
 
-        // Undoing a move lets clients create sequences again, so it comes last.
+        // Ordinary sequences come first, so that they do not wait for keys. Undoing a move lets
+        // clients create sequences again, so it comes last, and only if the others were recovered.
         candidates.sort_by_key(|candidate| {
             (candidate.undoes_move(), candidate.plan().is_ok_and(|plan| plan.evidence.is_per_key))
         });
@@ -152,6 +168,8 @@ impl<I: Input> Recovery<I> {
         Ok(())
     }
 
+    /// Applies one candidate's plan, unless it is blocked or was only examined. Then closes the
+    /// journal entry that stops the sequence until it has moved by the margin.
     async fn recover(&mut self, candidate: &mut Candidate) -> Result<(), Error> {
         let is_blocked = candidate.plan().is_ok_and(|plan| plan.action == Action::Blocked);
         if !candidate.is_included() || is_blocked {
@@ -160,6 +178,9 @@ impl<I: Input> Recovery<I> {
 
         let Ok(proposal) = &mut candidate.proposal else { return Ok(()) };
         proposal.apply(&self.catalog, &self.input).await?;
+
+        // A dropped sequence makes no reservations, so nothing else copies its evidence to the
+        // locations that lack it.
         if let Ok(plan) = candidate.plan()
             && plan.action == Action::Skip
             && plan.evidence.is_dropped()
@@ -167,7 +188,8 @@ impl<I: Input> Recovery<I> {
             dropped::spread(&self.catalog, plan).await?;
         }
 
-        // A closed entry also lets the same command recognize its repetition.
+        // If the operator's margin was applied, write a closed entry even though none was open. A
+        // second run of the same command can then tell that its work is done.
         let has_used_margin = candidate.options.margin > Some(0)
             && candidate.plan().is_ok_and(|plan| plan.action.is_change());
         let was_open = self.margins.is_open(&candidate.name);
@@ -176,7 +198,8 @@ impl<I: Input> Recovery<I> {
             self.margins.close(&self.catalog, candidate, tag).await?;
         }
 
-        // S20: the earlier notice came while the entry still stopped the sequence.
+        // Notify followers again. They could not resume after the notice of the plan itself,
+        // because the open entry still stopped the sequence (S20).
         if was_open && let Err(error) = self.catalog.post(NoticeKind::Change, &candidate.name).await
         {
             self.catalog.notice_error.get_or_init(|| error);

@@ -7,8 +7,8 @@ use crate::recovery::options::Completeness::{Complete, Incomplete, Unstated};
 use crate::recovery::{Action, Evidence, Plan, RecoveryOptions};
 use crate::values::Definition;
 
-/// Revises a plan with the columns that have yet to be scanned. Those of a per-key sequence are
-/// only requested here, and are scanned when its keys are read.
+/// Adds the IDs in the application's columns to a plan's evidence, and plans again. For a per-key
+/// sequence, this only requests the columns, which are scanned later with its keys.
 pub(super) async fn add(
     catalog: &Catalog,
     plan: &mut Plan,
@@ -29,11 +29,13 @@ pub(super) async fn add(
 
     let mut evidence = plan.evidence.clone();
     evidence.add(found);
-    // S17: read the row last, or a concurrent reservation would look like a loss.
+    // Read the row again after the scan, or an ID that was reserved meanwhile would look like a
+    // loss (S17).
     (evidence.row, evidence.creation) = catalog.read_row(name).await?;
 
     if let Some(definition) = new_definition(&evidence, options) {
-        // Reservation records can be searched only with a definition, and may yet show a history.
+        // No source has a definition, so this may be a new sequence for an existing table. Before
+        // assuming that, search the reservation records, which is possible only with a definition.
         let assumed = catalog.plan_recovery(name, &options.clone().definition(definition)).await?;
         if assumed.evidence.has_no_history() && assumed.evidence.unreadable.is_empty() {
             evidence.definition = Some(definition);

@@ -10,10 +10,14 @@ use crate::recovery::{Action, Concern, Plan};
 use crate::values::SequenceName;
 
 impl<I: Input> Recovery<I> {
-    /// Revises the plans in the light of all sequences.
+    /// Decides which sequences are in doubt, which means that they may have lost writes that no
+    /// source shows. Revises all plans, so that those sequences move by the margin.
     pub(super) async fn decide(&mut self) {
         let answer = self.options.answer();
         let in_doubt = self.find_doubt();
+
+        // A margin leaves a gap in keys and strict sequences, whose IDs should be consecutive. The
+        // operator must then first say whether the evidence is complete.
         let needs_consent = |(candidate, is_in_doubt): (&Candidate, &bool)| {
             *is_in_doubt && !candidate.options.is_in_doubt && candidate.would_gain_gaps()
         };
@@ -31,13 +35,16 @@ impl<I: Input> Recovery<I> {
             }
 
             if candidate.options.is_in_doubt {
-                // An unfinished recovery keeps its answer.
+                // A sequence in doubt needs a margin, even if this run's options say otherwise: the
+                // doubt may come from an earlier, unfinished recovery. The default replaces a
+                // margin of 0.
                 candidate.options.completeness = Incomplete;
                 candidate.options.margin.take_if(|margin| *margin == 0);
 
                 // Its own evidence may have seemed complete, so that its data was not scanned.
                 candidate.add_data(&self.catalog, &mut self.input).await;
             } else if candidate.plan().is_ok_and(is_strict) && !candidate.may_be_incomplete() {
+                // The watermark store has every reservation, so spare this strict sequence a gap.
                 candidate.options.completeness = Complete;
             }
             candidate.revise(&self.input).await;

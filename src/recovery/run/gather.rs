@@ -38,6 +38,7 @@ impl<I: Input> Recovery<I> {
     /// the evidence is incomplete.
     pub(super) async fn gather(&mut self, servers: Servers) -> Result<(), Error> {
         let mut inventory = self.catalog.inventory().await?;
+        // If the operator has named no sequence, all of them are selected.
         let asked = if self.names.is_empty() { &inventory.names } else { &self.names };
         if servers == Servers::Ask && self.ask_servers(asked).await? == Asked::Servers {
             // A server may have published a sequence that no other source knows.
@@ -50,7 +51,8 @@ impl<I: Input> Recovery<I> {
         }
 
         self.read_margins(&inventory).await?;
-        // A mistyped name would otherwise stay unfinished forever.
+        // An open margin entry marks an unfinished recovery. Ignore those of unknown sequences,
+        // because a name that was once mistyped would otherwise stay unfinished forever.
         let is_known =
             |name: &SequenceName| inventory.names.contains(name) || selected.contains(name);
         self.margins.0.retain(|name, entry| is_known(name) || !entry.is_open);
@@ -98,7 +100,8 @@ impl<I: Input> Recovery<I> {
         }
     }
 
-    /// Gathers the evidence for each of `names`, and adds the sequences to the candidates.
+    /// Gathers the evidence for each of `names`, and adds the sequences to the candidates. Only the
+    /// `selected` ones get all of the operator's options.
     async fn examine(
         &mut self,
         names: &BTreeSet<SequenceName>,
@@ -112,13 +115,16 @@ impl<I: Input> Recovery<I> {
             let mut options =
                 self.input.saved(name, options.instances(inventory.instances.clone()));
             options.is_named = self.names.contains(name);
-            // This is the likely result of `decide`, and saves checking the keys twice.
+            // `decide` settles later whether the sequence needs the margin. Starting with the
+            // likely answer saves checking its keys twice.
             options.is_in_doubt = self.is_declared_in_doubt(name);
 
             let proposal = Proposal::gather(&self.catalog, name, &options, &mut self.input).await?;
             timeouts.check(proposal.as_ref().err())?;
 
-            // Another location may have an entry that the store has lost.
+            // `self.margins` was listed from the store, which may have lost the start or the end of
+            // an earlier recovery. The evidence has the latest entry of all locations, so prefer
+            // that.
             if let Ok(proposal) = &proposal
                 && let Some(entry) = proposal.plan().evidence.decisions().margin()
                 && (entry.is_open || self.margins.is_open(name))
@@ -128,6 +134,8 @@ impl<I: Input> Recovery<I> {
             }
 
             let candidate = Candidate { name: name.clone(), options, is_selected, proposal };
+            // A sequence that stays in the store to which it was moved is behind that store's
+            // backup, although it has lost nothing.
             if candidate.stays_in_target() && !self.margins.is_open(name) {
                 continue;
             }

@@ -216,7 +216,9 @@ impl<I: Input> Recovery<I> {
             if let Some(unreadable) = plan.evidence.unreadable.first() {
                 return Err(plan.blocked(unreadable));
             }
-            // The doubt that another sequence causes is not a problem of this one.
+            // Fail if the plan has a blocker. At this point, only a loss in another sequence can
+            // have put it in doubt, so the blockers of such a plan are not a problem of this
+            // sequence.
             if !plan.is_in_doubt {
                 plan.approved_target()?;
             }

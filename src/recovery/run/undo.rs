@@ -11,8 +11,11 @@ use crate::error::Error;
 use crate::recovery::{Action, Inventory, RecoveryOptions};
 
 impl<I: Input> Recovery<I> {
-    /// Fails if the run would leave out such a sequence while it undoes the move, or would recover
-    /// one that the target has not dropped.
+    /// Checks the sequences that a backup has but this store does not, because they may have been
+    /// created in the target of a move.
+    ///
+    /// A run that undoes the move must include them, or clients could create them here from their
+    /// start. The target must also have dropped them, or both stores would issue their IDs.
     pub(super) async fn check_new_sequences(&self, inventory: &Inventory) -> Result<(), Error> {
         let is_undo = self.candidates.iter().any(Candidate::undoes_move);
         for sequence in
@@ -20,7 +23,8 @@ impl<I: Input> Recovery<I> {
         {
             let is_named = self.candidates.iter().any(|candidate| candidate.name == sequence);
             let saved = self.input.saved(&sequence, RecoveryOptions::default()).saved;
-            // As for a moved sequence, the operator can declare that the target is lost.
+            // The saved value is final if the target has dropped the sequence, or if the operator
+            // declares the target lost by ignoring unreadable sources.
             let is_final =
                 saved.iter().any(|saved| saved.is_dropped) || self.options.ignore_unreadable;
 

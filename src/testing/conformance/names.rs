@@ -50,11 +50,14 @@ pub async fn names_are_registers_of_their_own(store: &dyn Store) {
         names.push(name(format!("{text}{unique}")));
     }
 
+    // Add names at the length limit that differ only in their last byte.
     let room = 255 - unique.len();
     names.push(name(format!("{unique}{}", "x".repeat(room))));
     names.push(name(format!("{unique}{}y", "x".repeat(room - 1))));
     names.push(name(format!("{unique}{}", "x".repeat(room - 1))));
 
+    // Give each name its own value, so that two names that share a row cannot both read theirs
+    // back.
     let mut expected = Vec::new();
     for (value, name) in (1..).zip(&names) {
         let row = fresh_row();

@@ -154,6 +154,7 @@ pub async fn an_applied_swap_is_seen_at_once(store: &dyn Store) {
         row
     };
 
+    // Caller 0 writes, and the others keep reading until it is done.
     concurrently(4, async |caller| {
         let mut row = first;
         if caller == 0 {

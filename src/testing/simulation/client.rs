@@ -44,6 +44,8 @@ pub(super) async fn run_client(
         let handle = StoreHandle::new(connection.clone());
         let generators = open(&sim, &handle, &recorder).await;
 
+        // In 15% of the processes, a tenth of the swaps panic while the callers run. Rates are per
+        // mille.
         if sim.rng.happens(150) {
             connection.panic(100);
         }
@@ -59,6 +61,7 @@ pub(super) async fn run_client(
             return;
         }
 
+        // Some processes close their generators before they exit.
         if sim.rng.happens(400) {
             for generator in &generators {
                 generator.sequence.close();
@@ -81,6 +84,7 @@ async fn open(sim: &Arc<Simulation>, handle: &StoreHandle, recorder: &Recorder) 
         let (name, definition) = &sim.sequences[number];
 
         let builder = Sequence::open(handle, name.clone());
+        // Vary the buffering, except for a strict sequence, which has no buffer.
         let builder = match sim.rng.number(0..=2) {
             _ if definition.is_strict() => builder,
             0 => builder.block_size(sim.rng.number(1..=20)),
@@ -134,6 +138,7 @@ async fn call(sim: Arc<Simulation>, generator: Generator) {
 
     while !sim.is_healed() {
         let call = async {
+            // The width of each range is the percentage of calls of that kind.
             match rng.number(0..=99) {
                 0..30 => _ = sequence.next_id().await?,
                 30..45 => _ = local.next_id().await?,
@@ -143,6 +148,7 @@ async fn call(sim: Arc<Simulation>, generator: Generator) {
                 65..73 => _ = sequence.next_ids(rng.number(0..=12)).await?,
                 73..79 => _ = sequence.reserve(rng.number(1..=12)).await?,
                 79..85 => {
+                    // Exchange timestamps with the other clients of this sequence.
                     sim.broadcast(number, sequence.timestamp());
                     sim.receive(number).map_or(Ok(()), |seen| sequence.observe(seen))?;
                 }

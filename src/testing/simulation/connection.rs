@@ -136,12 +136,16 @@ impl SimulatedConnection {
         }
     }
 
+    /// Runs `work` on the simulated servers, subject to random faults: the request may be refused,
+    /// and it or its response may be delayed or lost. Without a response in time, the outcome is
+    /// unknown.
     async fn send<T: Send + 'static>(
         &self,
         deadline: Instant,
         work: BoxFuture<'static, Result<T, StoreError>>,
     ) -> Result<T, StoreError> {
         self.hang_if_dead().await;
+        // `request` and `response` are the delays of the two messages, or `None` if one is lost.
         let Delivery { request, response, refused } = self.0.servers.delivery();
         if refused {
             tokio::time::sleep(Duration::from_millis(1)).await;
@@ -149,6 +153,7 @@ impl SimulatedConnection {
         }
 
         let (sender, receiver) = oneshot::channel();
+        // `None`, which means that there was no partition, is less than any time.
         let is_connected = self.state().partitioned_until <= Some(Instant::now());
         if is_connected && let Some(request) = request {
             let servers = self.0.servers.clone();

@@ -63,6 +63,7 @@ pub(super) fn attach(
     independent: Option<&Location>,
 ) -> (StoreHandle, Vec<Location>) {
     connection.enable_watermarks(upkeep);
+    // The client reaches each location through its own connection, and so with the same faults.
     let reach = |location: &Location| {
         Arc::new(SimulatedWatermarks {
             connection: connection.clone(),

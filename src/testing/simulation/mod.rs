@@ -123,6 +123,8 @@ struct Recorded {
     happened: BTreeMap<&'static str, u64>,
 }
 
+/// Derives a scenario from `seed`, runs its operator and clients under faults, and returns their
+/// histories.
 async fn simulate(seed: u64) -> Recorded {
     let rng = Chance::new(seed);
     let store = SimulatedStore::new(rng.clone());
@@ -141,7 +143,8 @@ async fn simulate(seed: u64) -> Recorded {
     tasks.spawn(operator::inject_network_faults(sim.clone()));
     tasks.spawn(operator.work());
 
-    // Most runs keep no durable watermarks, which would hide violations of S4 to S7.
+    // Most runs keep no durable watermarks. Those would stop a client after a loss even if its own
+    // checks of the row were broken (S4 to S7).
     let has_watermarks = rng.happens(300);
     for number in 1..=rng.number(1..=4) {
         let name = format!("client{number}");

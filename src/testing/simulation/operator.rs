@@ -88,6 +88,8 @@ impl Operator {
         self.recorder.nemesis(fault, Some(name.as_str()), None)
     }
 
+    /// Inflicts `disaster` on a sequence, and records it in the history so that the checker can
+    /// account for its effects. A deleted or dropped sequence is usually recreated afterward.
     async fn inject(&self, disaster: Disaster, name: &SequenceName) {
         let store = &self.sim.store;
         let past = store.past(name);
@@ -101,7 +103,7 @@ impl Operator {
                 fault.ok();
             }
             Disaster::PlainWrite => {
-                // Later writes are shadowed.
+                // This write has a future timestamp, so it hides all later writes to the row.
                 let fault = self.fault(&Fault::PlainWrite, name);
                 store.write_plainly(name, self.perturb(last));
                 fault.ok();

@@ -289,6 +289,7 @@ impl Servers {
         } else if happens("slow", slow) {
             let time = Some(self.rng.millis(20..=2500));
             if slow_responses && self.rng.happens(500) {
+                // A response that is lost stays lost.
                 delivery.response = delivery.response.and(time);
             } else {
                 delivery.request = time;

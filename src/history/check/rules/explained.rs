@@ -18,12 +18,16 @@ pub(super) struct Explained {
 }
 
 impl Checker for Explained {
+    /// Reports IDs that belong to no reservation. IDs from a reservation that is still pending are
+    /// remembered, and reported if that reservation fails.
     fn check(&mut self, ledger: &Ledger, update: &Update, findings: &mut Findings) {
         match update {
             Update::Give(issued) => {
                 let Some(number) = issued.reservation else {
                     return report(ledger, issued, findings);
                 };
+                // IDs are never attributed to a reservation that has already failed, so any
+                // recorded outcome explains them.
                 if ledger.reservations[number as usize].outcome != Outcome::Open {
                     return;
                 }
@@ -35,6 +39,8 @@ impl Checker for Explained {
                 }
             }
             Update::Ended { reservation } => {
+                // After a failure, the ambiguous IDs stay, so that `finish` can look for another
+                // reservation that contains them.
                 let dependent = self.dependent.remove(reservation);
                 if ledger.reservations[*reservation as usize].outcome != Outcome::Fail {
                     self.ambiguous.remove(reservation);

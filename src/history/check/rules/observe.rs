@@ -26,9 +26,13 @@ pub(super) struct Observations {
 }
 
 impl Checker for Observations {
+    /// Tracks the floors that observations and advances set, and checks that issued IDs lie beyond
+    /// them.
     fn check(&mut self, ledger: &Ledger, update: &Update, findings: &mut Findings) {
         match *update {
             Update::Observe { generator, floor, at, .. } => {
+                // An observation binds all later events of its own generator, whatever their time,
+                // so only the highest floor matters.
                 let own = self.own.at(generator);
                 if own.is_none_or(|own| floor > own.position) {
                     *own = Some(Floor {
@@ -41,6 +45,8 @@ impl Checker for Observations {
                 }
             }
             Update::Advance { generator, floor, ended, at } => {
+                // An advance binds all generators of the sequence on its handle, but only in calls
+                // that begin after it. Earlier floors are kept for the calls that began before.
                 let register = ledger.generators[generator as usize].register;
                 let shared = self.shared.at(register);
                 if shared.last().is_none_or(|last| floor > last.position) {

@@ -21,6 +21,10 @@ struct Claimed {
 }
 
 impl Checker for Ranges {
+    /// Reports reservations that overlap, although each generator has taken the range as its own.
+    ///
+    /// A restore or a plain write starts a new epoch, in which ranges may repeat. Reservations are
+    /// therefore compared only within one sequence and epoch.
     fn finish(&mut self, ledger: &Ledger, findings: &mut Findings) {
         let boundaries = Boundaries::of(ledger);
         let mut claimed: Vec<Vec<Claimed>> = ledger.sequences.iter().map(|_| Vec::new()).collect();
@@ -40,6 +44,7 @@ impl Checker for Ranges {
                         number,
                     });
                 }
+                // The reservation may lie on either side of such a fault, so it is only counted.
                 None => findings.summary().unplaced += 1,
             }
         }

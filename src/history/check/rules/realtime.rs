@@ -75,7 +75,11 @@ impl Checker for RealTime {
 type Calls = BTreeMap<u32, Vec<Call>>;
 
 impl RealTime {
-    /// Takes a sequence's calls, grouped by epoch, or by generator if the epoch is unknown.
+    /// Removes a sequence's calls from `self.issued`, and splits them into the groups within which
+    /// IDs must be ordered. The sequence must be the first that remains there.
+    ///
+    /// A group is an epoch: the time between two faults that can set the row back. Calls whose
+    /// epoch is unknown are grouped by their generator.
     fn by_epoch(
         &mut self,
         ledger: &Ledger,
@@ -87,6 +91,7 @@ impl RealTime {
             && entry.key().0 == sequence
         {
             let ((_, clock), calls) = entry.remove_entry();
+            // Without such a fault, all calls belong to epoch 0.
             if epochs.is_single() {
                 by_epoch.entry(0).or_default().insert(clock, calls);
                 continue;
@@ -103,10 +108,11 @@ impl RealTime {
         by_epoch
     }
 
-    /// Returns the happens-before edges between different clocks, by sequence.
+    /// Returns the happens-before edges between different clocks, by sequence. Times on different
+    /// clocks cannot be compared, but a client can see a write only after it was sent.
     ///
-    /// Reads add no edges for a sequence with several epochs, since only reservations on the clock
-    /// that recorded the boundaries have a known epoch.
+    /// A value that was read from the row yields an edge only if the sequence is strict and has a
+    /// single epoch. After a restore, several writes may have produced the same value.
     fn edges(&self, ledger: &Ledger, boundaries: &Boundaries) -> HashMap<u32, Vec<Edge>> {
         let clock = |generator: u32| ledger.clock_of(ledger.generators[generator as usize].at);
         let sequence = |generator: u32| ledger.generators[generator as usize].sequence;

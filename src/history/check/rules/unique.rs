@@ -54,11 +54,15 @@ impl Checker for Unique {
         runs.push(Run { first, last, generator, scope, from: line, until: line });
     }
 
+    /// Reports the IDs that were issued twice, by finding runs of consecutive IDs that overlap.
     fn finish(&mut self, ledger: &Ledger, findings: &mut Findings) {
         let boundaries = Boundaries::of(ledger);
         for sequence in 0..index(ledger.sequences.len()) {
             let epochs = boundaries.epochs(ledger, sequence);
             let mut runs = std::mem::take(self.runs.at(sequence));
+
+            // IDs may repeat after a restore, which starts a new epoch. Until now, the scope of a
+            // run was its reservation. All faults are known now, so replace that with its epoch.
             for run in &mut runs {
                 let reservation = (run.scope != NONE).then_some(run.scope);
                 run.scope = epochs.scope(run.generator, reservation, run.ids());
@@ -66,9 +70,9 @@ impl Checker for Unique {
 
             // Runs can share an ID only if they have the same remainder modulo the increment.
             let step = ledger.sequences[sequence as usize].min_step;
-            let grid = |run: &Run| run.first.abs_diff(i64::MIN) % step;
-            runs.sort_unstable_by_key(grid);
-            for runs in runs.chunk_by_mut(|one, other| grid(one) == grid(other)) {
+            let remainder = |run: &Run| run.first.abs_diff(i64::MIN) % step;
+            runs.sort_unstable_by_key(remainder);
+            for runs in runs.chunk_by_mut(|one, other| remainder(one) == remainder(other)) {
                 let interval = |run: &Run| (run.scope, run.first, run.last);
                 overlaps(runs, interval, |one, other, position| {
                     findings.add(Property::Unique, || {

@@ -36,6 +36,8 @@ pub(super) struct Watermarks {
 }
 
 impl Checker for Watermarks {
+    /// Tracks the furthest position that each store handle has seen, and notes the reservations
+    /// that start behind it. `finish` reports those whose range was then taken.
     fn check(&mut self, ledger: &Ledger, update: &Update, _: &mut Findings) {
         match *update {
             Update::Open { generator } => {
@@ -62,6 +64,8 @@ impl Checker for Watermarks {
             Update::Give(issued) => {
                 let Some(reservation) = issued.reservation else { return };
                 let reserved = ledger.reservations[reservation as usize].last;
+                // If the IDs can come from only one reservation, they prove that the row has
+                // reached its end. Otherwise they prove only their own position.
                 let position = if issued.unambiguous { reserved } else { issued.last };
                 self.raise(ledger, issued.generator, position, Evidence::Give(issued));
             }

@@ -75,6 +75,8 @@ pub(super) async fn run_client(scenario: Arc<Scenario>, history: SharedBuffer) {
 
         let end = Instant::now() + sim.rng.millis(5..=5000);
         if end >= sim.heals_at {
+            // This process outlives the faults, so it must issue an ID again, here of key 0. If
+            // keys have lost writes, that may take a recovery.
             process.run_until(sim.heals_at).await;
             sleep_until(sim.heals_at + SETTLING_TIME).await;
             if scenario.loss == Some(Loss::Keys) {
@@ -132,6 +134,9 @@ fn note_refusal(scenario: &Scenario, error: &Error) {
 }
 
 impl<'a> Process<'a> {
+    /// Starts a process with a follower, and opens the sequence with a random cache size and
+    /// timeout. Reports a violation if that succeeds although one of the host's recent keys has
+    /// lost writes.
     async fn start(
         scenario: &'a Scenario,
         connection: &SimulatedConnection,
@@ -263,6 +268,7 @@ impl<'a> Process<'a> {
         });
     }
 
+    /// Requests one or two IDs for `key`, and passes them to the monitor, which checks them.
     async fn allocate(&self, key: u64) -> Result<(), Error> {
         let scenario = self.scenario;
         let name = key.to_string();
@@ -271,6 +277,9 @@ impl<'a> Process<'a> {
 
         let generator = self.sequence.key(&name).await?;
         let before = generator.statistics();
+
+        // Count a rare case, to show that the simulation reaches it. If the key's last call had an
+        // unknown outcome but its statistics are empty, the cache has replaced its generator.
         if lock(&self.in_doubt).remove(&key) && before == Statistics::default() && !was_stopped {
             scenario.count("key evicted during an unknown outcome");
         }
@@ -281,6 +290,8 @@ impl<'a> Process<'a> {
             self.sequence.next_id(&name).await.map(|id| vec![id])
         };
 
+        // A failure or an unknown outcome may leave a gap. The monitor requires consecutive IDs
+        // only of keys whose calls were all resolved without either.
         let had_unknown_outcome = generator.statistics().unknown > before.unknown;
         if result.is_ok() && !had_unknown_outcome {
             scenario.monitor.resolved(&call);

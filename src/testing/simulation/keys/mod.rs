@@ -78,6 +78,7 @@ pub fn run(seed: u64) -> Run {
     in_virtual_time(simulate(seed))
 }
 
+/// Derives a scenario from `seed`, runs its clients and faults, and checks the IDs of every key.
 async fn simulate(seed: u64) -> Run {
     let scenario = Arc::new(Scenario::new(&Chance::new(seed)));
     let Scenario { sim, monitor, .. } = &*scenario;
@@ -89,6 +90,8 @@ async fn simulate(seed: u64) -> Run {
     if !scenario.is_reliable {
         tasks.spawn(operator::inject_faults(scenario.clone()));
     }
+
+    // Half of the runs without data loss have a client of a release that predates keys.
     if scenario.loss.is_none() && sim.rng.happens(500) {
         tasks.spawn(legacy::run_client(scenario.clone()));
     } else if scenario.loss == Some(Loss::Table) {
@@ -101,6 +104,8 @@ async fn simulate(seed: u64) -> Run {
     for history in &histories {
         tasks.spawn(client::run_client(scenario.clone(), history.clone()));
     }
+
+    // Only a task that hangs reaches this limit.
     finish(tasks, sim.heals_at + Duration::from_secs(600), |message| monitor.report(message)).await;
 
     client::use_every_key(&scenario, &histories[0]).await;

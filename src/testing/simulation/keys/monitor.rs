@@ -101,10 +101,14 @@ impl Monitor {
         lock(&self.state).keys.entry(call.key).or_default().unresolved -= 1;
     }
 
+    /// Records that `call` has returned `id`, and reports a violation if it should not have.
     pub(super) fn issued(&self, call: &Call, id: i64) {
         let state = &mut *lock(&self.state);
         let known = state.keys.entry(call.key).or_default();
         let is_duplicate = !known.issued.insert(id.unsigned_abs());
+
+        // From now on, the client's watermark locations must prevent a repetition of this ID. The
+        // check below uses what they had to prevent before the call began.
         call.snapshot.protect(id.unsigned_abs());
 
         let problem = if call.was_stopped && !state.is_recovery_started {
@@ -116,6 +120,8 @@ impl Monitor {
         } else if known.is_ordinary {
             "although an ordinary sequence has the name"
         } else if known.has_lost_writes {
+            // The key has lost writes, and this client could see no evidence of the ID. The
+            // guarantee allows a duplicate in that case.
             if is_duplicate {
                 self.store.servers().count("duplicate without evidence");
             }

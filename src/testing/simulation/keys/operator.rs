@@ -35,6 +35,8 @@ pub(super) async fn inject_faults(scenario: Arc<Scenario>) {
     sim.store.heal();
 }
 
+/// Deletes the parent row and all keys, as `TRUNCATE` would, and then repeats a recovery until it
+/// has succeeded and notified the clients.
 pub(super) async fn truncate_and_recover(scenario: Arc<Scenario>) {
     let Scenario { sim, monitor, .. } = &*scenario;
     sleep(sim.rng.millis(200..=1500)).await;
@@ -47,7 +49,8 @@ pub(super) async fn truncate_and_recover(scenario: Arc<Scenario>) {
     }
     sim.store.delete(&parent_name());
 
-    // Surviving watermarks could hide a violation of S22.
+    // Usually delete the store's watermarks too. They would stop the clients even if the check of
+    // the parent row, which is under test here, were broken (S22).
     if sim.rng.happens(700) {
         scenario.own.lose_data();
     }

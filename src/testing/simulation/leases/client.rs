@@ -125,6 +125,8 @@ impl Process {
         }
 
         monitor.released(self.number);
+        // Usually release the lease explicitly, which shows whether another client has taken it
+        // before it expired. Only a lost, restored or forcibly released row can excuse that.
         if let Ok(lease) = Arc::try_unwrap(lease)
             && rng.happens(700)
             && let Err(Error::LeaseLost { cause: LeaseLoss::Taken, .. }) = lease.release().await

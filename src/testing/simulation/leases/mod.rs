@@ -89,6 +89,8 @@ pub fn run(seed: u64) -> Run {
     in_virtual_time(simulate(seed))
 }
 
+/// Derives a scenario from `seed`, in which two to four clients compete for one lease under faults,
+/// and returns what the monitor has found.
 async fn simulate(seed: u64) -> Run {
     let rng = Chance::new(seed);
     let lease = SequenceName::new("job").expect("the name is valid");

@@ -53,6 +53,8 @@ pub(super) async fn inject_disasters(sim: Arc<Simulation>) {
             continue;
         }
 
+        // The current holder may not notice the disaster, so two clients may hold the lease for a
+        // while.
         sim.monitor.allow_overlap(MAX_OVERLAP);
         match rng.number(0..=2) {
             0 => sim.store.tamper_lease(&sim.lease, None),
@@ -66,6 +68,7 @@ pub(super) async fn inject_disasters(sim: Arc<Simulation>) {
                 let store = StoreHandle::with_clock(sim.store.connect(), sim.clock());
                 let catalog = Catalog::new(&store).entropy(Arc::new(rng.clone()));
                 drop(catalog.break_lease(sim.lease.clone()).await);
+                // The call has taken time, so count the allowed overlap from its end.
                 sim.monitor.allow_overlap(MAX_OVERLAP);
                 sim.monitor.count("lease broken");
             }

@@ -76,10 +76,12 @@ impl<'a> Process<'a> {
         builder.await
     }
 
-    /// Issues IDs until the sequence stops.
+    /// Requests IDs until the sequence stops, and passes them to the monitor.
     async fn run(&self) {
         let Scenario { sim, monitor, .. } = self.scenario;
-        // Always precedes the reservation of every buffered ID.
+        // The monitor compares each ID with the evidence that existed before it was reserved. A
+        // buffered ID may have been reserved long ago, so the snapshot is renewed only when the
+        // buffer is burned.
         let mut snapshot = self.snapshot();
         let sequence = match self.open().await {
             Ok(sequence) => sequence,

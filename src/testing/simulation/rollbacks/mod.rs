@@ -46,6 +46,8 @@ pub fn run(seed: u64) -> Run {
     in_virtual_time(simulate(seed))
 }
 
+/// Derives a scenario from `seed`, runs its operator and clients, and then checks that the sequence
+/// issues IDs again after a recovery.
 async fn simulate(seed: u64) -> Run {
     let rng = Chance::new(seed);
     let store = SimulatedStore::new(rng.clone());
@@ -82,6 +84,8 @@ async fn simulate(seed: u64) -> Run {
     for _ in 0..rng.number(2..=4) {
         tasks.spawn(client::run_client(scenario.clone()));
     }
+
+    // Only a task that hangs reaches this limit.
     finish(tasks, sim.heals_at + Duration::from_secs(600), |message| monitor.report(message)).await;
 
     // Let delayed requests arrive.
