@@ -8,9 +8,10 @@
 //! 1. **A crash loses at most a million issued IDs, the *margin*.** A range is issued only if it
 //!    ends within the margin of a value that is on disk, and otherwise waits until it does. No
 //!    crash sets the row behind that value (S33, `evidence/checkpoint.rs`).
-//! 2. **Every crash is noticed.** The *guard* polls the start times of the nodes. A restart that
-//!    may have lost writes ends the current *era*. The start times that have been dealt with are
-//!    recorded, so a client that starts later notices too (S24, `evidence/guard.rs`).
+//! 2. **Clients notice when replicas were down together,** under the assumptions below. The *guard*
+//!    polls the start times of the nodes, and such a restart ends the current *era*. The start
+//!    times that have been dealt with are recorded, so a client that starts later notices too (S24,
+//!    `evidence/guard.rs`).
 //! 3. **Nobody reserves until the row has skipped.** In a new era, the guard admits no attempt
 //!    until some client has moved the row forward by the margin. By 1, the row is then past every
 //!    issued ID. The skip must be on disk first, or a second crash could lose both it and later
@@ -18,11 +19,23 @@
 //! 4. **A reservation that overlaps a crash is burned,** because it may have started from the row
 //!    that was set back. Its last step therefore checks that its era is still current (S24).
 //!
-//! This does not cover a restore, which can lose any number of IDs, or keys, which cannot skip.
-//! There, a client stops if it finds the row behind a watermark.
+//! # Assumptions and limits
 //!
-//! A store without a declaration takes the same steps, but no range waits for the disk, and the
-//! guard admits every attempt unless the client has enabled automatic recovery.
+//! Step 2 assumes that no node crashes and serves again within 3 seconds, for which a poll stays
+//! valid, and that the nodes' clocks agree within a few seconds. It also takes the crash of one
+//! replica among several to be harmless, which is wrong if another has just missed a write.
+//! `docs/guarantee.md` describes the cases that remain, including three crashes in close
+//! succession.
+//!
+//! A sequence with fewer than 10 million IDs left stops instead of skipping, until an operator
+//! recovers it. Keys cannot skip, so they are refused unless every node syncs each write or the
+//! operator has allowed unsafe keys. Neither such keys nor a restore, which can lose any number of
+//! IDs, are covered: a client only stops if it finds the row behind a watermark.
+//!
+//! A store without a declaration takes the same steps, but the guard admits every attempt unless
+//! the client has enabled automatic recovery. No range waits for the disk there, so step 1 does not
+//! hold, and the margin is only an estimate: a million IDs or ten times the largest recent block,
+//! whichever is more. A crash that loses more can cause duplicates.
 
 use tokio::time::Instant;
 
@@ -34,7 +47,8 @@ use crate::protocol::{Protocol, Retry, Start};
 use crate::store::{Row, StoreError, StoreErrorKind};
 
 impl Protection<'_> {
-    /// Waits until no skip is due, and checks the row against the evidence.
+    /// Waits until the sequence has skipped ahead after any crash, and checks its row against the
+    /// watermarks and the journal. Remembers the current *era*, which the next possible loss ends.
     pub(super) async fn before_guarded_write(
         &mut self,
         start: Start,
@@ -42,6 +56,9 @@ impl Protection<'_> {
     ) -> Result<Preparation, Error> {
         let protocol = self.protocol;
         self.era = protocol.ask_guard(retry, || protocol.admit()).await?;
+
+        // This attempt makes no claim, so a note from the time of a watermark store becomes
+        // outdated.
         protocol.state.watermarks.forget_claimed();
 
         self.gather_evidence(&start.row, retry).await?;
@@ -50,20 +67,23 @@ impl Protection<'_> {
         }
 
         let start = self.check_or_repair(start, retry).await?;
-        // This applies only if an operator has declared a watermark store during that check.
+        // If an operator has declared a watermark store during that check, the row's last writer
+        // may be about to claim its range there, and must go first.
         if self.yield_to_claim(&start.row, retry.deadline).await {
             return Ok(Preparation::Repeat(Start::known(start.row)));
         }
 
-        // After a crash, this write could replace the UUID by which other clients recognize the
-        // skip, and they would skip again (S24).
+        // If the cluster has crashed meanwhile, start over. This write could otherwise replace the
+        // UUID by which other clients recognize that the row has skipped, and they would skip again
+        // (S24).
         if !self.is_era_current(retry).await? {
             return Ok(Preparation::Repeat(start));
         }
         Ok(Preparation::Ready(start))
     }
 
-    /// Ensures that a later skip would pass the range up to `new`, and that no crash overlapped it.
+    /// Decides whether the range that ends at `new` may be issued, and raises the watermarks to it.
+    /// A skip after a later crash must pass the range, and no crash may have overlapped its write.
     pub(super) async fn after_guarded_write(
         &self,
         new: &Row,
@@ -75,8 +95,9 @@ impl Protection<'_> {
             return Ok(Ownership::Burned);
         }
 
-        // Wait until the range is within the margin of the disk (S33). This comes first, because a
-        // row that is further than that behind a watermark is not allowed to skip.
+        // Wait until the range ends within one skip of a value that is on disk (S33). If the
+        // watermarks were raised first, a crash could leave the row too far behind them to skip.
+        // The wait does not count toward the timeout.
         let wait_began = Instant::now();
         if let Some(era) = self.era
             && protocol.handle.guard().cover(era, protocol.name(), new).await.is_err()
