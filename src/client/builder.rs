@@ -185,6 +185,8 @@ impl ClientBuilder {
         runtime::block_on(self.into_future())
     }
 
+    /// Reads the settings, connects to the store and its watermark locations, and starts the
+    /// client. If the application has supplied a store handle, the client uses that as it is.
     async fn connect(self) -> Result<Client, Error> {
         let Self { origin, mut config, creates, auto_recover, ahead } = self;
         check_ahead(ahead)?;
@@ -198,6 +200,8 @@ impl ClientBuilder {
             }
 
             let timeout = config.given_timeout.unwrap_or(TIMEOUT);
+
+            // The client gets no runtime of its own, so reservations run on their caller's.
             let client = Client::start(store, timeout, auto_recover, None, entropy).await?;
             return Ok(Client { ahead, ..client });
         }
@@ -211,6 +215,8 @@ impl ClientBuilder {
             let (session, settings) = read?;
 
             let timeout = settings.timeout();
+
+            // If the application has supplied a session, only the watermark locations are missing.
             let store = match session {
                 Some(store) => settings.watermarks.add_to(&store, timeout).await?,
                 None => Settings { creates, ..settings }.connect(timeout).await?,

@@ -92,7 +92,8 @@ fn suggestion(missing: &SequenceName, similar: &SequenceName) -> String {
     }
 }
 
-/// Returns the hint for a name that resembles no other, or that was not compared with any.
+/// Returns the hint for a sequence that does not exist, if there is no similar name to suggest.
+/// `has_key` says whether the caller has passed a key separately from the name.
 pub(super) fn hint(missing: &SequenceName, has_key: bool) -> String {
     if is_deceptive(missing.as_str()) {
         return format!(
@@ -101,10 +102,12 @@ pub(super) fn hint(missing: &SequenceName, has_key: bool) -> String {
         );
     }
 
+    // A caller can also write the key into the name, as in `tickets:acme`. The sequence to create
+    // is then the parent, `tickets`.
     let parent = super::parent_of(missing);
     let check = check();
-    let is_combined = parent != *missing;
-    if !has_key && !is_combined {
+    let has_key_suffix = parent != *missing;
+    if !has_key && !has_key_suffix {
         return format!(
             "{check}. If the sequence is new, {} creates it, starting at 1; add `--start` to skip \
              IDs that your data already has, or `--per-key` if it needs keys",
@@ -112,7 +115,9 @@ pub(super) fn hint(missing: &SequenceName, has_key: bool) -> String {
         );
     }
 
-    let has_colon_in_name = has_key && is_combined;
+    // The caller seems to want a per-key sequence. Suggest creating one only if the name is valid
+    // for that.
+    let has_colon_in_name = has_key && has_key_suffix;
     if has_colon_in_name || parent.as_str().len() > Key::MAX_PARENT_BYTES {
         let limit = Key::MAX_PARENT_BYTES;
         return format!(
@@ -120,7 +125,7 @@ pub(super) fn hint(missing: &SequenceName, has_key: bool) -> String {
         );
     }
 
-    let condition = if is_combined { " and the text after the colon is a key" } else { "" };
+    let condition = if has_key_suffix { " and the text after the colon is a key" } else { "" };
     format!(
         "{check}. If the sequence is new{condition}, {} creates it; import any existing counters \
          before you use it",

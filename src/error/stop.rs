@@ -185,6 +185,8 @@ impl Stop {
             );
         }
 
+        // `remedy` gives the general instructions for the cause, and `advice` is specific to this
+        // stop. The remedy for a file that is gone already includes the advice.
         let remedy = match (&self.advice, &self.cause) {
             (None, _) | (_, StopCause::Gone(_)) => self.remedy(),
             (Some(advice), cause) if cause.is_loss() || *cause == StopCause::Retired => {
@@ -206,6 +208,7 @@ impl Stop {
         }
     }
 
+    /// Returns the general instructions for the cause of this stop.
     fn remedy(&self) -> String {
         let sequence = if self.is_per_key { &parent_of(&self.sequence) } else { &self.sequence };
         let recover = Suggestion::Recover;

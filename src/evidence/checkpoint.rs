@@ -96,8 +96,8 @@ impl SyncProgress {
 pub(crate) struct NotOnDisk;
 
 impl Guard {
-    /// Waits until the creation or revival of `row` is on disk, which any checkpoint of it shows. A
-    /// crash could otherwise leave no row to skip. Fails like [`await_disk`](Self::await_disk).
+    /// Waits until the creation or revival of `row` is on disk. A crash could otherwise undo it,
+    /// and leave no row that can skip ahead. Fails like [`await_disk`](Self::await_disk).
     #[boxed]
     pub(crate) async fn await_creation(
         &self,
@@ -105,13 +105,15 @@ impl Guard {
         name: &SequenceName,
         row: &Row,
     ) -> Result<(), NotOnDisk> {
+        // The longest wait is zero if this store's reservations never wait for the disks.
         if self.max_wait().is_zero() {
             return Ok(());
         }
 
+        // A checkpoint names a value of this row that is on disk, so the creation is there too.
         if let Some(checkpoint) = self.read_checkpoint(name, row).await {
-            // A skip needs this value to tell a lost range, which this client may just have read,
-            // from a restore.
+            // Remember that value in case the row goes back later. A crash cannot set the row
+            // behind it, but a restore can, so the value tells the two apart.
             if self.synced(name).is_none() {
                 self.raise_synced(name, row, checkpoint.synced);
             }
@@ -145,7 +147,10 @@ impl Guard {
     }
 
     /// Waits until the confirmed `row` is at most `limit` IDs beyond a value that is on disk. Calls
-    /// `on_wait` unless it is already. `era` must be from before the row was confirmed.
+    /// `on_wait` once if it has to wait for the disks.
+    ///
+    /// `era` must be from before the row was confirmed. The wait fails if a possible loss of writes
+    /// ends that era, or if it takes too long.
     #[boxed]
     pub(super) async fn await_within(
         &self,
@@ -158,16 +163,21 @@ impl Guard {
         let value = row.timestamp.value;
         let ids_beyond = |synced| row.definition().ids_between(synced, value);
         let mut synced = self.synced_behind(name, row);
+
+        // No request is needed if this store never waits for the disks, or if the row is so close
+        // to the disk that the checkpoint, the clients' shared record of that value, is not due.
         if self.max_wait().is_zero() || ids_beyond(synced) <= RENEWAL_IDS.min(limit) {
             return Ok(());
         }
 
+        // Note the time, because this value is on disk once the nodes have run for one sync time.
         let confirmed = Confirmed { value, time: self.clock.elapsed(), era };
         self.with_progress(name, |progress| progress.add(row.definition(), confirmed));
 
         let end = Instant::now() + self.max_wait();
         if ids_beyond(synced) > limit {
-            // After a slow write, the view may be too old to judge the checkpoint.
+            // After a slow write, the last poll of the nodes may be too old to show what is on
+            // disk.
             self.await_view(end).await;
         }
 
@@ -186,8 +196,11 @@ impl Guard {
         Err(NotOnDisk)
     }
 
-    /// Returns the furthest value up to `row` that is on disk, given that `known` is. Tells the
-    /// other clients if their checkpoint lags.
+    /// Returns the furthest value up to `row` that is on disk, given that `known` is. Also updates
+    /// the checkpoint, through which clients share that value, if it lags.
+    ///
+    /// A checkpoint holds a value that is on disk, and a *pending* one that gets there after one
+    /// sync time. `confirmed` says when this client saw the value of `row`.
     async fn renew_checkpoint(
         &self,
         name: &SequenceName,
@@ -197,8 +210,11 @@ impl Guard {
     ) -> i64 {
         let definition = row.definition();
         let checkpoint = self.read_checkpoint(name, row).await;
+
+        // Only a recent poll of the nodes can show that they have run for long enough.
         let Some(view) = self.view(confirmed.era) else { return known };
 
+        // There are two sources: the checkpoint, and the values that this client has confirmed.
         let shared = match checkpoint {
             Some(checkpoint) => checkpoint.on_disk(&view),
             None => OnDisk { value: known, has_pending: false },
@@ -212,10 +228,10 @@ impl Guard {
         self.raise_synced(name, row, synced);
 
         // Save only when it helps, since a new pending value must wait for a whole sync time again.
-        let is_news = definition.ids_between(shared.value, synced) >= RENEWAL_STEP;
+        let checkpoint_lags = definition.ids_between(shared.value, synced) >= RENEWAL_STEP;
         let needs_pending =
             !shared.has_pending && definition.ids_between(synced, confirmed.value) > RENEWAL_IDS;
-        if is_news || needs_pending || view.is_synced(confirmed.time) {
+        if checkpoint_lags || needs_pending || view.is_synced(confirmed.time) {
             self.save_checkpoint(name, row, synced, &view).await;
         }
         synced

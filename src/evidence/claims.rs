@@ -53,6 +53,9 @@ struct Reads<'a> {
 }
 
 impl<'a> Reads<'a> {
+    /// Lists what a client must read after its claim, because the claim's condition cannot test it:
+    /// whether the sequence was dropped or stopped, and how far it has got in other *instances* of
+    /// the store, such as the tables from before a restore.
     fn plan(
         location: &Location,
         state: &'a WatermarkState,
@@ -65,6 +68,7 @@ impl<'a> Reads<'a> {
         let mut reads = Self::default();
 
         for store in stores() {
+            // A margin entry stops the sequence until a recovery has moved its row.
             for kind in [Kind::Drop, Kind::Margin] {
                 if let Some(scope) = kind.scope(WatermarkKind::Independent, &store) {
                     reads.add(Subject::Decision(kind), scope, sequence);
@@ -72,7 +76,8 @@ impl<'a> Reads<'a> {
             }
         }
 
-        // A sequence has one scope for all instances, and a key has one for each.
+        // One read returns a sequence's watermarks of all instances. Those of a key are stored
+        // separately for each instance, and the claim itself covers the current one.
         reads.add(Subject::Sequence, location.scope(identity, None), sequence);
         if parent.is_some() {
             for other in stores().filter(|store| store != identity) {
@@ -130,7 +135,11 @@ impl Findings {
 }
 
 impl Locations {
-    /// Claims the IDs after `old` and up to `new`. `decisions` are those that allowed the attempt.
+    /// Claims the IDs after `old` and up to `new`: moves the watermark in the watermark store to
+    /// `new`, on condition that it has not passed `old`.
+    ///
+    /// `decisions` are the journal's entries, such as drops, as they were known before the attempt.
+    /// A key also needs its `parent_row`.
     #[boxed]
     pub(crate) async fn claim(
         &self,
@@ -161,7 +170,10 @@ impl Locations {
             _ => return Ok(Ownership::Burned),
         };
 
-        // The claim is committed. Now rule out what its condition could not.
+        // The claim is committed, but its condition has tested only one *lineage*: this identity of
+        // the sequence in these tables. The reads after the commit show whether a client of a
+        // recreated sequence or of other tables may have the same IDs, or whether the sequence was
+        // dropped or stopped meanwhile.
         let rivals = if parent.is_some() { &found.key_elsewhere } else { &found.sequence };
         let is_taken_in_other_lineage = rivals
             .iter()

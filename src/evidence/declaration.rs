@@ -162,7 +162,11 @@ impl<'a> Journal<'a> {
         self.check_every(DECLARATION_LIFETIME * 3 / 4, Access::Reserve)
     }
 
-    /// Checks the settings, unless a check is still valid and one has begun within `interval`.
+    /// Reads the store's declared protection, and fails unless this client's settings agree with
+    /// it. A client that reserves also copies the declaration to the locations that lack it.
+    ///
+    /// Does nothing if the last successful check is still valid, and the latest check began less
+    /// than `interval` ago.
     #[boxed]
     async fn check_every(&'a self, interval: Duration, access: Access) -> Result<(), StoreError> {
         let Locations { assumed, declared, .. } = self.locations;
@@ -172,6 +176,9 @@ impl<'a> Journal<'a> {
         }
 
         let began = Instant::now();
+
+        // If another SQL server now responds, as after a failover, the last check does not cover
+        // it.
         if self.locations.has_new_server() {
             lock(declared).expire();
         }
@@ -183,7 +190,8 @@ impl<'a> Journal<'a> {
         let previous_access = lock(declared).passed.map(|check| check.access);
         let access = previous_access.map_or(access, |previous| previous.max(access));
 
-        // Unlike a declaration, a registration binds only the clients that start after it.
+        // A store without a declaration can still require a watermark store, by a *registration*.
+        // That binds only the clients that start after it, so a repeated check does not read it.
         let is_first = previous_access != Some(access);
         let name = &Kind::Registration.name();
         let registration =
@@ -191,6 +199,8 @@ impl<'a> Journal<'a> {
         let read = try_join(self.read_declarations(), registration);
         let (found, registration) = self.explaining_removal(read).await?;
 
+        // If a restore has undone the removal of a watermark store, neither database has the IDs
+        // that were issued since, so all sequences must stop.
         self.stop_if_removal_is_lost(found).await?;
         let entry = lock(declared).remember(found)?;
         self.check_watermark_store(entry, registration, access).await?;

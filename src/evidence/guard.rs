@@ -415,8 +415,9 @@ impl Guard {
         self.changes.notify_waiters();
     }
 
-    /// Adds a view of the nodes that was `requested` at that time. Nodes that are new to this
-    /// client are compared with their `recorded` start times.
+    /// Processes a poll of the nodes that was `requested` at that time, and wakes the callers that
+    /// wait for one. Nodes that are new to this client are compared with the start times that are
+    /// `recorded` in the journal.
     pub(super) fn observe(
         &self,
         nodes: &Nodes,
@@ -426,19 +427,24 @@ impl Guard {
         let mut state = lock(&self.state);
         state.refusal = None;
         for (id, status) in recorded {
-            // A restarted watcher reads the journal again. By then, another client may have
-            // recorded a restart that this one has yet to count as a loss.
+            // Never replace what this client has seen itself. If its polling task was restarted,
+            // the journal may by now have a node's restart that this client has yet to count as a
+            // loss.
             state.restarts.known.entry(id).or_insert(status);
         }
 
         let finding = state.restarts.observe(nodes, requested);
         if let Some(time) = finding.loss {
+            // Writes may have been lost. A new era invalidates the reservations in flight, and the
+            // sequences that were released after the previous loss must be dealt with again.
             state.losses += 1;
             state.loss_time = time;
             state.era.0 += 1;
             state.released.clear();
         }
 
+        // Reservations rely on the view, so it is renewed only if enough nodes have responded to
+        // rule out another loss.
         if finding.is_conclusive {
             let known = || state.restarts.known.values();
             let period = known().map(|node| node.sync_period).max().unwrap_or_default();

@@ -229,14 +229,18 @@ impl Location {
         request.await.or_else(|error| self.tolerate(error, verb, resume_at).map(|()| T::default()))
     }
 
-    /// Fails unless `error` is a permanent failure of an optional location, which then pauses.
+    /// Decides whether the caller may continue after a request to this location has failed.
+    ///
+    /// It may if the location is optional and the failure is permanent. This function then warns
+    /// once, and sets `resume_at` to pause such requests. `verb` names the request in messages.
     fn tolerate(
         &self,
         error: StoreError,
         verb: &str,
         resume_at: &Mutex<Option<Instant>>,
     ) -> Result<(), StoreError> {
-        // The sequence's row is in the same file, so this error must stop the sequence (S16).
+        // The store's own SQLite file was moved or replaced. The sequence's row is in that file
+        // too, so the error must keep its kind, which stops the sequence (S16).
         if self.is_own() && error.kind() == StoreErrorKind::Gone {
             return Err(error);
         }

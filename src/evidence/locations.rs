@@ -193,6 +193,9 @@ impl Locations {
     }
 
     /// Reads the watermarks of a sequence or key for a client that is about to use its row (S17).
+    ///
+    /// Also fails if the client's settings disagree with the store's protection, because the client
+    /// might then be reading the wrong locations. `urgency` decides which reads may be omitted.
     #[boxed]
     pub(crate) async fn read(
         &self,
@@ -235,9 +238,14 @@ impl Locations {
         urgency: Urgency,
         deadline: Instant,
     ) -> Result<Vec<DurableWatermark>, StoreError> {
+        // The client continues from a claimed row. If another client has got further, the next
+        // claim fails, so no request over the network is needed.
         if urgency == Urgency::Claimed && self.is_remote(location) {
             return Ok(Vec::new());
         }
+
+        // The coalesced location is the cluster's own table, where rapid reservations share
+        // requests.
         let is_coalesced = location.upkeep() == Upkeep::Coalesced;
         if urgency == Urgency::Reservation && is_coalesced {
             if self.claims() {
@@ -249,7 +257,8 @@ impl Locations {
             }
         }
 
-        // A sequence has one scope for all instances, and a key has one for each.
+        // One read returns a sequence's watermarks of all instances (sets of tables) of the store.
+        // Those of a key are stored separately for each instance.
         let parent = state.parent_name();
         let to_read = if parent.is_some() { &instances.related[..] } else { &[identity.instance] };
 
@@ -342,10 +351,13 @@ impl Locations {
         let identity = &self.identity_of(state, deadline).await?;
         let name = &state.name;
         let watermark = DurableWatermark::new(*row, identity.instance);
+
+        // A follower samples this sequence in every round, since a restore loses the latest write.
         *lock(&self.last_raised) = Some(state.parent_name().unwrap_or(name).clone());
 
-        // With claims, the watermark store goes first, so that a watermark that is ahead of it
-        // proves a loss there (S30).
+        // Where ranges are claimed, the watermark store is raised first. If another location is
+        // ever ahead of it, that proves that it has lost writes (S30). A claim has already raised
+        // it.
         let is_claimed = urgency == Urgency::Claimed;
         let independent_goes_first = is_claimed || self.claims();
         if independent_goes_first && !is_claimed {
@@ -364,6 +376,8 @@ impl Locations {
             location.raise(&scope, name, watermark, deadline).await
         }));
 
+        // For a key, the parent row needs a watermark too, through which the keys are found after a
+        // restore.
         let Some(parent) = &state.parent else { return writes.await.into_iter().collect() };
         parent.set_last_key(KeyWatermark { name: name.clone(), watermark });
         let (own, parent) =

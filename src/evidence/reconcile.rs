@@ -46,6 +46,9 @@ impl Locations {
         let names: Vec<_> = rows.iter().map(|(name, _)| name).collect();
         let are_keys = !names.contains(&&sequence.name);
         let parent = are_keys.then_some(&sequence.name);
+
+        // A watermark from a related instance of the store, such as its tables before a restore,
+        // counts too.
         let scopes: BTreeSet<_> = instances
             .related
             .iter()

@@ -33,12 +33,15 @@ impl<'a> Journal<'a> {
         access: Access,
     ) -> Result<(), StoreError> {
         let name = &name_of(registration.tag());
-        // Only the registered store has the entry of the scope.
+        // Only the registered watermark store has an entry with the scope, so a matching entry
+        // confirms both.
         if self.check_scope(name).await? == RegisteredScope::Own {
             return Ok(());
         }
 
-        // A database without the tag is either another one, or the right one after a loss.
+        // The registered database holds the registration's random tag. One without the tag is
+        // either another database, or the right one after it has lost its contents. The URL tells
+        // which.
         if self.read(Kind::Registered, name).await?.is_none() {
             let url = self.locations.independent().map(|independent| &independent.origin.location);
             let is_lost = url.is_some_and(|url| self.locations.is_declared_at(url))
@@ -47,7 +50,8 @@ impl<'a> Journal<'a> {
         }
 
         if access == Access::Reserve {
-            // All clients write the same time, so the first entry stays.
+            // No scope is registered yet. Concurrent clients all give their entries the same time,
+            // so the first one stays, and the second check fails if that has another scope.
             let scope = Entry { tag: self.scope_tag().await?, ..Entry::default() };
             self.write(Kind::Scope, name, scope).await?;
             self.check_scope(name).await?;

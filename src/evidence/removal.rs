@@ -36,17 +36,21 @@ impl Journal<'_> {
         }
     }
 
-    /// Runs `read`, and points to the removal if a removed database makes it fail or hang.
+    /// Runs `read`. If it fails in a watermark store that an operator has removed from the store,
+    /// adds a hint to remove that database from this client's settings too.
     pub(super) async fn explaining_removal<T>(
         self,
         read: impl Future<Output = Result<T, StoreError>>,
     ) -> Result<T, StoreError> {
+        // The hint does not apply if the client has no watermark store, or still claims ranges in
+        // it.
         if self.locations.independent().is_none() || self.locations.claims() {
             return read.await;
         }
 
-        // A host that is switched off uses up the deadline, so look for the removal in the
-        // meantime.
+        // If the removed database is switched off, `read` hangs until the deadline, and leaves no
+        // time to find out why. So look during a slow read; the second call below reuses that
+        // result.
         let look_early = async {
             sleep(SLOW_READ).await;
             self.look_for_removal().await;

@@ -116,6 +116,8 @@ impl RepairWrite {
 
     /// Returns the next write that brings `row` and its `creation` record to `goal`. It never moves
     /// a row backward or narrows its bounds, and only a revival changes its identity.
+    ///
+    /// Returns `None` if no write is needed. A *retired* row is that of a dropped sequence.
     pub(crate) fn toward(goal: Row, row: Option<Row>, creation: Option<Uuid>) -> Option<Self> {
         if let Some(row) = row
             && let Some(created) = goal.created
@@ -135,6 +137,7 @@ impl RepairWrite {
             return Some(Self::Creation { created, replaces: creation });
         }
 
+        // A missing row is inserted, except for a key that was never used, which needs none.
         let Some(row) = row.filter(|row| !row.is_absent_key()) else {
             return (!goal.is_absent_key()).then_some(Self::Insert(goal));
         };
@@ -145,8 +148,8 @@ impl RepairWrite {
             return Some(Self::Change(row, Change::Widen { definition }));
         }
 
-        let is_behind = definition.is_beyond(goal.timestamp.value, row.timestamp.value);
-        is_behind.then_some(Self::Change(row, Change::Move { to: goal.timestamp }))
+        let is_behind_goal = definition.is_beyond(goal.timestamp.value, row.timestamp.value);
+        is_behind_goal.then_some(Self::Change(row, Change::Move { to: goal.timestamp }))
     }
 }
 

@@ -157,8 +157,10 @@ impl WatermarkReport {
         })
     }
 
-    /// Returns the current instance, and those that share an identity with `row` or with each
-    /// other. A recovery gives a sequence a new identity, so the link may be indirect.
+    /// Returns the instances (sets of tables) of the store whose watermarks apply to `row`.
+    ///
+    /// A restore into new tables keeps a sequence's identity, its `created` UUID, so instances are
+    /// related if they share one. A recovery can change the identity, so the link may be indirect.
     fn related_instances(&self, row: Option<&Row>) -> Vec<Uuid> {
         // Where ranges are claimed, everything in the watermark store applies.
         let claimed = self

@@ -33,15 +33,19 @@ pub(super) struct Restarts {
 }
 
 impl Restarts {
-    /// Adds a view of the nodes that was requested at `now`.
+    /// Compares a poll of the nodes, requested at `now`, with the earlier ones. Writes may have
+    /// been lost if replicas were down together, or if they stay silent for too long.
     pub(super) fn observe(&mut self, nodes: &Nodes, now: Duration) -> Finding {
         self.known.retain(|id, _| nodes.all.contains_key(id));
         let is_first = self.known.is_empty();
-        let could_lose = self.may_lose();
+        let could_lose_before = self.may_lose();
         let overlap = self.find_overlap(nodes);
-        // A node that used to sync every write may have crashed after it stopped doing so.
-        let loss = overlap.filter(|_| !is_first && (could_lose || self.may_lose()));
+        // The first poll has no earlier start times to compare with. Later, a restart is harmless
+        // if all nodes sync every write. That must hold both before and after `find_overlap` has
+        // updated the known nodes, because a restart can change the setting.
+        let loss = overlap.filter(|_| !is_first && (could_lose_before || self.may_lose()));
 
+        // A node that does not respond may have crashed without this client seeing the restart.
         let is_silent = |id: &Uuid| nodes.all.get(id).is_some_and(Option::is_none);
         self.presumed_down.retain(is_silent);
         let silent: Vec<_> = nodes.all.keys().copied().filter(is_silent).collect();
@@ -80,8 +84,9 @@ impl Restarts {
         self.known.values().any(|node| !node.sync_period.is_zero())
     }
 
-    /// Updates the known nodes, and returns the latest restart during which another replica may
-    /// have been down. Otherwise the others have every write that the restarted node has lost.
+    /// Updates the known nodes, and returns the time of the latest restart during which another
+    /// replica may have been down, or for which there is no other replica. Other restarts count as
+    /// harmless, because the remaining replicas normally have the writes that the node has lost.
     fn find_overlap(&mut self, nodes: &Nodes) -> Option<i64> {
         let responses = nodes.all.iter().filter_map(|(id, status)| Some((*id, (*status)?)));
         let mut responses: Vec<_> = responses.collect();
@@ -105,8 +110,8 @@ impl Restarts {
                 None => old.is_none(),
             };
             let mut partners = nodes.all.keys().filter(|other| nodes.share_rows(id, **other));
-            let was_alone = nodes.replicas < 2 && old.is_some();
-            if was_alone || !partners.all(was_up) {
+            let is_only_replica = nodes.replicas < 2 && old.is_some();
+            if is_only_replica || !partners.all(was_up) {
                 overlap = Some(new.started);
             }
         }

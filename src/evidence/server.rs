@@ -112,8 +112,11 @@ impl Locations {
 }
 
 impl<'a> Journal<'a> {
-    /// Like [`check_registered`](Self::check_registered), but also fails unless this client reaches
-    /// the server in use, or may take over. Only a client that reserves does take over.
+    /// Like [`check_registered`](Self::check_registered), but also checks that this client reaches
+    /// the same SQL server as the others, since claims in two copies would not exclude each other.
+    ///
+    /// The store records the server in use. After a failover, a client that reserves *takes over*
+    /// by recording the server that it now reaches.
     #[boxed]
     pub(crate) async fn check_server(
         self,
@@ -129,7 +132,11 @@ impl<'a> Journal<'a> {
         )
         .await?;
 
+        // If the watermark store does not identify its server, there is nothing to compare.
         let Some(server) = locations.server() else { return Ok(()) };
+
+        // `url` is `None` if this client has already recorded that its URL leads to the server in
+        // use.
         let is_known_url = url.as_ref().is_none_or(UrlRecord::is_known);
         let action = {
             let mut in_use = lock(&locations.server_in_use);
@@ -140,6 +147,7 @@ impl<'a> Journal<'a> {
         match action {
             Action::Refuse => return Err(unknown_url()),
             Action::Continue => {}
+            // A client that only reads makes no claims, so it neither waits nor records its server.
             _ if access == Access::Read => return Ok(()),
             Action::Wait => return Err(other_server_in_use()),
             Action::Record => self.record_server(*choice, server, Entry::time_after(None)).await?,

@@ -8,7 +8,8 @@ use crate::runtime::lock;
 use crate::store::StoreError;
 
 impl Journal<'_> {
-    /// Makes all clients stop reserving, and returns the entry that says so.
+    /// Makes all clients stop reserving, by replacing the declaration `entry` with a suspended
+    /// copy, which it returns. Fails if another operator has changed the declaration meanwhile.
     pub(crate) async fn suspend(
         self,
         entry: DeclarationEntry,
@@ -26,9 +27,12 @@ impl Journal<'_> {
 
         let mut suspended = DeclarationEntry { is_suspended: true, ..entry };
         if !entry.is_suspended {
-            // A database that cannot be written must fail before the clients are affected.
+            // First write the unchanged entry as a test. If a database cannot be written, the
+            // command then fails before it has affected any client.
             self.write_declaration(entry).await?;
-            // Without the watermark store, hosts may have later entries than the store has.
+            // The latest entry counts, so the suspension must be later than all others. Without the
+            // watermark store, hosts may have later entries than `entry`, so it takes the current
+            // time.
             let now = Entry::time_after(Some(entry.encode()));
             suspended.time =
                 if self.locations.independent().is_some() { entry.time + 1 } else { now };
@@ -72,7 +76,11 @@ impl Journal<'_> {
         if is_obeyed { Ok(()) } else { Err(conflict()) }
     }
 
-    /// Writes `entry` to one location unless its own is later than `time`, and returns what it has.
+    /// Writes the declaration `entry` to `location`, unless that has one that is later than `time`.
+    /// Fails if there is no such location.
+    ///
+    /// Returns the declaration that the location has afterward, which may be that of a concurrent
+    /// writer.
     pub(super) async fn write_unless_later(
         self,
         location: Option<&Location>,
@@ -97,6 +105,7 @@ impl Journal<'_> {
                 .map(DeclarationEntry::decode))
         };
         if read().await?.is_none_or(|found| found.time <= time) {
+            // A declaration is stored as a journal entry, which in turn is stored as a watermark.
             let watermark = entry.encode().encode(kind);
             location.store.raise_watermark(scope, name, watermark, deadline).await?;
         }

@@ -99,12 +99,15 @@ impl Aliased {
         Some(format!("{prefix}{}", unnamed.scope))
     }
 
-    /// Determines from its contents which scopes this location has used for the store.
+    /// Determines whether this location keeps the store's evidence under the scope with the
+    /// cluster's name, under the *unnamed* scope that releases up to 0.1.6 could use by mistake, or
+    /// under both.
     async fn find_usage(&self, store: &Identities, deadline: Instant) -> Result<Usage, StoreError> {
         let Identities { named, unnamed } = store;
         let listed = self.inner.list_watermarks(&unnamed.scope, deadline);
         if self.kind != WatermarkKind::Independent {
-            // One damaged file must fail only the reads of its own sequence.
+            // If the listing fails, both scopes are read. Returning the error would let one damaged
+            // file fail the reads of all sequences.
             let is_empty = listed.await.is_ok_and(|names| names.is_empty());
             return Ok(if is_empty { Usage::Named } else { Usage::Both });
         }
@@ -122,7 +125,8 @@ impl Aliased {
             return Ok(Usage::Named);
         }
 
-        // A registration belongs to these very tables, and not to another cluster's.
+        // The unnamed scope is in use, but perhaps by another cluster with the same keyspace. A
+        // registration belongs to these very tables, so the scope that it has recorded decides.
         let scope = match registered.max(registered_unnamed) {
             Some(entry) => {
                 self.read_entry(Kind::Scope, named, name_of(entry.tag), deadline).await?
@@ -138,7 +142,8 @@ impl Aliased {
         Ok(if is_unnamed {
             Usage::Unnamed
         } else if declared.or(declared_unnamed).is_some() {
-            // Under a declaration every watermark applies, even one of another cluster.
+            // Under a declaration, clients obey every watermark that they read. They must therefore
+            // not read the unnamed scope, which may be that of another cluster.
             Usage::Named
         } else {
             Usage::Both

@@ -22,7 +22,8 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(5);
 const ALERT_TIME: Duration = Duration::from_secs(60);
 
 impl Guard {
-    /// Polls the nodes until the future is dropped, unless the store has none.
+    /// Polls the start times of the nodes, so that the guard notices restarts. Runs until the
+    /// future is dropped, but returns at once if the store has no nodes, as with SQLite.
     pub(crate) async fn watch(&self) {
         let store = &self.locations.store;
         let mut previous = Nodes::default();
@@ -35,10 +36,12 @@ impl Guard {
             let nodes = poll.await;
 
             if let Some(refusal) = nodes.refusal {
+                // This poll cannot show restarts, as behind a proxy.
                 self.refuse(refusal);
             } else {
                 match self.read_recorded(&nodes, &previous).await {
                     Ok(recorded) => {
+                        // If one node has left or returned, the next may follow, so poll often.
                         if nodes.differ_from(&previous) {
                             alert_until = Instant::now() + ALERT_TIME;
                         }
@@ -58,7 +61,8 @@ impl Guard {
         }
     }
 
-    /// Returns the recorded start times of the nodes that the `previous` view did not have.
+    /// Returns the start times that clients have recorded in the journal, for the nodes that the
+    /// `previous` poll did not have. They reveal restarts from before this client began to watch.
     async fn read_recorded(
         &self,
         nodes: &Nodes,
@@ -78,8 +82,9 @@ impl Guard {
             return Ok(recorded);
         }
 
-        // Releases up to 0.1.6 could record host IDs that the driver had invented. Such clients may
-        // have missed a crash, so every node counts as restarted.
+        // The journal has start times, but none of a current node. Releases up to 0.1.6 could
+        // record host IDs that the driver had invented, and may then have missed a crash. A start
+        // time of zero makes every node count as restarted.
         let long_ago = |status: Option<NodeStatus>| {
             let period =
                 status.map_or(NodeStatus::DEFAULT_SYNC_PERIOD, |status| status.sync_period);

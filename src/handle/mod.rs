@@ -105,6 +105,8 @@ impl StoreHandle {
         self.with_watermarks(self.0.locations.options().with_optional_hosts())
     }
 
+    /// Creates a handle without contacting the store. `recover` is the body of the background task
+    /// for automatic recovery, which a higher layer supplies.
     pub(crate) fn build(
         store: Arc<dyn Store>,
         clock: Arc<dyn Clock>,
@@ -131,6 +133,7 @@ impl StoreHandle {
                 recover,
                 tasks,
                 health: sync::Mutex::default(),
+                // Idle sequences and those in use have separate slots.
                 background_slots: [BACKGROUND_SLOTS; 2].map(Semaphore::new),
                 clock,
             }),
@@ -312,6 +315,8 @@ impl StoreHandle {
         self.retry_read(rng, deadline, || self.check_once(deadline)).await
     }
 
+    /// Checks that the store is usable, unless an earlier check has succeeded. Concurrent callers
+    /// wait for each other, so that usually only one of them sends requests.
     #[boxed]
     async fn check_once(&self, deadline: Instant) -> Result<(), StoreError> {
         let Inner { is_checked, checking, store, .. } = &*self.0;
@@ -331,6 +336,7 @@ impl StoreHandle {
             // Tables that have lost data are usable if ranges are claimed, since clients then
             // repair them (S30).
             Err(error) if error.is_data_loss() && self.has_independent_store() => {
+                // This reads the store's declaration, which says whether ranges are claimed.
                 self.locations().journal(deadline).check_settings(Access::Read).await?;
                 if !self.locations().claims() {
                     return Err(error);

@@ -59,9 +59,13 @@ enum Action {
 }
 
 impl State {
-    /// Queues a record, or merges it into the generator's previous one.
+    /// Queues a reservation record, or merges it into the waiting one of the same generator.
+    /// Records are only informational, so it is dropped if the queue is full or the store has
+    /// recently refused one.
     fn add(&mut self, name: &SequenceName, record: Record, increment: i64) {
         let now = Instant::now();
+
+        // The tag in an attempt's UUID identifies the generator.
         let tag = Tag::of(record.attempt);
 
         let last = self.waiting.iter_mut().rfind(|last| Tag::of(last.record.attempt) == tag);
@@ -199,6 +203,8 @@ impl RecordQueue {
         }
     }
 
+    /// Writes one reservation record, and counts it as lost if that fails. After a permanent
+    /// failure, the other records would fail too, so it discards them and accepts none for a while.
     async fn write(&self, name: &SequenceName, record: &Record) {
         let Some(records) = self.store.records() else { return };
         let deadline = Instant::now() + WRITE_TIMEOUT;

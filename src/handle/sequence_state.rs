@@ -348,12 +348,14 @@ fn contradiction(seen: &Row, found: &Row) -> Option<StopCause> {
     }
 
     if found.is_per_key() {
-        // Only a mark changes the timestamp of a parent row (S19).
+        // The parent row of a per-key sequence issues no IDs. Its timestamp changes only when it is
+        // *marked* to stop all clients until a recovery (S19).
         let is_marked = found.is_awaiting_recovery() && !seen.is_awaiting_recovery();
         return is_marked.then_some(StopCause::AwaitingRecovery);
     }
 
-    // Every reservation moves the value, so a value with another node was reserved twice.
+    // `node` is the UUID of the write. Every reservation moves the value, so the same value with
+    // another UUID was reserved twice.
     let was = seen.timestamp;
     let is = found.timestamp;
     let regressed = definition.is_beyond(was.value, is.value);

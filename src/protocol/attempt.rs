@@ -54,7 +54,8 @@ impl Protocol {
         self.store.swap(name, old, change, deadline).await
     }
 
-    /// Checks that nothing contradicts an *applied* response, the first proof of ownership.
+    /// Decides whether this client has won the range, after the store has reported its write from
+    /// `old` to `target` as *applied*. That response suffices unless the row contradicts it.
     pub(super) async fn confirm_applied(
         &self,
         old: &Row,
@@ -66,9 +67,12 @@ impl Protocol {
 
         let moved = old.changed(Change::Move { to: target });
         if self.repairs() {
-            // Even if the row had gone back before this write, the claim keeps the IDs unique.
+            // This client will also claim the range in the watermark store, which keeps the IDs
+            // unique even if the row had gone back. So it only updates its last known position.
             self.state.raise(moved);
         } else if self.state.check_write(old, moved)? == WriteOrder::Overtaken {
+            // The row may have reached that later value after this write. But it may also have been
+            // there before and lost writes, so the range is not used (S4).
             retry.add_doubt(
                 "the write was applied, but a later value was observed before its response arrived",
             );
@@ -76,6 +80,8 @@ impl Protocol {
             return Ok(Attempt::ReadAgain);
         }
 
+        // The write also succeeds on a dropped sequence, so the row must be read. Unless every
+        // write is to be verified, a quorum read suffices if it shows the sequence in service.
         let needs_serial_read =
             self.verify == Verify::Always || !self.is_in_service(old, retry.deadline).await;
         if needs_serial_read {
@@ -121,6 +127,8 @@ impl Protocol {
         self.outage.failed(&error, &self.state);
         let is_unknown = error.kind() == StoreErrorKind::Unknown;
         retry.write_failed(error, &self.state)?;
+
+        // Any other kind of error means that the write was not applied.
         if !is_unknown {
             return Ok(Attempt::ReadAgain);
         }
@@ -151,7 +159,9 @@ impl Protocol {
             return Ok(Attempt::Ours);
         }
 
-        // S3: the write may still be applied later, so this attempt is never used.
+        // The write may still be applied later, so this attempt is never used (S3). A client that
+        // has waited for its turn retries at once, unless a slow read has used up that turn or
+        // another client has written.
         if awaits_turn && self.turns.is_slow(read_began.elapsed()) {
             self.turns.lost(read_began.elapsed());
         } else if awaits_turn && found.timestamp == old.timestamp {

@@ -21,8 +21,11 @@ impl Protocol {
         self.poll_until_turn(row, None, retry).await.map(Start::known)
     }
 
-    /// Like [`await_turn`](Self::await_turn), but returns early if the row shows the write
-    /// `in_doubt`. The result is only a hint (S4).
+    /// Polls the row until it is this client's turn to write, or it has waited for too long.
+    /// Returns the latest row, which may be stale and is only a hint for the next write (S4).
+    ///
+    /// `in_doubt` is a write of this client with an unknown outcome. If the row shows it, the wait
+    /// ends early, so that the caller can confirm it before another write replaces it.
     #[boxed]
     pub(super) async fn poll_until_turn(
         &self,
@@ -35,30 +38,32 @@ impl Protocol {
         }
 
         let mut row = old;
-        let mut changed = Instant::now();
-        let latest = changed + self.patience(retry);
+        let mut writer_since = Instant::now();
+        let give_up_at = writer_since + self.patience(retry);
 
         // If a peek fails, proceed: the write will surface any real problem.
         while let Some(found) = self.poll(&row, retry).await? {
             let now = Instant::now();
             let writer = Tag::of(found.timestamp.node);
             if writer != Tag::of(row.timestamp.node) {
-                changed = now;
+                writer_since = now;
             }
             row = found;
             if in_doubt == Some(row.timestamp) {
                 break;
             }
 
-            let delay = self.turns.next_poll(writer, now - changed, retry.waited(), &self.rng);
+            let delay = self.turns.next_poll(writer, now - writer_since, retry.waited(), &self.rng);
             let Some(mut delay) = delay else { break };
-            if now >= latest {
+            if now >= give_up_at {
                 break;
             }
+
+            // While the row is unchanged, the write in doubt may still be applied, so look often.
             if in_doubt.is_some() && row.timestamp == old.timestamp {
                 delay = delay.min(DOUBT_POLL_INTERVAL);
             }
-            sleep_until(latest.min(now + delay)).await;
+            sleep_until(give_up_at.min(now + delay)).await;
         }
         Ok(row)
     }

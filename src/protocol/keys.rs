@@ -190,10 +190,12 @@ impl Protocol {
         .await?;
 
         if evidence.verdict(Some(&row)) != Verdict::Continue {
-            // S17: only a read that follows the watermarks can show a loss.
+            // The reads were concurrent, so the watermarks may include a reservation that came
+            // after the row was read. Only a row that is read after them can show a loss (S17).
             row = self.read_key_ignoring_watermarks(deadline).await?;
         } else if claims && !is_sequence && !self.locations.awaits_claim(&evidence, &row) {
-            // The key's first reservation need not repeat these reads.
+            // No ordinary sequence has this key's name, and no other client is about to claim its
+            // row. Note that, so that the key's first reservation need not repeat these reads.
             self.state.watermarks.set_claimed(&row);
         }
 

@@ -148,7 +148,11 @@ impl Protocol {
         self.propagate_stop(moved, deadline).await
     }
 
-    /// Runs the six steps at the top of this file.
+    /// Moves the row to the value that `plan` computes from it, and retries until an attempt
+    /// succeeds or `deadline` passes. Returns the plan's output and the row's resulting timestamp.
+    ///
+    /// `plan` runs again for each attempt, and may decide to keep the row as it is. The numbers
+    /// refer to the six steps at the top of this file.
     async fn move_row<T>(
         &self,
         plan: impl Fn(&Row) -> Result<Plan<T>, Error>,
@@ -168,7 +172,8 @@ impl Protocol {
 
         loop {
             old = protection.before_write(old, &mut retry).await?;
-            // All clients that have waited for the same claim would otherwise write at once.
+            // `before_write` may have waited for the previous writer to claim its range in the
+            // watermark store. All clients that did so would now write at once, so they take turns.
             if protection.take_yielded() && !self.turns.is_next(old.row.timestamp.node, &self.rng) {
                 old = self.await_turn(old.row, &mut retry).await?;
                 continue;
@@ -214,7 +219,8 @@ impl Protocol {
         }
     }
 
-    /// Runs steps 3 to 6, whose details are in `attempt.rs`.
+    /// Sends one conditional write from `old` to `target`, and decides whether this client has won
+    /// the range. These are steps 3 to 6 at the top of this file. `pending` records the outcome.
     #[boxed]
     async fn attempt(
         &self,

@@ -68,6 +68,9 @@ impl Protocol {
     }
 
     /// Compares the row that a read has `found` with the one that was `known` when it was sent.
+    ///
+    /// If the row has lost writes, repairs it from a declared watermark store, or else stops the
+    /// sequence.
     async fn check_or_repair(
         &self,
         known: Option<&Row>,
@@ -78,8 +81,9 @@ impl Protocol {
             return Ok(repaired);
         }
 
-        // Another node at the same value normally shows a loss (S4). But that is also how a key
-        // looks if another client repaired it while ranges were claimed.
+        // The same value with another UUID in `node` normally shows lost writes (S4). But another
+        // client's repair of a key also writes a new UUID at the same value. So for a key that was
+        // claimed in a watermark store, accept the new UUID and check only the rest of the row.
         if let Some(known) = known
             && let Some(found) = found
             && found.is_key()

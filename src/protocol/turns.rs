@@ -318,10 +318,14 @@ impl Turns {
         rng: &ClientRng,
     ) -> Option<Duration> {
         let mut state = lock(&self.state);
+
+        // The previous call has allowed one immediate retry; see the end of this function.
         if std::mem::take(&mut state.may_retry) {
             return None;
         }
 
+        // Clients write in the order of their tags. This one is due once the known rivals between
+        // `writer` and itself have had time for their turns, plus a backoff for unknown rivals.
         let own = rng.tag();
         let has_just_written = state.follow(writer, own);
         let ahead = state.rivals_ahead(writer, own);
@@ -332,11 +336,14 @@ impl Turns {
         let turns = ahead.min(if expects_rivals { MAX_MISSED_TURNS } else { 1 });
         let due = backoff + state.turn() * turns;
 
+        // Where transactions preempt each other, leave the writer time to read its write back.
         let confirmation = state.latency.mul_f64(CONFIRMATION);
         if has_just_written && state.was_preempted && due < confirmation {
             return Some(confirmation);
         }
 
+        // Write if the rivals ahead have missed their turns or, as a last resort, after too long a
+        // wait.
         if unchanged >= due {
             state.skip_rivals_ahead(writer, own);
         } else if waited <= state.max_wait() {
@@ -346,7 +353,8 @@ impl Turns {
             return Some(delay.mul_f64(jitter).min(due.saturating_sub(unchanged)));
         }
 
-        // A rival that has passed over this client does not know it, and may write now as well.
+        // A rival that has written in this client's turn is unaware of this client, and may write
+        // now as well. If that causes a conflict, retry without waiting for another round.
         state.may_retry = state.passes.round() > 0.0;
         None
     }

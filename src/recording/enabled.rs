@@ -44,6 +44,9 @@ struct First {
 
 impl SharedRecording {
     /// Records that an open call, started at `began`, found `value` in the row.
+    ///
+    /// Each such call begins an *incarnation* in the history. The result records its later events,
+    /// or nothing if the application has no recorder.
     pub(crate) fn start(
         &self,
         recorder: &MaybeRecorder,
@@ -55,6 +58,7 @@ impl SharedRecording {
         let MaybeRecorder(Some(recorder)) = recorder else { return Recording::default() };
         let open = |handle| recorder.open(handle, sequence.as_str(), definition, value, began);
 
+        // `own` is set only if this call is the first for the sequence on this store handle.
         let mut own = None;
         let first = self.0.get_or_init(|| {
             let handle = recorder.handle();

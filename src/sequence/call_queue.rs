@@ -67,16 +67,21 @@ impl Call<'_> {
         self.wait().await.map_err(|error| self.generator.classify(error))
     }
 
+    /// Takes the oldest place in the queue, and waits for its ID. If that yields none, joins
+    /// another reservation, until the call times out.
     async fn wait(&mut self) -> Result<i64, Error> {
         let generator = self.generator;
         let mut timeout = Timeout::new(&generator.protocol, self.called, generator.policy.timeout);
 
         loop {
             let served = match self.take_place() {
+                // A strict sequence has no buffer: the reservation holds one ID for each place.
                 Some(place) if generator.is_strict() => {
                     let own = Generator::wait_for_share(place.joined, 1, &mut timeout).await?;
                     place.generator.grant(own, self.began)?
                 }
+                // Otherwise the ID comes from the buffer, so wait for the reservation only if that
+                // is empty.
                 place => {
                     if let Some(place) = place
                         && generator.peek().len() == 0

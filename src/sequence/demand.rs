@@ -125,6 +125,10 @@ impl DemandTracker {
 
     /// Returns the size of the next block, given the `preferred` one. Also plans the *lead*: how
     /// many IDs to keep buffered afterward, in case a later reservation must wait for the disks.
+    ///
+    /// `limits` is `None` if the block need not be adjusted for such waits. Its `room` is how many
+    /// IDs all clients can still reserve without one. `ahead` is how long the application wants its
+    /// buffer to last.
     pub(super) fn fit(&mut self, preferred: u64, ahead: Duration, limits: Option<Limits>) -> u64 {
         self.was_cut = false;
         let Some(Limits { room, wait, least, most }) = limits else {
@@ -132,14 +136,15 @@ impl DemandTracker {
             return preferred;
         };
 
-        // Smaller blocks must not shorten the application's lookahead.
+        // The full lead lasts for one wait, or for the application's lookahead if that is longer.
         let lookahead = self.ids_for(ahead).min(preferred);
         let full_lead = (self.waiting_block(wait) / 2).max(lookahead).min(most);
 
         // Take only a share of the room, so that other clients can reserve without a wait.
         let size = preferred.min(room.share().max(Room::SMALL_REQUEST)).max(least);
         if !room.holds(size) || self.is_far_beyond_margin(wait) {
-            // A wait is unavoidable, so this block may as well make the next one unnoticeable.
+            // This reservation must wait anyway, so make the block large enough to serve the
+            // callers during the next wait.
             self.next_lead = full_lead;
             return size.max(self.waiting_block(wait).min(most));
         }

@@ -80,6 +80,7 @@ pub(crate) struct Generator {
 }
 
 impl Generator {
+    /// Creates a generator with an empty buffer, for a sequence whose row was `opened`.
     pub(crate) fn new(protocol: Protocol, policy: Policy, opened: &Row) -> Self {
         let definition = opened.definition();
         let buffer = Buffer::new(opened.timestamp, definition, protocol.records.clone());
@@ -184,13 +185,12 @@ impl Generator {
         Err(TryNextError::Empty)
     }
 
-    /// Locks the buffer for issuing and applies the shared floor (S14). Fails if the generator is
-    /// stopped (S5) or closed.
+    /// Locks the buffer for issuing IDs. Fails if the generator is stopped (S5) or closed.
     pub(crate) fn lock(&self) -> Result<BufferGuard<'_>, Error> {
         let mut buffer = self.buffer.lock();
         let state = &self.protocol.state;
-        // Read this before the checks: any later change starts a new generation, which invalidates
-        // whatever this guard publishes.
+        // Callers take IDs without this lock for as long as the state's generation stays the same.
+        // Read it before the checks, so that a stop or a new floor after them ends that permission.
         let generation = state.generation();
 
         if self.is_closed() {
@@ -203,10 +203,12 @@ impl Generator {
             return Err(stop.into());
         }
 
+        // All further IDs must lie beyond the floor, which an operator's advance can raise (S14).
         if let Some(floor) = state.floor() {
             buffer.observe(LamportTimestamp::new(floor, Uuid::nil()));
         }
 
+        // The last `low_water` IDs need the lock, so that their caller can start a prefetch.
         let low_water =
             if self.prefetches() { self.tracker().low_water(self.policy.ahead) } else { 0 };
         buffer.allow(generation, low_water);

@@ -186,20 +186,24 @@ impl Generator {
         }));
     }
 
-    /// Adds a block if the buffer is low, unless other buffers keep the store busy until `end`.
+    /// Reserves a block if too few IDs are buffered to last through an outage. Gives up if the
+    /// buffers of other sequences keep the store busy until `end`.
     #[boxed]
     async fn fill_outage_buffer(&self, end: Instant) {
         let Some(buffer) = &self.outage_buffer else { return };
         buffer.warn_if_short(self);
 
-        // A row that has moved may show a new load on another server.
+        // Another server's load may move here, so the buffer also depends on the largest block that
+        // any client has reserved recently. If the row has moved, that must be looked up again.
         let value = self.protocol.state.furthest_row().map(|row| row.timestamp.value);
         let has_moved = lock(&buffer.state).searched != value;
         if buffer.next_block(self) == 0 && !has_moved {
             return;
         }
 
-        // Nobody waits for this block, so it takes only the room that other clients can spare.
+        // With skip-ahead, all clients share the *room*: the IDs that they can reserve without
+        // waiting for the disks. No caller needs this block yet, so a large one waits for ample
+        // room, unless the demand is so high that there never will be.
         let may_wait = !self.protocol.handle.guard().max_wait().is_zero();
         if may_wait
             && buffer.next_block(self) > Room::SMALL_REQUEST
@@ -209,7 +213,8 @@ impl Generator {
             self.protocol.await_room(Room::AMPLE, deadline, &|| ()).await;
         }
 
-        // The slots limit how many buffers are filled at once.
+        // The slots limit how many buffers are filled at once. Sequences in use have their own, so
+        // that idle ones do not delay them.
         let is_in_use = lock(&buffer.state).ids_per_second > 0.0;
         let slot = self.protocol.handle.background_slots(is_in_use).acquire();
         let Ok(_slot) = timeout_at(end, slot).await else { return };
@@ -250,7 +255,8 @@ impl Generator {
         state.in_doubt = in_doubt.saturating_add(possibly_burned);
     }
 
-    /// Searches the latest reservation records within `period` for the largest buffered block.
+    /// Estimates the load on the busiest client: returns the size of the largest block that was
+    /// buffered within `period`, according to the latest reservation records.
     async fn largest_recent_block(&self, period: Duration) -> Option<u64> {
         let records = self.protocol.store.records()?;
         let definition = self.known_row().definition();
@@ -277,8 +283,9 @@ impl Generator {
             return Some(largest);
         }
 
-        // Where reservations can wait for the disks, a buffer is filled in many small blocks (S33).
-        // Elsewhere, the same client would have reserved their total in two.
+        // Where reservations can wait for the disks, a buffer is filled in many small blocks, which
+        // understate the load (S33). Elsewhere it takes two blocks, so half of a client's total
+        // counts as one block.
         let total_of = |client: &Record| {
             let own =
                 found.iter().filter(|record| Tag::of(record.attempt) == Tag::of(client.attempt));

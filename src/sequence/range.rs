@@ -51,8 +51,9 @@ impl Generator {
                 Outcome::NoRoom { needed } => needed,
             };
 
-            // The wait gets time of its own, and then up to half of the timeout. It holds no
-            // permit, so this generator's other callers go on reserving.
+            // The wait for room may take `extra_time`, which is added to the caller's deadline, and
+            // then half of the timeout. No reservation is in flight meanwhile, so this generator's
+            // other callers go on reserving.
             let extra_time = self.policy.room_wait.max(self.protocol.handle.guard().max_wait());
             let end = called + extra_time + (original_deadline - called) / 2;
             let on_wait = || self.log_wait_for_room();
@@ -60,7 +61,8 @@ impl Generator {
                 timeout_at(end, self.protocol.await_room(needed, timeout.deadline, &on_wait)).await;
             timeout.deadline = original_deadline + called.elapsed().min(extra_time);
 
-            // Making the others wait is better than failing.
+            // If the time is up, reserve regardless of the room. Making other clients wait is
+            // better than failing.
             if Instant::now() >= end {
                 request.needed = None;
             }
@@ -128,7 +130,8 @@ impl Generator {
         }
     }
 
-    /// Reserves and issues the range, unless it lacks the room that the request needs.
+    /// Reserves `count` IDs and issues them as one range. Reserves nothing if the [`Room`], the IDs
+    /// that clients can still reserve without waiting for the disks, is less than `needed`.
     async fn reserve_range(
         &self,
         RangeRequest { count, needed, began }: RangeRequest,
@@ -165,6 +168,9 @@ impl Generator {
                 Ok(reserved) => reserved,
                 Err(no_room) => return Ok(no_room),
             };
+
+            // If the generator has meanwhile observed an ID in or beyond the range, the range is
+            // burned, and the loop reserves another.
             if let Some(range) = self.hand_over(reserved, began)? {
                 return Ok(Outcome::Issued(range));
             }

@@ -166,6 +166,8 @@ impl Generator {
         blocks: &dyn BlockPolicy,
         deadline: Instant,
     ) -> Outcome {
+        // A strict sequence reserves only for the callers that are waiting when the write is sent,
+        // so give concurrent callers a chance to join.
         if self.is_strict() {
             permit.wait_for_joiners().await;
         }
@@ -173,11 +175,13 @@ impl Generator {
         let issued = self.lock()?.issued();
         self.tracker().begin(issued);
 
-        // A block that seems to need a wait for the disks is enlarged to last through it. Where
-        // that would make it large, first read how much is really on disk.
+        // With skip-ahead, a reservation that gets too far beyond the value on the cluster's disks
+        // must wait for them, and `block_request` then enlarges the block. This client's copy of
+        // that value may be outdated, so read it again unless even the enlarged block would be
+        // small.
         let wait = self.protocol.handle.guard().max_wait();
-        let largest = self.tracker().waiting_block(wait);
-        let on_disk = self.read_synced_for(largest).await;
+        let size_if_waiting = self.tracker().waiting_block(wait);
+        let on_disk = self.read_synced_for(size_if_waiting).await;
 
         let earlier_conflicts = self.protocol.counts.conflicts.load(Ordering::Relaxed);
         let request = |row: &Row| self.block_request(row, permit, blocks, on_disk);
@@ -185,6 +189,8 @@ impl Generator {
         let conflicts = self.protocol.counts.conflicts.load(Ordering::Relaxed) - earlier_conflicts;
         tracing::debug!(range = %block.range, conflicts, "reserved");
 
+        // Record the outcome, from which the next block is sized. If callers ran out of IDs during
+        // a wait for the disks, that time must not count as low demand.
         let starved_at = self.starved_at(permit, began);
         let buffered = self.peek().len();
         self.tracker().end(block.range.len(), buffered, conflicts, starved_at);
@@ -222,25 +228,31 @@ impl Generator {
     ) -> Request {
         let definition = row.definition();
         let value = row.timestamp.value;
+
+        // The block starts beyond both the row and every ID that this generator has issued or
+        // observed.
         let floor = self.peek().last().value;
         let left = definition.remaining(definition.furthest(value, floor));
 
+        // The policy chooses a size from the recent usage and the IDs that callers are waiting for.
         let usage = self.tracker().usage(left);
         let demand = permit.demand();
         let awaited = demand.total(left);
-        let limit = definition.max_unconfirmed_jump(value);
-        let preferred = block_size::size(blocks, &usage, awaited, limit);
+        let max_size = definition.max_unconfirmed_jump(value);
+        let preferred = block_size::size(blocks, &usage, awaited, max_size);
 
+        // With skip-ahead, adjust that size to the IDs that can be reserved without waiting for the
+        // disks.
         let room = self.protocol.handle.guard().room(self.protocol.name(), row, on_disk);
         let limits = room.and_then(|room| self.block_limits(room, preferred, awaited, left));
         let wanted = self.tracker().fit(preferred, self.policy.ahead, limits);
 
         Request {
-            wanted: wanted.min(limit),
+            wanted: wanted.min(max_size),
             least: demand.least(),
             floor: Some(floor),
-            // S12: `wanted` needs no confirmation, and the jump to the floor was checked when it
-            // was set.
+            // A very large jump normally needs the caller's confirmation (S12). Here, the size is
+            // capped above, and the jump to the floor was checked when the floor was set.
             max_jump: Some(u64::MAX),
             is_issued: self.is_strict(),
         }

@@ -192,7 +192,9 @@ impl Generator {
         self.metrics.report(self.statistics(), next.remaining());
         let next = successor.next.get_or_init(|| next);
 
-        // `close` takes this lock too, so either it finds the successor or this finds it closed.
+        // If the sequence is closed concurrently, the successor must not stay open. Closing takes
+        // the buffer's lock, so take it briefly here too. Then either the check below sees that
+        // this generator is closed, or the closing caller comes later and finds the successor.
         drop(self.peek());
         if self.is_closed() {
             next.close();

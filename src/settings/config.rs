@@ -167,6 +167,8 @@ pub fn parse(text: &str) -> Result<BTreeMap<&'static str, String>, (usize, Strin
         let given = key.get_ref().as_ref();
         let is_given = |name: &&str| name.eq_ignore_ascii_case(given);
 
+        // Only the `lseq` command reads tables such as `[serve]`, so their contents are ignored
+        // here.
         if let Some(name) = TABLES.into_iter().find(is_given) {
             if matches!(value.get_ref(), DeValue::Table(_)) {
                 continue;

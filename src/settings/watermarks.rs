@@ -161,8 +161,8 @@ impl Independent {
     }
 }
 
-/// Connects to a cluster or a file that keeps the watermarks of `store`. A missing file is never
-/// created, because an empty one would hide the loss of evidence.
+/// Connects to `other`, a cluster or a SQLite file that is the watermark store of `store`. A
+/// missing file is never created, because an empty one would hide the loss of evidence.
 async fn connect_beside(
     store: &StoreHandle,
     other: &Settings,
@@ -176,6 +176,7 @@ async fn connect_beside(
         }
     };
 
+    // Attribute errors to the watermark store, or the user would look for the fault in `store`.
     let independent = other.connect_alone(timeout).await.map_err(|error| match error {
         Error::InvalidOption(why) => {
             invalid_setting(format!("invalid watermark store: {why}"), None)

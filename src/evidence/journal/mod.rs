@@ -251,12 +251,14 @@ impl<'a> Journal<'a> {
         let instance = self.instances.map_or(identity.instance, |instances| instances.current);
         let identity = &identity.with_instance(instance);
 
+        // A location has a scope only for the kinds of entry that it keeps.
         let has_scope =
             |location: &Arc<Location>| kind.scope(location.origin.kind, identity).is_some();
         if !kind.works_without_table() && !locations.all.iter().any(has_scope) {
             return Err(StoreError::new(StoreErrorKind::Refused, "this store keeps no watermarks"));
         }
 
+        // An entry is stored in the form of a watermark, so a write never replaces a later entry.
         let watermark = entry.encode(kind);
         let writes = locations.all.iter().map(|location| async move {
             let Some(scope) = kind.scope(location.origin.kind, identity) else { return Ok(()) };

@@ -93,7 +93,12 @@ impl<'a> Journal<'a> {
         })
     }
 
-    /// Reads the record of a SQL server, which only its address identifies.
+    /// Reads whether this client's SQL URL is known to lead to the watermark store `choice`, and
+    /// which entries are missing to record that it does.
+    ///
+    /// `address` identifies the database. `location` is the URL without its user and parameters,
+    /// which a copy of the database can share. The first accepted client therefore *binds* the
+    /// location's entry to its own address.
     async fn read_address(
         self,
         choice: Choice,
@@ -104,11 +109,12 @@ impl<'a> Journal<'a> {
         let binding = Entry { time: BOUND, is_open: false, tag };
 
         let others = self.locations.other_spellings();
-        let is_declared_otherwise = others.iter().any(|spelling| choice.is_at(spelling));
+        let is_other_spelling_declared = others.iter().any(|spelling| choice.is_at(spelling));
 
-        // The usual case needs one read, because this entry is written last.
+        // Usually the location is already bound to this address. That entry is written last, so the
+        // others need not be read.
         let own_name = entry_name("url", choice, location);
-        if !is_declared_otherwise
+        if !is_other_spelling_declared
             && self.read_heartbeat(WatermarkKind::Store, &own_name).await? == Some(binding)
         {
             let standing =
@@ -118,11 +124,12 @@ impl<'a> Journal<'a> {
 
         let mut record = self.read_spellings(choice, location, binding).await?;
 
-        // An address that has led to the server before needs no location to vouch for it.
+        // An address that has led to the server before has an entry of its own, and is accepted
+        // even if its location is bound to another address.
         let name = entry_name("address", choice, address);
         if self.read_heartbeat(WatermarkKind::Store, &name).await?.is_none() {
             record.missing.insert(0, (name, Entry::default()));
-        } else if is_declared_otherwise || choice.is_at(location) {
+        } else if is_other_spelling_declared || choice.is_at(location) {
             record.standing = record.standing.max(Standing::AtDeclaredLocation);
         } else {
             record.standing = record.standing.max(Standing::Accepted);
@@ -130,7 +137,10 @@ impl<'a> Journal<'a> {
         Ok(record)
     }
 
-    /// Reads whether any spelling of `location` vouches for the address in `binding`.
+    /// Reads the entry of each way to spell `location`, and returns the best standing among them.
+    ///
+    /// `binding` is the entry that ties a location to this client's address. A location that is
+    /// bound to another address does not count, because this client may be reaching a copy.
     async fn read_spellings(
         self,
         choice: Choice,
@@ -156,6 +166,8 @@ impl<'a> Journal<'a> {
             };
             record.standing = record.standing.max(standing);
 
+            // If this client is accepted, it binds its own spelling and all others that would still
+            // admit any address.
             if !is_bound && (standing != Standing::Unknown || name == own_name) {
                 record.missing.push((name, binding));
             }

@@ -53,7 +53,8 @@ struct Wait {
 }
 
 impl Protection<'_> {
-    /// Finds a row to write from whose next range can probably be claimed.
+    /// Checks the row against the watermarks before a write, and repairs it if it is behind them.
+    /// This only avoids gaps and futile writes: uniqueness rests on the claim after the write.
     pub(super) async fn before_claimed_write(
         &mut self,
         start: Start,
@@ -76,6 +77,9 @@ impl Protection<'_> {
         }
 
         let checked = self.check_or_repair(start, retry).await?;
+
+        // The row's last writer may have yet to claim its range. Claiming the next range first
+        // would make that claim fail and leave a gap, so wait for it.
         let may_be_unclaimed = !is_claimed || checked.row.timestamp != start.row.timestamp;
         if may_be_unclaimed && self.yield_to_claim(&checked.row, retry.deadline).await {
             return Ok(Preparation::Repeat(Start::known(checked.row)));
@@ -85,7 +89,8 @@ impl Protection<'_> {
         Ok(Preparation::Ready(checked))
     }
 
-    /// Claims the IDs from `old` to `new`.
+    /// Claims the IDs after `old` and up to `new` in the watermark store, and raises the other
+    /// watermarks. Returns whether this client may issue those IDs.
     #[boxed]
     pub(super) async fn after_claimed_write(
         &self,
@@ -104,10 +109,14 @@ impl Protection<'_> {
             protocol.refresh_decisions(deadline).await?;
             return Ok(Ownership::Burned);
         }
+
+        // Clients of release 0.1.4 do not claim, so a crash during a slow attempt may have given
+        // one of them the same range.
         let may_be_taken = self.may_be_taken_without_claim(new, retry).await?;
 
         protocol.raise_at(Urgency::Claimed, new, deadline).await?;
-        // A client with rivals keeps reading their watermarks, which is cheaper than a conflict.
+        // If no other client has written the row, note the claim, so that the next reservation need
+        // not read the watermark store. With rivals, that read is cheaper than a conflict.
         let had_no_rival = self.claims.initial == Some(old.timestamp);
         if had_no_rival {
             protocol.state.watermarks.set_claimed(new);
@@ -116,7 +125,8 @@ impl Protection<'_> {
             return Ok(Ownership::Burned);
         }
 
-        // An operator who has meanwhile left this watermark store may not see the claim (S34).
+        // If an operator has meanwhile replaced or removed this watermark store, the new protection
+        // may not know of the claim (S34).
         self.refresh_declaration(deadline).await?;
         Ok(if self.has_new_declaration() { Ownership::Burned } else { Ownership::Owned })
     }

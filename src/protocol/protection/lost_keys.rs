@@ -72,13 +72,15 @@ impl Protocol {
         Err(self.state.stop_with(stop.cause.clone(), stop.advice.clone()).into())
     }
 
-    /// Returns a rolled-back key among those that this client and its host raised last, and the
-    /// stop that it calls for. A restore that lost any of their reservations lost the latest one.
+    /// Checks the keys that this client and its host have used last. Returns the first whose row is
+    /// behind its watermark, and the stop that this calls for.
+    ///
+    /// Older keys need no check: a restore that lost any of these reservations lost the latest one.
     pub(super) async fn lost_recent_key(
         &self,
         deadline: Instant,
     ) -> Result<Option<(KeyWatermark, Arc<Stop>)>, Error> {
-        // S30: each key is repaired when it is used.
+        // With a declared watermark store, such a key is repaired when it is next used (S30).
         if self.repairs() {
             return Ok(None);
         }

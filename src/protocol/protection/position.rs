@@ -122,7 +122,8 @@ impl Protocol {
         }))
     }
 
-    /// Describes the problem that the verdict finds with `row`, if any.
+    /// Compares `row` with its watermarks and the journal. If the sequence must not continue,
+    /// returns a description of the stop, with advice for the operator.
     fn compare(&self, evidence: &WatermarkReport, row: Option<&Row>) -> Option<Arc<Stop>> {
         let verdict = evidence.verdict(row);
         let cause = verdict.problem(row)?;
@@ -134,6 +135,8 @@ impl Protocol {
             self.state.set_per_key(true);
         }
 
+        // Evidence from other tables with the same names may belong to a clone of this store. If
+        // the stop rests on such evidence alone, the advice says so.
         let own_decisions = evidence.decisions.without_clones();
         let may_be_clone = match verdict {
             Verdict::DropLost => !own_decisions.is_dropped(),
@@ -153,7 +156,7 @@ impl Protocol {
             None
         };
 
-        // A decision concerns all keys of a sequence.
+        // A drop or an unfinished recovery concerns all keys, so the stop names the whole sequence.
         let is_decision = matches!(verdict, Verdict::DropLost | Verdict::InDoubt);
         let state = if is_decision { &self.root().state } else { &self.state };
         Some(state.describe_with_hint(cause, advice.map(str::to_owned)))

@@ -38,8 +38,11 @@ impl Protocol {
     }
 }
 
-/// Raises every location to the furthest rows that this handle knows of, marks the parent row
-/// of a rolled-back key, and notifies followers.
+/// Tells the other clients that a sequence has lost writes.
+///
+/// Raises the watermarks in every location to the furthest rows that this handle knows of, and
+/// writes a notice for running clients. If a key has lost writes, it also *marks* the parent row,
+/// which stops all keys until a recovery. Each step runs even if an earlier one has failed.
 #[boxed]
 pub(super) async fn publish(
     store: &dyn Store,

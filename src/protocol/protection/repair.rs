@@ -97,6 +97,9 @@ impl Protocol {
 
     /// Alternately reads the row and sends one write, until the row agrees with the evidence. Other
     /// clients may be repairing it too, so each write is planned anew.
+    ///
+    /// Returns `None` if the row cannot be repaired, for example because it needs an operator or
+    /// the store no longer declares a watermark store.
     #[boxed]
     async fn run_repair(
         &self,
@@ -113,11 +116,14 @@ impl Protocol {
             let known = self.state.row();
             let assessment = self.assess(known, restores_creation, if_dropped, deadline).await?;
             let Some(Assessment { row, creation, goal }) = assessment else { break };
+
+            // A key's evidence may show wider bounds that its parent row has lost.
             self.widen_parent(&goal, deadline).await?;
 
             let moved_by_this_call = row.filter(|row| Some(row.timestamp) == own_timestamp);
             let next_write = match RepairWrite::toward(goal, row, creation) {
-                // One move is enough. A clone can claim ranges faster than the row could follow.
+                // One move is enough. If a clone of the store shares the watermark store, its
+                // clients can advance the watermark faster than this row could follow.
                 Some(RepairWrite::Change(_, Change::Move { .. }))
                     if moved_by_this_call.is_some() =>
                 {
@@ -126,7 +132,8 @@ impl Protocol {
                 write => write,
             };
             let Some(write) = next_write else {
-                // Raising the watermarks to another client's write would burn its claim.
+                // The repair is complete. Raise the watermarks only to this call's own write:
+                // another client's write may be a reservation, whose claim would then fail.
                 if let Some(row) = moved_by_this_call {
                     self.raise_at(Urgency::Immediate, &row, deadline).await?;
                 }
@@ -158,6 +165,9 @@ impl Protocol {
 
     /// Reads the row and its evidence, and derives what the row must show. Returns `None` if it
     /// must not be repaired, and [may stop it](Self::approve_or_stop) in that case.
+    ///
+    /// `known` is the last row that this client has seen. `restores_creation` says whether the
+    /// repair includes the sequence's creation record.
     async fn assess(
         &self,
         known: Option<Row>,
@@ -186,10 +196,13 @@ impl Protocol {
             return Ok(None);
         }
 
-        // An adopted row has no identity.
+        // A row from `lseq init --adopt` has no identity, but a repair needs one to write.
         if goal.created.is_none() {
             goal.created = Some(self.rng.creation()?);
         }
+
+        // If the creation record is not to be restored, report it as correct, so that no write is
+        // planned for it.
         let creation = if restores_creation { creation } else { goal.created };
         Ok(Some(Assessment { row, creation, goal }))
     }
@@ -273,7 +286,7 @@ impl Protocol {
         let Some(lost) = lost else { return Ok(Approval::Granted) };
 
         // The watermark store is raised before the host. If it lacks that state now, it has lost
-        // writes too, and an open margin entry stops the sequence for all clients.
+        // writes too. A margin entry in the journal then stops all clients until a recovery.
         let root = &self.root().state.watermarks;
         let rows = [(self.name().clone(), lost.row)];
         let read = || self.locations.unrecorded(root, &rows, deadline);

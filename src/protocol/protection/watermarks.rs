@@ -25,7 +25,9 @@ impl Protocol {
         self.publish_if_lost(checked, deadline).await
     }
 
-    /// Like [`find_checked`](Self::find_checked), but the caller must publish a loss (S19).
+    /// Reads the row and checks it against the watermarks and the journal. Returns `None` if the
+    /// sequence was never created. Unlike [`find_checked`](Self::find_checked), this leaves it to
+    /// the caller to tell other clients about lost writes (S19).
     #[boxed]
     pub(in crate::protocol) async fn find_unpublished(
         &self,
@@ -45,14 +47,17 @@ impl Protocol {
         let evidence = self.read_evidence(Urgency::Immediate, retry).await?;
         let found = self.find(deadline).await;
 
-        // Keep the evidence even if that has stopped the sequence, so that it can be published.
+        // Even if `find` has stopped the sequence, work out which watermarks belong to it and keep
+        // them, so that the caller can publish them. Errors are therefore returned only further
+        // down.
         let known = self.state.row();
         let evidence = self.attribute(evidence, known.as_ref(), opened, deadline).await;
         if let Ok(evidence) = &evidence {
             self.state.watermarks.remember(evidence, known.as_ref());
         }
 
-        // Likewise, copy a drop to this host, since the store may lose it later (S27).
+        // Read the journal after a stop too. That copies a drop to this host, in case the store
+        // loses it later (S27).
         let decisions = match &found {
             Ok(_) | Err(Error::Stopped(_)) => self.refresh_decisions(deadline).await,
             Err(error) => Err(error.clone()),

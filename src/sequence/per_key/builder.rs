@@ -82,6 +82,8 @@ impl PerKeySequenceBuilder {
         runtime::block_on(self.into_future())
     }
 
+    /// Validates the options, creates the sequence if that was requested, and opens its parent row,
+    /// which holds the definition. Each key is opened when it is first used.
     async fn open(&self) -> Result<PerKeySequence, Error> {
         let options = &self.options;
         let cache_size = self.cache_size;

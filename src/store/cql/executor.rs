@@ -134,11 +134,14 @@ impl Executor {
         timestamp: Option<i64>,
         deadline: Instant,
     ) -> Result<QueryResult, StoreError> {
+        // Test whether the session's runtime still runs tasks, so that a failure can name that
+        // cause.
         self.liveness.probe();
         let prepared = self.prepared(action, deadline).await;
         let prepared = prepared.map_err(|error| self.liveness.explain(error))?;
         let timeout = self.timeout_for(action, deadline)?;
 
+        // Route the request to the replicas of `key`, avoiding nodes that have recently timed out.
         let partition = match prepared {
             // The driver computes the token of a prepared statement.
             Some(_) => None,

@@ -188,6 +188,8 @@ pub(super) fn suggest_init(error: StoreError, table: &str) -> StoreError {
 const GUARDRAIL_HINT: &str =
     "a guardrail forbids this statement; change the named guardrail in the nodes' configuration";
 
+/// Describes a failed request to one node. `label` names the operation, and the caller has already
+/// determined the `kind` of the error.
 fn attempt_failed(label: &str, kind: StoreErrorKind, error: &RequestAttemptError) -> StoreError {
     let what = match (error, kind) {
         (RequestAttemptError::DbError(..), StoreErrorKind::Refused) => {
@@ -223,6 +225,7 @@ fn is_for_administrators(reason: &str) -> bool {
     lacks("create") || lacks("alter") || cannot_write_format
 }
 
+/// Returns advice for a server's `error`, whose message is `reason`, if it has a known remedy.
 fn hint_for(error: &DbError, reason: &str) -> Option<&'static str> {
     static MISSING_TABLE_HINT: LazyLock<String> = LazyLock::new(|| {
         format!(

@@ -24,7 +24,8 @@ impl CqlStore {
             Ok(topology) => topology,
             Err(error) => {
                 let refusal = if error.is_transient() { error } else { unwatchable(&error) };
-                // Without any node, the cluster would look like a store that cannot lose writes.
+                // Report one silent placeholder, because a result without any node would look like
+                // a store that cannot lose writes.
                 return Nodes { refusal: Some(refusal), ..Nodes::silent([Uuid::nil()]) };
             }
         };
@@ -42,14 +43,17 @@ impl CqlStore {
             nodes.all.entry(*id).and_modify(|slot| *slot = Some(*status));
         }
 
-        // Beside a node that reports its status, one that refuses only counts as silent.
+        // If no node reports its status, a permanent error means that this cluster cannot be
+        // watched. Otherwise, a node that refuses only counts as silent.
         if nodes.all.values().all(Option::is_none) {
             let mut errors = responses.into_iter().filter_map(Result::err);
             let permanent = errors.find(|error| !error.is_transient());
             nodes.refusal = permanent.as_ref().map(unwatchable);
         }
 
-        // Silent nodes are soon presumed to be down, which is wrong if they were never asked.
+        // Nodes that the driver does not know cannot be asked, and would soon be presumed to have
+        // crashed. One such node is tolerable if there are other replicas, because a single silent
+        // replica does not count as a loss.
         let is_silent = |id: &&Uuid| matches!(nodes.all.get(id), Some(None));
         let unasked = topology.unknown.iter().filter(is_silent).count();
         let has_second_replica = nodes.replicas > 1;

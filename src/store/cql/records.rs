@@ -124,6 +124,8 @@ impl CqlStore {
 }
 
 impl Records for CqlStore {
+    /// Inserts a reservation record into the partition of its sequence and day. Records are only
+    /// informational, so the write has no condition.
     fn write_record<'a>(
         &'a self,
         name: &'a SequenceName,

@@ -94,6 +94,9 @@ impl Route {
         cluster: &'a ClusterState,
     ) -> Vec<Target<'a>> {
         let preferred = request.node_location_preference.datacenter();
+
+        // The driver knows the partition of a prepared statement. For others, the caller has
+        // supplied it.
         let partition = match (request.table, request.token) {
             (Some(table), Some(token)) => Some((table, token)),
             _ => self.partition.as_ref().map(|(table, token)| (table, *token)),

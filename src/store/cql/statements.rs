@@ -158,6 +158,7 @@ impl Action {
         }
     }
 
+    /// Returns the table that the statement uses, without the store's prefix.
     pub(super) fn table(self) -> &'static str {
         match self {
             Self::ReadCreation

@@ -103,7 +103,8 @@ impl CqlStore {
         rows.iter().map(|(watermark,)| watermark.parse()).collect()
     }
 
-    /// Reads the furthest watermark of each lineage.
+    /// Reads the furthest watermark of each *lineage*, which is one identity of the sequence in one
+    /// set of tables.
     async fn read_lineages(
         &self,
         scope: &str,
@@ -113,7 +114,9 @@ impl CqlStore {
         let mut watermarks = Vec::new();
         let mut previous_lineage = String::new();
 
-        // Seek to the first row of each lineage, so that deleted rows are never scanned.
+        // The first row of a lineage is its furthest, and deleted rows follow it. Each request
+        // therefore reads one row and the next seeks past that lineage, so no tombstones are
+        // scanned.
         loop {
             let values = (scope, name.as_str(), &previous_lineage);
             let read = self.executor.read(Action::ReadWatermark, None, values, deadline);
@@ -146,7 +149,8 @@ impl CqlStore {
             .map_err(add_hint)
     }
 
-    /// Reads the rows that follow `after`, in the order of the buckets.
+    /// Reads a page of the keys that follow `after`, as pairs of a name and an encoded watermark.
+    /// The keys of a scope are spread over 256 partitions, the *buckets*, which are read in order.
     async fn read_buckets(
         &self,
         scope: &str,
@@ -159,8 +163,8 @@ impl CqlStore {
         let mut buckets_read = 0;
         let mut page = Vec::new();
 
-        // Doubling the number of buckets passes an empty scope quickly, and wastes few rows of a
-        // full one.
+        // Each round reads as many buckets as all earlier rounds together. That gets through an
+        // empty scope quickly, and reads few surplus rows of a full one.
         while page.len() < limit && !buckets.is_empty() {
             let concurrency = buckets_read.clamp(1, CONCURRENT_BUCKETS);
             let reads = buckets.by_ref().take(concurrency).map(|bucket| {
@@ -172,7 +176,8 @@ impl CqlStore {
             });
 
             for rows in try_join_all(reads).await? {
-                // A bucket that may have more rows fills the page, so none of them are skipped.
+                // Discard the buckets after the page is full. A bucket whose read was cut off at
+                // the limit always fills it, so the next page continues in that bucket.
                 if page.len() < limit {
                     page.extend(rows);
                 }
@@ -225,11 +230,13 @@ impl WatermarkStore for CqlStore {
         })
     }
 
+    /// Returns the names that have a watermark in `scope`.
     fn list_watermarks<'a>(
         &'a self,
         scope: &'a str,
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<SequenceName>> {
+        // Keys share partitions, so their names cannot be read from the partition keys.
         if is_key_scope(scope) {
             return list_keys(self, scope, deadline);
         }

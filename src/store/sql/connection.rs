@@ -49,6 +49,9 @@ impl Connection {
                 let options = options.application_name("lseq").disable_statement_logging();
 
                 let connection = options.connect().await.map_err(failed)?;
+
+                // The driver reports a server's warnings only as log events, so a subscriber
+                // catches them.
                 Ok(Self::Postgres(connection, Dispatch::new(Warning::default())))
             }
             #[cfg(feature = "mysql")]
@@ -60,6 +63,8 @@ impl Connection {
                 let options = options.disable_statement_logging();
 
                 let mut connection = Self::MySql(options.connect().await.map_err(failed)?);
+
+                // This sets up the session, and returns a row if other servers accept writes too.
                 let multi_primary_settings = connection.run(super::dialect::MYSQL_SESSION).await?;
                 if !multi_primary_settings.is_empty() {
                     return Err(failure::several_primaries());

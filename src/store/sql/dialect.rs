@@ -208,7 +208,8 @@ impl Dialect {
         self.upsert(scope, name, watermark, i64::MAX, expects_rows)
     }
 
-    /// Like [`raise`](Self::raise), for distinct names. Returns `None` if there are none.
+    /// Returns SQL that [raises](Self::raise) the watermarks of several distinct names, or `None`
+    /// if there are none.
     pub(super) fn raise_many(
         self,
         scope: &str,
@@ -242,8 +243,9 @@ impl Dialect {
                  WHERE lseq_watermarks.position < excluded.position",
                 values("")
             ),
-            // Outside strict mode, only an `INSERT` of one row rejects null, so the first row is
-            // also written alone.
+            // If the client `expects_rows`, `raise` makes a write to an empty table fail by
+            // inserting a null. Outside strict mode, only an `INSERT` of one row rejects that, so
+            // the first row is also written alone.
             Self::MySql => format!(
                 "{}; SET @lseq_hash = {hash}, @lseq_scope = {literal}; {INSERT} VALUES {} \
                  ON DUPLICATE KEY UPDATE \
@@ -255,7 +257,8 @@ impl Dialect {
         })
     }
 
-    /// Like [`raise`](Self::raise), but keeps a watermark that has passed the position `from`.
+    /// Returns SQL that inserts `watermark`, or moves the stored one forward to it unless that has
+    /// passed the position `from`.
     ///
     /// The server tests this while it holds the row's lock, so if two clients claim overlapping
     /// ranges, at most one of them writes.
@@ -276,8 +279,10 @@ impl Dialect {
         let mut scope = self.bytes(scope);
         let mut check = "";
         if self == Self::MySql && expects_rows {
-            // An empty table makes the scope null, which its column rejects. A subquery in the
-            // `INSERT` would lock the row that it reads.
+            // If the table is unexpectedly empty, a dump may be about to be loaded, which a new row
+            // would break. The scope then becomes null, so that the write fails. The test is a
+            // separate statement, because a subquery in the `INSERT` would lock the row that it
+            // reads.
             check = "SELECT COUNT(*) INTO @lseq_rows \
                      FROM (SELECT 1 FROM lseq_watermarks LIMIT 1) AS t; ";
             scope = format!("IF(@lseq_rows, {scope}, NULL)");

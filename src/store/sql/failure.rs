@@ -50,6 +50,7 @@ pub(super) fn check_state(state: &str) -> Result<(), StoreError> {
 
     let (message, hint) = match state {
         "ok" => return Ok(()),
+        // With a synchronous standby, only a warning shows that a commit has not reached it.
         "synchronous" => return check_sees_warnings(STATIC_MAX_LEVEL),
         "missing" => return Err(missing()),
         "replica" => return Err(not_primary("it is a replica or is read-only")),

@@ -15,6 +15,7 @@ const GROUP_AND_OTHERS: u32 = 0o077;
 /// Explains why the driver ignored `PGPASSFILE` or `~/.pgpass`. The driver itself only logs the
 /// reason.
 pub fn problem() -> Option<String> {
+    // This variable takes precedence, so the file is not the cause.
     if env::var_os("PGPASSWORD").is_some() {
         return None;
     }

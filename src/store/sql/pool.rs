@@ -138,7 +138,9 @@ impl Pool {
             if let Some(connection) = self.take_idle() {
                 self.resolve_if_due();
                 match self.run_on(connection, Arc::clone(&place), sql, deadline).await {
-                    // The server may have restarted since the connection was last used.
+                    // The server may have restarted since the connection was last used, so try a
+                    // new one below. Unless the request has just run out of time, a new epoch tells
+                    // the client that the server may have lost writes.
                     Err(error) if error.kind() == StoreErrorKind::Unknown => {
                         if Instant::now() < deadline {
                             lock(&self.state).epoch += 1;
@@ -150,6 +152,7 @@ impl Pool {
 
             match self.open(deadline).await {
                 Ok(connection) => {
+                    // This fails if the server already has too many stalled requests.
                     let connection = self.admit(connection).await?;
                     return self.run_on(connection, place, sql, deadline).await;
                 }
@@ -227,7 +230,8 @@ impl Pool {
         state.idle.pop().map(|idle| idle.connection)
     }
 
-    /// Runs `sql` in a task, which keeps `place` even if the caller gives up.
+    /// Runs `sql`, and returns the connection to the pool if it succeeds. The request runs in a
+    /// task, which keeps its `place` in the pool even if the caller gives up.
     async fn run_on(
         &self,
         mut connection: Connection,
@@ -240,7 +244,8 @@ impl Pool {
         let generation = lock(&shared).generation;
 
         let task = spawn(async move {
-            // Hold the place until the request ends, or the server is sure to list it as stalled.
+            // An abandoned request still occupies a session on the server. Hold its place until it
+            // ends or the server lists it as stalled, after which `admit` limits new connections.
             let _place = place;
             let end = deadline.max(Instant::now() + STALLED_AFTER);
             let rows = timeout_at(end, connection.run(&sql)).await;

@@ -73,6 +73,7 @@ struct Diagnosis {
     hint: &'static str,
 }
 
+/// Determines the kind, the description and the hint for an error of the SQLite file at `path`.
 fn classify(error: &Error, path: &Path) -> Diagnosis {
     use StoreErrorKind::{Corrupt, Gone, NotApplied, Refused};
 

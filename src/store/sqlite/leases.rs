@@ -43,12 +43,14 @@ pub(super) fn read(
     found.transpose().map_err(|problem| corrupt(name, &problem).into())
 }
 
-/// Applies `change`. Must be called in a write transaction.
+/// Applies `change` if the lease's current row meets its condition. Must be called in a write
+/// transaction.
 pub(super) fn swap(
     connection: &Connection,
     name: &SequenceName,
     change: &LeaseChange,
 ) -> Result<Swapped, Failure> {
+    // The table is created on first use.
     connection.execute_batch(TABLE)?;
     let current = read(connection, name)?;
     let Some(row) = change.of(current.as_ref()) else {

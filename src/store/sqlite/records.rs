@@ -33,6 +33,7 @@ const COLUMNS: &str = "last, attempt, kind, first, before_value, before_attempt,
 
 /// Writes a record and deletes the sequence's expired records.
 fn write(connection: &Connection, name: &SequenceName, record: &Record) -> Result<(), Failure> {
+    // The table is created on first use.
     connection.prepare_cached(TABLE)?.execute([])?;
 
     let sql = format!(

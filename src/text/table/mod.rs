@@ -96,15 +96,17 @@ impl Reader {
         std::iter::from_fn(move || self.next_row(&mut text))
     }
 
+    /// Consumes `rest` up to the end of the next row that has data, and returns that row. Skips
+    /// empty rows, the table's decorations, and a first line that only declares the separator.
     fn next_row<'a>(&mut self, rest: &mut &'a str) -> Option<Result<Row<'a>, TableError>> {
         while !rest.is_empty() {
             let line = self.lines_read + 1;
-            let first = rest.split('\n').next().unwrap_or_default();
-            let is_declaration = line == 1 && declared_separator(first).is_some();
-            let is_skipped = is_declaration || self.decorations.matches(first, self.separator);
+            let first_line = rest.split('\n').next().unwrap_or_default();
+            let is_declaration = line == 1 && declared_separator(first_line).is_some();
+            let is_skipped = is_declaration || self.decorations.matches(first_line, self.separator);
 
             let (cells, length) = if is_skipped {
-                (Vec::new(), first.len())
+                (Vec::new(), first_line.len())
             } else if let Some(row) = split::row(rest, self.separator) {
                 row
             } else {

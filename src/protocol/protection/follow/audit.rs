@@ -55,8 +55,8 @@ impl Audit {
     }
 }
 
-/// Returns whether a running sequence needs a serial read. S4: a peek may be stale, so it never
-/// causes a stop by itself.
+/// Returns whether a cheap read suggests that a running sequence has lost writes or is damaged.
+/// That read may be stale, so the caller must confirm it with a serial read before a stop (S4).
 async fn is_suspect(handle: &StoreHandle, name: &SequenceName) -> bool {
     let Some(state) = handle.tracked(name) else { return false };
     if state.check().is_err() {
@@ -64,7 +64,7 @@ async fn is_suspect(handle: &StoreHandle, name: &SequenceName) -> bool {
     }
     let Some(row) = state.row() else { return false };
 
-    // A parent row never moves, so its latest key stands in for it.
+    // The row of a per-key sequence never moves, so the key that was used last is read instead.
     let last_key = state.watermarks.last_key();
     let (name, known) = match &last_key {
         Some(key) => (&key.name, key.watermark.row),
@@ -77,6 +77,8 @@ async fn is_suspect(handle: &StoreHandle, name: &SequenceName) -> bool {
         Some(peek) => peek.await.map(|found| found.map(|timestamp| Row { timestamp, ..known })),
         None => store.read(name, deadline).await,
     };
+
+    // Keep the sample, so that reports also show the progress of other clients.
     if last_key.is_none()
         && let Ok(Some(row)) = &found
     {
@@ -85,6 +87,7 @@ async fn is_suspect(handle: &StoreHandle, name: &SequenceName) -> bool {
 
     match found {
         Ok(Some(row)) if row.is_awaiting_recovery() => true,
+        // Treat the known row as a watermark. Its store instance plays no part in the comparison.
         Ok(row) => DurableWatermark::new(known, uuid::Uuid::nil()).contradicts(row.as_ref()),
         Err(error) => matches!(error.kind(), StoreErrorKind::Corrupt | StoreErrorKind::Gone),
     }

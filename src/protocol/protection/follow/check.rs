@@ -56,6 +56,9 @@ pub(super) enum Outcome {
 }
 
 /// Brings the generators of one sequence into line with the store, and publishes any loss.
+///
+/// Depending on `reason`, that discards buffered IDs, stops the sequence, or resumes one that an
+/// operator has recovered.
 #[boxed]
 pub(super) async fn check(
     store: &StoreHandle,
@@ -63,7 +66,7 @@ pub(super) async fn check(
     reason: Reason,
     entropy: Arc<dyn Entropy>,
 ) -> Outcome {
-    // Without state there is no generator, and a later one reserves after the change.
+    // If this handle has not opened the sequence, it has no buffered IDs that could be outdated.
     if store.tracked(name).is_none() {
         return Outcome::Done;
     }
@@ -74,7 +77,8 @@ pub(super) async fn check(
     let mut result = protocol.refresh(reason, deadline).await;
     if reason.is_from_operator() && matches!(result, Err(Error::Stopped(_))) {
         result = protocol.resume(store, deadline).await;
-        // S20: the recovery may have lacked the evidence of this client's host.
+        // The recovery may have missed keys that only this host has watermarks for, so check them
+        // (S20). Resuming has replaced the sequence's state, which takes a new `Protocol`.
         if result.is_ok() && protocol.state.row().is_some_and(|row| row.is_per_key()) {
             protocol = Protocol::new(store, name, protocol.rng.clone(), Verify::Always);
             result = protocol.check_recent_keys(deadline).await;
@@ -84,7 +88,8 @@ pub(super) async fn check(
     // S19: publish even an old stop, because a restore may have erased its evidence.
     let result = protocol.publish_if_lost(result, deadline).await;
 
-    // S27: the loss may include a drop that only this host remembers.
+    // The store may also have lost a drop that only this host remembers. Refreshing the decisions
+    // copies that back to the store (S27).
     if reason == Reason::Loss
         && matches!(result, Err(Error::Stopped(_)))
         && protocol.refresh_decisions(deadline).await.is_err_and(|error| error.is_retryable())
@@ -153,7 +158,8 @@ impl Protocol {
         evidence.decisions = self.refresh_decisions(deadline).await?;
         let found = self.read_and_complete(&mut retry).await?;
 
-        // A row that is only behind fails further down, with a warning that says so.
+        // A row that is only behind its watermarks passes here, so that `is_recovered` rejects it
+        // below and the operator gets a warning.
         let is_usable = |row: &Row| {
             let verdict = evidence.verdict(Some(row));
             matches!(verdict, Verdict::Continue | Verdict::Behind(_)) && row.validate().is_ok()
@@ -164,7 +170,8 @@ impl Protocol {
         let sequence = self.name();
         let value = row.timestamp.value;
 
-        // S20: a notice about other keys does not show that the rolled-back one is recovered.
+        // If a key has caused the stop, that very key must be back at the value that was seen. The
+        // operator may have recovered only other keys (S20).
         if let StopCause::KeyRolledBack { name, seen, .. } = &stop.cause {
             let key = self.retry_read(&mut retry, |p, until| p.store.read(name, until)).await?;
             if key.is_none_or(|key| row.definition().is_beyond(*seen, key.timestamp.value)) {
@@ -188,13 +195,14 @@ impl Protocol {
         Ok(())
     }
 
-    /// Returns whether `row` has passed everything that this client knows (S20). That includes its
-    /// memory, because publishing may have failed.
+    /// Returns whether the `cause` of a stop is resolved, and `row` has reached every position that
+    /// this client knows of (S20). Besides the stored `evidence`, that includes the positions in
+    /// its memory, because it may have failed to publish them.
     fn is_recovered(&self, row: &Row, cause: &StopCause, evidence: &WatermarkReport) -> bool {
         let remembered = self.state.row();
         let is_resolved = match cause {
-            // A restore must not undo a drop: another database may now issue these IDs.
-            // S20: only a recovery ends the stop of a key, and it gives the parent a new identity.
+            // Only an operator's revival or recovery ends these stops, and both give the row a new
+            // identity. A row with the old identity may just have been restored from a backup.
             StopCause::Retired | StopCause::KeyRolledBack { .. } => {
                 remembered.is_none_or(|old| old.created != row.created)
             }

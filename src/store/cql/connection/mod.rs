@@ -54,6 +54,7 @@ pub(super) async fn session(options: &CqlOptions) -> Result<Session, Error> {
     let built = tokio::time::timeout_at(started + options.connect_timeout, connecting).await;
     let failure = match built {
         Ok(Ok(session)) => return Ok(session),
+        // TLS is already on, so a hint to turn it on would mislead.
         Ok(Err(reason)) if options.tls.is_some() => {
             reason.without_tls_hint().into_error("cannot connect")
         }
@@ -99,7 +100,8 @@ async fn connect(
     options: &CqlOptions,
     transport: Transport,
 ) -> Result<Session, Reason> {
-    // The driver tries one contact point after the other, and then waits for every node.
+    // The driver tries one contact point after the other, and then waits for every node. Each phase
+    // gets only a share of the timeout, so that one stalled node cannot use all of it.
     let phases = u32::try_from(options.hosts.len() + 2).unwrap_or(u32::MAX);
     let phase_timeout = options.connect_timeout / phases;
 
@@ -120,7 +122,8 @@ async fn connect(
         .address_translator(Arc::new(Translator::new(options, prober, contacts.probes)));
     let session = builder.build().await.map_err(|error| reason::session(&error));
 
-    // The driver reports only the last contact point's error, which may hide a bad certificate.
+    // The driver reports only the last contact point's error, which may hide another node's bad
+    // certificate. So log rejected certificates, unless the caller gets a definite refusal anyway.
     let is_refused = session.as_ref().is_err_and(|reason| reason.kind == StoreErrorKind::Refused);
     if !is_refused {
         transport.log_rejections();
@@ -128,6 +131,7 @@ async fn connect(
     session
 }
 
+/// Returns the driver's settings, except for the login, TLS and the contact points.
 fn builder(options: &CqlOptions) -> SessionBuilder {
     let identity = SelfIdentity::new()
         .with_application_name(env!("CARGO_PKG_NAME"))

@@ -102,6 +102,7 @@ fn connection(error: &ConnectionError) -> Reason {
     }
 }
 
+/// Explains why a node has not completed the handshake or the login, and whether a retry can help.
 fn setup(error: &ConnectionSetupRequestErrorKind) -> Reason {
     match error {
         ConnectionSetupRequestErrorKind::DbError(error, reason)

@@ -126,6 +126,7 @@ fn unknown_parameter(position: usize, name: &str) -> Error {
     invalid(format!("parameter {position} of the store URL is unknown; expected one of {known}"))
 }
 
+/// Applies the result of [`parse_parameters`] to `options`, and validates the combination.
 fn apply_parameters(
     mut options: CqlOptions,
     parsed: Vec<(&str, String)>,

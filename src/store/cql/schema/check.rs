@@ -48,6 +48,7 @@ pub(crate) async fn check(executor: &Arc<Executor>, deadline: Instant) -> Result
         )?;
     }
 
+    // Remember the table's ID, which tells these tables from recreated ones with the same names.
     let counters = layout.tables.get(&executor.tables.name(Tables::COUNTERS));
     *lock(&executor.counters_id) = counters.and_then(|table| table.id);
 
@@ -56,7 +57,8 @@ pub(crate) async fn check(executor: &Arc<Executor>, deadline: Instant) -> Result
         require_paxos(executor, &server, deadline),
         committed_format(executor, deadline),
         prepare(executor, &SEQUENCE_STATEMENTS, deadline),
-        // The store may lack this table. Otherwise, each of the first reads would prepare it.
+        // Preparing this now saves each of the first reads from doing so. The result is ignored,
+        // because the `watermarks` table is optional.
         prepare(executor, &[Action::ReadWatermark], deadline),
     )
     .await;

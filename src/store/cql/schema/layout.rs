@@ -123,6 +123,8 @@ impl ExpectedTable {
         let Some(table) = layout.tables.get(&tables.name(self.table)) else {
             return TableStatus::Missing;
         };
+
+        // The optional tables have no required columns, and are not validated.
         if self.required == 0 {
             return TableStatus::Valid;
         }
@@ -146,6 +148,9 @@ impl ExpectedTable {
     }
 
     /// Checks the columns and the primary key of `table`, whose name in CQL is `cql`.
+    ///
+    /// The first expected column must be the whole primary key. A table that lacks one of the first
+    /// `self.required` columns is invalid, whereas later columns are only reported as missing.
     fn validate_columns(&self, table: &Table, cql: &str) -> TableStatus {
         let mut missing = Vec::new();
         for (index, (column, column_type)) in self.columns.iter().enumerate() {

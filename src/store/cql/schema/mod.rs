@@ -135,6 +135,8 @@ impl Schema {
         })
     }
 
+    /// Reads what the cluster has of the store's schema, and the facts that are needed to create
+    /// the rest. Fails if the server is unsuitable.
     async fn read(store: &CqlStore, deadline: Instant) -> Result<Self, StoreError> {
         let executor = &store.executor;
         let (server, layout) = check::server_and_layout(executor, Scope::Tables, deadline).await?;
@@ -142,6 +144,7 @@ impl Schema {
             accord::require_paxos(executor, &server, deadline).await?;
         }
 
+        // The version of the stored format is in the `meta` table, which may not exist yet.
         let format = match META.validate(&layout, &executor.tables) {
             TableStatus::Valid => check::format(executor, deadline).await?,
             _ => None,

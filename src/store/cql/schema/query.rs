@@ -74,7 +74,8 @@ impl Query {
             .map_err(|error| failure::unreadable(QUERY_LABEL, StoreErrorKind::Refused, error))
     }
 
-    /// Takes type-erased values to reduce compile time, like [`Executor::send`].
+    /// Sends `cql` once, unprepared, to the chosen node or else to any. The values are type-erased
+    /// to reduce compile time, as in [`Executor::send`].
     #[boxed]
     async fn send<'a>(&'a self, cql: &str, values: Values<'a>) -> Result<QueryResult, StoreError> {
         let Executor { session, liveness, suspects, .. } = &*self.executor;
@@ -92,6 +93,8 @@ impl Query {
         };
         statement.set_load_balancing_policy(Some(policy));
 
+        // Test whether the session's runtime still runs tasks, so that a failure can name that
+        // cause.
         liveness.probe();
         let response = session.query_unpaged(statement, values).await;
         response.map_err(|error| {

@@ -45,6 +45,8 @@ impl Members {
         first_response_of(&nodes, executor, deadline, read).await
     }
 
+    /// Reads the cluster's nodes, its partitioner and the replication of `keyspace` from the system
+    /// tables of one node.
     async fn read_from(node: Query, keyspace: &str) -> Result<Self, StoreError> {
         let replication = format!(
             "SELECT replication FROM system_schema.keyspaces WHERE keyspace_name = '{keyspace}'"

@@ -104,7 +104,8 @@ impl Discovery {
 
         let members = Members::read(self.executor(), deadline).await?;
         if !members.unknown_to(&driver).is_empty() {
-            // Leave the caller half of its time. A slower search continues, for a later call.
+            // The system tables list nodes that the driver does not know, so search for them. Wait
+            // for only half of the caller's time; a slower search continues, for a later call.
             let time_left = deadline.saturating_duration_since(Instant::now());
             let search = self.clone().find_missing_nodes(members.ids.len());
             drop(timeout_at(deadline - time_left / 2, self.main.liveness.spawn(search)).await);

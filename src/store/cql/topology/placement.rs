@@ -22,7 +22,8 @@ pub(super) fn holders(members: &Members, driver: &ClusterState, tables: &Tables)
     })
 }
 
-/// Finds the holders in the driver's token ring. Returns `None` if the ring cannot be relied on.
+/// Finds the nodes that hold the keyspace, and which of them share rows, in the driver's token
+/// ring. Returns `None` unless the ring agrees with `members`, which come from the system tables.
 fn from_ring(members: &Members, driver: &ClusterState, tables: &Tables) -> Option<Nodes> {
     let keyspace = driver.get_keyspace(&tables.keyspace)?;
     let known: BTreeSet<_> = driver.get_nodes_info().iter().map(|node| node.host_id).collect();
@@ -50,6 +51,8 @@ fn from_ring(members: &Members, driver: &ClusterState, tables: &Tables) -> Optio
     if neighbors.is_empty() {
         return None;
     }
+
+    // The nodes count as silent until a poll fills in their status.
     let holders = Nodes::silent(neighbors.keys().copied());
     Some(Nodes { replicas, neighbors: Arc::new(neighbors), ..holders })
 }

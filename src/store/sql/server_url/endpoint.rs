@@ -25,6 +25,8 @@ pub(super) struct Endpoint {
 }
 
 impl Endpoint {
+    /// Determines the server, the user and the database. Each comes from the URL's `parameters`, or
+    /// else from the `environment`, or else from the dialect's default.
     pub(super) fn new(
         dialect: Dialect,
         parameters: &Parameters,

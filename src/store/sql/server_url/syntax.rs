@@ -27,6 +27,8 @@ pub(super) fn split(rest: &str) -> Result<Parts<'_>, InvalidUrl> {
     let (authority, path) = address.split_once('/').unwrap_or((address, ""));
     let (login, server) = authority.rsplit_once('@').unwrap_or(("", authority));
     let (user, password) = login.split_once(':').unwrap_or((login, ""));
+
+    // An `=` in these parts suggests a parameter in the wrong place, where it would have no effect.
     if [server, path, fragment].iter().any(|part| part.contains('=')) {
         return Err(invalid(MISPLACED));
     }

@@ -75,6 +75,8 @@ pub(super) struct Tls {
 }
 
 impl Tls {
+    /// Determines the TLS mode and the files that it needs, from the URL or else the `environment`.
+    /// Fails if an unknown or overridden parameter asks for more security than that mode gives.
     pub(super) fn new(
         url: SqlUrl<'_>,
         parameters: &Parameters,

@@ -39,6 +39,7 @@ pub(super) async fn response<T, E>(
     result.map_err(|error| classify(path, &error))
 }
 
+/// Converts an I/O error at `path` in the watermark directory, and adds a hint for the operator.
 fn classify(path: &Path, error: &io::Error) -> StoreError {
     let (kind, hint) = match error.kind() {
         ErrorKind::TimedOut => (

@@ -108,8 +108,11 @@ mod system {
         Ok((rustix::fs::open(parent, DIRECTORY, Mode::empty())?.into(), name))
     }
 
-    /// Gives a new entry to the owner of its parent. Where that is not possible, or the parent is
-    /// shared, gives it the parent's group and write permissions.
+    /// Keeps a new file or directory writable for the users of its `parent` directory, because an
+    /// operator may run a command as another user than the service that owns it.
+    ///
+    /// Root gives the entry to the parent's owner. If the parent is shared, which means that its
+    /// group or everyone can write it, the entry gets the same write permissions.
     fn inherit(entry: &File, parent: &File) -> io::Result<()> {
         let created = entry.metadata()?;
         let parent = parent.metadata()?;
@@ -119,11 +122,14 @@ mod system {
         match (created.uid(), parent.uid()) {
             // In a directory such as `/tmp`, entries are meant to be private.
             (user, owner) if user == owner && parent.mode() & STICKY != 0 => return Ok(()),
+            // The owner is already right, but a service may rely on the parent's group.
             (ROOT, ROOT) => {}
             // Root owns the parent, and can write the entry in any case.
             (_, ROOT) => return Ok(()),
             (ROOT, owner) => {
                 let given = fchown(entry, Some(owner), Some(parent.gid()));
+
+                // In a shared directory, the permissions below can make up for a failure.
                 if !is_shared && let Err(error) = given {
                     let message = format!("cannot give a new file to user {owner}: {error}");
                     return Err(io::Error::new(error.kind(), message));

@@ -71,8 +71,8 @@ pub(super) fn recent(directory: &Path) -> io::Result<Vec<SequenceName>> {
     Ok(String::from_utf8_lossy(&bytes).lines().flat_map(SequenceName::new).collect())
 }
 
-/// Returns the watermarks of at least a page of the keys that follow `after`, or of all of them
-/// up to the rank `end`.
+/// Returns the watermarks of the next page of keys after `after`, in the order of their [`rank`].
+/// The page has at least `SCAN_PAGE` keys, unless there are no more up to the rank `end`.
 pub(super) fn scan(directory: &Path, after: Option<&SequenceName>, end: i64) -> io::Result<Page> {
     let start = after.map_or(i64::MIN, rank);
     let mut page = Page::new();

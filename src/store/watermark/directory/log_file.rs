@@ -61,7 +61,8 @@ pub(super) fn append(path: &Path, line: &str, until: Instant) -> io::Result<()> 
         create::directories(directory)?;
     }
 
-    // The lock has its own file, because compaction replaces the log.
+    // Appends share the lock, and a compaction needs it exclusively. The lock has its own file,
+    // because a compaction replaces the log.
     let lock = create::open(&path.with_extension("lock"))?;
     retry(until, || Ok(lock.try_lock_shared()?))?;
 
@@ -73,10 +74,11 @@ pub(super) fn append(path: &Path, line: &str, until: Instant) -> io::Result<()> 
     if file.write(line.as_bytes())? < line.len() {
         return Err(ErrorKind::StorageFull.into());
     }
-    // A compaction that starts now syncs its own copy of the record.
+    // The slow sync needs no lock: a compaction that starts now syncs its own copy of the record.
     lock.unlock()?;
     file.sync_data()?;
 
+    // Compact whenever the log's size crosses a multiple of the interval, unless it is in use.
     let is_due = before.len() % COMPACTION_INTERVAL + line.len() >= COMPACTION_INTERVAL;
     if is_due && lock.try_lock().is_ok() {
         compact(path)?;

@@ -129,6 +129,8 @@ impl WatermarkStore for WatermarkDirectory {
         })
     }
 
+    /// Records `watermark` durably. Keys go into a SQLite database if the build and the file system
+    /// allow that. Everything else is appended to a log file.
     fn raise_watermark<'a>(
         &'a self,
         scope: &'a str,

@@ -33,7 +33,8 @@ impl<J: Send + 'static> Queue<J> {
         run: impl Fn(Vec<J>, Instant) + Send + 'static,
     ) {
         let mut state = lock(&self.0);
-        // While the disk hangs, the queue grows only for jobs whose callers still wait.
+        // Before the queue allocates more memory, discard the jobs whose deadlines have passed. It
+        // would otherwise grow without limit while the disk hangs.
         if state.jobs.len() == state.jobs.capacity() {
             let now = Instant::now();
             state.jobs.retain(|(_, until)| *until > now);

@@ -40,6 +40,8 @@ impl Reader {
     }
 
     /// Runs `query` once, after opening the database again if its files have changed.
+    ///
+    /// Returns the default if there is no database.
     fn attempt<T: Default>(
         &mut self,
         query: impl Fn(&Connection) -> io::Result<T>,
@@ -51,7 +53,9 @@ impl Reader {
         }
         self.close();
 
-        // Reading a copy bypasses SQLite's locking, so this process must not open it meanwhile.
+        // A database that was copied here may lack its `-wal` or `-shm` file, which a reader must
+        // not create. `read_copy` then bypasses SQLite's locking, so no other thread may open it
+        // meanwhile.
         let opening = exclude_opening();
         let files = Files::at(&self.path)?;
         if files.main.is_none() {

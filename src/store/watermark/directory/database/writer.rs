@@ -125,8 +125,9 @@ fn open(path: &Path) -> io::Result<Option<(Open, File)>> {
         lock.unlock()?;
     }
 
+    // Create the `-wal` and `-shm` files here, because SQLite would not give them the group of a
+    // shared directory. No thread may open the database while they are open outside SQLite.
     let opening = exclude_opening();
-    // SQLite would not give these files the group of a shared directory.
     wal_paths(path).iter().try_for_each(|path| create::if_missing(path))?;
     drop(opening);
     // The process that created the files may have died before it made their names durable.
