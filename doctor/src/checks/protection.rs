@@ -48,7 +48,7 @@ pub(super) fn independent_behind(facts: &Facts) -> CheckResult {
         join_sequences(&names)
     );
     let fix = Fix::run([Suggestion::Init.line()])
-        .after("running servers refill it by themselves; to do that now:");
+        .after("running servers copy the rows to it by themselves; to do that now:");
     let mut found = Draft::new(problem, fix).sequences(&names).when(!names.is_empty());
     if *is_partial {
         let reason = "only some of the keys were compared with the watermark store".to_owned();

@@ -165,7 +165,7 @@ impl Comparisons {
                 if !reconciled.is_empty() {
                     tracing::warn!(
                         sequences = reconciled.len(),
-                        "the watermark store was behind, and was refilled from the store"
+                        "the watermark store was behind, so the rows were copied to it"
                     );
                 }
             }
