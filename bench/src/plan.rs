@@ -128,11 +128,15 @@ impl Plan {
         let mut out_of_order = 0;
         let mut measured = Duration::ZERO;
         for round in 1..=self.rounds {
+            // A trial usually measures one round, so that the cases take turns. A case that waits
+            // for the cluster's disks measures all of its rounds in its first trial, and is skipped
+            // afterward.
             for row in rows.iter_mut().filter(|row| row.rounds() < round) {
                 let Case { mode, clients, .. } = row.case;
                 let mut watch = |elapsed: Duration| {
                     let finished = self.finished_rounds(elapsed);
-                    // Consecutive rounds share the warm-up that `length` counts for each.
+                    // The total of the progress display includes a warm-up for every round. Rounds
+                    // in the same trial share one, so count the omitted ones as done.
                     let measured = measured + elapsed + self.warm_up * finished;
                     watch(Progress { round: round + u64::from(finished), mode, clients, measured });
                 };
@@ -204,7 +208,8 @@ impl Plan {
         Ok(reports.into_iter().map(|report| Report { initial_wait, ..report }).collect())
     }
 
-    /// Divides a case among the worker processes.
+    /// Divides a case among the worker processes, and returns the part of each. Either every client
+    /// has its own process, or one process runs them all.
     fn shares(&self, case: Case, subjects: &mut Subjects) -> Vec<Trial> {
         let Case { mode, clients, callers } = case;
         let processes = if self.processes { clients } else { 1 };
@@ -212,7 +217,10 @@ impl Plan {
         let callers_per_process = clients * callers;
 
         let disk_wait = subjects.disk_wait(mode);
+        // If blocks wait for the cluster's disks, new clients are slow to start. Measure all rounds
+        // in one trial then, so that the clients start only once.
         let rounds = if disk_wait.is_zero() { 1 } else { self.rounds };
+        // A mode that does not use the store has no sequence there, so any name will do.
         let name = subjects.of(mode).map_or("bench", |subject| subject.name.as_str());
 
         let share = |number| Trial {
@@ -228,6 +236,7 @@ impl Plan {
             duration: self.duration,
             rounds: u32::try_from(rounds).unwrap_or(u32::MAX),
             rate: self.rate,
+            // Callers are numbered across all processes, so that they can share one schedule.
             first: number * callers_per_process,
             all: processes * callers_per_process,
         };

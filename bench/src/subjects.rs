@@ -52,7 +52,8 @@ impl Subjects {
         let planned = plan_subjects(&name, modes)?;
         let disk_wait = admin::disk_wait(catalog).await?;
 
-        // If the name is taken, let its creation fail before the others leave dropped rows behind.
+        // If the first name is taken, fail before creating the other sequences, because dropping
+        // them again would leave rows behind. `create` is called only to produce that error.
         if let Some(first) = planned.first()
             && catalog.get(&first.name).await.is_ok()
         {

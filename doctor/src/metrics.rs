@@ -21,6 +21,7 @@ impl Report {
     /// level `unseen`, and an accepted finding the level `accepted`. Samples carry no timestamps.
     pub fn metrics(&self, now: SystemTime) -> String {
         let now = now.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs();
+        // `NO_ANSWER` contains only the `up` gauge. Reuse it, with the value for a successful run.
         let mut text = NO_ANSWER.replace("doctor_up 0", "doctor_up 1");
 
         let help = "When the store was examined.";

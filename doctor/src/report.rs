@@ -70,6 +70,7 @@ pub struct Verdict {
 }
 
 impl Report {
+    /// Runs every check that applies to the store, and builds the report from the findings.
     pub(crate) fn of(facts: &Facts) -> Self {
         let mut findings = Vec::new();
         let mut checks = Vec::new();

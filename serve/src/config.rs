@@ -147,7 +147,8 @@ impl Config {
     /// Returns an error that names the first invalid setting.
     pub fn check(&self) -> Result<(), Error> {
         let mut options = self.options.clone();
-        // The file provides the password that a non-loopback address requires.
+        // `Options::check` requires a password for a non-loopback address, but does not know about
+        // the password file. If there is such a file, waive the requirement in this copy.
         options.no_password |= self.password_file.is_some();
         options.check()?;
 

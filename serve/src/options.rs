@@ -155,8 +155,10 @@ impl Options {
             return Err(invalid("no address to listen on"));
         }
 
-        let is_loopback_only = self.password.is_none() && !self.no_password;
-        if is_loopback_only
+        // A server without a password must not be reachable from other hosts, unless the operator
+        // has allowed that with `no_password`.
+        let must_use_loopback = self.password.is_none() && !self.no_password;
+        if must_use_loopback
             && let Some(address) = addresses.find(|address| !address.ip().is_loopback())
         {
             return Err(Error::NoPassword(*address));

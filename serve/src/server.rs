@@ -105,6 +105,8 @@ impl Server {
         Box::pin(async { self.serve(pin!(stop)).await })
     }
 
+    /// Runs the listeners and the background work until `stop` completes, and then shuts down
+    /// gracefully.
     #[boxed]
     async fn serve(self, stop: Pin<&mut (dyn Future<Output = ()> + Send)>) {
         let Self { shared, redis, postgres, http, threads, reloader, failure } = self;
@@ -141,6 +143,7 @@ impl Server {
         let announce_readiness = async {
             work.ready().await;
             stage.send_replace(Stage::Serving);
+            // Never complete, so that only `stop` ends the `select!` below.
             std::future::pending::<()>().await;
         };
         tokio::select! {
@@ -149,6 +152,9 @@ impl Server {
         }
 
         tracing::info!(after = ?config.options.linger, "stopping");
+        // Keep serving for `linger` while the readiness probe fails, so that load balancers can
+        // send clients elsewhere. Then let the connections finish their requests, and abort those
+        // that take too long.
         stage.send_replace(Stage::Draining);
         sleep(config.options.linger).await;
         stage.send_replace(Stage::Closing);

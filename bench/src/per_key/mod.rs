@@ -83,6 +83,7 @@ impl KeyPlan {
             .create_per_key(name.as_str(), definition.map_err(lamport_seq::Error::from)?)
             .await?;
 
+        // Errors stay inside this block, so that the cleanup below always runs.
         let measured = async {
             let mut counters = vec![Counter::Library(self.open(store, &name).await?)];
             if let Some(cluster) = cluster {

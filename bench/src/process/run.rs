@@ -94,6 +94,7 @@ impl Run {
 
     /// Waits for the warm-up and all rounds, and returns the report of each round.
     pub(super) async fn finish(mut self) -> Result<Vec<Report>, Error> {
+        // The callers are already running. Wait for the signal that starts the warm-up.
         let began = loop {
             match self.shared.warm_up.get() {
                 Some(began) => break *began,
@@ -114,6 +115,8 @@ impl Run {
 
         let reports = std::mem::take(&mut *lock(&self.shared.reports));
         let mut reports: Vec<_> = reports.into_values().collect();
+        // The last report also carries the results of the whole trial: the block sizes of the
+        // client that issued the most IDs, and the data for the duplicate and order checks.
         if let Some(last) = reports.last_mut() {
             let busiest = (0..last.shares.len()).max_by_key(|client| last.shares[*client]);
             let block = |(seconds, sizes): &(f64, Vec<u64>)| Some((*seconds, sizes[busiest?]));

@@ -25,27 +25,30 @@ pub fn page(rows: &[Row], command: &str, facts: &[Fact]) -> String {
     let _ = writeln!(page, "<code>{}</code>", escaped(command));
 
     let columns = table::columns(rows);
-    section(&mut page, "Results", "", &(tables(&columns) + &legend(rows, &columns)));
+    let no_caption = "";
+    section(&mut page, "Results", no_caption, &(tables(&columns) + &legend(rows, &columns)));
 
     // Plot latency and block size for the last client count, which is usually the largest.
     let last = rows.last().map(|row| (row.case.clients, row.case.callers)).unwrap_or_default();
     let is_last = |row: &&Row| (row.case.clients, row.case.callers) == last;
     let size = size_text(last);
+    // The throughput plot compares client or caller counts, so it needs more than one.
     if rows.iter().any(|row| !is_last(&row)) {
-        let what = "Total IDs per second, on a logarithmic scale.";
-        section(&mut page, Varied::of(rows).title(), what, &throughput(rows).svg());
+        let caption = "Total IDs per second, on a logarithmic scale.";
+        section(&mut page, Varied::of(rows).title(), caption, &throughput(rows).svg());
     }
 
     let rows: Vec<&Row> = rows.iter().filter(is_last).collect();
-    let what = format!("Latency percentiles with {size}.");
-    section(&mut page, "Latency", &what, &latency(&rows).svg());
+    let caption = format!("Latency percentiles with {size}.");
+    section(&mut page, "Latency", &caption, &latency(&rows).svg());
     let blocks = blocks(&rows);
     if !blocks.lines.is_empty() {
-        let what = format!("The busiest client's block size during its last trial, with {size}.");
-        section(&mut page, "Block size", &what, &blocks.svg());
+        let caption =
+            format!("The busiest client's block size during its last trial, with {size}.");
+        section(&mut page, "Block size", &caption, &blocks.svg());
     }
 
-    section(&mut page, "Environment", "", &list(facts));
+    section(&mut page, "Environment", no_caption, &list(facts));
     page + "</main>\n</body>\n</html>\n"
 }
 
@@ -159,12 +162,13 @@ fn throughput(rows: &[Row]) -> Plot {
     Plot { ticks: ticks.collect(), lines, show: amount, dots: true }
 }
 
-/// Plots latency by number of nines, which expands the tail.
+/// Plots latency against percentiles. To expand the tail, the x axis counts nines: 1 is the 90th
+/// percentile, 2 is the 99th, and the median is at about 0.301.
 fn latency(rows: &[&Row]) -> Plot {
     let percent = |nines: f64| 100.0 - 100.0 * 10_f64.powf(-nines);
     let steps = || (0..=100).map(|step| count(step) * NINES / 100.0);
     let line = |row: &&Row| {
-        // Omit percentiles for which there are too few samples.
+        // A percentile with n nines needs at least 10^n samples, so omit the higher ones.
         let max_nines = count(row.latency.calls()).log10();
         let known = steps().filter(|nines| *nines <= max_nines);
         let point = |nines| (nines, row.latency.percentile(percent(nines)));

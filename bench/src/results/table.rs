@@ -21,10 +21,14 @@ pub(crate) fn columns(rows: &[Row]) -> Vec<Column> {
         columns.push(column("CALLERS", rows, |row| row.case.callers.to_string()));
     }
 
-    let [ids, others @ ..] = &METRICS;
-    columns.push(metric(ids, rows));
+    // Throughput comes first, followed by the columns that are derived from it.
+    let [throughput, others @ ..] = &METRICS;
+    columns.push(metric(throughput, rows));
     if let Some(first) = rows.first().map(|row| row.case) {
+        // The spread is the whole range as a fraction. Show half of it, in percent.
         columns.push(column("SPREAD", rows, |row| format!("±{:.0}%", row.spread() * 50.0)));
+        // An "X" column shows throughput as a multiple: of the first mode, and then of the first
+        // row of the same mode.
         if any_row(&|row| row.case.mode != first.mode) {
             let heading = format!("x {}", first.mode).to_uppercase();
             columns.push(column(&heading, rows, |row| relative(row.to_first_mode)));

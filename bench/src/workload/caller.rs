@@ -107,6 +107,8 @@ impl Caller {
         self.tracker.finish()
     }
 
+    /// Takes IDs as fast as possible until the round ends. Calls during the warm-up are not
+    /// counted.
     async fn run_unthrottled(&mut self) -> Result<(), Error> {
         loop {
             let began = Instant::now();
@@ -121,12 +123,15 @@ impl Caller {
             let took = began.elapsed();
             self.tracker.add(id);
 
+            // Reading the clock for every buffered call would distort the result, so the call that
+            // was timed above stands for a whole batch.
             let ids = 1 + self.take_buffered(BATCH - 1);
             if began >= self.window.from {
                 self.tally.ids += ids;
                 self.tally.latency.add(took, ids);
             }
 
+            // A short batch means that the buffer is empty, so the next call has to wait.
             if ids < BATCH {
                 self.wait(Instant::now()).await?;
             }
@@ -163,6 +168,7 @@ impl Caller {
                 return Ok(());
             }
 
+            // All callers share one schedule, in which this caller makes every `stride`-th call.
             schedule.number += schedule.stride;
             if let Some(id) = self.source.try_next() {
                 self.tracker.add(id);

@@ -44,7 +44,8 @@ struct Shared {
 }
 
 impl Naive {
-    /// Prepares the statements and returns the first client.
+    /// Prepares the statements of the naive baseline, a plain compare-and-set loop on the
+    /// sequence's row, and returns its first client.
     #[boxed]
     pub(crate) async fn open(trial: &Trial, store: &CqlStore) -> Result<Self, Error> {
         let cql = "UPDATE {table} SET node = ?, value = ? WHERE name = ? IF value = ? AND node = ? \
@@ -100,14 +101,17 @@ impl Naive {
             .map_err(|_| Error::Unavailable { location, waited: began.elapsed(), source: None })
     }
 
+    /// Repeats a compare-and-set until it reserves a block, and returns the first and last ID.
     async fn retry_until_owned(&mut self) -> (i64, i64) {
         let Shared { session, write, name, block, .. } = &*self.shared.clone();
+        // A nil UUID means that this client has not read the row yet.
         if self.seen.created.is_nil() {
             self.refresh().await;
         }
 
         loop {
             let LastRow { node, value, created } = self.seen;
+            // Each attempt writes its own UUID to the `node` column, so that it can be recognized.
             let attempt = Uuid::new_v4();
             let target = value + block;
             let bound = (attempt, target, name, value, node, created);
@@ -121,6 +125,8 @@ impl Naive {
                 self.count(|all| if applied { all.applied += 1 } else { all.conflicts += 1 });
                 applied
             } else {
+                // The write may have been applied despite the error. The block belongs to this
+                // client only if the row that was just read shows this attempt.
                 self.count(|all| all.unknown += 1);
                 (self.seen.node, self.seen.value) == (attempt, target)
             };

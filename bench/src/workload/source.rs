@@ -44,6 +44,7 @@ impl Source {
         if has_blocks && let Some(ceiling) = trial.ceiling {
             builder = builder.block_sizes(MIN_BLOCK.min(ceiling)..=ceiling);
         }
+        // An in-memory store starts empty. In other stores, the sequence already exists.
         if trial.mode == Mode::Memory {
             builder = builder.create_if_missing(Definition::default());
         }

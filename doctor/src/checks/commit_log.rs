@@ -16,12 +16,17 @@ use crate::format::{format_duration, join_names, join_sequences, verb};
 
 pub(super) const COMMITLOG_PERIODIC: &str = "commitlog-periodic";
 
+/// Reports nodes that sync their commit log only periodically, and so acknowledge writes that a
+/// crash can still lose.
 pub(super) fn commitlog_periodic(facts: &Facts) -> CheckResult {
-    // On vnodes, ScyllaDB syncs every step of a transaction in any mode.
+    // The check does not apply to ScyllaDB without tablets, which syncs every step of a transaction
+    // whatever the commit log mode is.
     let cluster = cluster_if(facts, |cluster| {
         cluster.product.is_cassandra_based() || cluster.keyspace.has_tablets()
     })?;
 
+    // For an affected node, this returns the sync period, the edit that fixes its configuration,
+    // and the error if its settings could not be read. Nodes with equal results share a finding.
     let detect = |node: &Node| {
         let (server, settings) = read_settings(cluster, node)?;
         let configured =
@@ -57,11 +62,14 @@ pub(super) fn commitlog_periodic(facts: &Facts) -> CheckResult {
     }))
 }
 
-/// Describes the effect of lost writes on this deployment. `retune` prevents the loss.
+/// Describes what a crash that loses writes would do, given the store's protection. The finding is
+/// only advice if the protection covers the crash, or if the operator has accepted the risk.
+///
+/// `cause` says why writes can be lost, and `retune` is the change of settings that prevents it.
 fn after_a_crash(facts: &Facts, cause: &str, retune: Fix) -> Draft {
     const DUPLICATES: &str = "a process crash or a power failure can cause duplicate IDs";
-    let is_declared = facts.declaration != Declaration::None;
-    if !is_declared && !facts.auto_recover {
+    let declares_protection = facts.declaration != Declaration::None;
+    if !declares_protection && !facts.auto_recover {
         let mut fix = or_independent_store(retune);
         if !facts.has_independent_store {
             fix = fix.and(&format!(
@@ -74,13 +82,14 @@ fn after_a_crash(facts: &Facts, cause: &str, retune: Fix) -> Draft {
 
     let per_key = per_key_sequences(facts);
     let has_no_keys = facts.rows.is_ok() && per_key.is_empty();
-    // Keys that are refused cannot repeat. `keys-refused` reports them.
+    // Skip-ahead does not protect keys. Unless the operator has allowed them anyway, clients refuse
+    // to use them, so they cannot repeat. The `keys-refused` check reports that.
     let refuses_keys = facts.declaration == Declaration::Skip { allows_keys: false };
 
-    let outcome = if facts.has_independent_store && !is_declared {
+    let outcome = if facts.has_independent_store && !declares_protection {
         "sequences and keys continue after a crash, provided that the watermark store keeps its \
          writes and every client uses it"
-    } else if refuses_keys || (has_no_keys && is_declared) {
+    } else if refuses_keys || (has_no_keys && declares_protection) {
         "every client skips a million IDs after a crash, but a restore still needs a recovery"
     } else if has_no_keys {
         "sequences skip a million IDs after a crash, which is safe if fewer were reserved in that \

@@ -30,10 +30,13 @@ pub(super) fn rolled_back(name: &SequenceName, cause: &str, losses: &Losses) -> 
     Draft::new(format!("{cause}; IDs can be reissued if the watermark store loses them too"), fix)
 }
 
+/// Reports sequences and keys that have lost writes, have stopped, or are in an unfinished move.
+/// Also reports the sequences that were not examined, so that they do not appear healthy.
 pub(super) fn lost_writes(facts: &Facts) -> CheckResult {
     let losses = applicable(facts.losses.as_ref())?.as_ref()?;
 
-    // `missing-row` reports these, and their creation records already prevent duplicates.
+    // Leave out the sequences that the `missing-row` check reports. Their creation records already
+    // prevent duplicates.
     let missing = missing_rows(facts).unwrap_or_default();
     let is_unreported = |loss: &&Loss| missing.iter().all(|name| *name != loss.name.as_str());
     let mut found: Vec<_> =
@@ -56,6 +59,7 @@ pub(super) fn lost_writes(facts: &Facts) -> CheckResult {
             "evidence was not read for {} outside this run's random batch",
             count(skipped.len(), "sequence")
         );
+        // `grant` is the command that would complete the check, here a run over all sequences.
         let grant = Some(Suggestion::DoctorAll.line());
         found.push(Draft::unreadable(&Unreadable { reason, grant }).sequences(skipped));
     }
@@ -152,6 +156,8 @@ pub(super) fn data_ahead(facts: &Facts) -> CheckResult {
     Ok(found.collect())
 }
 
+/// Compares a scanned ID column with its sequence. Reports a failed scan, or an ID that the
+/// sequence has not reached and could therefore issue again.
 fn compare(scan: &ColumnScan) -> Option<Draft> {
     let ColumnScan { sequence, column, result } = scan;
     let name = visible_name(sequence.as_str());
@@ -168,6 +174,7 @@ fn compare(scan: &ColumnScan) -> Option<Draft> {
             let is_ahead = |id: &i64| if is_ascending { *id > value } else { *id < value };
             (summary.furthest(is_ascending).filter(is_ahead)?, Some(value))
         }
+        // The sequence has no row, so any ID in the column could be issued again.
         Ok((summary, Counters::Row(None))) => match summary.max {
             Some(id) => (id, None),
             None => return incomplete(&Unreadable::new(format!("sequence {name} does not exist"))),

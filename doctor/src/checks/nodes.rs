@@ -49,24 +49,27 @@ fn tolerance(cluster: &Cluster) -> String {
     }
 }
 
+/// Reports nodes whose clocks differ from the median of the cluster.
 pub(super) fn clocks(facts: &Facts) -> CheckResult {
     let cluster = applicable(facts.cluster.as_ref())?;
     let nodes = &cluster.nodes;
-    let offsets: Vec<_> =
+    let offsets_us: Vec<_> =
         nodes.iter().filter_map(|node| node.clock_offset_us.as_ref().ok().copied()).collect();
-    let median = median_offset(&offsets);
+    let median = median_offset(&offsets_us);
+    // With cross-node timeouts, a node judges a message's age by the sender's timestamp, and drops
+    // the message if it appears too old.
     let drops_messages =
         nodes.iter().flat_map(|node| &node.server).any(Server::has_cross_node_timeout);
 
     let mut found = Vec::new();
     for Node { name, clock_offset_us, .. } in nodes {
-        let Ok(ahead) = *clock_offset_us else { continue };
-        let skew = Duration::from_micros(ahead.abs_diff(median));
+        let Ok(offset_us) = *clock_offset_us else { continue };
+        let skew = Duration::from_micros(offset_us.abs_diff(median));
         if skew < WARN_SKEW {
             continue;
         }
 
-        let direction = if ahead > median { "ahead of" } else { "behind" };
+        let direction = if offset_us > median { "ahead of" } else { "behind" };
         let effect = if !drops_messages {
             "Paxos ballots are timestamps, so transactions can time out"
         } else if skew < MAX_SKEW {

@@ -43,8 +43,10 @@ impl LastWrite {
     }
 }
 
-/// Reports the rows that `plain-write` could not compare with their Paxos state. Has its own ID, so
-/// that accepting it does not hide what that check does find.
+/// Reports recently written rows for which no Paxos state was found.
+///
+/// The `plain-write` check needs that state to tell whether a write bypassed Paxos. This is a
+/// separate check, so that an operator can accept it without hiding what `plain-write` finds.
 pub(super) fn paxos_state(facts: &Facts) -> CheckResult {
     const EFFECT: &str = "so `plain-write` can miss a write that sets both `value` and `node`";
     let (cluster, replicas, mut found) = replicas(facts)?;
@@ -53,7 +55,7 @@ pub(super) fn paxos_state(facts: &Facts) -> CheckResult {
         SkipReason::Unreadable(Unreadable { reason, ..cause.clone() })
     })?;
 
-    // The Paxos state of an idle row expires, and there is then nothing left to read.
+    // Paxos state expires after a grace period, so it is expected to be missing for older writes.
     let grace = cluster.keyspace.paxos_grace.as_ref()?.unwrap_or(DEFAULT_GRACE);
     let expired_us = facts.now_us.saturating_sub(grace.as_micros().try_into().unwrap_or(i64::MAX));
     let uncompared = replicas.first.iter().filter(|(name, rows)| {

@@ -77,6 +77,7 @@ pub(super) fn missing_watermark_grants(facts: &Facts) -> Vec<Draft> {
         }
         (Err(unreadable), _) | (_, Err(unreadable)) => found.push(Draft::unreadable(unreadable)),
     }
+    // The logged-in role has its own listing, so it is checked even if the others are unreadable.
     by_role.insert(&role.name, own.iter().collect());
 
     let mut roles = Vec::new();
@@ -137,6 +138,8 @@ fn foreign_writers(facts: &Facts) -> Option<Draft> {
     (!names.is_empty()).then(|| Draft::new(problem, fix).sequences(&names))
 }
 
+/// Reports signs that another program can change the sequences: rows whose last writer did not
+/// follow the protocol, and more than one role with write access.
 pub(super) fn other_writers(facts: &Facts) -> CheckResult {
     let cluster = applicable(facts.cluster.as_ref())?;
     let mut found: Vec<_> = foreign_writers(facts).into_iter().collect();

@@ -12,6 +12,8 @@ use crate::format::format_duration;
 /// Equal to the default `gc_grace_seconds`, after which Paxos state expires.
 const REPAIR_INTERVAL_US: i64 = 10 * 86_400 * 1_000_000;
 
+/// Reports a replicated keyspace that has had no full repair within the repair interval, or since
+/// its replication or tables last changed.
 pub(super) fn repair_old(facts: &Facts) -> CheckResult {
     let cluster = applicable(facts.cluster.as_ref())?;
     if cluster.keyspace.total_replicas() < 2 {
@@ -20,18 +22,20 @@ pub(super) fn repair_old(facts: &Facts) -> CheckResult {
 
     let creations = applicable(facts.creations.as_ref())?.as_ref()?;
     let repairs = cluster.repairs.as_ref()?;
-    let Some(created_us) = creations.after.values().map(|record| record.at_us).min() else {
+    let Some(oldest_us) = creations.after.values().map(|record| record.at_us).min() else {
         return Ok(Vec::new());
     };
     let unreported = Unreadable::new("the server did not report when the replication last changed");
     let changed_us = cluster.keyspace.changed_us.ok_or(&unreported)?;
 
-    // A repair must be later than both the last change and the start of the interval. Neither
-    // counts if it precedes the oldest sequence.
-    let changed = Some(changed_us).filter(|changed| created_us < *changed);
-    let due = Some(facts.now_us - REPAIR_INTERVAL_US).filter(|due| created_us < *due);
-    let Some(since) = changed.max(due) else { return Ok(Vec::new()) };
+    // Only repairs after both the last change and the start of the interval count. If one of these
+    // times precedes the oldest sequence, there was nothing to repair then, so it is ignored.
+    let changed = Some(changed_us).filter(|changed| oldest_us < *changed);
+    let interval_start = Some(facts.now_us - REPAIR_INTERVAL_US)
+        .filter(|interval_start| oldest_us < *interval_start);
+    let Some(since) = changed.max(interval_start) else { return Ok(Vec::new()) };
 
+    // Several repairs add up to a full one if their token ranges cover the whole ring.
     let done = repairs.iter().filter(|repair| repair.started_us >= since);
     if covers_ring(done.flat_map(|repair: &Repair| repair.ranges.iter().copied()).collect()) {
         return Ok(Vec::new());
@@ -43,7 +47,8 @@ pub(super) fn repair_old(facts: &Facts) -> CheckResult {
     }
 
     let mut servers = cluster.nodes.iter().flat_map(|node| &node.server);
-    let reason = if changed <= due {
+    // Mention the change only if it, rather than the interval, is why a repair is needed.
+    let reason = if changed <= interval_start {
         ""
     } else if servers.any(Server::rewrites_schema_on_start) {
         ", since its replication or tables changed or a node restarted"

@@ -35,7 +35,10 @@ pub(super) fn replicas(facts: &Facts) -> Result<(&Cluster, &Replicas, Vec<Draft>
     Ok((cluster, replicas, found))
 }
 
-/// Returns, by sequence, the replicas that in `last` still trail the high-water mark in `first`.
+/// Returns, by sequence, the replicas that in the `last` snapshot are still behind the furthest
+/// value that any replica had in the `first`.
+///
+/// Comparing across two snapshots keeps a write in flight from being mistaken for a lost one.
 pub(crate) fn lagging_replicas(first: &Snapshot, last: &Snapshot) -> BTreeMap<String, Vec<String>> {
     let mut found = BTreeMap::new();
     for (sequence, nodes) in last {
@@ -64,10 +67,12 @@ pub(crate) fn lagging_replicas(first: &Snapshot, last: &Snapshot) -> BTreeMap<St
     found
 }
 
+/// Reports each node whose copy of a sequence stays behind that of another replica.
 pub(super) fn replica_behind(facts: &Facts) -> CheckResult {
     let (cluster, replicas, mut found) = replicas(facts)?;
     let lagging_replicas = lagging_replicas(&replicas.first, &replicas.last);
-    let is_majority = lagging_replicas.iter().any(|(sequence, lagging)| {
+    // If most replicas of a sequence are behind, a quorum can miss its latest reservations.
+    let is_majority_behind = lagging_replicas.iter().any(|(sequence, lagging)| {
         let compared = replicas.last.get(sequence).map_or(0, BTreeMap::len);
         lagging.len() * 2 > compared
     });
@@ -87,7 +92,7 @@ pub(super) fn replica_behind(facts: &Facts) -> CheckResult {
         );
         let keyspace = &cluster.keyspace;
         let mut fix = Fix::on(node, keyspace.distribution.repair_command(&keyspace.name));
-        if is_majority {
+        if is_majority_behind {
             fix =
                 fix.after("a majority of replicas is behind: stop all clients until this is done");
         }

@@ -144,6 +144,8 @@ fn restore_record(facts: &Facts, name: &str, row: &Row, is_missing: bool) -> Fix
     Fix::run([insert])
 }
 
+/// Reports rows with a write timestamp in the future. The highest timestamp wins, so such a row
+/// ignores later writes until that time has come.
 pub(super) fn future_write(facts: &Facts) -> CheckResult {
     let rows = facts.rows.as_ref()?;
     let nodes = applicable(facts.cluster.as_ref())?.nodes.iter();
@@ -152,6 +154,7 @@ pub(super) fn future_write(facts: &Facts) -> CheckResult {
     if offsets.is_empty() {
         return Err(SkipReason::Unreadable(Unreadable::new("no node reported its time")));
     }
+    // Use the cluster's time, because the clock of this host may be the one that is wrong.
     let now_us = facts.now_us + median_offset(&offsets);
 
     let found = active(rows).filter_map(|(Listed { name, .. }, row)| {
@@ -212,7 +215,8 @@ fn nearly_exhausted(name: &SequenceName, row: &Row, created_us: i64, now_us: i64
     let full = definition.full_percent(remaining);
 
     let days = days_left(row, now_us - created_us).unwrap_or(f64::INFINITY);
-    // Without a creation time, the rate could be as high as that of a new sequence.
+    // Without a creation time, `days` is far too high. Test the worst case instead, in which the
+    // sequence is new (an age of 0) and has used all of its IDs so far in one day.
     let may_run_out = created_us == 0 && days_left(row, 0).is_some_and(|days| days < ADVICE_DAYS);
 
     let shown = visible_name(name.as_str());
@@ -233,8 +237,8 @@ fn nearly_exhausted(name: &SequenceName, row: &Row, created_us: i64, now_us: i64
         return None;
     };
 
-    let is_far = days >= OUTAGE_DAYS;
-    Some(Draft::new(problem, extend_range(name, row)).sequences(&[name]).advice_if(is_far))
+    let has_time_left = days >= OUTAGE_DAYS;
+    Some(Draft::new(problem, extend_range(name, row)).sequences(&[name]).advice_if(has_time_left))
 }
 
 /// Returns the fix for a sequence that needs more IDs.

@@ -158,6 +158,8 @@ enum PaxosV1 {
     Assumed(Unreadable),
 }
 
+/// Reports Cassandra nodes that use Paxos v1. It is the default, so a node whose settings cannot be
+/// read is assumed to use it.
 pub(super) fn paxos_v1(facts: &Facts) -> CheckResult {
     let cluster = cassandra_only(facts)?;
     let detect = |node: &Node| {
@@ -223,10 +225,13 @@ struct Edits {
     remove: Vec<&'static str>,
 }
 
+/// Reports Cassandra nodes that are configured to skip Paxos repair when the topology changes. Only
+/// versions that support Paxos v2 have these settings.
 pub(super) fn paxos_repair_off(facts: &Facts) -> CheckResult {
     let cluster = cassandra_only(facts)?;
     let keyspace = &cluster.keyspace.name;
 
+    // Any of three settings turns the repair off. Collect the edits that turn it on again.
     let detect = |settings: &Settings| {
         let mut edits = Edits::default();
         if required(settings, "paxos_repair_enabled")?.eq_ignore_ascii_case("false") {

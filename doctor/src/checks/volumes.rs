@@ -10,8 +10,12 @@ const MIB: u64 = 1 << 20;
 /// Room for millions of keys. A large disk that has this much free is not nearly full.
 const AMPLE_BYTES: u64 = 1024 * MIB;
 
-/// Uses the thresholds of the alert in `packaging/prometheus/alerts.yml`.
+/// Reports volumes that hold watermarks and are nearly full.
+///
+/// A volume is nearly full if less than a fifth of it and less than `AMPLE_BYTES` are free. The
+/// alert in `packaging/prometheus/alerts.yml` uses the same thresholds.
 pub(super) fn watermark_space(facts: &Facts) -> CheckResult {
+    // Skip the check if there are no such volumes.
     applicable(facts.volumes.first())?;
 
     let found = facts.volumes.iter().filter_map(|(origin, space)| {

@@ -21,7 +21,8 @@ const RESTORE_ACCESS: &str = "restore access to that location; see docs/referenc
 const USE_REPLACEMENT: &str = "if that database was replaced, set LSEQ_WATERMARK_STORE to the new \
     one; otherwise restore access to it";
 
-/// Reads the evidence of each sequence, and completes `facts.rows` from it.
+/// Compares each sequence with the evidence of its reservations, such as watermarks, and returns
+/// the lost writes that this shows. Also adds rows and bounds that `facts.rows` lacks.
 pub(super) async fn read(
     store: &StoreHandle,
     facts: &mut Facts,
@@ -29,6 +30,8 @@ pub(super) async fn read(
 ) -> ReadResult<Losses> {
     let mut names = names(facts)?;
     let listed = store.list_watermarks(options.timeout).await;
+    // The listing may have failed because clients refuse this watermark store. That is a finding in
+    // its own right, rather than a check that could not be completed.
     if listed.is_err()
         && let Err(error) = store.check_independent_store(Instant::now() + options.timeout).await
         && error.kind() == StoreErrorKind::Refused
@@ -38,6 +41,8 @@ pub(super) async fn read(
 
     let (watermarked, failures) =
         listed.map_err(|error| Unreadable::because("cannot list the watermarks", &error))?;
+    // Include the sequences of which only a watermark is left, and leave out those that are not in
+    // this run's random batch.
     names.extend(watermarked);
     names.retain(|name| {
         facts.skipped().binary_search_by_key(&name.as_str(), String::as_str).is_err()
@@ -46,6 +51,7 @@ pub(super) async fn read(
     let mut result = Losses::default();
     for failure in failures {
         let location = unavailable_location(store, failure);
+        // Record the cause even if no particular sequence turns out to be affected.
         result.unreadable.entry(location.cause.clone()).or_default();
         result.unavailable.push(location);
     }
@@ -57,6 +63,8 @@ pub(super) async fn read(
         restore_bounds(rows, &all);
     }
 
+    // A sequence without a row counts as lost if its watermark comes from the same store instance
+    // as those of the other sequences.
     let instances = all.iter().flat_map(related_instances).collect();
     for evidence in &mut all {
         if evidence.is_per_key && evidence.definition.is_some() {
@@ -145,7 +153,8 @@ async fn compare_keys(
     options: Options,
 ) {
     let name = &evidence.name.clone();
-    // A source that is unavailable has been reported, and would cost another timeout.
+    // Skip the comparison if a watermark location was unavailable a moment ago. That failure is
+    // already recorded, and another attempt would cost another timeout.
     let is_unavailable = evidence.unreadable.iter().any(|failure| match &failure.source {
         Source::Watermark(origin) => origin.is_required || is_transient(&failure.error),
         _ => false,
@@ -169,7 +178,8 @@ async fn compare_keys(
 
     let is_stopped = evidence.is_awaiting_recovery();
     let keys = compared.unwrap_or_default();
-    // The finding for a missing parent row covers its keys.
+    // If the sequence's own row is missing, that is reported separately, so its outdated keys need
+    // no further finding.
     if is_stopped || (keys.outdated() > 0 && evidence.row.is_some()) {
         result.keys.push(KeyLoss { name: name.clone(), is_stopped, keys });
     }

@@ -8,7 +8,10 @@ use lamport_seq::{Catalog, Error, StoreHandle};
 use super::Options;
 use crate::facts::{Facts, ReadResult, Unreadable};
 
-/// Returns why reservations fail, unless `facts` already show a database to be unavailable.
+/// Tests whether a client could reserve IDs, without reserving any.
+///
+/// Returns the reason if it could not. Returns `None` if it could, or if `facts` already show a
+/// database to be unavailable. An error means that the test was inconclusive.
 pub(super) async fn read(
     store: &StoreHandle,
     facts: &Facts,
@@ -21,7 +24,9 @@ pub(super) async fn read(
 
     let catalog = &Catalog::new(store).timeout(options.timeout);
     if let Err(error) = admin::check_admission(catalog).await {
-        // A refusal by the server has a source, unlike the library's verdict on what it has read.
+        // If the database denied the request, this role may only lack a privilege that clients
+        // have. Such an error wraps the database's own. A refusal that the library has decided on
+        // wraps none, and applies to every client.
         let is_denied =
             matches!(&error, Error::Refused { source, .. } if source.source().is_some());
         return if is_denied { Err(untested(&error)) } else { Ok(Some(failure(&error))) };
@@ -30,6 +35,7 @@ pub(super) async fn read(
         return Ok(None);
     }
 
+    // With this protection, every reservation also writes to the watermark store, so test a write.
     match admin::send_test_heartbeat(catalog).await {
         Ok(()) => Ok(None),
         Err(error) if error.is_retryable() => Ok(Some(failure(&error))),

@@ -30,7 +30,8 @@ type KeyspaceRow = (BTreeMap<String, String>, Option<bool>, Option<i64>);
 const SELECT_KEYSPACE: &str = "SELECT replication, durable_writes, WRITETIME(replication) FROM \
     system_schema.keyspaces WHERE keyspace_name = ?";
 
-/// Returns the keyspace and, if `counters` exists, the table ID that keys its Paxos state.
+/// Reads the keyspace's settings. Also returns the ID of the `counters` table, if that exists,
+/// which is needed to look up the table's Paxos state.
 #[boxed]
 pub(super) async fn read(
     store: &CqlStore,
@@ -58,6 +59,7 @@ pub(super) async fn read(
         unknown_replicas: unknown_replicas(&replication),
         durable_writes: durable_writes.unwrap_or(true),
         changed_us,
+        // Paxos state expires after the table's `gc_grace_seconds`.
         paxos_grace: gc_grace
             .map(|seconds| Some(Duration::from_secs(seconds)))
             .ok_or_else(|| Unreadable::new("the server did not report `gc_grace_seconds`")),

@@ -134,6 +134,8 @@ pub fn examine_with_data(
     Box::pin(async move { read_and_check(store, options, columns, &mut on_progress).await })
 }
 
+/// Collects the facts about `store`, scans the given ID `columns`, and runs all checks on the
+/// result.
 #[boxed]
 async fn read_and_check(
     store: &StoreHandle,
@@ -153,7 +155,7 @@ async fn read_and_check(
 
     facts.losses = Some(evidence::read(store, &mut facts, options).await);
     facts.reservation_failure = health::read(store, &facts, options).await;
-    // Reading the evidence has also read the declaration.
+    // The handle knows the store's declared protection only now that it has read the evidence.
     facts.declaration = store.declaration();
     if facts.has_claims() {
         facts.unrecorded = Some(unrecorded::read(store, &facts, options).await);
@@ -231,6 +233,7 @@ struct Counters {
     distribution: Distribution,
 }
 
+/// Reads the facts about a Cassandra or ScyllaDB cluster and the sequences in it.
 #[boxed]
 async fn read_cluster(store: &CqlStore, options: Options) -> Result<Facts, Error> {
     let server = identify(store, options).await?;
@@ -251,7 +254,8 @@ async fn read_cluster(store: &CqlStore, options: Options) -> Result<Facts, Error
         keyspace::accord_tables(store, &server, options),
     );
 
-    // Quorum reads trigger read repair, so they must follow the replica comparison.
+    // These quorum reads come last, because they trigger read repair, which would hide a lagging
+    // replica from the comparison above.
     let (rows, creations) = sequences::read(store, options).await;
 
     let cluster = Cluster {

@@ -10,6 +10,8 @@ use crate::facts::{Permission, Role, Unreadable};
 
 const DESCRIBE: &str = "DESCRIBE ON ALL ROLES";
 
+/// Reads the privileges of the logged-in role, and those of all roles on the store's tables.
+///
 /// Returns `None` if there are no credentials or the cluster does not use authentication.
 pub(super) async fn read(store: &CqlStore, options: Options) -> Option<Role> {
     let login = store.login()?;
@@ -21,6 +23,8 @@ pub(super) async fn read(store: &CqlStore, options: Options) -> Option<Role> {
 
     let roles = roles.map_err(unreadable(store, "its own roles", DESCRIBE));
     let is_superuser = roles.and_then(|rows| {
+        // The rows include inherited roles, and one superuser among them is enough. Unlike `any`,
+        // `max` returns `None` if no row has the flag.
         let any = rows.iter().filter_map(superuser_flag).max();
         any.ok_or_else(|| Unreadable::new("the server did not report whether this is a superuser"))
     });

@@ -37,10 +37,12 @@ pub(super) async fn read(
         responses.push(response.map_err(unreadable(store, "the repair history", &privilege)));
     }
 
-    // Ignoring a node can only make a repair appear overdue.
+    // It is safe to ignore a node that did not answer: a missed repair can cause a needless
+    // warning, but cannot hide an overdue repair.
     Ok(successes(responses)?.into_iter().flatten().collect())
 }
 
+/// Reads the full repairs of the `counters` table from a Cassandra node's repair history.
 async fn cassandra(peer: &Peer) -> Result<Vec<Repair>, StoreError> {
     type Row = (
         Option<CqlTimestamp>,

@@ -36,12 +36,15 @@ const HINT_DELAY: Duration = Duration::from_secs(10);
 /// The sequences that each node replicates, by node name.
 type Placement = BTreeMap<String, (Peer, Vec<String>)>;
 
+/// Reads each replica's own copy of the rows, and their Paxos state, for the checks to compare.
 pub(super) async fn read(
     store: &CqlStore,
     counters: Counters,
     options: Options,
 ) -> ReadResult<Replicas> {
     let Names { sequences, keys: mut names, unscanned } = names::read(store, options).await?;
+    // Unless all sequences were requested, examine a random batch. The batch moves from `skipped`
+    // to `names`, which already holds the keys to examine.
     let mut skipped = Vec::from_iter(sequences);
     let total = skipped.len();
     let batch = if options.all { 0..total } else { random_batch(total, &mut Rng::new()) };
@@ -60,7 +63,7 @@ pub(super) async fn read(
     let commits = if counters.product.is_cassandra_based() {
         commits(counters.id, all_replicas).await
     } else {
-        // ScyllaDB's tables are internal, and a read of one has aborted the server.
+        // ScyllaDB keeps its Paxos state in internal tables, and reading one can crash the server.
         Err(Unreadable::new(format!("the Paxos state of {} is not read", counters.product)))
     };
     Ok(Replicas { first, last, unreadable, skipped, commits })
@@ -105,7 +108,8 @@ fn replicas_of(
 ) -> Option<Vec<Arc<Node>>> {
     let cluster = store.session().get_cluster_state();
     let keyspace = store.keyspace();
-    // For a keyspace or a strategy that it does not know, the driver reports a single replica.
+    // If the driver does not know the keyspace or its replication strategy, it reports a single
+    // replica however many there are, so its answer cannot be used.
     if matches!(cluster.get_keyspace(keyspace)?.strategy, Strategy::Other { .. }) {
         return None;
     }

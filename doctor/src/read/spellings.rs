@@ -72,7 +72,9 @@ impl<'a> Scan<'a> {
         }
     }
 
-    /// Returns the first `size` groups that follow `after`.
+    /// Scans all keys, and groups those in a nonstandard spelling by their standard spelling.
+    ///
+    /// To bound memory use, returns only the first `size` groups that sort after `after`.
     async fn batch(
         &self,
         after: Option<&GroupId<'a>>,
@@ -92,7 +94,8 @@ impl<'a> Scan<'a> {
 
             let group = batch.entry(id).or_insert_with(|| Group::new(is_ascending));
             group.add(key, value, is_timestamp);
-            // A group that is removed here stays last, so it never returns with a partial count.
+            // Leave the last group for a later batch. If another of its keys turns up, the group
+            // sorts last again and is removed again, so no incomplete group is returned.
             if batch.len() > size {
                 batch.pop_last();
             }

@@ -23,6 +23,9 @@ pub(super) struct Login(ArcSwapOption<Password>);
 
 impl Login {
     /// Authenticates a request, if the server has a password.
+    ///
+    /// The password that this connection last used stays valid on it, so that a keep-alive client
+    /// survives a password rotation.
     pub(super) fn check(
         &self,
         server: &Credentials,

@@ -79,6 +79,8 @@ impl Http {
         Ok(TokioIo::new(Box::new(Box::pin(stream))))
     }
 
+    /// Handles one request: dispatches it, logs and counts the result, and adds the headers that
+    /// all responses share.
     async fn respond(&self, request: Request<Incoming>, session: &Session) -> Response {
         session.context.requests.increment(1);
         if !self.shared.has_password() {
@@ -89,6 +91,7 @@ impl Http {
         let id = request::id(request.headers());
         let method = request.method().clone();
         let uri = request.uri().clone();
+        // A client may send a nonce, which is echoed so that it can detect a replayed response.
         let (result, nonce) = match request::nonce(request.headers()) {
             Ok(nonce) => (self.dispatch(request, session, stage).await, nonce),
             Err(error) => (Err(error), None),
@@ -105,14 +108,17 @@ impl Http {
         response.headers_mut().insert(request::ID, id);
         response.headers_mut().extend(nonce.map(|nonce| (request::NONCE, nonce)));
 
-        // The login timeout could otherwise close the connection just as the client reuses it.
-        let keeps_slot = session.context.is_authenticated() && !session.is_overflow;
-        if stage >= Stage::Draining || !keeps_slot {
+        // A connection that has not logged in, or is over the connection limit, ends at the login
+        // timeout. That could happen just as the client reuses it, so tell the client to close it
+        // now. The same applies when the server is shutting down.
+        let may_stay_open = session.context.is_authenticated() && !session.is_overflow;
+        if stage >= Stage::Draining || !may_stay_open {
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         }
         response
     }
 
+    /// Checks that the connection may make this request, and runs the handler of its route.
     async fn dispatch(
         &self,
         request: Request<Incoming>,
@@ -129,6 +135,8 @@ impl Http {
                 let timeout = disk_wait::client_timeout(request.headers())?;
                 let requested = request::IdRequest::parse(request).await?;
 
+                // If the allocation is still waiting for the cluster's disks when the client is
+                // about to time out, respond with that reason.
                 let allocation = pin!(ids::allocate(ids, &name, &requested, &context.budget));
                 let is_waiting = || ids.is_waiting_for_disks(&name);
                 context.timed(disk_wait::explain(&name, allocation, timeout, is_waiting)).await
@@ -139,6 +147,7 @@ impl Http {
             }
             Route::Sequences => {
                 let status = self.status.render(ids, stage).await;
+                // The body counts against the client memory limit until it has been sent.
                 let charge = context.budget.charge(status.len(), ALLOWANCE)?;
                 Ok(response(StatusCode::OK, JSON, guarded(status, charge)))
             }

@@ -35,7 +35,8 @@ pub(super) fn ready(ids: &Ids, stage: Stage) -> Result<Response, HttpError> {
     }
 
     let mut opened = ids.opened();
-    // A drop reaches all servers at once, and must not take them out of the load balancer.
+    // Dropped sequences do not count as stopped. Every server sees a drop at the same time, so the
+    // load balancer would otherwise be left without any.
     opened.retain(|open| !is_dropped(&open.state()));
     let has_stopped = |open: &Generator| matches!(open.state(), State::Stopped { .. });
     if !opened.is_empty() && opened.iter().all(has_stopped) {

@@ -84,7 +84,8 @@ impl Status {
         all + "\n"
     }
 
-    /// Returns a JSON object for each sequence that is listed, open or refused.
+    /// Returns a JSON object for each sequence that is in the store's `listing`, is open on this
+    /// server, or could not be opened because it has stopped or is recovering.
     fn render_sequences(&self, ids: &Ids, listing: &Listing) -> Vec<String> {
         let opened = ids.opened();
         let refused = ids.refused();
@@ -101,12 +102,13 @@ impl Status {
         let mut rendered = Vec::with_capacity(sequences.len());
         for (name, Known { stored, open }) in sequences {
             let recovery = recoveries.get(name);
-            // The listing may predate the recovery, and still show the rollback.
-            let is_outdated = recovery.is_some_and(|(_, age)| Some(*age) <= listing_age);
-            let stored = stored.filter(|info| info.rollback.is_none() || !is_outdated);
+            // `rollback` means that the row had lost writes when it was listed. If the sequence has
+            // been recovered since then, that is no longer a problem to report.
+            let is_recovered_since = recovery.is_some_and(|(_, age)| Some(*age) <= listing_age);
+            let stored = stored.filter(|info| info.rollback.is_none() || !is_recovered_since);
             let problem = problem(name, stored, open, refused.get(name));
 
-            // The position in a rolled-back row is behind IDs that were issued.
+            // A row with lost writes is behind IDs that were issued, so do not show its position.
             let stored = stored.filter(|info| info.rollback.is_none());
             let sequence = json!({
                 "name": name.as_str(),
@@ -218,6 +220,9 @@ impl Problem {
 }
 
 /// Describes what keeps a sequence from issuing IDs normally, and the suggested fix.
+///
+/// `stored` is the sequence's row, and `open` is this server's generator for it. `refused` is the
+/// state that kept the server from opening one. Returns `None` if the sequence is healthy.
 fn problem(
     name: &SequenceName,
     stored: Option<&SequenceInfo>,

@@ -73,6 +73,7 @@ pub(crate) enum ErrorKind {
 }
 
 impl AllocError {
+    /// Returns the category of this error, which each protocol maps to its own error code.
     pub(crate) fn kind(&self) -> ErrorKind {
         match self {
             Self::Count(_) | Self::Ids(Error::JumpTooFar { .. }) => ErrorKind::Count,
@@ -96,6 +97,7 @@ impl AllocError {
             Self::Busy | Self::ShuttingDown | Self::Starting | Self::Directory { .. } => {
                 ErrorKind::Unavailable
             }
+            // Every remaining error needs an operator, so a retry would not help.
             Self::NameTaken { .. } | Self::ViewIsKey { .. } | Self::Ids(_) => ErrorKind::Stopped,
         }
     }

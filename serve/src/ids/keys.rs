@@ -44,10 +44,12 @@ impl Ids {
         })
     }
 
-    /// Resolves a name that is either an ordinary sequence or a key of the sequence `prefix`.
+    /// Resolves a name such as `tickets:acme`, which is either an ordinary sequence or a key of the
+    /// sequence `prefix`. The futures `ordinary` and `key` each try one of these meanings.
     ///
-    /// The name has one row (S21), so at most one of the futures succeeds. The order only saves
-    /// reads.
+    /// Both meanings use the same row in the store (S21), so at most one future succeeds. The
+    /// likelier one runs first, only to save a read. The other runs if the first error leaves that
+    /// meaning possible.
     pub(super) async fn ordinary_or_key<T>(
         &self,
         prefix: &str,
@@ -83,21 +85,26 @@ impl Ids {
         Err(if is_ordinary { ordinary_error } else { key_error })
     }
 
-    /// Returns whether a PostgreSQL name means a key of `prefix`, as written, rather than the
-    /// ordinary sequence `folded` that identifier rules make of it.
+    /// Decides what a PostgreSQL name such as `tickets:Acme` refers to.
+    ///
+    /// It means `key`, exactly as written, if `prefix` is a per-key sequence. Otherwise it means
+    /// the ordinary sequence `folded`, which is the name after PostgreSQL's identifier rules, such
+    /// as lowercasing. `folded` is `None` if those rules reject the name.
     pub(crate) async fn meaning(
         &self,
         prefix: &str,
         key: &str,
         folded: Option<&str>,
     ) -> Result<Meaning, AllocError> {
+        // Avoid reading the store for a name that an earlier call found to be ordinary.
         let is_known =
             |name| self.folded_names.read().unwrap_or_else(PoisonError::into_inner).contains(name);
         if folded.is_some_and(is_known) && self.per_key.get(prefix).is_none() {
             return Ok(Meaning::Ordinary);
         }
 
-        // A dropped per-key sequence yields to an ordinary sequence with the folded name.
+        // A per-key sequence that is in service decides the matter. If it is dropped or missing,
+        // look for the ordinary sequence, and use `fallback` if that does not exist either.
         let fallback = match self.parent(prefix, key).await {
             Ok(parent) if super::is_dropped(&parent.state()) => Meaning::Key,
             Ok(_) => return Ok(Meaning::Key),

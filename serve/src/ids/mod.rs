@@ -79,6 +79,7 @@ pub(crate) struct Ids {
 }
 
 impl Ids {
+    /// Creates the state that all connections share to allocate IDs. Opens no sequence yet.
     pub(crate) fn new(store: StoreHandle, config: &Config) -> Self {
         let options = &config.options;
         Self {

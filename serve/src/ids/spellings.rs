@@ -50,28 +50,33 @@ impl Compared {
 }
 
 impl Ids {
-    /// Advances `key` to the furthest of its other spellings that has a row.
+    /// Advances `key` past the counters that exist under its other spellings, such as a UUID in
+    /// uppercase. Earlier releases did not standardize keys, so the numbering would otherwise
+    /// restart.
     ///
-    /// `sent` is the request's own spelling, if it differs. The spellings from `common` are read
-    /// only if the key is unused, or if the client's spelling `is_unknown`.
+    /// `sent` is the request's own spelling, if it is not the standard one. `common` lists the
+    /// spellings that applications often use. Those are read only if the key is still unused, or if
+    /// the driver has converted the value, so that the application's spelling is unknown.
     pub(crate) async fn continue_past_spellings(
         &self,
         key: &Sequence,
         sent: Option<&str>,
-        is_unknown: bool,
+        is_spelling_unknown: bool,
         common: impl FnOnce() -> Vec<String>,
     ) -> Result<(), AllocError> {
         let name = key.name().as_str();
         let definition = key.definition();
         let Some((sequence, standard)) = Key::split(name) else { return Ok(()) };
-        let needs_common = is_unknown || key.timestamp().value == initial_value(&definition);
+        let needs_common =
+            is_spelling_unknown || key.timestamp().value == initial_value(&definition);
         if sent.is_none() && !needs_common {
             return Ok(());
         }
 
-        // Neither a name nor a valid key contains a line break.
+        // Skip a comparison that was made recently. Line breaks separate the parts of the cache
+        // entry, because neither a name nor a valid key contains one.
         let sent = sent.filter(|sent| Key::new(sent).is_ok());
-        let entry = format!("{name}\n{}\n{is_unknown}", sent.unwrap_or_default());
+        let entry = format!("{name}\n{}\n{is_spelling_unknown}", sent.unwrap_or_default());
         if self.compared.touch(&entry, IfUnknown::Ignore) {
             return Ok(());
         }

@@ -84,6 +84,7 @@ impl Listener {
         }
     }
 
+    /// Accepts connections on `socket` until the server closes its listeners.
     async fn accept(
         &self,
         socket: &TcpListener,
@@ -97,6 +98,7 @@ impl Listener {
         loop {
             let accepted = tokio::select! {
                 accepted = socket.accept() => accepted,
+                // Remove the tasks of closed connections, which would otherwise accumulate.
                 Some(_) = clients.admitted.join_next() => continue,
                 () = stages.reached(Stage::Closing) => return,
             };
@@ -114,7 +116,10 @@ impl Listener {
         }
     }
 
-    /// Starts to serve a client, as an overflow connection if there is no slot for it.
+    /// Starts a task that serves a client.
+    ///
+    /// Each regular connection holds one of a limited number of slots. A client that gets none
+    /// becomes an overflow connection, which receives one response and is then closed.
     async fn admit(
         &self,
         client: std::net::TcpStream,
@@ -170,6 +175,8 @@ impl Overflow {
     }
 }
 
+/// Serves one connection until it closes. Without a `slot`, the client is over the connection
+/// limit, and gets only one response within the login timeout.
 async fn handle(
     protocol: Arc<dyn Protocol>,
     client: std::net::TcpStream,

@@ -58,6 +58,9 @@ impl<T: Send + 'static> Pipeline<T> {
 
     /// Starts a request for the sequence or key `name`, and [defers](Wire::defer) its response.
     /// Returns the result if it is ready, and otherwise leaves it for [`next`](Self::next).
+    ///
+    /// `request` receives a [`Turn`], with which it can wait for the previous request for the same
+    /// name, so that IDs follow the order of the requests. `bytes` is the memory that it holds.
     pub(crate) fn start<F: Future<Output = T> + Send + 'static>(
         &mut self,
         wire: &mut Wire,

@@ -108,7 +108,8 @@ impl Argument {
     }
 }
 
-/// Parses an expression into the operands that it concatenates.
+/// Parses an expression into the operands that it concatenates. For example, `'tickets:' ||
+/// $1::uuid` yields a literal, and a parameter with a cast.
 fn operands(tokens: &[Token<'_>], depth: usize) -> Result<Vec<Argument>, PgError> {
     if depth > MAX_DEPTH {
         return Err(PgError::limit(format!("argument has over {MAX_DEPTH} levels of nesting")));
@@ -123,9 +124,10 @@ fn operands(tokens: &[Token<'_>], depth: usize) -> Result<Vec<Argument>, PgError
         let mut operands = operands(inner, depth + 1)?;
         let is_negated = tokens[0] == Symbol('-');
         match &mut operands[..] {
-            // A cast binds more tightly than a sign, and text cannot be negated.
+            // PostgreSQL reads `-1::text` as `-(1::text)`, and text cannot be negated.
             [_] if is_negated && !kind.is_integer() => return Err(unsupported()),
             [only] => only.casts.push(kind),
+            // A concatenation is already text, so this cast changes nothing.
             _ if matches!(kind, Kind::Text | Kind::Varchar) => {}
             _ => {
                 return Err(datum::unsupported(
@@ -141,11 +143,13 @@ fn operands(tokens: &[Token<'_>], depth: usize) -> Result<Vec<Argument>, PgError
         [Word("concat"), Symbol('('), inner @ .., Symbol(')')] => {
             let parts: Vec<_> = list(inner).collect();
             let mut operands = operands_of_all(&parts, depth + 1)?;
+            // `concat` returns text even if it has only one argument.
             if let [only] = &mut operands[..] {
                 only.casts.push(Kind::Text);
             }
             return Ok(operands);
         }
+        // SQL numbers its parameters from 1.
         [Parameter(number)] => Operand::Parameter(number - 1),
         [Text(text)] => Operand::Literal(Input::literal(Kind::Unknown, Some(text))),
         [Word("null")] => Operand::Literal(Input::literal(Kind::Unknown, None)),

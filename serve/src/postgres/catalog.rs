@@ -179,6 +179,8 @@ fn strict_conditions(
 
 /// Extracts the type name filter of a `pg_type` query. Other conditions are ignored: drivers use
 /// them to select kinds of types that this server does not have.
+///
+/// Returns at most one filter: the index of the `typname` column, and the names that it may have.
 fn type_name_filter(
     from: &[Token<'_>],
     parameters: &mut Parameters,

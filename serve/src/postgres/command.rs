@@ -26,6 +26,9 @@ pub(crate) enum Effect {
 }
 
 /// Parses a command, or returns `None` if it is unsupported.
+///
+/// Drivers and connection pools send many commands for features that this server lacks. Those are
+/// acknowledged with the tag that PostgreSQL would send, and have no effect.
 pub(crate) fn parse(tokens: &[Token<'_>]) -> Option<Command> {
     let (tag, effect) = match tokens {
         [Word("begin"), ..] => ("BEGIN", Effect::Begin),

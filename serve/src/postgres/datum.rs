@@ -256,12 +256,14 @@ impl Input {
     ) -> Result<Self, PgError> {
         let Some(bytes) = bytes else { return Ok(Self::literal(kind, None)) };
 
-        // String types have the same encoding in both formats.
+        // String types are encoded alike in the text and binary formats. The exception is
+        // `regclass`, whose binary form is a numeric OID.
         let is_string = (kind.is_string() && kind != Kind::Regclass) || kind.oid() == BPCHAR;
         if format == Format::Text || is_string {
             let text = std::str::from_utf8(bytes)
                 .map_err(|_| PgError::new("22021", "parameter is not valid UTF-8"))?;
-            // These two types are supported where they equal a simpler one.
+            // `char(n)` (`BPCHAR`) and `numeric` are not supported in general. However, the former
+            // equals `text` if it has no padding, and the latter `bigint` if it is an integer.
             let kind = match kind {
                 Kind::Other(BPCHAR) if !text.ends_with(' ') => Kind::Text,
                 Kind::Other(NUMERIC) if text.parse::<i64>().is_ok() => Kind::Int8,
@@ -277,6 +279,8 @@ impl Input {
             let message = format!("cannot decode a binary parameter of type {}", kind.name());
             PgError::new("22P03", message).hint(kind.expected())
         })?;
+        // If the client did not declare the type, its driver has converted the value to the type
+        // that this server described, so the application's own spelling is lost.
         Ok(Self { kind, text: Some(text.into()), is_converted: !is_declared })
     }
 
@@ -323,14 +327,16 @@ pub(crate) struct Datum {
 }
 
 impl Datum {
+    /// Converts the value to the type `to`, and rewrites its text in that type's standard spelling.
     fn cast(&mut self, to: Kind) -> Result<(), PgError> {
         let from = self.kind;
+        // Only the date of a timestamp is kept, so its text would differ from PostgreSQL's.
         if from == Kind::Timestamp && to.is_string() {
             return Err(from.unsupported());
         }
 
         let is_allowed = match (from, to) {
-            // PostgreSQL takes an integer for the OID of a relation.
+            // Only a name can identify a sequence here. PostgreSQL would read an integer as an OID.
             (_, Kind::Regclass) => from.is_string(),
             (Kind::Regclass, _) => to.is_string(),
             _ if from == to || from.is_string() || to.is_string() => true,
@@ -345,6 +351,8 @@ impl Datum {
             self.text = standard.into();
         }
         self.kind = to;
+        // A UUID or date may have counters under other spellings. Remember the type, so that they
+        // are still looked up after a further cast to text.
         if matches!(to, Kind::Uuid | Kind::Date) {
             self.parsed_as = Some(to);
         }

@@ -107,13 +107,15 @@ impl Executor {
         max_rows: u64,
         parameters: &[Input],
     ) -> Result<Rows, PgError> {
+        // Any cell may need an ID, so the limit on IDs per request applies to the number of cells.
         if count > 1 {
             let cells = count.saturating_mul(items.len() as u64);
             let checked = self.shared.ids.check(cells);
             checked.map_err(|error| PgError::limit(error.to_string()))?;
         }
 
-        // Resolve every name first, so that an unknown one fails before any ID is allocated.
+        // Check everything that can be checked before any ID is allocated: that each name exists,
+        // that its IDs fit the column's type, and that the result fits the memory limit.
         let mut size = ResultSize::default();
         for (column, expression) in columns.iter().zip(items) {
             size.row_bytes += text_bytes(expression, parameters)?;
@@ -123,7 +125,8 @@ impl Executor {
             let handle = self.sequences.open(&self.shared.ids, &target).await?;
             let source = self.sequences.source(&handle);
             if source.is_key() {
-                // Rows that the client never fetches would be a gap in the key's numbers.
+                // Allocate only the rows that the client fetches now. If it never fetched the rest,
+                // they would be a gap in the key's numbers.
                 size.deferred = count.saturating_sub(max_rows);
             }
             if count > 1 && source.is_view() {
@@ -144,6 +147,9 @@ impl Executor {
     }
 
     /// Evaluates one column for `count` rows.
+    ///
+    /// Only `nextval` differs from row to row. Fails if an ID does not fit the column's type
+    /// `kind`, because a truncated ID could be a duplicate.
     async fn cells(
         &mut self,
         kind: Type,
@@ -153,6 +159,7 @@ impl Executor {
     ) -> Result<Cells, PgError> {
         let ids = &self.shared.ids;
         let value = match expression {
+            // Without rows, no ID is needed, and this placeholder is never sent.
             Expression::Next(_) if count == 0 => Value::Null,
             Expression::Next(name) if count == 1 => {
                 Value::Integer(self.sequences.next(ids, &*name.resolve(parameters)?).await?)
@@ -205,10 +212,12 @@ impl Executor {
         let listed = match name {
             None => self.shared.ids.list(usize::MAX).await,
             Some(Value::Text(name)) => {
+                // A view has no row in the store, so read the sequence that it is based on.
                 let view = views.iter().find(|view| view.name.as_str() == &**name);
                 let name = view.map_or(&**name, |view| view.sequence.as_str());
                 self.shared.ids.list_named(SequenceName::try_from(name).ok().as_slice()).await
             }
+            // A value that is not text, such as NULL, matches no name.
             Some(_) => Ok(Vec::new()),
         };
 

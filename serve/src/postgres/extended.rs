@@ -34,6 +34,8 @@ impl Session {
         })
     }
 
+    /// Handles a Bind message, which combines a prepared statement with parameter values. The
+    /// result is stored as a portal, for a later Execute message to run.
     pub(super) fn bind(&mut self, bind: &Bind<'_>) -> Result<(), PgError> {
         let prepared = self.prepared(bind.statement)?.clone();
         let given = bind.values.len();
@@ -44,17 +46,18 @@ impl Session {
             )));
         }
 
-        let formats = Formats(bind.formats.clone());
+        let parameter_formats = Formats(bind.formats.clone());
         let mut parameters = Vec::with_capacity(given);
         for (index, (value, kind)) in bind.values.iter().zip(&prepared.types).enumerate() {
-            parameters.push(Input::read(*value, *kind, formats.of(index))?);
+            parameters.push(Input::read(*value, *kind, parameter_formats.of(index))?);
         }
 
         let bytes: usize = bind.values.iter().flatten().map(|value| value.len()).sum();
-        let formats = Formats(bind.results.clone());
-        // A portal keeps its statement alive even after the client closes the statement.
+        let result_formats = Formats(bind.results.clone());
+        // Count the statement's memory too, because the portal keeps the statement alive even after
+        // the client closes it.
         let memory = prepared.memory + bytes + bind.results.len();
-        let portal = Portal { prepared, parameters, formats, rows: None };
+        let portal = Portal { prepared, parameters, formats: result_formats, rows: None };
         self.portals.add(bind.portal, bytes, memory, portal)?;
 
         self.reply().done(Done::Bind);

@@ -17,6 +17,7 @@ pub(crate) struct IdSource {
 }
 
 impl IdSource {
+    /// Opens the sequence, key or block view that the arguments of `nextval` or `currval` name.
     #[boxed]
     pub(crate) async fn open(ids: &Ids, target: &Target) -> Result<Self, PgError> {
         // `name` is the name that an error reports as missing.
@@ -25,10 +26,13 @@ impl IdSource {
                 return Self::open_typed(ids, target, spellings).await;
             }
             Target::Ordinary(name) => (name, Self::view_or(ids, name, ids.ordinary(name)).await),
+            // Unlike an ordinary name, this one may also be a key, written as `sequence:key`.
             Target::Exact(name) => (name, Self::view_or(ids, name, ids.sequence(name)).await),
             Target::Key { sequence, key } => {
                 (sequence, ids.key(sequence, key).await.map(Self::direct))
             }
+            // A name such as `tickets:Acme` is a key if `tickets` is a per-key sequence. Otherwise
+            // it is an identifier, which PostgreSQL folds to lowercase.
             Target::Ambiguous { prefix, key, folded } => {
                 match ids.meaning(prefix, key, folded.as_deref().ok()).await {
                     Ok(Meaning::Key) => {
@@ -43,6 +47,7 @@ impl IdSource {
             }
         };
 
+        // The explanation of an error depends on whether the key was a separate argument.
         let naming = if matches!(target, Target::Key { .. }) {
             Naming::SeparateKey
         } else {
@@ -54,16 +59,20 @@ impl IdSource {
         }
     }
 
-    /// Opens a key, and continues it past the counters of its other spellings.
+    /// Opens a target that has a typed part, such as a UUID, which has several possible spellings.
+    ///
+    /// Earlier releases kept a counter for each spelling. A key is therefore advanced past the
+    /// counters of its other spellings, so that it does not repeat their IDs.
     async fn open_typed(
         ids: &Ids,
         target: &Target,
         spellings: &Spellings,
     ) -> Result<Self, PgError> {
         let source = Self::open(ids, target).await?;
+        // This is the client's own text, and is `None` unless applying the types has changed it.
         let sent = spellings.sent();
         if source.is_view() || !source.is_key() {
-            // Only a key can be continued under another spelling.
+            // For a sequence or a view, a changed spelling would select a different counter.
             return match sent {
                 Some(sent) => Err(renamed(&sent)),
                 None => Ok(source),

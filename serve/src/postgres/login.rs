@@ -59,6 +59,8 @@ pub(crate) async fn open(
     loop {
         let Some(packet) = packet(&mut wire).await? else { return Ok(None) };
         let mut fields = Fields(&packet);
+        // A packet starts with the code of a special request, or with the protocol version, whose
+        // upper 16 bits are the major version.
         match (u32::from_be_bytes(fields.array()?), &tls) {
             (CANCEL, _) => {
                 let process = fields.array()?;
@@ -73,6 +75,7 @@ pub(crate) async fn open(
                 is_encrypted = true;
             }
             (TLS | KERBEROS, _) => {
+                // `N` declines the encryption. The client may then continue without it.
                 wire.output.push(b'N');
                 wire.flush().await?;
             }
@@ -199,12 +202,14 @@ fn describe_session(reply: &mut Reply<'_>, startup: &Startup, key: &Key) {
     });
 }
 
-/// Runs the SCRAM-SHA-256 exchange.
+/// Runs the SCRAM-SHA-256 exchange: offers the mechanism, sends a challenge, checks the client's
+/// answer, and sends the server's own proof that it knows the password.
 async fn authenticate(
     wire: &mut Wire,
     startup: &Startup,
     verifier: &Verifier,
 ) -> Result<(), RequestError> {
+    // One NUL ends the mechanism's name, and the other ends the list of mechanisms.
     authentication(&mut Reply(&mut wire.output), Authentication::Sasl, &format!("{MECHANISM}\0\0"));
     let mut message = Vec::new();
     read_password_message(wire, &mut message).await?;
@@ -213,6 +218,7 @@ async fn authenticate(
     if fields.text()? != MECHANISM {
         return Err(PgError::protocol("only SCRAM-SHA-256 authentication is supported").into());
     }
+    // The client's SCRAM message fills the rest of the body, so its length is not needed.
     let _length = fields.array::<4>()?;
     let exchange = verifier
         .begin(utf8(fields.0)?, &random::<18>())

@@ -94,6 +94,7 @@ fn frame(input: &[u8], max_bytes: usize) -> Result<Option<(u8, &[u8])>, PgError>
 }
 
 impl<'a> Message<'a> {
+    /// Parses a client message from its type byte and its body. Leftover bytes are an error.
     pub(crate) fn read(kind: u8, body: &'a [u8]) -> Result<Self, PgError> {
         let mut fields = Fields(body);
         let message = match kind {

@@ -65,6 +65,7 @@ impl Postgres {
             open(stream, context, self.shared.credentials.tls.load_full(), &self.keys).await?;
         let Some((mut wire, startup)) = opened else { return Ok(None) };
 
+        // The client receives this key at login, and presents it to cancel a running query.
         let key = self.keys.add();
         if let Err(error) = log_in(&mut wire, &startup, &self.shared, &key).await {
             report_fatal(&mut wire, error).await?;

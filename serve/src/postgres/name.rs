@@ -55,6 +55,8 @@ impl Name {
         Ok(if is_constant { Self::Known(Box::new(name.resolve(&[])?.into_owned())) } else { name })
     }
 
+    /// Evaluates the arguments of `nextval` or `currval` with the statement's `parameters`, and
+    /// returns the sequence or key that they name.
     pub(crate) fn resolve(&self, parameters: &[Input]) -> Result<Cow<'_, Target>, PgError> {
         let (sequence, key) = match self {
             Self::Known(target) => return Ok(Cow::Borrowed(target)),
@@ -62,11 +64,14 @@ impl Name {
         };
 
         let (text, parts) = concatenate("sequence name", sequence, parameters)?;
+        // PostgreSQL reads a lone integer as the OID of a relation, not as a name.
         if matches!(&parts[..], [only] if only.kind.is_integer()) {
             return Err(PgError::no_relation(&text));
         }
 
-        // A type may change the spelling of a key, but never the name of a sequence.
+        // Applying a type can change the text that the client `sent`, for example by lowercasing a
+        // UUID. That is allowed only in the key of `sequence:key`, because a change to the
+        // sequence's name would select another sequence.
         let spellings = Spellings::of(parts);
         if let Some(sent) = spellings.as_ref().and_then(Spellings::sent) {
             let prefix = |name| Key::split(name).map(|(prefix, _)| prefix);
@@ -88,6 +93,7 @@ impl Name {
             }
         };
 
+        // Keep the other spellings, so that the key can be advanced past their counters.
         Ok(Cow::Owned(match spellings {
             Some(spellings) => Target::Typed { target: Box::new(target), spellings },
             None => target,

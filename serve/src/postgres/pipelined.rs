@@ -37,7 +37,11 @@ pub(super) struct NextId {
 }
 
 impl Session {
-    /// Returns the statement if it can be pipelined, provided that Sync follows it.
+    /// Returns the request for a statement that can wait for the store while later ones are read.
+    ///
+    /// Only a lone `SELECT nextval(...)` that returns a `bigint` outside a transaction block
+    /// qualifies, and not for a block view. In the extended protocol, the caller must also check
+    /// that Sync follows, because an error would otherwise have to cancel the later statements.
     pub(super) fn pipelinable(
         &self,
         parsed: &Arc<Parsed>,
@@ -61,6 +65,7 @@ impl Session {
             return None;
         }
 
+        // The pipeline orders requests by name, so the name must be known without the store.
         let (name, target) = counter(ids, target.into_owned())?;
         if ids.view_named(&name).is_some() {
             return None;

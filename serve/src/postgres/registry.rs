@@ -29,6 +29,9 @@ impl<T> Registry<T> {
     }
 
     /// Adds an item that was built from `bytes` bytes of client input and occupies `memory` bytes.
+    ///
+    /// `bytes` counts against this connection's size limit, and `memory` against the server's
+    /// client memory limit.
     pub(crate) fn add(
         &mut self,
         name: &str,
@@ -36,6 +39,7 @@ impl<T> Registry<T> {
         memory: usize,
         value: T,
     ) -> Result<(), PgError> {
+        // In the PostgreSQL protocol, a new unnamed statement or portal replaces the previous one.
         if name.is_empty() {
             self.remove(name);
         } else if self.items.contains_key(name) {

@@ -37,19 +37,22 @@ pub(crate) fn query(tokens: &[Token<'_>], parameters: &mut Parameters) -> Result
         other => other,
     };
 
-    // As in PostgreSQL, `FROM` is the first to decide the type of a parameter.
+    // The only other supported `FROM` clause is `generate_series`. Parse it first, because in
+    // PostgreSQL it decides a parameter's type before the select list does. Its error is returned
+    // last, so that an error in the select list takes precedence.
     let series = from.map(|from| series(from, parameters)).transpose();
 
     let mut columns = Vec::new();
     let mut expressions = Vec::new();
     for item in list(items) {
         let (item, alias) = alias(item);
-        let (item, wanted) = cast(item)?;
+        let (item, cast_to) = cast(item)?;
         let (name, kind, expression) = expression(item, parameters)?;
-        if wanted.is_some() && kind != Type::Int8 {
+        // Casts are supported only on `bigint` values, such as IDs.
+        if cast_to.is_some() && kind != Type::Int8 {
             return Err(unsupported());
         }
-        let kind = wanted.unwrap_or(kind);
+        let kind = cast_to.unwrap_or(kind);
         columns.push(Column { name: alias.unwrap_or(name).into(), kind });
         expressions.push(expression);
     }
@@ -122,6 +125,9 @@ fn int4_sum(one: &str, other: &str) -> Result<Value, PgError> {
     sum.map(|sum| Value::Integer(sum.into())).ok_or_else(unsupported)
 }
 
+/// Parses a function call in a select list, and returns its result type and its expression.
+///
+/// Besides the sequence functions, this supports those that drivers and connection pools call.
 fn call(
     function: &str,
     arguments: &[Token<'_>],
@@ -147,6 +153,8 @@ fn call(
         ("set_config", arguments) => {
             let arguments: Vec<_> = list(arguments).collect();
             let [name, value, _] = arguments.as_slice() else { return Err(unsupported()) };
+            // The setting is ignored, and the call only returns its value. The name is parsed
+            // anyway, because it may be a parameter, which needs a type.
             text(name, parameters)?;
             (Type::Text, Expression::Argument(text(value, parameters)?))
         }

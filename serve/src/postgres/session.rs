@@ -56,6 +56,7 @@ impl Session {
     /// Handles messages until the client disconnects or the server shuts down.
     pub(crate) async fn serve_connection(&mut self) -> Result<(), RequestError> {
         let mut body = Vec::new();
+        // While waiting for the next message, send the responses of pipelined statements.
         while self.respond_until_message().await? == Reading::Open
             && let Some(kind) = receive(&mut self.wire, &mut body, MAX_MESSAGE_BYTES).await?
         {
@@ -69,6 +70,8 @@ impl Session {
             match self.handle(message).await {
                 Err(RequestError::PgError(error)) => {
                     self.fail(&error);
+                    // After an error, the protocol requires discarding messages until the next
+                    // Sync.
                     self.is_skipping = true;
                 }
                 other => other?,
@@ -141,15 +144,19 @@ impl Session {
     /// Runs a simple query, which may contain several statements.
     async fn query(&mut self, text: &str) -> Result<(), RequestError> {
         let statements = self.parse_cached(text)?;
+        let no_parameters = &[];
         let bytes = memory(text, &statements);
+        // The query counts against the client memory limit until this function returns.
         let _charge = self.executor.budget.charge(bytes, ALLOWANCE).map_err(PgError::from)?;
 
+        // A lone `SELECT nextval(...)` can wait for the store while later queries are read.
         if let [only] = &*statements
-            && let Some(next) = self.pipelinable(only, &[], None)
+            && let Some(next) = self.pipelinable(only, no_parameters, None)
         {
             return Ok(self.start(next, bytes).await?);
         }
 
+        // Any other query must wait for the pipelined ones, so that responses stay in order.
         self.drain().await?;
         for parsed in statements.iter() {
             self.check_transaction(&parsed.statement)?;
@@ -158,7 +165,8 @@ impl Session {
                 Statement::Command(command) => self.command(command),
                 Statement::Query(query) => {
                     let Self { executor, wire, key, .. } = self;
-                    let mut rows = executor.rows(wire, key, query, &[], Fetch::ALL).await?;
+                    let mut rows =
+                        executor.rows(wire, key, query, no_parameters, Fetch::ALL).await?;
 
                     let formats = Formats::default();
                     self.reply().columns(&query.columns, &formats);
@@ -193,17 +201,21 @@ impl Session {
     }
 
     /// Applies a command and writes its completion tag.
+    ///
+    /// The transaction status is tracked only because clients expect it. A rollback returns no IDs.
     pub(super) fn command(&mut self, command: &Command) {
         let mut tag = command.tag;
         match &command.effect {
             Effect::None => {}
             Effect::Begin => self.transaction = Transaction::Open,
             Effect::Commit | Effect::RollBack => {
+                // As in PostgreSQL, committing a failed transaction rolls it back.
                 if self.transaction == Transaction::Failed {
                     tag = "ROLLBACK";
                 }
                 self.transaction = Transaction::None;
             }
+            // Rolling back to a savepoint makes a failed transaction usable again.
             Effect::RollBackTo => {
                 if self.transaction == Transaction::Failed {
                     self.transaction = Transaction::Open;

@@ -68,6 +68,7 @@ impl<'a> Lexer<'a> {
         &self.folded[start..self.at]
     }
 
+    /// Reads the next token, or returns `None` at the end of the text.
     fn token(&mut self) -> Result<Option<Token<'a>>, PgError> {
         self.skip_whitespace()?;
         let rest = self.rest();
@@ -76,9 +77,12 @@ impl<'a> Lexer<'a> {
         let token = match first {
             '\'' => Token::Text(self.quoted('\'')?),
             '"' => Token::Quoted(self.quoted('"')?),
+            // `E'...'` is a string with backslash escapes.
             'e' | 'E' if rest[1..].starts_with('\'') => Token::Text(self.escaped()?.into()),
             '$' => self.dollar()?,
             '0'..='9' => {
+                // Keep forms such as `1.5` and `0x1F` whole, so that no part is taken for an
+                // integer.
                 let accepts = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_');
                 Token::Number(self.take(length_of(rest, accepts)))
             }

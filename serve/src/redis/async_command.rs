@@ -103,6 +103,9 @@ async fn check_initialized(ids: &Ids, name: &[u8], value: &[u8]) -> Result<(), R
 }
 
 impl LookupKind {
+    /// Runs a read-only command on `names`, and writes the reply to `output`.
+    ///
+    /// A sequence appears as a Redis string that holds its last reserved ID and never expires.
     async fn run(
         self,
         ids: &Ids,

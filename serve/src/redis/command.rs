@@ -59,6 +59,8 @@ impl<'a> Command<'a> {
                 let [name, count] = exactly(word, request)?;
                 Self::Async(AsyncCommand::Allocate { name, count: read_count(count)? })
             }
+            // Only the forms of SET that leave an existing value alone are accepted, because
+            // overwriting a counter could repeat IDs.
             b"SETNX" => {
                 let [name, value] = exactly(word, request)?;
                 Self::Async(AsyncCommand::SetIfAbsent { name, value, integer_reply: true })
@@ -67,6 +69,8 @@ impl<'a> Command<'a> {
                 Self::Async(set_if_absent(request).ok_or_else(|| RedisError::new(CANNOT_SET))?)
             }
 
+            // The StackExchange.Redis client reads this key while connecting. It is answered
+            // without the store, so that the client can connect during an outage.
             b"GET" if request.clone().eq([b"__Booksleeve_TieBreak"]) => Self::TieBreaker,
             b"GET" => Self::parse_lookup(word, request, LookupKind::Get)?,
             b"MGET" => Self::parse_lookup(word, request, LookupKind::MultiGet)?,

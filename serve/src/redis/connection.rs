@@ -15,7 +15,11 @@ pub(super) struct Connection {
 
 impl Connection {
     /// Serves until disconnect or shutdown.
+    ///
+    /// The session processes the buffered requests until it needs I/O, and returns the reason as a
+    /// [`Pause`]. This loop performs that I/O, and then resumes the session.
     pub(super) async fn serve(mut self) -> io::Result<()> {
+        // A client may send only a small amount of data before it has logged in.
         let mut login_bytes_left = MAX_LOGIN_BYTES;
         loop {
             let (input, output) = self.wire.parts();
@@ -37,6 +41,8 @@ impl Connection {
                         return Ok(());
                     }
                 }
+                // Earlier requests are still waiting for the store, so wait for one of their
+                // responses or for more input, whichever comes first.
                 Pause::Input => {
                     match self.wire.wait_or_read(self.session.pipeline.next(), MAX_BYTES).await? {
                         Event::Response(response) => self.respond(response?),

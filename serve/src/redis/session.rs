@@ -88,6 +88,8 @@ impl Session {
     }
 
     /// Executes or queues one request. Returns a pause if the I/O loop must take over.
+    ///
+    /// `request` is the raw form of `arguments`, which is copied if the request has to run later.
     fn process_one(
         &mut self,
         arguments: Arguments<'_>,
@@ -99,6 +101,7 @@ impl Session {
             Ok(command) => command,
             Err(error) => {
                 self.fail(output, &error);
+                // As in Redis, an invalid command after MULTI makes the whole transaction fail.
                 if let Some(transaction) = &mut self.transaction {
                     transaction.abort();
                 }
@@ -134,6 +137,7 @@ impl Session {
                 }
             },
             (command, None) => {
+                // A command that may have to wait for the store is left to the I/O loop.
                 let unfinished = self.try_execute(command, output);
                 return unfinished.map(|_| Pause::Async(request.to_vec()));
             }
