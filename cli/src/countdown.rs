@@ -36,10 +36,12 @@ impl Countdown {
         (!printer.is_quiet()).then(|| Self { printer, end: Mutex::new(Instant::now()) })
     }
 
+    /// Announces a wait, and counts it down on a background thread if progress bars are enabled.
     fn show(&self, Wait { message, seconds, delays_others }: Wait) {
         let now = Instant::now();
         let mut end = lock(&self.end);
-        // Several sequences can wait at once.
+        // Several sequences can wait at once, and one countdown is enough for them. A wait that
+        // also delays other clients is always announced.
         if now < *end && !delays_others {
             return;
         }
@@ -55,6 +57,7 @@ impl Countdown {
             return;
         }
 
+        // The thread draws until the time is up, or until `clear` drops `stop`.
         let (stop, stopped) = mpsc::channel();
         let draw = move || {
             while stopped.recv_timeout(TICK) == Err(RecvTimeoutError::Timeout)

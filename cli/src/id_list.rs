@@ -24,8 +24,9 @@ pub(crate) fn parse(text: &str, range: [i64; 2]) -> Result<BTreeMap<i64, u32>, T
             below_header = false;
         }
 
+        // An ID must be the only cell of its row, and be in the same column as the rows above.
         let is_alone = cells.next().is_none() && id_column.is_none_or(|known| known == column);
-        // Quotation marks remain if padding precedes them.
+        // The reader does not remove quotation marks that follow spaces, so remove them here.
         let quoted = cell.strip_prefix('"').and_then(|cell| cell.strip_suffix('"'));
         match table::number(quoted.unwrap_or(cell)) {
             Ok(Some(id)) if is_alone => {

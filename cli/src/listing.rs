@@ -50,7 +50,8 @@ pub(crate) struct Problems {
     pub(crate) behind: Vec<SequenceName>,
 }
 
-/// Prints up to `limit` items whose names start with `prefix`.
+/// Prints up to `limit` items whose names start with `prefix`, one page at a time. Returns which of
+/// them have lost writes, and how many are corrupt.
 pub(crate) fn print<L: Listed>(
     context: &Context,
     connection: &Connection,
@@ -65,7 +66,7 @@ pub(crate) fn print<L: Listed>(
     let mut has_more_rows = true;
 
     loop {
-        // After the stored rows comes one more page, with the items that have lost theirs.
+        // When the stored rows run out, one final page lists the items whose rows are missing.
         let is_last = !has_more_rows;
         let page = if has_more_rows {
             connection.wait(L::page(&catalog, after.as_ref(), PAGE_SIZE))?
@@ -96,7 +97,7 @@ pub(crate) fn print<L: Listed>(
         if is_last || printed == limit {
             return Ok(problems);
         }
-        // Only the first page shares its timeout with connecting.
+        // The first page had only the time left after connecting. Later ones get the whole timeout.
         catalog = catalog.timeout(connection.timeout());
     }
 }

@@ -91,6 +91,8 @@ fn store_options(context: &Context) -> String {
     options.concat()
 }
 
+/// Returns the exit code for an error. A `Failure` carries its own, and the errors of the libraries
+/// are classified by their kind.
 fn exit_of(error: &anyhow::Error) -> Exit {
     if let Some(failure) = error.downcast_ref::<Failure>() {
         return failure.exit;

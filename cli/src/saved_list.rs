@@ -47,6 +47,9 @@ pub(crate) struct SavedKey {
 
 /// Removes and returns the keys in a list from a release without per-key sequences, which shows
 /// each key as an ordinary sequence.
+///
+/// An entry named `sequence:key` is a key if the list also has that per-key sequence (its parent),
+/// and their definitions match. Bounds are not compared, because they can be altered.
 pub(crate) fn take_keys(entries: &mut Vec<Entry>) -> Vec<SavedKey> {
     let parents: BTreeMap<_, _> = entries
         .iter()
@@ -115,6 +118,7 @@ fn unusable(problem: &str) -> StoreError {
     StoreError::new(StoreErrorKind::Corrupt, message)
 }
 
+/// Parses the state of one sequence from its JSON object in a saved list.
 fn state(object: &Value) -> anyhow::Result<SavedSequence> {
     let integer = |key: &str| {
         object[key].as_i64().with_context(|| format!("`{key}` must be a 64-bit integer"))
@@ -129,7 +133,8 @@ fn state(object: &Value) -> anyhow::Result<SavedSequence> {
         .max_value(integer("max_value")?)
         .strict(flag("strict")?)
         .build()?;
-    // Clients open an adopted sequence with the default definition.
+    // A row that was adopted from another program has no stored definition, and clients open it
+    // with the default one.
     let definition = if flag("defined")? { definition } else { Definition::default() };
 
     let mut saved = SavedSequence::new(integer("value")?, definition, flag("retired")?);
@@ -137,7 +142,9 @@ fn state(object: &Value) -> anyhow::Result<SavedSequence> {
     saved.store_tag = optional_uuid(object, "store_tag")?;
     saved.moved_to = optional_uuid(object, "moved_to")?;
     saved.is_per_key = if object["per_key"].is_null() {
-        // An ordinary sequence cannot reach this value without a writer.
+        // Older releases do not write `per_key`, so recognize such a sequence by its row: it is
+        // strict, has the extreme 64-bit value, and names no writer in `node`. An ordinary sequence
+        // could reach that value only through a write.
         definition.is_strict() && has_parent_value(&saved) && object["node"] == NIL_NODE
     } else {
         flag("per_key")?

@@ -58,6 +58,8 @@ fn print_mistake(error: &clap::Error) {
 }
 
 /// Returns a hint for an unknown word whose intent is clear. clap only suggests similar spellings.
+///
+/// `path` is the subcommand as it follows `lseq`, including the leading space.
 fn alternative(error: &clap::Error, path: &str) -> Option<String> {
     if let Some(ContextValue::String(name)) = error.get(ContextKind::InvalidSubcommand) {
         return alternative_command(name, path);
@@ -91,6 +93,8 @@ fn alternative(error: &clap::Error, path: &str) -> Option<String> {
     Some(hint.to_owned())
 }
 
+/// Returns a hint for an unknown subcommand `name` that users know from other tools, or that this
+/// build omits. `path` holds the subcommands before it, each with a leading space.
 fn alternative_command(name: &str, path: &str) -> Option<String> {
     // `lease delete` and `migrate restore` are not about sequences.
     let is_nested = path.starts_with(" lease") || path.starts_with(" migrate");

@@ -76,6 +76,7 @@ pub(crate) struct Args {
 }
 
 impl Args {
+    /// Allocates the requested IDs, and prints them one per line or as ranges.
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let target = self.target.parse()?;
         let total = self.count.checked_mul(self.workers.unwrap_or(1)).ok_or_else(|| {
@@ -100,6 +101,7 @@ impl Args {
                  earlier reservations; check its path and its volume unless this is its first use",
             );
         }
+        // After a crash, a store with skip-ahead protection must first move the sequence forward.
         connection.wait(admin::await_skip_of(&connection.catalog(), &target.name))?;
 
         let job = Job {
@@ -115,7 +117,8 @@ impl Args {
             job.stream(context, sequence)?;
         }
 
-        // Records are best effort, so wait only briefly.
+        // The reservation records that `lseq explain` reads are written in the background. They are
+        // best effort, so wait for them only briefly.
         job.connection.wait(job.connection.store.flush_records(RECORD_FLUSH_TIMEOUT));
         Ok(())
     }
@@ -130,6 +133,7 @@ struct Job<'a> {
 }
 
 impl Job<'_> {
+    /// Opens the sequence or key. With `--create`, first creates the sequence if it is missing.
     fn open_or_create(&self, printer: Printer) -> Result<Sequence, Error> {
         let Self { connection, target, .. } = self;
         match self.open(connection.remaining()) {
@@ -144,6 +148,7 @@ impl Job<'_> {
             Some(_) => connection.wait(catalog.create_per_key(&target.name, definition)),
         };
         match created {
+            // Another process may have created it in the meantime.
             Ok(_) | Err(Error::AlreadyExists { .. }) => {}
             Err(error) => return Err(error),
         }
@@ -210,7 +215,8 @@ impl Job<'_> {
     fn stream(&self, context: &Context, mut sequence: Sequence) -> anyhow::Result<()> {
         let wanted = self.args.count;
         if !self.args.yes {
-            // S12: the confirmation threshold applies to the total, not to each block.
+            // Consuming very many IDs needs `--yes`. Check the total, because each block alone
+            // could stay below the threshold (S12).
             sequence.check_jump(wanted.min(sequence.remaining()))?;
         }
 
@@ -222,14 +228,16 @@ impl Job<'_> {
         });
 
         let mut left = wanted;
-        let mut request = block.min(wanted);
+        let mut request_size = block.min(wanted);
         loop {
-            let range = match self.reserve(&sequence, request) {
+            let range = match self.reserve(&sequence, request_size) {
                 Ok(range) => range,
                 Err(error) => match error.downcast_ref() {
                     // Take the IDs that remain before reporting exhaustion.
-                    Some(Error::Exhausted { left: rest, .. }) if (1..request).contains(rest) => {
-                        request = *rest;
+                    Some(Error::Exhausted { left: rest, .. })
+                        if (1..request_size).contains(rest) =>
+                    {
+                        request_size = *rest;
                         continue;
                     }
                     _ => return Err(self.with_issued_count(error, left)),
@@ -245,12 +253,13 @@ impl Job<'_> {
             }
 
             if is_first_block {
-                // Only the first reservation shares its timeout with connecting.
+                // The sequence was opened with the time that was left after connecting. Reopen it,
+                // so that each later reservation gets the whole timeout.
                 sequence = self
                     .open(self.connection.timeout())
                     .map_err(|error| self.with_issued_count(error.into(), left))?;
             }
-            request = block.min(left);
+            request_size = block.min(left);
         }
     }
 

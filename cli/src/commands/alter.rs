@@ -35,12 +35,14 @@ pub(crate) struct Args {
 }
 
 impl Args {
+    /// Changes the bounds of a sequence, and prints its definition before and after.
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let name = super::name(&self.name)?;
         let connection = context.connect()?;
         let catalog = connection.catalog();
 
-        // Only `get` repairs a lost row, and only `inspect` reads one that awaits a recovery.
+        // Try `get` first, because it can repair a lost row. It refuses a sequence that has
+        // stopped, whose bounds may have to be widened before a recovery, so use `inspect` then.
         let before = match connection.wait(catalog.get(&name)) {
             Err(error) if error.stop().is_some() => {
                 connection.wait(admin::inspect(&catalog, &name))

@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use anyhow::Context as _;
 use lamport_seq::__private::admin;
 use lamport_seq::__private::text::atomic_write;
-use lamport_seq::SequenceInfo;
 use lamport_seq::recovery::{Action, Concern, Input as _, Recovery, RecoveryOptions};
 use lamport_seq::store::StoreErrorKind;
+use lamport_seq::{SequenceInfo, SequenceName};
 use serde_json::json;
 
 use super::status;
@@ -36,6 +36,7 @@ pub(crate) struct Args {
 }
 
 impl Args {
+    /// Writes all sequences and keys to a new file, or to standard output if the name is `-`.
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let file = self.file.display();
         let is_piped = self.file.as_os_str() == "-";
@@ -47,7 +48,8 @@ impl Args {
         let connection = context.connect_existing()?.after_skip()?;
         let sequences = loop {
             let sequences = healthy_sequences(&connection, Console(context.printer))?;
-            // S25: a row that was read between a crash and its skip may be behind.
+            // If the cluster crashed meanwhile, rows may have been read before they skipped ahead,
+            // and be behind issued IDs. Read them again if there was a skip to wait for (S25).
             if connection.wait(admin::await_skip(&connection.client().catalog()))?.is_zero() {
                 break sequences;
             }
@@ -86,10 +88,12 @@ fn healthy_sequences(connection: &Connection, console: Console) -> anyhow::Resul
     let options = RecoveryOptions::default().own_watermarks(true);
     let mut recovery = Recovery::with_input(&catalog, options, console);
 
+    // Planning a recovery compares every row with its evidence. The plan is never executed.
     let planned = connection.wait(recovery.plan());
     check_reachable(&recovery)?;
     planned?;
-    recovery.check_healthy(|_| false).map_err(|error| lost_writes::refusal("back up", error))?;
+    let exempt_none = |_: &SequenceName| false;
+    recovery.check_healthy(exempt_none).map_err(|error| lost_writes::refusal("back up", error))?;
 
     let plans: Vec<_> = recovery.plans().flat_map(|(_, plan)| plan).collect();
     if let Some(plan) = plans.iter().find(|plan| plan.evidence.is_moving) {
@@ -99,6 +103,7 @@ fn healthy_sequences(connection: &Connection, console: Console) -> anyhow::Resul
 
     let mut sequences = Vec::new();
     for plan in plans {
+        // A sequence that was dropped or belongs to another store may have evidence but no row.
         if plan.evidence.row.is_none() && plan.action == Action::Skip {
             continue;
         }
@@ -158,8 +163,11 @@ fn write(
                 writer.key(&key, row.timestamp.value)?;
                 keys += 1;
             }
+            // With none reported as done, the progress notes show how many keys were read.
             progress(0, keys);
         }
+        // If the table was truncated during the scan, keys are missing from the backup. The
+        // sequence's own row is then gone or replaced too, which this detects.
         super::check_parent(connection, sequence)?;
     }
 

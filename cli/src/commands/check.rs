@@ -41,6 +41,7 @@ pub(crate) struct Args {
 }
 
 impl Args {
+    /// Checks the recorded histories for violations, such as duplicate IDs, and prints the report.
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let sources: Vec<_> = self.files.iter().map(Source::file).collect();
         let printer = context.printer;
@@ -118,6 +119,7 @@ fn to_failure(error: &HistoryError) -> anyhow::Error {
     failure.into()
 }
 
+/// Formats the violations, followed by a summary of what the histories contain.
 fn text(report: &Report) -> String {
     let mut lines = String::new();
     // Writing to a string does not fail.

@@ -47,6 +47,7 @@ pub(crate) struct Args {
 }
 
 impl Args {
+    /// Creates the named sequences. After a partial failure, still prints those that are ready.
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let definition = self.definition.strict_if(self.per_key).build()?;
         let names = parse_names(&self.names)?;
@@ -54,7 +55,8 @@ impl Args {
         let connection = context.connect_or(IfMissing::Create)?.after_skip()?;
         let catalog = connection.catalog();
 
-        // Read first, so that a failure leaves the store unchanged.
+        // An ordinary sequence named `tickets:acme` makes the key `acme` of `tickets` unusable.
+        // Look for such names before creating anything, so that a failed read changes nothing.
         let mut unusable_keys = Vec::new();
         if self.per_key {
             for name in &names {

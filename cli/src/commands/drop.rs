@@ -45,6 +45,7 @@ impl Args {
     }
 }
 
+/// Drops a sequence, and tells the operator which clients may still issue its IDs.
 fn drop_sequence(
     context: &Context,
     connection: &Connection,
@@ -56,6 +57,7 @@ fn drop_sequence(
     let text = if info.per_key {
         format!("dropped {name} and all its keys")
     } else if info.rollback.is_some() {
+        // The row has lost writes, so its value would understate the IDs that were issued.
         format!("dropped {name}")
     } else {
         format!("dropped {name} at {}", info.timestamp.value)

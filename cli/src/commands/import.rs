@@ -54,6 +54,7 @@ pub(crate) struct Args {
 }
 
 impl Args {
+    /// Validates a whole key list, and then advances each key to its listed value.
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let name = super::name(&self.name)?;
         let file = KeyFile::open(&self.file, context.timeout()?)?;
@@ -64,7 +65,7 @@ impl Args {
         let keys = connection.wait(catalog.keys(&name))?;
         let (mut values, rows) = self.validate(file, context, &connection, &keys)?;
 
-        // S12: validation has already checked the jumps.
+        // Lift the limit on how far a key may jump, which `validate` has already applied (S12).
         let options = KeyAdvance::default().max_jump(u64::MAX).concurrency(self.concurrency);
         let options = options.dry_run(self.dry_run);
         let progress = key_report::progress_bar(context.printer);
@@ -77,8 +78,11 @@ impl Args {
             }
             result => result?,
         };
+        // If the table was truncated meanwhile, imported keys are lost. The sequence's own row is
+        // then gone or replaced too, which this detects.
         super::check_parent(&connection, &parent)?;
         if !self.dry_run {
+            // Tell running servers to check the sequence again.
             connection.wait(keys.notify());
         }
 

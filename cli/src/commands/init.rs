@@ -42,7 +42,7 @@ pub(super) const TIMEOUT: Duration = Duration::from_secs(120);
 /// `lseq_watermarks` there, fills it from the store, and reports that on standard error. Clients
 /// without that database are then refused. `--watermark-store off --protection skip-ahead` lifts
 /// this requirement. Clients can keep running while you add, replace or remove that database;
-/// restart them afterward, as docs/reference/lost-writes.md describes.
+/// restart them afterward, as docs/guides/operations.md describes.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"Examples:
   lseq init --store sqlite:ids.db
@@ -107,13 +107,15 @@ struct Found {
 }
 
 impl Args {
+    /// Creates the store's file or tables, then the table of a SQL watermark store if there is one,
+    /// and finally applies the requested protection.
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         // The store is initialized without its watermark store, which may not be ready yet.
         let mut settings = context.store_settings(IfMissing::create_if(!self.dry_run))?;
         settings.watermarks = Watermarks::scope_only(context.config()?)?;
         let request = self.protection.resolve(context.config()?)?;
 
-        // Checked first, so that an unsuitable database is refused before anything changes.
+        // Inspect the SQL database first, so that an unsuitable one is refused before any change.
         #[cfg(feature = "sql")]
         let table = match &request.independent {
             Some(lamport_seq::__private::settings::Independent::Sql(database)) => {
@@ -129,6 +131,8 @@ impl Args {
         };
         #[cfg(feature = "sql")]
         if let Some(table) = table {
+            // If the store's clients already use another database, refuse to create the table in
+            // this one, unless the operator has asked for a replacement.
             if !self.dry_run && !request.is_replacement {
                 let connection = context.connect_with(settings.clone(), IfMissing::Fail)?;
                 protection::identify(&connection)?;
@@ -175,11 +179,13 @@ impl Args {
         }
     }
 
+    /// Initializes a SQLite store at `path`, and prints whether the file was created.
     fn file(&self, context: &Context, settings: Settings, path: &Path) -> anyhow::Result<Found> {
         self.replication.check_absent()?;
         let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
         let existed = path.exists();
 
+        // Connecting creates a missing file, so a dry run connects only if the file exists.
         if existed || !self.dry_run {
             let connection = context.connect_with(settings, IfMissing::Create)?;
             if self.adopt {
@@ -204,6 +210,7 @@ impl Args {
         Ok(Found { was_initialized: existed, findings: Vec::new(), is_new: !existed, next_step })
     }
 
+    /// Creates the missing keyspace and tables on a cluster, and warns about unsafe settings.
     fn tables(
         &self,
         context: &Context,
@@ -226,20 +233,22 @@ impl Args {
             error => anyhow::Error::from(error),
         })?;
 
-        // Replication may be omitted only on a single-node cluster.
+        // Run the checks of `lseq doctor` that need no tables. If the keyspace is missing, they
+        // judge its planned replication, which may be omitted only on a single-node cluster.
         let planned = replication.unwrap_or(&Replication::Everywhere(1));
         let planned = makes_keyspace(&plan).then_some(planned);
         let findings = runner.wait(before_use(&store, planned, runner.remaining()))?;
 
         let applied = self.apply(context, &runner, &schema, &plan);
 
-        // A missing protection matters most, so it comes first, unless the command will change it.
+        // Warn about a missing protection first, because it matters most. The warning is not needed
+        // if this command is about to change the protection.
         let readiness = if applied.is_ok() && request.is_empty() {
             advice::on_protection(context, settings, &findings, request, self.dry_run)
         } else {
             Readiness::Ready
         };
-        // These may also explain a failure.
+        // Print the other findings before returning an error, because they may explain it.
         advice::on_cluster(context, &findings);
         plan.notes().iter().for_each(|note| context.printer.note(note));
         applied?;
@@ -251,6 +260,7 @@ impl Args {
         Ok(Found { was_initialized, findings, is_new: makes_keyspace(&plan), next_step })
     }
 
+    /// Runs the statements of `plan` and prints a summary. A dry run only prints the statements.
     fn apply(
         &self,
         context: &Context,
@@ -260,11 +270,12 @@ impl Args {
     ) -> anyhow::Result<()> {
         let printer = context.printer;
         let shows_statements = self.dry_run || printer.is_json() || context.verbose > 0;
-        let mut outcome = Ok(());
+        // An output error must not interrupt the schema change, so it is kept until the end.
+        let mut printed = Ok(());
         let mut print = |statement: &str| {
-            if shows_statements && outcome.is_ok() {
+            if shows_statements && printed.is_ok() {
                 let object = json!({ "statement": statement, "dry_run": self.dry_run });
-                outcome = printer.answer(format_args!("{statement};"), &object);
+                printed = printer.answer(format_args!("{statement};"), &object);
             }
         };
 
@@ -273,17 +284,17 @@ impl Args {
             plan.statements().for_each(&mut print);
         } else {
             let applied = runner.wait(schema.apply(plan, runner.remaining(), &mut print));
-            let records = applied.map_err(unfinished)?;
+            let adopted = applied.map_err(unfinished)?;
             // Standard output stays empty if there was nothing to do, and --json has no summary.
             if !is_empty && !printer.is_json() {
-                outcome = outcome
-                    .and_then(|()| printer.answer(self.summary(plan, records), &json!(null)));
-            } else if records > 0 {
-                printer.note(&format!("{records} sequences were adopted"));
+                printed = printed
+                    .and_then(|()| printer.answer(self.summary(plan, adopted), &json!(null)));
+            } else if adopted > 0 {
+                printer.note(&format!("{adopted} sequences were adopted"));
             }
         }
 
-        super::check_output(outcome, !self.dry_run)
+        super::check_output(printed, !self.dry_run)
     }
 
     fn note_if_unchanged(&self, context: &Context, plan: &SchemaPlan, request: &Request) {

@@ -34,6 +34,7 @@ pub(crate) struct Args {
 }
 
 impl Args {
+    /// Prints the sequences, and then fails if any is corrupt or has lost writes.
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let prefix = self.prefix.unwrap_or_default();
         let limit = self.limit.unwrap_or(u64::MAX);
@@ -54,7 +55,8 @@ impl Args {
                 .into());
         }
 
-        // A sequence that was created after a backup has no row to list.
+        // Restoring a backup removes the rows of sequences that were created after it, so only
+        // their watermarks reveal them. Look for those if the whole store was listed.
         let is_complete = prefix.is_empty() && self.limit.is_none();
         let lost = if is_complete { list_lost(&connection)? } else { Vec::new() };
         let affected = (behind.len() + lost.len()) as u64;
@@ -71,6 +73,7 @@ impl Args {
                 .into());
         }
 
+        // Finding no lost writes proves nothing if a watermark location is missing.
         lost_writes::check_locations(&connection)?;
         Ok(())
     }

@@ -57,6 +57,7 @@ pub(crate) struct Args {
 }
 
 impl Args {
+    /// Moves all sequences to the store in `--to`. Without `--execute`, only prints the plan.
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let settings = context.target_settings(&self.to)?;
         let source = context.connect_existing()?;
@@ -67,6 +68,7 @@ impl Args {
         }
         let mut transfer = Transfer::new(&catalog(&source), &options, Console(context.printer));
 
+        // In a dry run, this is `None` if the target store has not been initialized yet.
         let target = self.connect(context, settings).context("cannot use the target store")?;
         if target.as_ref().is_some_and(|target| target.store.location() == source.store.location())
         {

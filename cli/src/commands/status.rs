@@ -63,6 +63,8 @@ pub(crate) struct Args {
 }
 
 impl Args {
+    /// Prints the state of a sequence or key, or that of the store if no name is given. Then fails
+    /// if the sequence has lost writes or is fuller than a given threshold.
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let Some(name) = &self.name else { return store::run(context) };
 
@@ -77,7 +79,8 @@ impl Args {
             None => connection.wait(admin::inspect(&catalog, &name))?,
         };
         if info.per_key && self.fail_above.or(self.fail_full_above).is_some() {
-            // The threshold would never be reached, however full the keys are.
+            // Only the keys of a per-key sequence use up IDs. A threshold on the sequence itself
+            // would never be reached, however full they are.
             return Err(Error::KeyRequired { sequence: name }.into());
         }
 

@@ -83,8 +83,10 @@ pub(super) fn option(name: &str, value: &str) -> String {
     format!("{name}{}{}", if value.starts_with('-') { '=' } else { ' ' }, shell_word(value))
 }
 
-/// Returns the checks that one key column fails. `has_dates` tells whether its heading suggests
-/// dates.
+/// Returns the signs that an export has altered one cell of a key. An altered key would be imported
+/// under the wrong name, and the real key would then repeat its IDs.
+///
+/// `has_dates` tells whether the column's heading suggests dates.
 pub(super) fn check_cell(cell: &str, has_dates: bool) -> impl Iterator<Item = Doubt> {
     let mut doubts = Vec::new();
     let mut doubt =
@@ -208,9 +210,11 @@ fn is_formatted_number(cell: &str) -> bool {
     }
 }
 
-/// Matches dates such as `1/31/27`, `31.01.2027`, `31-Jan-27` and `2027-01-31 00:00:00`.
+/// Returns whether `cell` looks like a date that an exporter has reformatted, such as `1/31/27`,
+/// `31.01.2027`, `31-Jan-27` or `2027-01-31 00:00:00`. A plain `2027-01-31` does not count.
 fn is_formatted_date(cell: &str) -> bool {
     let parts = cell.split(['/', '.', '-', ' ', ',', ':', 'T']).filter(|part| !part.is_empty());
+    // Only the three parts of the date, the hour and the minute matter.
     let parts: Vec<_> = parts.take(5).collect();
 
     let is_short = |part: &str| part.len() <= 2 && is_digits(part);
@@ -220,24 +224,27 @@ fn is_formatted_date(cell: &str) -> bool {
     let is_number = |part| is_short(part) || is_year(part);
     let is_month = |part: &str| {
         let name = part.to_ascii_lowercase();
-        // Spreadsheets capitalize the month.
+        // Spreadsheets capitalize the month, so a lowercase word does not count.
         name != part && name.len() >= 3 && MONTHS.iter().any(|month| month.starts_with(&name))
     };
 
     match parts[..] {
         [year, month, day, ref time @ ..] if is_year(year) && is_short(month) && is_short(day) => {
+            // Exporters add midnight to a plain date, which a 12-hour clock shows as 12:00.
             let has_midnight = matches!(time, ["0" | "00" | "12", "00"]);
             let is_iso = cell.starts_with(&format!("{year}-{month:0>2}-{day:0>2}"));
-            // A colon after the year joins the parts of a key, as in `2027:1:31`.
+            // With a colon after the year, as in `2027:1:31`, this is a composite key, not a date.
             has_midnight || (!is_iso && !cell[..5].ends_with(':'))
         }
         // The day and the month come first, in either order.
         [first, second, year, ..] if is_short(first) && is_short(second) => {
+            // A two-digit year needs slashes, or dots with padding, so that `1.2.3` is not a date.
             let is_padded = [first, second, year].iter().all(|part| part.len() == 2);
             let has_date_separator = cell.contains('/') || (is_padded && cell.contains('.'));
             let has_full_year = is_year(year) && !cell.contains(&format!(":{year}"));
             has_full_year || (is_short(year) && has_date_separator)
         }
+        // The month is a word, as in `Jan-27` or `31 January 2027`.
         [first, second, ..] => {
             let names_month =
                 (is_month(first) && is_number(second)) || (is_number(first) && is_month(second));

@@ -56,7 +56,7 @@ impl<R: Read> Chunks<R> {
         Self { reader, buffer: Vec::new(), lines_read: 0, is_at_end: false }
     }
 
-    /// Returns the next chunk, or `None` at the end of the input.
+    /// Returns the next chunk of whole lines as decoded text, or `None` at the end of the input.
     pub(crate) fn read(&mut self) -> anyhow::Result<Option<Chunk>> {
         if self.is_at_end {
             return Ok(None);
@@ -82,9 +82,11 @@ impl<R: Read> Chunks<R> {
             error.line += self.lines_read;
             error
         })?;
+        // Keep the incomplete last line for the next chunk. Keep the byte-order mark too, because
+        // each chunk's encoding is detected from it.
         self.buffer.drain(encoding.bom_length..end);
 
-        // Concatenated files keep their byte-order marks.
+        // If several files were concatenated, each may have left a byte-order mark at its start.
         let mut text = text.replace("\n\u{feff}", "\n");
         if !text.ends_with('\n') {
             text.push('\n');

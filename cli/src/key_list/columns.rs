@@ -37,7 +37,10 @@ pub(super) struct Columns {
 }
 
 impl Columns {
-    /// Chooses the columns from the `first` row, which may be a header, and some of the `rest`.
+    /// Chooses the key columns and the value column, which holds each key's last ID.
+    ///
+    /// Columns that the options do not name are guessed from the `first` row, which may be a
+    /// header, and some of the `rest`. Fails if the guess would be ambiguous.
     pub(super) fn choose(
         first: &Row<'_>,
         rest: &[Row<'_>],
@@ -53,6 +56,8 @@ impl Columns {
             return Err(Problem::new(first.line, "the value column is also a key column", hint));
         }
 
+        // The first row is a header if an option names a column by its heading, or if the row has
+        // no number where an entry would have its value.
         let has_number = match named_value {
             Some(value) => is_number(first.cell(value)),
             None => is_entry(first),
@@ -63,7 +68,9 @@ impl Columns {
             first.filled().filter(|(index, _)| !taken.contains(index)).collect()
         };
         let value = named_value.or_else(|| match cells_except(&keys)[..] {
+            // The key columns were named, and only one other column is left.
             [(only, _)] if !keys.is_empty() => Some(only),
+            // Two columns without a header are the key and the value, in that order.
             [_, (second, _)] if keys.is_empty() && !has_header => Some(second),
             ref cells if has_header => guess_value(cells, !keys.is_empty(), rest.first()),
             _ => None,
@@ -88,6 +95,9 @@ impl Columns {
     }
 
     /// Checks that an entry with a damaged value is not mistaken for a header.
+    ///
+    /// A first row without a number is taken for a header, which would silently omit its key. It is
+    /// therefore accepted only if the options name its headings, or if they are familiar.
     fn check_header(&self, first: &Row<'_>, args: &KeyListArgs) -> Result<(), Problem> {
         let is_named_by_options = headings(args).next().is_some();
         if !self.has_header || is_named_by_options {
@@ -96,6 +106,7 @@ impl Columns {
 
         let value = first.cell(self.value);
         let keys = || self.keys.iter().map(|&index| first.cell(index));
+        // A heading that merely suggests IDs is not enough if that of the guessed key does so too.
         let has_rival = args.key_column.is_empty() && keys().any(suggests_value);
         let is_recognized = is_value_heading(value)
             || keys().any(is_key_heading)
@@ -104,6 +115,7 @@ impl Columns {
             return Ok(());
         }
 
+        // Report the row as an invalid entry, and add a hint if it could be a header after all.
         let key = excerpt(&keys().collect::<Vec<_>>().join(":"));
         let cause = match table::number(value) {
             Ok(_) => format!("key `{key}` has no value"),
@@ -166,7 +178,10 @@ fn first_column(row: &Row<'_>) -> usize {
     usize::from(row.text.trim_start().starts_with(['|', '│']) && row.cell(0).is_empty())
 }
 
-/// Returns the only column of a header that can hold the IDs.
+/// Guesses which column holds the IDs, or returns `None` if that is ambiguous.
+///
+/// `cells` are the index and heading of each candidate, `has_key` tells whether the options have
+/// named the key columns, and `entry` is the first row below the header.
 fn guess_value(cells: &[(usize, &str)], has_key: bool, entry: Option<&Row<'_>>) -> Option<usize> {
     let may_hold_ids = |index| entry.is_none_or(|entry| is_number(entry.cell(index)));
 
@@ -190,6 +205,8 @@ fn guess_value(cells: &[(usize, &str)], has_key: bool, entry: Option<&Row<'_>>) 
         }
     }
 
+    // Prefer a well-known heading to one that only contains a suggestive word. Give up if another
+    // numeric column has such a word too.
     let value = only(cells, is_value_heading).or_else(|| only(cells, suggests_value))?;
     let mut others = cells.iter().filter(|(index, _)| *index != value);
     let has_rival = others.any(|(index, cell)| suggests_value(cell) && may_hold_ids(*index));
@@ -236,6 +253,9 @@ pub(super) fn ambiguous(
 }
 
 /// Describes each way to choose the columns that the options have not named.
+///
+/// Each description gives the options to pass, and shows how they would read the first entry, so
+/// that the user can pick one when the columns are ambiguous.
 fn choices(
     first: &Row<'_>,
     rest: &[Row<'_>],

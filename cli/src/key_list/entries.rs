@@ -121,14 +121,18 @@ impl<'a> Entries<'a> {
         let prefix = args.strip_prefix.as_deref().unwrap_or_default();
         let whole = parts.join(":");
         let stripped = whole.strip_prefix(prefix);
+        // A key that includes the sequence's name, as in `tickets:acme`, is suspicious, unless
+        // `--strip-prefix` removes that name.
         let strips_sequence_name = stripped.is_some() && check_prefix(prefix, sequence).is_some();
         if !strips_sequence_name {
             doubts.extend(check_prefix(&whole, sequence));
         }
 
+        // With `--decode uuids`, rewrite the key's UUIDs in their standard spelling.
         let is_decoded = |kind| kind == Kind::Uuid && args.decode.contains(&Decode::Uuids);
         let key = respell(stripped.unwrap_or(&whole), is_decoded);
 
+        // Check a key from one column in its final form, and a composite key column by column.
         let cells = if parts.len() == 1 { std::slice::from_ref(&key) } else { &parts };
         for (cell, &index) in cells.iter().zip(&self.layout.columns.keys) {
             let failed = check_cell(cell, self.layout.has_dates(index));
@@ -136,8 +140,10 @@ impl<'a> Entries<'a> {
             self.long_numbers.add(row.line, cell);
         }
 
-        // A wrapper may enclose the prefix, so report it first.
+        // Report a wrapper, such as quotation marks, first. It may enclose the prefix, which cannot
+        // be stripped until the wrapper is removed.
         doubts.sort_by_key(|doubt| doubt.check != Check::Wrappers);
+        // Add the doubts about spelling, unless the same check has already raised a serious one.
         for doubt in check_spelling(&key) {
             if doubts.iter().all(|known| known.check != doubt.check || known.is_mild) {
                 doubts.push(doubt);

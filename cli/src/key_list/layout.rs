@@ -26,11 +26,13 @@ pub(super) struct Layout {
 }
 
 impl Layout {
-    /// Detects the layout from the start of a list.
+    /// Detects the separator, the header and the columns from the start of a list, by reading it
+    /// with each possible separator.
     pub(super) fn detect(text: &str, args: &KeyListArgs) -> Result<Self, Problem> {
         let separators = table::separators(text)?;
         let samples: Vec<_> = separators.iter().map(|&sign| Sample::read(text, sign)).collect();
         let Some((sample, index)) = find_first_row(&samples, args) else {
+            // No separator yields a table. Read the first row only to name its line in the error.
             let row = Reader::new(separators[0]).rows(text).next();
             let row = row.ok_or_else(|| Problem::malformed("it is empty"))??;
             let cause = format!("{EXPECTED}, but found no separator between two cells");
@@ -44,7 +46,8 @@ impl Layout {
         check_titles(&rows[..index], first, args)?;
         let columns = Columns::choose(first, &rows[index + 1..], args)?;
 
-        // `a;1,234` is either key `a` with a grouped number, or key `a;1`.
+        // Without a header, a key that contains another separator is ambiguous: `a;1,234` is either
+        // the key `a` at 1,234, or the key `a;1` at 234.
         let is_other = |sign| sign != separator && SEPARATORS.contains(&sign);
         let has_other = columns.keys.iter().any(|&key| first.cell(key).contains(is_other));
         if !columns.has_header && separators.len() > 1 && has_other {
@@ -56,10 +59,12 @@ impl Layout {
             separator,
             first: Row {
                 line: first.line,
+                // The layout outlives the input, so it keeps the cells but not the borrowed text.
                 text: "",
                 cells: first.cells.clone(),
                 follows_empty_row: false,
             },
+            // Unlike CSV writers, database clients print their tables without quoting the keys.
             may_be_unquoted: columns.has_header
                 && !matches!(separator, ',' | ';')
                 && !first.text.contains('"'),
@@ -82,6 +87,8 @@ impl Layout {
             return Err(Problem::new(first.line, cause, hint));
         }
 
+        // A column such as `min(id)` holds the first ID of an ascending sequence, not the last.
+        // Importing it would repeat IDs, so the user must name such a column explicitly.
         let wrong = if ascends { "min" } else { "max" };
         let right = if ascends { "largest" } else { "smallest" };
         if columns.has_header && has_word(heading, &[wrong]) && args.value_column.is_none() {
@@ -194,6 +201,8 @@ impl<'a> Sample<'a> {
 
 /// Returns the sample in which the table starts earliest, and the index of its header or, if it has
 /// none, of its first entry.
+///
+/// Each sample is the same text, split with a different separator. Titles may precede the table.
 fn find_first_row<'s, 'a>(
     samples: &'s [Sample<'a>],
     args: &KeyListArgs,
@@ -210,11 +219,13 @@ fn find_first_row<'s, 'a>(
         })
     };
 
+    // Look for the most reliable sign first: the headings that the options name, then an entry or a
+    // familiar header, and finally any row with several cells.
     let (sample, mut index) = earliest(&|row| has_given_headings(row, args))
         .or_else(|| earliest(&|row| is_entry(row) || is_named_header(row)))
         .or_else(|| earliest(&has_several_cells))?;
 
-    // A header with unfamiliar names directly precedes the first entry.
+    // If an entry was found, the row above it, if any, is taken for a header with unfamiliar names.
     let row = &sample.rows[index];
     if is_entry(row) && !has_given_headings(row, args) {
         index = index.saturating_sub(1);

@@ -118,7 +118,9 @@ With --per-key --json: {\"workload\":..,\"callers\":..,\"ids_per_second\":..,\"f
 An interrupted run leaves its sequence behind; find it with `lseq list --prefix bench-`.";
 
 impl Args {
+    /// Runs the benchmark and prints its results. Fails if any ID was duplicated or out of order.
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
+        // The benchmark starts its worker processes by running this command with a hidden flag.
         if self.measure {
             return worker::measure(context);
         }
@@ -132,6 +134,7 @@ impl Args {
         let page = self.html.as_deref().map(Page::create).transpose()?;
 
         let connection = self.connect(context)?;
+        // The subjects are the sequences to measure. Modes that use no store need none.
         let mut subjects = Subjects::default();
         if let Some(connection) = &connection {
             plan.timeout = connection.timeout();
@@ -139,6 +142,7 @@ impl Args {
             subjects = self.subjects(connection, name)?;
         }
 
+        // Hold back any error until `finish` has cleaned up the sequences.
         let outcome = measure(&plan, &mut subjects, context);
         let facts = facts(connection.as_ref());
         if let Some(connection) = &connection {
@@ -319,6 +323,7 @@ fn has_measured_nothing(row: &Value) -> bool {
 fn explain(error: Error) -> anyhow::Error {
     let message = error.to_string();
     let failure = match error {
+        // A worker process reports its error as JSON, so that it can be passed on unchanged.
         Error::Failed(diagnostic) => match serde_json::from_str::<Diagnostic>(&diagnostic) {
             Ok(diagnostic) => return diagnostic.into(),
             Err(_) => Failure::refused(message),

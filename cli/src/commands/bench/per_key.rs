@@ -9,6 +9,8 @@ use crate::context::Context;
 use crate::failure::Failure;
 use crate::progress::Progress;
 
+/// Runs `lseq bench --per-key` and prints its results. Fails if any ID was duplicated or out of
+/// order.
 pub(super) fn run(context: &Context, plan: Plan, warm_keys: u64) -> anyhow::Result<()> {
     let printer = context.printer;
     let settings = context.settings()?;

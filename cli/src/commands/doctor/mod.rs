@@ -88,6 +88,8 @@ impl From<FailOn> for Level {
 }
 
 impl Args {
+    /// Examines the store, prints the report, and writes the metrics file if one was requested. The
+    /// exit code shows whether the store passed.
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let accepted = accept::all(&self.accept, context)?;
         let (connection, mut report) = match self.examine(context) {

@@ -56,6 +56,8 @@ pub(crate) struct Args {
 }
 
 impl Args {
+    /// Prints what happened to an ID or a range of IDs, according to the reservation records. Exits
+    /// with a failure code if any of them is not accounted for.
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let name = super::name(&self.name)?;
         let ids = [self.id, self.last.unwrap_or(self.id)];
@@ -63,6 +65,7 @@ impl Args {
         let used = self.used.as_deref().map(|file| Used::read(file, ids, context)).transpose()?;
 
         let connection = context.connect_existing()?;
+        // The name may turn out to be a key, written as `sequence:key`.
         let Target { name, key } =
             connection.wait(Target { name, key: None }.resolve(&connection.catalog()))?;
         if key.is_some() || connection.wait(admin::inspect(&connection.catalog(), &name))?.per_key {

@@ -37,6 +37,8 @@ pub(super) fn table(findings: &[Finding], count: u64, has_list: bool) -> String 
     lines + &verdict(findings, count, has_list)
 }
 
+/// Summarizes the findings for `count` IDs in one line. `has_list` tells whether `--used` supplied
+/// the IDs that are in the application's data.
 fn verdict(findings: &[Finding], count: u64, has_list: bool) -> String {
     let count_ids = |wanted: &dyn Fn(&Finding) -> bool| {
         findings.iter().filter(|found| wanted(found)).map(|found| found.part.ids.len()).sum::<u64>()
@@ -44,7 +46,10 @@ fn verdict(findings: &[Finding], count: u64, has_list: bool) -> String {
     let is_issued_twice = |found: &Finding| matches!(found.part.fate, IdStatus::Twice(_));
     let twice = count_ids(&is_issued_twice);
     let repeated = count_ids(&Finding::is_repeated);
+    // IDs that were issued twice are unexplained too, but are shown separately.
     let unexplained = count_ids(&|found| !found.is_explained()) - twice;
+    // `uses` is how often an ID occurs in the list, or `None` if there is no list. Without
+    // one, the findings for a range already omit the IDs that were issued normally.
     let missing =
         count_ids(&|found| matches!(found.uses, None | Some(0)) && !is_issued_twice(found));
 
@@ -98,6 +103,7 @@ fn why(finding: &Finding) -> String {
     }
 }
 
+/// Describes what happened to a range of IDs, with the client and the time if they are known.
 fn fate(fate: &IdStatus) -> String {
     match fate {
         IdStatus::Twice(by) => {

@@ -58,7 +58,8 @@ impl Used {
         pieces.map(finding).collect()
     }
 
-    /// Splits `ids` into runs with the same number of uses.
+    /// Splits `ids` into consecutive ranges whose IDs occur equally often in the list, and returns
+    /// each range with that count. IDs that are not in the list have a count of 0.
     fn pieces(&self, ids: IdRange) -> Vec<(IdRange, u32)> {
         let is_same_run = |&(id, uses): &(i64, u32), &(next_id, next_uses): &(i64, u32)| {
             id.checked_add(ids.increment()) == Some(next_id) && uses == next_uses
@@ -70,6 +71,7 @@ impl Used {
             let (first, uses) = run[0];
             let up_to_run =
                 rest.and_then(|rest| IdRange::new(rest.first(), first, ids.increment()));
+            // This range includes the first ID of the run, which is used.
             let unused = up_to_run.map_or(0, |range| range.len() - 1);
 
             // Split off the unused IDs before the run, and then the run itself.

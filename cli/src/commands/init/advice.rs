@@ -40,6 +40,8 @@ pub(super) enum Readiness {
 }
 
 /// Warns if the store's protection does not cover a crash, a node change or one of its sequences.
+///
+/// Returns `NeedsProtection` if a crash can lose writes and no protection has been chosen.
 pub(super) fn on_protection(
     context: &Context,
     settings: &Settings,
@@ -48,7 +50,8 @@ pub(super) fn on_protection(
     is_dry_run: bool,
 ) -> Readiness {
     let mut risks = findings.iter().filter(|finding| depends_on_protection(finding));
-    // On ScyllaDB, this finding is only advice, because a crash loses no reservation.
+    // The level matters, because on ScyllaDB the crash finding is only advice: a crash loses no
+    // reservation there.
     let loses_writes = risks.clone().any(|risk| risk.id == CRASH && risk.level == Level::Danger);
     let node_change = risks.find(|risk| risk.id != CRASH);
     if !loses_writes && node_change.is_none() {
@@ -67,6 +70,7 @@ pub(super) fn on_protection(
         return Readiness::NeedsProtection;
     }
 
+    // Skip-ahead covers only crashes. A change of nodes needs a watermark store.
     if let Some(finding) = node_change
         && protection != Declaration::Independent
     {
@@ -78,7 +82,8 @@ pub(super) fn on_protection(
         }
     }
 
-    // A dry run names these sequences in its description of the change.
+    // Warn about the sequences that skip-ahead cannot protect. A dry run already names them in its
+    // preview of the change.
     if let Some(connection) = connection
         && !is_dry_run
     {

@@ -55,7 +55,8 @@ pub(super) fn of_change(
         printer.note(consequence);
     }
 
-    // A removal is refused below if there are keys, with a remedy that suits that command.
+    // Warn about the sequences that skip-ahead cannot protect. When it replaces a watermark store,
+    // treat keys as allowed here, because the check below refuses them with a more suitable hint.
     let judged_by = match (current, next) {
         (Declaration::Independent, Declaration::Skip { .. }) => {
             Declaration::Skip { allows_keys: true }
@@ -64,6 +65,7 @@ pub(super) fn of_change(
     };
     skip_obstacles::warn_of_all(context, &connection, judged_by);
 
+    // Only a change that ends without a watermark store can be checked in advance.
     if next != Declaration::Independent && (request.wanted.is_some() || request.is_removal) {
         protection::check(context, settings, request)?;
     }

@@ -185,7 +185,10 @@ pub(super) fn check(
     Ok(connection.wait(admin::check_change(&connection.catalog(), request.wanted, former))?)
 }
 
-/// Declares the protection in an initialized store, whose `settings` lack the watermark store.
+/// Applies the requested protection to an initialized store, and prints what it means for clients.
+/// Returns the result of reconciling the rows with the watermark store.
+///
+/// `settings` describe only the store itself. The watermark store comes from `request`.
 pub(super) fn apply(
     context: &Context,
     settings: &Settings,
@@ -193,18 +196,20 @@ pub(super) fn apply(
 ) -> anyhow::Result<Reconciled> {
     let printer = context.printer;
     let wanted = request.wanted;
-    let gives_up = request.gives_up_former();
+    let gives_up_former = request.gives_up_former();
 
-    let mut has_work = wanted.is_some() || gives_up;
+    let mut has_work = wanted.is_some() || gives_up_former;
     let mut created = None;
+    // If the watermark store is a SQLite file, create it by connecting to it.
     if let Some(Independent::Store(file)) = &request.independent
         && let Some(path) = file.file()
         && wanted.is_none_or(|wanted| wanted == Declaration::Independent)
     {
         created = (!Path::new(path).exists()).then_some(path);
-        // The file may be declared already, unless it is the store that this command initializes.
         let file = context.connect_with(Settings::clone(file), IfMissing::Create)?;
         let store = context.connect_with(settings.clone(), IfMissing::Fail)?;
+        // Even without a requested change, the store may already rely on this file, which must then
+        // be reconciled. That cannot be so if the file is the store being initialized.
         has_work |= file.store.location() != store.store.location();
     }
     if !has_work {
@@ -232,7 +237,7 @@ pub(super) fn apply(
             "created {path}, which holds no evidence yet; to fill it and make every client use it, \
              add `--protection independent`"
         )),
-        _ if wanted.is_none() && !gives_up => {}
+        _ if wanted.is_none() && !gives_up_former => {}
         _ => printer.note("each client follows its own settings after lost writes"),
     }
 

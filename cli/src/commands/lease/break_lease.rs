@@ -23,12 +23,14 @@ pub(crate) struct Args {
 }
 
 impl Args {
+    /// Frees a lease, whoever holds it. Without `--yes`, only says who would be affected.
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let name = crate::commands::name(&self.name)?;
         let connection = context.connect()?;
         let catalog = connection.catalog();
 
         if !self.yes {
+            // A free lease keeps its row, but has no time to live.
             let held = connection.wait(catalog.lease(&name))?.filter(|info| info.ttl.is_some());
             let Some(info) = held else {
                 context.printer.note("the lease is not held; nothing was changed");

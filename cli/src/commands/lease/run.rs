@@ -89,6 +89,8 @@ impl Args {
         })
     }
 
+    /// Acquires the lease, runs the command while holding it, and releases it. Returns the
+    /// command's exit code, or an error if the lease was lost while the command ran.
     fn hold(&self, context: &Context) -> anyhow::Result<Exit> {
         let name = crate::commands::name(&self.name)?;
         let kill_after = self.kill_after()?;
@@ -123,6 +125,7 @@ impl Args {
             ));
         }
 
+        // If the command has ended by itself, keep the lease for the rest of `--at-least`.
         if let Ok(ended) = &outcome
             && !ended.timed_out
             && !ended.interrupted
@@ -156,6 +159,7 @@ impl Args {
         }
     }
 
+    /// Waits for the lease or for a termination signal, and prints a note if that takes long.
     async fn acquire(
         &self,
         connection: &Connection,
@@ -176,6 +180,7 @@ impl Args {
             let status = Suggestion::LeaseStatus(name.as_str());
             let message = format!("waiting for the lease; {status} shows the holder");
             context.printer.note(&report::on_the_same_store(&message, context));
+            // Never complete, so that printing the note does not end the wait.
             std::future::pending().await
         };
 

@@ -53,6 +53,8 @@ pub(crate) struct Args {
 }
 
 impl Args {
+    /// Closes the source's counters, so that only the store issues IDs, and prints the result.
+    /// Without `--execute`, only prints what would be done.
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let printer = context.printer;
         let execute = self.change.execute;
@@ -90,6 +92,7 @@ impl Args {
 
         note_locks(context, &mut source, report.done.iter().map(|done| &done.statements));
         outcome.note_dry_run();
+        // A table that a trigger fills is not closed, or every statement that fires it would fail.
         if report.done.iter().any(|closed| closed.filled_by.is_some()) {
             printer.note(
                 "tables that are not closed stay fenced; to keep one, use `rollback --only` before \
@@ -104,6 +107,8 @@ impl Args {
     }
 }
 
+/// Prints the cutover of one sequence: the source's furthest ID, which of the application's
+/// statements now fail, and the SQL that closes the source.
 fn show(
     closed: &Closed,
     plan: &Plan,
@@ -117,6 +122,7 @@ fn show(
     let summary = if let Some(trigger) = filled_by {
         format!("{sequence}: not closed, because trigger {trigger} may insert into it")
     } else {
+        // A target ID is one from the new sequence, which an insert can supply explicitly.
         let accepts_target_ids = !rejects_target_ids && !tables.is_empty();
         let effect = match failing {
             Some(failing) if accepts_target_ids => {

@@ -111,6 +111,8 @@ pub(crate) struct Args {
 }
 
 impl Args {
+    /// Finds the source's counters and builds a migration plan for them. The plan is written to
+    /// `--output`, added to the plan in `--add-to`, or printed.
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let printer = context.printer;
         self.source.add_to_hints(context);
@@ -145,6 +147,8 @@ impl Args {
             outcome.print(|| Printer::lines(&discovery.to_toml()));
         }
 
+        // A plan states where the application's rows will be stored. Explain that choice for a new
+        // plan, and for an existing plan only if this run has changed it.
         let is_corrected = stated_rows(&discovery.plan) != former_rows;
         match &self.add_to {
             Some(file) if is_corrected => printer.note(&explain_correction(&discovery.plan, file)),

@@ -41,6 +41,8 @@ pub(crate) struct Args {
 }
 
 impl Args {
+    /// Gives the source more IDs (headroom) for the sequences that are running low or are named
+    /// with `--only`. Without `--execute`, only prints what would be done.
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let printer = context.printer;
         let execute = self.change.execute;
@@ -58,6 +60,8 @@ impl Args {
             show(extended, &mut source, &mut outcome);
         }
 
+        // A fence is the constraint that keeps the source within its range. Warn about copies of
+        // one, which would still reject the new range.
         let extended: Vec<_> = report.done.iter().map(|done| done.sequence.clone()).collect();
         match connection.wait(extension_warnings(&plan, &mut source, &extended)) {
             Ok(warnings) => {

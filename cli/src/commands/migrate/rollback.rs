@@ -32,6 +32,8 @@ pub(crate) struct Args {
 }
 
 impl Args {
+    /// Hands ID generation back to the source, which resumes after the last ID reserved in the
+    /// store. Without `--execute`, only prints what would be done.
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let execute = self.change.execute;
         let (plan, mut source, connection) = self.plan.open_both(context)?;
@@ -53,6 +55,7 @@ impl Args {
                 "statements": statements,
                 "dry_run": !execute,
             });
+            // If the source has no counters that this command can move, that is up to the operator.
             let resumes = if source.has_counters() { "resumes" } else { "must resume" };
             let summary = format!("{sequence}: the source {resumes} after {reserved}");
             outcome.answer(script(&summary, &mut source, statements), &object);

@@ -107,6 +107,7 @@ fn warn(seeded: &Seeded, printer: Printer) {
     ));
 }
 
+/// Prints how seeding has changed one sequence, or would change it, and the source's position.
 fn show(seeded: &Seeded, execute: bool, outcome: &mut Outcome) {
     let Seeded { sequence, start_value, placed, furthest, moved, left, .. } = seeded;
     let (change, text) = match (placed, execute) {

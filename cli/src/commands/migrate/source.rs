@@ -39,6 +39,8 @@ impl SourceArgs {
         }
     }
 
+    /// Connects to the source database, and returns it with the runner that drives its requests.
+    /// Several URLs name the shards of one source, which share a password.
     pub(super) fn connect(self, context: &Context) -> anyhow::Result<(Source, Runner)> {
         let timeout = context.timeout()?;
         let mut urls = self.source;

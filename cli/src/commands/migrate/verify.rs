@@ -36,6 +36,8 @@ pub(crate) struct Args {
 }
 
 impl Args {
+    /// Checks the plan against the source and the store, and then any target tables that were
+    /// named. Prints all problems before it fails.
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let (plan, mut source, connection) = self.plan.open_both(context)?;
         let session = match &self.targets[..] {

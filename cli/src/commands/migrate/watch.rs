@@ -76,6 +76,8 @@ fn show(watched: &Watched, plan: &Plan, min_days: u32, outcome: &mut Outcome) {
     }
 
     let planned = plan.sequences.iter().find(|planned| planned.name == *sequence);
+    // IDs that are derived from a clock use up the headroom even if no row was inserted during the
+    // measurement, so such a source must not be described as idle.
     let lasts = if days.is_none() && planned.is_some_and(|planned| is_clock(plan, planned)) {
         "as of its newest row; its clock keeps advancing".to_owned()
     } else {

@@ -152,6 +152,8 @@ impl Args {
             return Err(Failure::usage(message).hint("recover each sequence separately").into());
         }
 
+        // `--without-keys` applies only to per-key sequences, so a definition that comes with it
+        // implies `--per-key`.
         let mut options = RecoveryOptions::default()
             .revive(self.revive)
             .max_jump(crate::commands::max_jump(self.yes))
@@ -162,6 +164,8 @@ impl Args {
             .own_watermarks(self.own_watermarks)
             .ignore_unreadable(self.ignore_unreadable);
 
+        // With neither flag, the operator has not said whether the evidence is complete, which is
+        // not the same as saying that it is incomplete.
         if self.complete || self.incomplete {
             options = options.complete(self.complete);
         }

@@ -122,6 +122,8 @@ impl<'a> Columns<'a> {
         })
     }
 
+    /// Scans the ID columns of sequence `name` that are waiting for a scan, and marks them so that
+    /// none is scanned twice. Returns the furthest ID or the error of each.
     fn scan_requested(
         &mut self,
         name: &SequenceName,

@@ -24,6 +24,8 @@ use crate::printer::OutputError;
 use crate::{lost_writes, report};
 
 impl Args {
+    /// Gathers the evidence, and plans a recovery from it. `--execute` also applies the plan,
+    /// whereas `--publish` only shares this host's watermarks for a later recovery.
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let names = self.names.iter().map(|name| super::name(name));
         let names: BTreeSet<_> = names.collect::<Result<_, _>>()?;
@@ -55,7 +57,8 @@ impl Args {
             connection.wait(recovery.plan())
         };
 
-        // The library has only the message of an error in a key list, so report the original.
+        // If a key list could not be read, the library has received only the error's message.
+        // `Inputs` has kept the original error, so report that instead.
         match recovery.input().error.take() {
             Some(error) if error.is::<Failure>() => return Err(error),
             Some(error) => {
@@ -77,8 +80,11 @@ struct Run<'a> {
 }
 
 impl Run<'_> {
+    /// Prints the plan or the error of each sequence, and then the summary. `result` is the outcome
+    /// of the recovery as a whole.
     fn report(&self, result: Result<(), Error>) -> anyhow::Result<()> {
         let mut failures = 0;
+        // This code is used only if a sequence has failed. An outage replaces it with its own.
         let mut exit = Exit::Refused;
         let mut printed = Ok(());
         for (name, plan) in self.recovery.plans() {

@@ -9,6 +9,8 @@ use crate::context::Context;
 use crate::report::on_the_same_store;
 use crate::{definition, key_report};
 
+/// Formats the plan of one sequence: its verdict, the evidence from the `sources` that were read,
+/// and any warnings and blockers with their remedies.
 pub(super) fn text(plan: &Plan, sources: &[Source], is_executed: bool) -> String {
     let name = visible_name(plan.evidence.name.as_str());
     let mut lines = vec![format!("{name}: {}", verdict(plan, is_executed))];
@@ -65,6 +67,8 @@ fn verdict(plan: &Plan, is_executed: bool) -> &'static str {
 fn remedy(plan: &Plan, concern: &Concern) -> Option<String> {
     let name = plan.evidence.name.as_str();
     let is_ascending = plan.evidence.definition?.increment_by() > 0;
+    // Widening the bounds with `lseq alter` needs a sequence that is in service, now or after this
+    // recovery.
     let can_be_altered = plan.evidence.row.is_some_and(|row| !row.retired)
         || matches!(plan.action, Action::Restore | Action::Revive);
 
@@ -91,6 +95,8 @@ fn remedy(plan: &Plan, concern: &Concern) -> Option<String> {
     }
 }
 
+/// Describes an ordinary sequence: its stored value, what each source shows, and the planned value.
+/// `add` receives the label and the text of each line.
 fn describe_row(plan: &Plan, sources: &[Source], add: &mut impl FnMut(&str, String)) {
     let Plan { evidence, action, target, .. } = plan;
     add("row", evidence.row.map_or("missing".to_owned(), |row| row.timestamp.value.to_string()));
@@ -121,6 +127,8 @@ fn describe_row(plan: &Plan, sources: &[Source], add: &mut impl FnMut(&str, Stri
     }
 }
 
+/// Describes a per-key sequence: its own (parent) row, the sources of evidence, and the planned
+/// changes to its keys. `add` receives the label and the text of each line.
 fn describe_keys(plan: &Plan, sources: &[Source], add: &mut impl FnMut(&str, String)) {
     let row = plan.evidence.row;
     let state = match row {
@@ -138,6 +146,7 @@ fn describe_keys(plan: &Plan, sources: &[Source], add: &mut impl FnMut(&str, Str
             Some((_, count)) => {
                 add("evidence", format!("{} from {source}", key_report::counted(*count, "key")));
             }
+            // Keys are counted only for watermark locations.
             None => add("evidence", format!("from {source}")),
         }
     }
@@ -150,6 +159,7 @@ fn describe_keys(plan: &Plan, sources: &[Source], add: &mut impl FnMut(&str, Str
     let Some(keys) = &plan.keys else { return };
     add("keys", keys.to_string());
     for example in key_report::examples(keys) {
+        // Without a label, the line continues the `keys` entry.
         add("", example);
     }
     if keys.outdated() > 0 {
@@ -160,6 +170,7 @@ fn describe_keys(plan: &Plan, sources: &[Source], add: &mut impl FnMut(&str, Str
     }
 }
 
+/// Converts the plan of one sequence to the object that `--json` prints.
 pub(super) fn object(
     plan: &Plan,
     sources: &[Source],
@@ -199,7 +210,8 @@ pub(super) fn object(
     let keys = plan.keys.as_ref().map(|keys| {
         definition::merge([key_report::object(keys), json!({ "unchecked": keys.unchecked })])
     });
-    // The values of a parent row and its watermarks are not IDs.
+    // In a per-key sequence, only the keys have IDs. The sequence's own row and its watermarks hold
+    // other values, so blank the fields that would present them as IDs.
     let cleared = json!({ "before": null, "after": null, "next": null, "evidence": [] });
     definition::merge([object, cleared, json!({ "per_key": true, "keys": keys })])
 }
@@ -220,6 +232,8 @@ pub(super) fn published(plan: &Plan, sources: &[Source], context: &Context) -> (
     for source in sources {
         lines.push(line("read", &source.to_string()));
     }
+    // Publishing recovers nothing, so show only the warnings about evidence that it may have
+    // missed.
     for warning in &plan.warnings {
         if matches!(warning, Concern::Unreadable(_) | Concern::KeysFailed(_)) {
             lines.push(line("note", &warning.to_string()));

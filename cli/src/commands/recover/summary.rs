@@ -18,6 +18,8 @@ const QUESTION: &str = "pass --complete if every host that has used the store ha
     moves every sequence and key by the margin";
 
 impl Run<'_> {
+    /// Prints the notes that follow the plans, and decides whether the command has succeeded.
+    /// `failures` is the number of sequences that failed, and `exit` is the code to use if any did.
     pub(super) fn finish(&self, failures: usize, exit: Exit) -> anyhow::Result<()> {
         let Self { args, recovery, .. } = self;
         if args.ignore_unreadable {
@@ -36,6 +38,7 @@ impl Run<'_> {
         if !args.publish {
             self.list_hosts()?;
             self.suggest_columns();
+            // The operator must say whether the evidence is complete before anything is advanced.
             if recovery.is_unanswered() && args.execute {
                 let message = "the store has lost writes, and the evidence may be incomplete";
                 let hint = format!("no sequence was advanced; {QUESTION}");
@@ -96,7 +99,8 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Says how to name the columns of the sequences whose data may show more than their evidence.
+    /// Suggests `--column` for sequences whose evidence may be incomplete and whose ID column was
+    /// not scanned. The application's data may hold IDs that no other source shows.
     fn suggest_columns(&self) {
         if self.args.complete || self.args.no_scan {
             return;
@@ -149,6 +153,9 @@ impl Run<'_> {
     }
 
     /// Says what the plan assumes about the evidence, and what to do next.
+    ///
+    /// A recovery is *unanswered* if the operator has yet to say whether the evidence is complete.
+    /// It is *in doubt* if it moves sequences by a safety margin because evidence may be missing.
     fn advise(&self, failures: usize) {
         let Self { args, recovery, .. } = self;
         if recovery.is_unanswered() {

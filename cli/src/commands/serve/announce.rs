@@ -8,7 +8,8 @@ use serde_json::json;
 
 use crate::printer::{OutputError, Printer};
 
-/// Prints one line per protocol. Call this once clients can connect.
+/// Prints the address of each protocol, with an example command that allocates an ID. Call this
+/// once clients can connect.
 pub(super) fn announce(
     printer: Printer,
     server: &Server,

@@ -138,7 +138,8 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    /// Parses the `[serve]` table of the configuration file.
+    /// Parses the `[serve]` table of the configuration file. Also reads `accept` from `[doctor]`,
+    /// so that the server knows which findings the operator has accepted.
     pub(super) fn from_config(config: &Config, tables: &Tables) -> Result<Self, Failure> {
         let mut args = Self::default();
         let accepted = tables.doctor.iter().filter(|setting| setting.name == "accept");
@@ -203,11 +204,13 @@ impl Args {
         Ok(())
     }
 
-    /// Merges the options. Flags override the environment, which overrides the file.
+    /// Merges `self`, which holds the flags and environment variables, with the options from the
+    /// configuration `file`. `self` takes precedence.
     pub(super) fn options(&self, file: &Self, password: Option<String>) -> Options {
         let defaults = Options::default();
         let mut addresses =
             [self.redis.or(file.redis), self.postgres.or(file.postgres), self.http.or(file.http)];
+        // If no address is given, serve every protocol on its default port on loopback.
         if addresses.iter().all(Option::is_none) {
             addresses = PORTS.map(|port| Some((Ipv4Addr::LOCALHOST, port).into()));
         }
@@ -230,6 +233,7 @@ impl Args {
             wait: self.wait.or(file.wait).unwrap_or(defaults.wait),
             ahead: self.ahead.or(file.ahead).unwrap_or(defaults.ahead),
             linger: self.linger.or(file.linger).unwrap_or(defaults.linger),
+            // The caller starts the history recorder once the options have been validated.
             history: None,
         }
     }
@@ -248,7 +252,8 @@ impl Args {
             .accept_findings(file.accepted_findings.clone())
             .require_tls(self.require_tls || file.require_tls);
 
-        // A pipe has already been read into `options`, and cannot be read again.
+        // The server rereads the password file to pick up changes. A pipe can be read only once, so
+        // its password, which is already in `options`, stays fixed.
         if let Some(path) = password.file.as_ref().filter(|path| path.is_file()) {
             config = config.password_file(path);
         }

@@ -26,6 +26,8 @@ use crate::logging;
 use crate::signals::Signals;
 
 impl Args {
+    /// Validates the options, connects to the store, creates the sequences in `--create`, and
+    /// serves until a signal stops the server.
     pub(super) fn run(&self, context: &Context) -> anyhow::Result<Exit> {
         // Install this first: startup can block, and SIGHUP must never terminate the server.
         let hangups = Signals::new(&[SIGHUP])?;
@@ -34,11 +36,12 @@ impl Args {
         let file = Self::from_config(context.config()?, context.tables()?)?;
         let password = self.password(&file, context.config()?, timeout)?;
         let mut options = self.options(&file, password.text.clone());
+        // Reject invalid options before anything is created.
         self.server_config(&file, options.clone(), &password).check().map_err(to_failure)?;
         raise_descriptor_limit(options.connections);
 
-        let created = self.created(&file);
-        check_names(created, &options.views).map_err(to_failure)?;
+        let to_create = self.created(&file);
+        check_names(to_create, &options.views).map_err(to_failure)?;
         if exposes_password(&options) {
             context.printer.warning(
                 "remote Redis and HTTP clients will send the password in plaintext; enable TLS \
@@ -54,17 +57,21 @@ impl Args {
         let runner = context.runner(timeout)?;
         let history = self.history(&file).map(History::start).transpose()?;
         options.history = history.map(|history| history.recorder);
-        let connection =
-            Connection::on(runner, context.settings()?, IfMissing::create_if(!created.is_empty()))?;
+        let connection = Connection::on(
+            runner,
+            context.settings()?,
+            IfMissing::create_if(!to_create.is_empty()),
+        )?;
         create_watermark_directory(&connection);
 
+        // Build the configuration again, because `options` now includes the history recorder.
         let config = self.server_config(&file, options.clone(), &password);
         let bound = connection.wait(Server::bind_with(connection.store.clone(), config));
         let server = bound.map_err(to_failure)?;
-        created.iter().try_for_each(|name| create(&connection, name))?;
+        to_create.iter().try_for_each(|name| create(&connection, name))?;
 
         let signals = Signals::new(&[SIGINT, SIGTERM])?;
-        announce(context.printer, &server, &options, created)?;
+        announce(context.printer, &server, &options, to_create)?;
         Ok(connection.wait(until_stopped(server, signals, hangups)))
     }
 }
@@ -140,6 +147,8 @@ fn check_names(created: &[SequenceName], views: &[View]) -> Result<(), lamport_s
 }
 
 /// Serves until a graceful shutdown completes or a second termination signal arrives.
+///
+/// Also reloads the credentials on SIGHUP, and reports the server's state to systemd.
 async fn until_stopped(server: Server, mut signals: Signals, mut hangups: Signals) -> Exit {
     let credentials = server.reload_handle();
     let reload = async move {
@@ -150,6 +159,8 @@ async fn until_stopped(server: Server, mut signals: Signals, mut hangups: Signal
         }
     };
 
+    // Dropping `stop` begins the graceful shutdown. `reload` never completes, and is in the
+    // `select!` only so that it runs until then.
     let (stop, stopped) = oneshot::channel::<()>();
     let running = server.run(async {
         tokio::select! {
@@ -172,6 +183,7 @@ async fn until_stopped(server: Server, mut signals: Signals, mut hangups: Signal
     }
 }
 
+/// Adds an exit code and a hint to an error from configuring or starting the server.
 fn to_failure(error: lamport_seq_serve::Error) -> Failure {
     use lamport_seq_serve::Error as Cause;
     let message = error.to_string();

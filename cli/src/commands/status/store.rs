@@ -85,6 +85,7 @@ struct StoreStatus {
 }
 
 impl StoreStatus {
+    /// Reads the store's protection, and works out what a crash would do to its sequences.
     fn read(connection: &Connection) -> Result<Self, Error> {
         let store = &connection.store;
         let catalog = connection.client().catalog();
@@ -92,7 +93,8 @@ impl StoreStatus {
 
         let mut watermark_store = None;
         if protection == Declaration::Independent {
-            // The configured database protects nothing if it is another one, or has been emptied.
+            // Before reporting the store as protected, check that clients would accept the
+            // configured watermark store. It may be the wrong database, or have been emptied.
             connection.wait(admin::check_admission(&catalog))?;
             let mut origins = store.watermark_origins().into_iter();
             let origin = origins.find(|origin| origin.kind == WatermarkKind::Independent);

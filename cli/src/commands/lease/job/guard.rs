@@ -65,10 +65,14 @@ impl Drop for Guard {
 }
 
 /// Runs the guard process, `lseq lease guard`.
+///
+/// `lseq lease run` writes the job's process group and each new deadline to standard input. The
+/// guard kills that group when the deadline passes or the input ends.
 pub(in super::super) fn run() -> anyhow::Result<Exit> {
     // Linux would otherwise list the process as `exe`. Fails harmlessly on other systems.
     drop(fs::write("/proc/self/comm", "lseq-guard"));
-    // Service managers and `pkill lseq` signal the guard too, but it must outlive the job.
+    // Service managers and `pkill lseq` signal the guard too, but it must outlive the job. Each
+    // handler sets a flag that nothing reads, which keeps the signal from ending the process.
     for signal in [SIGALRM, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2] {
         signal_hook::flag::register(signal, Arc::default())?;
     }

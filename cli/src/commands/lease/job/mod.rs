@@ -101,11 +101,12 @@ impl Job {
         Ok(Self { leader, group, guard, kill_after, sigterm_sent: false })
     }
 
-    /// Waits until all of the job's processes have exited. `remaining` is polled for the time until
-    /// the deadline.
+    /// Waits until all of the job's processes have exited, and forwards signals to them.
+    /// `remaining` is polled for the time until the deadline, which moves as the lease is renewed.
     ///
-    /// After the leader exits, background processes get `drain_timeout` to finish, for example to
-    /// flush output. The deadline applies to them too.
+    /// After the leader (the command's own process) exits, background processes get `drain_timeout`
+    /// to finish, for example to flush output. Processes that outlast this timeout or approach the
+    /// deadline get SIGTERM, and SIGKILL `kill_after` later.
     pub(super) async fn wait(
         mut self,
         signals: &mut Signals,
@@ -124,7 +125,8 @@ impl Job {
             let now = since_boot();
             let deadline = now + remaining();
             self.guard.extend(self.group, deadline);
-            // The guard may have killed the job while this process was stopped.
+            // If this process was suspended past the deadline, the guard process may have killed
+            // the job. Record the timeout now, before that exit is taken for a normal one.
             timed_out |= !drain_expired && deadline <= now;
 
             if status.is_none() {
@@ -141,6 +143,7 @@ impl Job {
                 drain_expired |= is_draining && now >= drain_until;
             }
 
+            // The job must be gone by the deadline, so its grace period starts before then.
             let sigkill_at = deadline.min(drain_until.saturating_add(self.kill_after));
             let sigterm_at = sigkill_at.saturating_sub(self.kill_after);
             if now >= sigterm_at {
@@ -149,6 +152,7 @@ impl Job {
                 self.terminate(now >= sigkill_at);
             }
 
+            // Once the leader has exited, only polling can tell when the rest of its group has.
             let pause = if status.is_some() {
                 POLL
             } else {
