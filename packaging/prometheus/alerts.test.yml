@@ -174,7 +174,7 @@ tests:
           - exp_labels: {severity: warning, job: lseq, sequence: orders}
             exp_annotations:
               summary: orders is 93% full.
-              description: Widen its columns, then widen its bounds with `lseq alter`.
+              description: Once every column can hold larger IDs, widen its bounds with `lseq alter`.
 
   - name: a small volume fills, and a large disk still has room
     interval: 1m

@@ -87,4 +87,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.sequence }} is {{ $value | humanizePercentage }} full."
-          description: Widen its columns, then widen its bounds with `lseq alter`.
+          description: Once every column can hold larger IDs, widen its bounds with `lseq alter`.
