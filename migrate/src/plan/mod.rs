@@ -1,4 +1,8 @@
 //! The migration plan: a reviewable file that maps source columns to target sequences.
+//!
+//! Each *entry* replaces one *supply*, which is a counter with the ID columns that it feeds. If the
+//! source has several databases, or *shards*, the entry records how far each had counted. See also
+//! the terms in `lib.rs`.
 
 mod details;
 mod edit;
@@ -250,8 +254,8 @@ impl Plan {
             )));
         }
 
-        // A shard with `keeps_range` never moves past the target's IDs. At least one shard has to,
-        // in `extend` and `rollback`.
+        // If each shard has its own range of IDs, `extend` and `rollback` move only the furthest
+        // past the target's IDs. The others are marked `keeps_range`, so one must be unmarked.
         let positions = &self.details(planned).shards;
         if !positions.is_empty() && positions.iter().all(|position| position.keeps_range) {
             return Err(ParseError(format!(

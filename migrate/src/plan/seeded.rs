@@ -1,4 +1,8 @@
 //! The `[seeded]` section of a plan, which `seed` writes and every later step validates.
+//!
+//! It has a *record* of each plan entry as it was seeded, which reveals later edits. The record's
+//! *identity* tells the sequence from another of the same name. A record is *orphaned* if the plan
+//! no longer has its entry. See also the terms in `lib.rs`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -201,6 +205,7 @@ impl Plan {
                 )));
             }
         }
+        // An entry that has a record under its own name was not renamed.
         if seeded.contains_key(name) {
             return Ok(());
         }

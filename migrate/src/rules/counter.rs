@@ -1,4 +1,8 @@
 //! Classifies a counter by comparing it with its rows and its range. Every step acts on the result.
+//!
+//! A *counter* generates the source's IDs, and its *position* is the last value that it issued.
+//! Rows with *fixed keys* got explicit IDs instead, as in a lookup table. *Seed rows* are such rows
+//! that `discover` has recorded in the plan. See also the terms in `lib.rs`.
 
 use super::counter_tables::{deleted_rows, rows_behind};
 use super::effects::manual_generator;
@@ -92,6 +96,7 @@ impl Comparison<'_> {
     /// the operator can advance such a generator.
     async fn state(mut self) -> Result<(State, Option<String>), Error> {
         let Self { plan, planned, survey, reading, position, .. } = self;
+        // If a counter table has lost a row, advancing its other rows does not move that row's IDs.
         if let Some(evidence) = deleted_rows(plan, planned, reading) {
             return Ok((State::Incomplete { evidence: evidence.clone() }, Some(evidence)));
         }
@@ -99,7 +104,8 @@ impl Comparison<'_> {
             return Ok((State::BeforeRange, None));
         }
 
-        // The catalog shows that the IDs are the counter's values.
+        // The IDs are the counter's values if the counter feeds every column directly, and no
+        // stored code bypasses it by writing other IDs.
         let ids_are_counter_values = bypass(planned, survey).is_none()
             && survey.of(planned).all(|found| found.feed == Feed::Counter);
         if let Some(evidence) = self.ids_ahead().await? {

@@ -1,4 +1,7 @@
 //! Recognizes tables in which an application keeps its next ID, and checks their rows.
+//!
+//! Such a *counter table* may have a row for each table that it feeds: a *value* column has the
+//! next ID, and the other columns, or *labels*, may name the table. See also the terms in `lib.rs`.
 
 use super::some_of;
 use crate::error::Error;
@@ -105,6 +108,7 @@ pub(crate) async fn missing_row(
     planned: &Planned,
     survey: &Survey,
 ) -> Result<Option<String>, Error> {
+    // Only a counter table that may have a row for each table can lack one.
     let Some((value, labels)) = layout(source, &planned.supply, survey) else { return Ok(None) };
     // Rows need not be named after their tables. Every table can still have one if there are as
     // many rows as tables, or if there is a row that all tables share.

@@ -1,4 +1,9 @@
 //! Asks where a key's IDs come from if the catalog does not prove it, and applies the answers.
+//!
+//! A *key* is an ID column, with the path `[schema, table, column]`. An *answer* is an option of
+//! `discover`, such as `--counter`. The *survey* lists the schema's *supplies*, each a counter with
+//! the keys that it feeds, and the answers regroup those before they become plan entries. See also
+//! the terms in `lib.rs`.
 
 use std::collections::BTreeSet;
 use std::num::NonZeroU32;
@@ -427,6 +432,7 @@ fn add_counter_table(
 
     let [schema, table, name] = column;
     let supply = Supply { counter: Some([schema, table]), columns: Vec::new() };
+    // The supply has no columns yet, so nothing narrows its bounds.
     let table = Found::counted(supply, (i64::MIN, i64::MAX));
     survey.found.push(Found { counter_column: Some(name), ..table });
     Ok(Outcome::Applied)

@@ -1,4 +1,9 @@
 //! Finds the ways in which a source could still issue the target's IDs, despite its plan.
+//!
+//! Each *supply*, a counter with the ID columns that it feeds, needs a plan entry that stops it at
+//! a *boundary*. A *counter fence* stops only the counter, whereas a *table fence* rejects every
+//! row beyond the boundary. An entry is *accepted* if the operator has stated why it is safe. See
+//! also the terms in `lib.rs`.
 
 use std::collections::BTreeMap;
 
@@ -156,6 +161,7 @@ pub(crate) fn unplanned(plan: &Plan, Found { supply, fence, .. }: &Found) -> Pro
         }
         // One entry has part of the supply, and lacks some of its columns.
         ([planned], _) => {
+            // An entry that already has a table fence, or is accepted, needs no other fence.
             let fence = if needs_review(planned) { fence } else { "" };
             // `discover` can add a column to the entry of its counter, but does not change the
             // fence.

@@ -1,4 +1,9 @@
 //! Checks that a store and its sequences belong to a plan, and records that they do.
+//!
+//! The source issues IDs up to a plan entry's *boundary*, where a *fence* stops it, and the
+//! sequence issues those beyond. `seed` saves the sequence's *identity*, the UUID of its creation,
+//! in the plan's *seed record*. With `--adopt`, it may take over a sequence that it did not create.
+//! See also the terms in `lib.rs`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -49,6 +54,7 @@ impl Sequences {
     ///
     /// Fails if this is another store, or if a sequence was recreated and `adopt` is not set.
     fn check_identities(&self, plan: &Plan, lookups: &[Lookup], adopt: bool) -> Result<(), Error> {
+        // A plan that was never seeded has no identities to compare.
         let Some(seeded) = &plan.seeded else { return Ok(()) };
 
         let mut replaced = Vec::new();
@@ -436,6 +442,8 @@ fn confirm_record(
     now: StoredSequence,
 ) -> Result<SeedRecord, EntryError> {
     let is_owned = plan.check_seed_record(planned, Some(&now.identity)).is_ok();
+    // This is the value that seeding found, without its own advance. If it differs from the first
+    // lookup, another client has moved the sequence.
     let value_when_seeded = match placed {
         Placed::Advanced { before, .. } => before,
         Placed::Created | Placed::Unchanged => now.info.timestamp.value,

@@ -1,4 +1,7 @@
 //! Creates or advances sequences to their planned start.
+//!
+//! A stored sequence has a creation record and a *row*, which holds its value. It is *missing* if
+//! only the record exists, and `retired` if it was dropped.
 
 use lamport_seq::__private::boxed;
 use lamport_seq::{Advance, Catalog, Definition, Error, SequenceInfo, StopCause};
@@ -151,6 +154,7 @@ async fn advance_to_start(
     }
 
     let advanced = catalog.advance(name, advance).await?;
+    // A sequence that had no row, and so no earlier value, is reported as created.
     let placed = match (found, advanced.before) {
         (Some(found), Some(before)) if advanced.recreated || before != advanced.after => {
             Placed::Advanced { before, first: found.definition.start_value() }

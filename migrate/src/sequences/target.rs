@@ -1,4 +1,7 @@
 //! Scans target tables by token range to find IDs that were never reserved.
+//!
+//! A *target table* is a CQL table that stores the IDs of one of the plan's sequences. The sequence
+//! could issue such an unreserved ID again.
 
 use std::error::Error as _;
 use std::sync::Arc;
@@ -118,7 +121,8 @@ impl Sequences {
         let direction = planned.direction();
         let summary =
             self.scan(session, target).await.map_err(|error| Problem::new(name, error))?;
-        let furthest = summary.furthest(direction.unit() > 0);
+        let is_ascending = direction.unit() > 0;
+        let furthest = summary.furthest(is_ascending);
 
         // Read the sequence after the table, so that its value covers every row that was scanned.
         let info = self.catalog().get(name).await;

@@ -1,6 +1,10 @@
 //! Counters that the application keeps in a table, as Hibernate does on MySQL.
 //!
 //! The table's column gets a table fence, so that no update takes any row to the target's IDs.
+//!
+//! That *fence* rejects values beyond the *boundary*, the source's last ID, and in the *gaps*, the
+//! target's IDs between two ranges of the source. A *pool* is the IDs that the application takes
+//! with one update. See also the terms in `lib.rs`.
 
 use super::{Batch, Catalog as _, Database, Driver, Gap, Limit, Reading, dispatch};
 use crate::error::Error;
@@ -73,9 +77,9 @@ impl Database {
         let mut stored = 0;
         for key in keys {
             let key = Supply::of(key.clone());
-            let of_key = dispatch!(self, database => database.read(&key).await)?;
-            stored += i128::from(of_key.stored.unwrap_or(0));
-            reading = reading.max(of_key);
+            let key_reading = dispatch!(self, database => database.read(&key).await)?;
+            stored += i128::from(key_reading.stored.unwrap_or(0));
+            reading = reading.max(key_reading);
         }
 
         let values = self.counter_rows(column).await?;
@@ -87,6 +91,7 @@ impl Database {
             stored,
         });
 
+        // A table without rows counts as 0, where the application would start a new row.
         let highest = values.iter().copied().max().unwrap_or(0);
         Ok(Reading { rows, ..reading.max(Reading::new(Some(highest), None)) })
     }
@@ -115,6 +120,7 @@ impl Database {
 
         let table = Supply::of(column.clone());
         let mut batches = dispatch!(self, database => database.statements(&table, Fence::Table, limit, &gaps).await)?;
+        // Fencing and closing leave the rows as they are.
         let (Limit::Reopen { last, boundary } | Limit::Extend { last, boundary }) = limit else {
             return Ok(batches);
         };

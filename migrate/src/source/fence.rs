@@ -1,5 +1,10 @@
 //! Trigger-based fences for MySQL, MariaDB and SQLite. A trigger's name encodes its kind and
 //! boundary.
+//!
+//! A *fence* keeps a table from issuing IDs beyond its *boundary*, because those belong to the new
+//! sequence, the *target*. It has a main trigger and supporting ones, the *helpers*. After
+//! `cutover` has *closed* the table, a counter fence requires an explicit ID, and a table fence
+//! rejects IDs beyond the existing ones. See also the terms in `lib.rs`.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
@@ -210,7 +215,7 @@ impl Table {
                 (Rejects::BeyondBoundary, last)
             }
             (Fence::Counter, Limit::Close(last)) => (Rejects::MissingId, last),
-            // Close the table at its largest existing ID.
+            // Close the table at its largest existing ID, or at 0 if it is empty.
             (Fence::Table, Limit::Close(last)) => {
                 (Rejects::BeyondBoundary, last.min(self.largest.unwrap_or(0)))
             }

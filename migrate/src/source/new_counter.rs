@@ -1,4 +1,7 @@
 //! Writes the SQL that gives a counter to a key that has none. Only the operator runs it.
+//!
+//! A *key* is an ID column, and a *counter* is a sequence object or an auto-increment value. After
+//! a rollback, a key that took its IDs from the store needs one. See also the terms in `lib.rs`.
 
 use super::{Database, Driver, Found, Limit, flatten};
 use crate::error::Error;
@@ -42,6 +45,7 @@ impl Database {
                 ),
                 "SET SESSION foreign_key_checks = DEFAULT, sql_mode = DEFAULT".to_owned(),
             ]),
+            // SQLite cannot add a counter to an existing column, and a CSV source runs no SQL.
             _ => None,
         })
     }

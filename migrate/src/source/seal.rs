@@ -3,6 +3,10 @@
 //! No bounds stop a restarted sequence from issuing its start value. A sequence is therefore
 //! narrowed to values that it has never issued, and its tables reject those. Counters that were
 //! closed before release 0.1.5 have no seal until `cutover` runs again.
+//!
+//! `cutover` *closes* a *supply*, a counter with its ID columns, so that it issues no more IDs. Its
+//! *fence* then either stops only the counter (a counter fence), or also rejects rows beyond the
+//! existing IDs (a table fence). See also the terms in `lib.rs`.
 
 use lamport_seq::__private::boxed;
 
@@ -55,6 +59,7 @@ impl Database {
         let mut seals = Vec::new();
 
         if let Some((column, _)) = self.counter_table(supply) {
+            // The application takes IDs from a counter table by updating it.
             seals.push((column, Seal::Updates));
         } else if let Some(counter) = &supply.counter {
             // A restarted sequence always issues its start value. It is therefore narrowed to
@@ -62,6 +67,7 @@ impl Database {
             let (statements, ids) = match &mut self.driver {
                 Driver::Postgres(postgres) => postgres.seal_sequence(counter, boundary).await?,
                 Driver::MySql(mariadb) => mariadb.seal_sequence(counter, boundary).await?,
+                // The other sources have no sequence objects.
                 _ => return Ok(None),
             };
             batches.push(Batch::new(counter, statements));

@@ -2,6 +2,10 @@
 //!
 //! The names and boundaries stay the same, so the store needs no change. Only the table fences go,
 //! and only where a bound on the counter is enough to keep the source within its range.
+//!
+//! A *table fence* rejects every row beyond the source's last ID, and so all *target IDs*, which
+//! come from the new sequence. A *counter fence* only stops the source's own counter. See also the
+//! terms in `lib.rs`.
 
 use lamport_seq::__private::boxed;
 

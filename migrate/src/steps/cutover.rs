@@ -1,4 +1,8 @@
 //! The `cutover` step: stops the source from issuing IDs.
+//!
+//! Before it, each plan entry is *fenced*: the source's databases, or *shards*, issue IDs up to a
+//! boundary. Afterward the entry is *closed*, and inserts that need a generated ID fail. See also
+//! the terms in `lib.rs`.
 
 use std::time::Duration;
 
@@ -100,6 +104,7 @@ pub async fn cutover_with(
     let mut shards = Shard::locked(plan, source, change, *over).await?;
     let sequences = Sequences::checked(store, &shards[0].source.options).await?;
     let mut blockers: Vec<_> = shards.iter().flat_map(Shard::coverage_problems).collect();
+    // A seeded sequence whose entry was removed blocks the step too, as nothing checks its fence.
     blockers.extend(sequences.orphaned(plan).await);
 
     // A trigger that runs dynamic SQL may insert into any table, and would fail if that table were
@@ -111,7 +116,7 @@ pub async fn cutover_with(
     // problem in the report affects only its own entry.
     let mut report = Report::new();
     let mut ready = Vec::new();
-    let mut left_open_count = 0;
+    let mut left_open_by_dynamic_sql = 0;
     let checked = check_entries(&mut shards, plan, &sequences, *over).await?;
     for (entry, status) in checked.into_iter().enumerate() {
         if !chosen.contains(&entry) {
@@ -124,8 +129,10 @@ pub async fn cutover_with(
         let filling = filling_trigger_in_any(&shards, entry);
         let may_be_active = *in_use || filling.is_some();
         if filling.is_none() && dynamic.is_some() {
-            left_open_count += 1;
+            left_open_by_dynamic_sql += 1;
         }
+        // `filling` is a trigger that may insert into this entry's tables, and `dynamic` one that
+        // may insert into any. Either keeps the entry open.
         let filled_by = filling.or_else(|| dynamic.clone());
 
         let measured = match check_shards(&mut shards, entry, status, filled_by.is_some()).await {
@@ -153,10 +160,10 @@ pub async fn cutover_with(
         let closed = close(&mut shards, entry, closed, change).await;
         report.add(&plan.sequences[entry].name, closed);
     }
-    if left_open_count > 0
+    if left_open_by_dynamic_sql > 0
         && let Some(trigger) = dynamic
     {
-        report.problems.push(left_open(plan, &trigger, left_open_count));
+        report.problems.push(left_open(plan, &trigger, left_open_by_dynamic_sql));
     }
     Ok(Ok(report))
 }

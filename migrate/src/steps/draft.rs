@@ -1,4 +1,9 @@
 //! Builds the entries for the supplies that a plan does not have yet.
+//!
+//! A *supply* is a counter with the ID columns that it feeds, and a `Found` describes one. Its
+//! *entry* defines the *target* sequence that replaces it, and leaves the source some IDs, its
+//! *headroom*. The *review* collects what the operator must check or resolve. See also the terms in
+//! `lib.rs`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -90,6 +95,8 @@ impl<'a> Draft<'a> {
         let measured = self.measure(&found, over).await?;
 
         let Shard { survey, source, .. } = &mut self.shards[0];
+        // Each entry is named after its counter or its columns. `names` and `others` have an item
+        // for each supply, in the order of `found`.
         let parts: Vec<_> = found.iter().map(|found| named_part(source, survey, found)).collect();
         let names = names(&parts, &self.existing.sequences);
         let others = other_counters(&found, &measured, survey);
@@ -243,7 +250,9 @@ impl<'a> Draft<'a> {
         let shards = self.positions(found, &all).await?;
         let last_seed_row = self.last_seed_row(found, &all).await?;
 
-        // Rows ahead of the counter suggest another generator, which only a table fence stops.
+        // Rows ahead of the counter suggest another generator, which only a table fence stops. Two
+        // kinds do not: seed rows, which were loaded with fixed keys, and rows that a shard with
+        // its own range may have received from a later shard.
         let is_ahead = all.iter().enumerate().any(|(index, Measured { reading, .. })| {
             let keeps_range = shards.get(index).is_some_and(|shard| shard.keeps_range);
             reading.is_ahead(direction) && reading.stored > last_seed_row && !keeps_range
@@ -285,6 +294,7 @@ impl<'a> Draft<'a> {
             }
         }
 
+        // The rows of a counter table are counted so that later steps notice if one is deleted.
         let pool_size = self.decisions.pool_size;
         let rows = all.iter().map(|measured| measured.reading.counter_rows()).min().unwrap_or(0);
         let column = found.counter_column.clone();

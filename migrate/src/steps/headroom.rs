@@ -2,6 +2,10 @@
 //!
 //! The range is recorded in the plan before the source changes. An interrupted run leaves at most
 //! an unused range, and the next run reserves another.
+//!
+//! For example, the source's *fence* stops it at 1000, and the *target* sequence is at 5000. This
+//! step reserves 5001 to 6000, moves the fence to 6000, and makes the source's counter continue at
+//! 5001. The IDs that the source has left are its *headroom*. See also the terms in `lib.rs`.
 
 use std::time::Duration;
 
@@ -252,6 +256,7 @@ impl Need {
         if ids < self.fewest {
             return Err(EntryError(no_ids_left(value)));
         }
+        // The source gets every ID in the range, so the reserved IDs must be consecutive.
         if definition.increment_by() != direction.unit() {
             return Err("its sequence must count by 1".into());
         }
@@ -262,6 +267,8 @@ impl Need {
 
         let timeout = sequences.options.timeout;
         let sequence = Sequence::open(&sequences.store, &planned.name).timeout(timeout);
+        // This generator makes a single reservation, which may exceed the usual limit on a jump.
+        // Prefetching would only waste IDs.
         let sequence = sequence.max_jump(ids).prefetch(false);
         let reserved = async { sequence.await?.reserve(ids).await }.await;
         let reserved = reserved.map_err(|error| with_hint(&error))?;
@@ -292,7 +299,7 @@ impl Need {
         change: Change,
     ) -> Result<Extended, EntryError> {
         let planned = &plan.sequences[entry];
-        let before = first.saturating_sub(planned.direction().unit());
+        let before_range = first.saturating_sub(planned.direction().unit());
 
         let mut changes = Vec::new();
         let mut has_gap = false;
@@ -302,7 +309,7 @@ impl Need {
             shard.set_gaps(&plan.gaps(planned, Some(range)), entry);
             shard.plan.seeded.clone_from(&plan.seeded);
             let in_shard = &shard.plan.sequences[entry];
-            has_gap |= in_shard.last_of_source() != before;
+            has_gap |= in_shard.last_of_source() != before_range;
 
             // IDs that are computed from a counter would overshoot the new range if the counter
             // jumped there. Such a counter is left alone, and only the fences of the tables move.
@@ -313,7 +320,7 @@ impl Need {
                 in_shard.supply.clone()
             };
             let in_shard = Planned { supply, ..in_shard.clone() };
-            let limit = Limit::Extend { last: before, boundary: last };
+            let limit = Limit::Extend { last: before_range, boundary: last };
             changes.push(change.set(shard, entry, &in_shard, limit).await);
         }
 

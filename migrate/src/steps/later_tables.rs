@@ -1,6 +1,10 @@
 //! Finds the tables outside a plan that the old release cannot write after a rollback.
 //!
 //! Only its name links such a table to a sequence, so a rollback changes neither.
+//!
+//! The *old release* is the application as it was before the migration. It expects a *counter* in
+//! the database to fill each *key*, or ID column, but a table that was added later may have none.
+//! See also the terms in `lib.rs`.
 
 use lamport_seq::__private::Suggestion;
 use lamport_seq::{Error as StoreError, SequenceName};
@@ -23,6 +27,7 @@ pub(super) async fn warnings(shard: &mut Shard<'_>, sequences: &Sequences) -> Ve
     let mut keys_without_generator = Vec::new();
 
     for key in survey.found.iter().filter(|key| key.feed != Feed::Expression) {
+        // A match needs a single table, whose name is also valid for a sequence.
         let [column] = &key.supply.columns[..] else { continue };
         let Ok(name) = SequenceName::new(column[1].as_str()) else { continue };
         let is_planned = plan
@@ -100,6 +105,8 @@ async fn advice(
     };
 
     let drop = Suggestion::Drop(name.as_str());
+    // An active sequence must be dropped first. It may reserve more IDs until then, which would
+    // make this advice out of date.
     let steps = if info.retired {
         repair
     } else {

@@ -1,4 +1,9 @@
 //! Measures a source's position and allocation rate from two readings.
+//!
+//! A *reading* has the last value of a counter and the furthest ID stored in its columns. For a
+//! *counter table*, from whose rows an ORM takes a *pool* of IDs at a time, it also has sums over
+//! the rows and columns. *Target IDs* come from the new sequence, beyond the source's *boundary*.
+//! See also the terms in `lib.rs`.
 
 use std::time::Duration;
 
@@ -147,6 +152,7 @@ pub(super) async fn measure(
     let mut measured = Vec::with_capacity(first.len());
     for ((supply, direction), (earlier, read_at)) in supplies.iter().zip(first) {
         let direction = *direction;
+        // Without an interval, the only reading serves as both, and shows no movement.
         let earlier = match earlier {
             Ok(only) if over.is_zero() => {
                 measured.push(Ok(Measured::new(only, only, Duration::ZERO, direction)));

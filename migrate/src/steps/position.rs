@@ -2,6 +2,11 @@
 //!
 //! `verify` and `watch` report it. A step that changes the source runs it at its end, and first
 //! checks the ID that it would move a counter to.
+//!
+//! The source's *range* is the IDs that it may issue. It ends at the *boundary*, which a *fence*
+//! enforces. The *counter* that generates those IDs is *open* until `cutover` closes it. A
+//! *position* says how far it has come, and how many IDs it has left. See also the terms in
+//! `lib.rs`.
 
 use std::time::Duration;
 
@@ -39,10 +44,14 @@ impl Shard<'_> {
         entry: usize,
         position: &Watched,
     ) -> Result<(), EntryError> {
+        // A closed counter has no next ID, and one that cannot be fenced is left to the operator.
         let Some(counter) = self.open_counter(entry, position).await? else { return Ok(()) };
         self.check_position(entry, &counter, position.left).await?;
+        // Stored IDs ahead of the counter may come from a generator that the fence does not stop.
         self.check_bypass(entry, &counter)?;
 
+        // The application keeps this counter in a table, and takes a pool of IDs at a time from one
+        // of its rows. That table now has fewer rows than the plan recorded.
         if let State::Incomplete { evidence } = counter.state {
             return Err(EntryError(format!(
                 "{evidence}, and the application would start a missing row again at 0. Insert that \
@@ -108,6 +117,8 @@ impl Shard<'_> {
             (State::BeforeRange, None) => {
                 "its counter was set back, and would reach the target's IDs before its range"
             }
+            // A shard with its own range is exempt: rows ahead of its counter may have been moved
+            // there from a later shard.
             (State::Repeating, None) if !self.has_own_range(entry) => {
                 "its counter was set back or overtaken, and would repeat IDs of the source"
             }
@@ -242,6 +253,7 @@ impl Shard<'_> {
             return Err("the source is still open: run this step again".into());
         }
 
+        // Only a counter that is fenced and still open has a next ID to check.
         let Some(counter) = self.open_counter(entry, &position).await? else { return Ok(()) };
         self.check_position(entry, &counter, position.left).await
     }

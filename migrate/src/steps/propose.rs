@@ -1,4 +1,7 @@
 //! Chooses the name, start value and review notes of each plan entry.
+//!
+//! If the source has reached 900 and keeps a *headroom* of 100 IDs, its *boundary* is 1000, and the
+//! new sequence, the *target*, starts at 1001. See also the terms in `lib.rs`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -45,22 +48,27 @@ pub(super) fn propose(
 ) -> Result<(Planned, Vec<String>), EntryError> {
     let direction = found.direction();
     let furthest = measured.furthest;
+    // The source can count up to `end`. The target stays within `min` and `max`, which are wider if
+    // its IDs need not fit in the source's columns.
     let end = found.end_of_columns();
     let (min, max) = if is_wide { (i64::MIN, i64::MAX) } else { found.bounds };
 
     // The headroom starts beyond the other counters too, unless they have reached the columns' end.
     let others = others.filter(|id| direction.is_beyond(end, *id));
-    let from = others.map_or(furthest, |id| direction.furthest(furthest, id));
-    let source_left = direction.distance(from, end);
-    let target_left = direction.distance(from, direction.furthest(min, max));
+    let high_water_mark = others.map_or(furthest, |id| direction.furthest(furthest, id));
+    let source_left = direction.distance(high_water_mark, end);
+    let target_left = direction.distance(high_water_mark, direction.furthest(min, max));
 
     // This is the headroom: the IDs that the source keeps. For a clock, the operator has given the
     // boundary. The default leaves the target at least half of the remaining IDs.
     let wanted = match found.clock {
-        Some(last) if direction.is_beyond(last, from) => direction.distance(from, last),
+        Some(last) if direction.is_beyond(last, high_water_mark) => {
+            direction.distance(high_water_mark, last)
+        }
         Some(last) => {
             return Err(EntryError(format!(
-                "its IDs have reached {from}: give --clock a boundary beyond that, not {last}"
+                "its IDs have reached {high_water_mark}: give --clock a boundary beyond that, \
+                 not {last}"
             )));
         }
         None => headroom.unwrap_or_else(|| default_headroom(per_day, end).min(target_left / 2)),
@@ -77,7 +85,7 @@ pub(super) fn propose(
 
     // The sequence ends where its range does. Its other bound is the usual 1, or -1 if it descends,
     // unless the start lies outside that.
-    let start = direction.after(from, wanted + 1);
+    let start = direction.after(high_water_mark, wanted + 1);
     let is_ascending = direction.unit() > 0;
     let definition = Definition::builder()
         .start_value(start)

@@ -1,4 +1,8 @@
 //! Decides where one database resumes in a rollback, and whether it can.
+//!
+//! To *resume*, the database moves its counter past the IDs that the *target* sequence has
+//! reserved, and removes the *fence* that kept it from reaching them. `Limit::Reopen` asks for
+//! both. A `retired` sequence is one that was dropped. See also the terms in `lib.rs`.
 
 use lamport_seq::SequenceInfo;
 
@@ -174,13 +178,15 @@ impl Resumption {
         let counter = planned.supply.without_columns();
         let last = self.last(info);
         let fence = Limit::Fence(last.unwrap_or(planned.last_of_source()));
-        if counter.counter.is_some() && source.holds(&counter, Fence::Counter, fence).await {
+        let has_counter_object = planned.supply.counter.is_some();
+        if has_counter_object && source.holds(&counter, Fence::Counter, fence).await {
             return false;
         }
 
         // If the counter has no ID to pass, only the fences of the tables are left to check.
         // Otherwise the source must also have reached that ID.
         let Some(last) = last else { return !has_fenced_table(source, planned).await };
+        // Without a counter, only the stored IDs show how far the source has come.
         let position = reading.counter.or(reading.stored);
         if position.is_none_or(|id| planned.direction().is_beyond(last, id)) {
             return false;

@@ -1,4 +1,8 @@
 //! The `rollback` step: returns ID allocation to the source.
+//!
+//! For each plan *entry*, it drops the *target* sequence, which is then `retired`. Each database of
+//! the source, or *shard*, then *resumes*: its counter moves past the target's IDs, and the *fence*
+//! that kept it from them is removed. See also the terms in `lib.rs`.
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -53,7 +57,8 @@ pub async fn rollback(
     only: &[SequenceName],
 ) -> Result<Report<Returned>, Error> {
     let chosen: BTreeSet<_> = plan.chosen(only)?.into_iter().collect();
-    let mut shards = Shard::locked(plan, source, change, Duration::ZERO).await?;
+    let no_measuring_time = Duration::ZERO;
+    let mut shards = Shard::locked(plan, source, change, no_measuring_time).await?;
     let sequences = Sequences::checked(store, &shards[0].source.options).await?;
 
     // An interrupted run may have left sequences partly dropped. Those drops are completed first.
@@ -82,6 +87,7 @@ pub async fn rollback(
         drop_and_resume(plan, ready, &mut shards, &sequences, change, &mut report).await;
     }
 
+    // A seeded sequence whose entry was removed from the plan has not been rolled back.
     report.problems.extend(sequences.orphaned(plan).await);
     Ok(report)
 }
@@ -124,6 +130,7 @@ async fn drop_and_resume(
     change: Change,
     report: &mut Report<Returned>,
 ) {
+    // Dropping returns each sequence's final value. A dry run uses the value that was read earlier.
     let infos = ready.iter().map(|ready| ready.info.clone());
     let infos = if change.execute {
         sequences.drop_all(infos.collect()).await
@@ -181,9 +188,11 @@ async fn prepare(
     let planned = &plan.sequences[entry];
     let Some(stored) = seeded_sequence(plan, planned, sequences).await? else { return Ok(None) };
     let name = &planned.name;
+    // If the store has lost writes, resuming after the sequence's value would repeat IDs.
     check_evidence(plan, planned, &stored.info, sequences).await?;
 
-    // Do not drop the sequence unless every shard can resume.
+    // Do not drop the sequence unless every shard can resume. How the shards divide the IDs is
+    // checked only if their counters have target IDs to pass.
     if !is_unused(&stored.info) {
         check_sharding(shards, entry).await.map_err(|problem| Problem::new(name, problem))?;
     }

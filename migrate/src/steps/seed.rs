@@ -1,4 +1,8 @@
 //! The `seed` step: creates or advances a plan's sequences.
+//!
+//! The sequence of each plan *entry* starts after the *boundary*, the last ID left to the source.
+//! That is safe only if no database of the source, or *shard*, has a *high-water mark* (its
+//! furthest used ID) beyond the boundary. See also the terms in `lib.rs`.
 
 use std::time::Duration;
 
@@ -191,6 +195,7 @@ async fn check_entry<'b>(
         high_water_marks.push(mark.map_err(|problem| shard.locate(problem)));
     }
 
+    // The report shows the worst case: the furthest ID and the least headroom of any shard.
     let mut furthest = planned.direction().before_all();
     let mut left = u64::MAX;
     for (shard, mark) in shards.iter().zip(collect_all(high_water_marks)?) {
@@ -239,12 +244,13 @@ async fn check_shard(
     let in_shard = &shard.plan.sequences[entry];
     let planned = Planned { supply: in_shard.supply.clone(), ..plan.sequences[entry].clone() };
 
-    // On a rerun, the source may already contain target IDs.
+    // On a rerun, the source may already contain target IDs. A sequence that does not exist yet has
+    // reserved nothing beyond the boundary.
     let reserved =
         stored(lookup).map_or(planned.last_of_source(), |stored| stored.info.timestamp.value);
     let measured = measured?.without_target_ids(shard.source, in_shard, reserved);
-    let boundary = check_crossing(shard.source, in_shard, &measured).await;
-    boundary.map_err(|problem| explain_crossing(plan, &planned, lookup, problem))?;
+    let checked = check_crossing(shard.source, in_shard, &measured).await;
+    checked.map_err(|problem| explain_crossing(plan, &planned, lookup, problem))?;
 
     // Once the sequence is seeded, `verify` compares its actual range with the columns instead.
     if plan.seed_record(&planned).is_none() {

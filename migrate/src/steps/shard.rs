@@ -1,4 +1,8 @@
 //! Pairs each database of a source with its part of the plan. A source without shards has one.
+//!
+//! `entry` is always an index into the plan's sequences. An entry's *boundary* is the last ID that
+//! the database may issue, and its *fence* enforces that. Each `extend` gives the source another
+//! *range* of IDs, and moves the boundary to its end. See also the terms in `lib.rs`.
 
 use std::time::Duration;
 
@@ -114,8 +118,9 @@ impl<'s> Shard<'s> {
     /// the last one, if `extend` was interrupted or the database was restored.
     async fn find_boundary(&mut self, entry: usize, ranges: &[[i64; 2]]) {
         let planned = &mut self.plan.sequences[entry];
-        // A fence also satisfies every later boundary, so the one in force is the first that needs
-        // no statements.
+        // Try the original boundary, and then the end of each range. A fence also satisfies every
+        // later boundary, so the one in force is the first that needs no statements. An error
+        // proves no fence, so the search goes on.
         let mut candidate = planned.clone();
         let ends = ranges.iter().map(|[_, last]| *last);
         for boundary in [planned.last_of_source()].into_iter().chain(ends) {
@@ -131,11 +136,15 @@ impl<'s> Shard<'s> {
         // read error can be ignored here, because the step reads the supply again and reports it.
         let Ok(reading) = self.source.read(&planned.supply).await else { return };
         let direction = planned.direction();
+        // Behind a counter fence, the rows may have target IDs, so they count only if there is no
+        // counter. With neither, nothing was issued. Behind a table fence, all IDs are the
+        // source's.
         let position = match planned.fence {
             Fence::Counter => reading.counter.or(reading.stored).unwrap_or(0),
             Fence::Table => reading.furthest(direction),
         };
 
+        // If the next ID is before every range, the original boundary still applies.
         let next = direction.after(position, 1);
         let current = ranges.iter().rfind(|[first, _]| !direction.is_beyond(*first, next));
         if let Some([_, last]) = current {

@@ -1,4 +1,7 @@
 //! The `verify` step: checks that source and target cannot issue the same ID.
+//!
+//! For each plan *entry*, a *fence* must stop every database of the source, or *shard*, before the
+//! *target IDs*, which the new sequence issues. See also the terms in `lib.rs`.
 
 use std::time::Duration;
 
@@ -67,7 +70,9 @@ pub async fn verify_with_warnings(
         }
     }
 
+    // If the entry of a seeded sequence was removed from the plan, its fence was not checked.
     report.problems.extend(sequences.orphaned(plan).await);
+    // The rate of new IDs does not matter here, so the source is read once, without waiting.
     let checked = check_entries(&mut shards, plan, &sequences, Duration::ZERO).await?;
     for (entry, (checked, fences)) in checked.into_iter().zip(fences).enumerate() {
         let planned = &plan.sequences[entry];

@@ -1,4 +1,8 @@
 //! Lists what `extend` and `rollback` leave for the operator to do.
+//!
+//! These steps move or remove a *fence*, which keeps a database of the source, or *shard*, from
+//! issuing the new sequence's IDs (*target IDs*). A *tenant* is a schema with its own copy of the
+//! application's tables. See also the terms in `lib.rs`.
 
 use lamport_seq::{SequenceName, StoreHandle};
 
@@ -44,6 +48,8 @@ pub async fn rollback_warnings(
 
         for &entry in &chosen {
             let planned = &shard.plan.sequences[entry];
+            // Once the table fence is gone, inserting a target ID would advance an auto-increment
+            // counter out of this shard's range.
             if shard.has_own_range(entry)
                 && planned.fence == Fence::Table
                 && shard.source.generates_ids(&planned.supply)

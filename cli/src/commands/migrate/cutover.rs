@@ -1,4 +1,7 @@
 //! `lseq migrate cutover`
+//!
+//! Until this step, the source database is *fenced*: it issues IDs only up to the plan's
+//! *boundary*. Afterward it is *closed*, and issues none.
 
 use std::time::Duration;
 
@@ -73,6 +76,7 @@ impl Args {
         let report = connection.wait(cutover)?;
 
         let mut outcome = Outcome::new(context, execute);
+        // A blocker is a problem that cancels the whole step before any counter is closed.
         let report = match report {
             Ok(report) => report,
             Err(blockers) => {
@@ -117,6 +121,7 @@ fn show(
     outcome: &mut Outcome,
 ) {
     let Closed { sequence, statements, furthest, filled_by } = closed;
+    // `failing` names the application's statements that closing the source breaks.
     let Affected { tables, failing, rejects_target_ids } = Affected::by(plan, sequence, source);
 
     let summary = if let Some(trigger) = filled_by {

@@ -1,4 +1,7 @@
 //! `lseq migrate discover`
+//!
+//! The *source* is the database being migrated, and its *counters* generate the IDs of its *keys*,
+//! or ID columns. The plan has an *entry* for each sequence that will replace a counter.
 
 use std::io;
 use std::num::NonZeroU32;
@@ -141,6 +144,7 @@ impl Args {
 
         let is_written = self.output.is_some() || plan.is_some();
         let mut outcome = Outcome::new(context, is_written);
+        // A plan that went to no file is itself the output, unless JSON was requested.
         if is_written || printer.is_json() {
             show(&discovery, &mut outcome);
         } else {

@@ -1,4 +1,7 @@
 //! `lseq migrate verify`
+//!
+//! The *source* is the database being migrated. A *target table* is a CQL table that stores IDs
+//! from one of the plan's sequences.
 
 use std::sync::Arc;
 
@@ -40,6 +43,7 @@ impl Args {
     /// named. Prints all problems before it fails.
     pub(super) fn run(self, context: &Context) -> anyhow::Result<()> {
         let (plan, mut source, connection) = self.plan.open_both(context)?;
+        // Only scanning target tables needs a CQL session.
         let session = match &self.targets[..] {
             [] => None,
             _ => Some(connect(&connection)?),

@@ -2,6 +2,10 @@
 //!
 //! Control flow is ignored: every statement is assumed to run. The `sqlparser` parser does not
 //! support procedural SQL, so statements are matched on the token tree.
+//!
+//! The *allow-list* is the statements that this file recognizes, and their *effects* are what they
+//! write, call and assign. Any other statement is *rejected*, which makes its routine *opaque*: the
+//! operator must review it.
 
 use std::collections::BTreeSet;
 
@@ -260,6 +264,7 @@ impl Effects {
                     rest = &[];
                 }
             },
+            // These write nothing themselves, so only their expressions are checked.
             ("declare" | "open" | "set", _) => {}
             (word, _) if HARMLESS.contains(&word) => {}
             _ if matches!(first, Node::Parens(_)) => self.block(first.children()),
@@ -344,8 +349,11 @@ impl Effects {
                     }
                 }
                 (_, "next") if !is_call => {
+                    // `NEXT VALUE FOR` names its sequence. `None` would mean one chosen at run
+                    // time.
                     self.sequences.extend(SequenceRef::next_value_for(&nodes[index..]).map(Some));
                 }
+                // Any other write or statement inside an expression would go unrecorded.
                 (_, "insert" | "update" | ";") | ("merge" | "replace", "into") => {
                     self.reject(&nodes[index..]);
                 }

@@ -92,6 +92,8 @@ impl<'a> Graph<'a> {
             }
 
             let Effects { identifiers, quoted, .. } = self.effects(index);
+            // A name inside a string may be run as dynamic SQL. Following triggers includes
+            // following those names.
             let quoted = quoted.iter().filter(|_| follow >= Follow::Strings);
             for name in identifiers.iter().chain(quoted) {
                 pending.extend(self.named(name));

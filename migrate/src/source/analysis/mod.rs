@@ -159,6 +159,7 @@ impl Analysis {
         let row_writes = resolved.row_writes.into_iter().zip(repeat(!fills_own_insert));
 
         for ((column, origin), is_side_effect) in writes.chain(row_writes) {
+            // A value that cannot be traced may come from any sequence that the routine holds.
             let sequences = match &origin {
                 Origin::Sequence(sequence) => BTreeSet::from([sequence.clone()]),
                 Origin::Unknown | Origin::Computed => sequences.clone(),

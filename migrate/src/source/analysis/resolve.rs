@@ -1,4 +1,7 @@
 //! Resolves a routine's effects against the schema to find the columns it writes.
+//!
+//! The *effects* are the writes, calls and assignments in the routine's text. If one cannot be
+//! followed, the routine is *opaque*, and the operator must review it.
 
 use sqlparser::keywords::ALL_KEYWORDS;
 
@@ -99,6 +102,7 @@ impl<'a> Resolver<'a> {
             resolver.reject(Reason::Extension, &callee.path[1..]);
         }
 
+        // A `BEFORE` trigger also writes to its own table by assigning to `NEW`.
         if trigger.is_some_and(|trigger| trigger.can_modify_row) {
             for table in tables {
                 resolver.row_changes(table);

@@ -55,6 +55,7 @@ impl Value {
                 Self::Field { row: path[0].clone(), column: path[1].clone() }
             }
             [name] if name.path().len() == 1 => Self::Variable(name.path()[0].clone()),
+            // Any other qualified name, such as `t.id`, holds a value that is not traced.
             [Node::Name(_)] => Self::Unknown,
             [Node::String(_)] => Self::Constant,
             [Node::Symbol(number)] if number.parse::<u64>().is_ok() => Self::Constant,

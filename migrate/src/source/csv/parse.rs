@@ -1,4 +1,7 @@
 //! Parses CSV sources exported by database clients and spreadsheets, or written by hand.
+//!
+//! Each row describes an ID column of a database that is not read directly: its table, name and
+//! type, its largest stored ID (`max_id`) and the value of its `counter`.
 
 use std::collections::BTreeMap;
 
@@ -94,6 +97,7 @@ impl<'r> Header<'r> {
 
     /// Checks that ignoring the cells outside the known columns cannot lose an ID.
     fn check_extra_cells(&self, row: &Row<'_>) -> Result<(), TableError> {
+        // These are the indexes of the two columns that hold IDs, if the header has them.
         let [.., max_id, counter] = self.indexes;
         for (index, cell) in row.cells.iter().enumerate().filter(|(_, cell)| !cell.is_empty()) {
             let name = self.names.get(index).map_or("", String::as_str);

@@ -168,10 +168,10 @@ impl MySql {
             result => result?,
         };
 
-        let users = self.users_query(object).await?;
+        let other_sessions = self.users_query(object).await?;
         // Writes must not be paused for a transaction that is unlikely to end soon.
         let picoseconds = wait.as_nanos() * 1000;
-        let long_running = format!("{users} HAVING MAX(TIMER_WAIT) > {picoseconds}");
+        let long_running = format!("{other_sessions} HAVING MAX(TIMER_WAIT) > {picoseconds}");
         if !self.connection.rows(long_running).await?.is_empty() {
             return Err(Error::busy());
         }
@@ -182,7 +182,7 @@ impl MySql {
         self.pause_writes(object, no_time_limit).await?;
         let paused = Instant::now();
         sleep(INTERVAL).await;
-        if !self.connection.rows(users.clone()).await?.is_empty() {
+        if !self.connection.rows(other_sessions.clone()).await?.is_empty() {
             sleep(PAUSE).await;
         }
 
@@ -191,9 +191,9 @@ impl MySql {
         // this one, and would deadlock with a transaction that does the opposite.
         let table = literal(&object[1]);
         let conflicts = format!(
-            "{users} HAVING (MAX(AUTOCOMMIT = 'YES') OR MAX(LOCK_STATUS = 'PENDING' OR ACCESS_MODE \
-             = 'READ ONLY') AND MIN(IF(OBJECT_NAME = {table}, OWNER_EVENT_ID, NULL)) = \
-             MIN(OWNER_EVENT_ID)) IS NOT TRUE"
+            "{other_sessions} HAVING (MAX(AUTOCOMMIT = 'YES') OR MAX(LOCK_STATUS = 'PENDING' OR \
+             ACCESS_MODE = 'READ ONLY') AND MIN(IF(OBJECT_NAME = {table}, OWNER_EVENT_ID, \
+             NULL)) = MIN(OWNER_EVENT_ID)) IS NOT TRUE"
         );
 
         // The check and the lock share one request, which leaves the least time for a new

@@ -1,4 +1,8 @@
 //! Classifies a MySQL or MariaDB column by how its IDs are generated.
+//!
+//! The result is a *supply*, the unit that gets a plan entry, with *remarks* for the operator to
+//! review. Its *feed* says whether the IDs are exactly the values of a counter. See also the terms
+//! in `lib.rs`.
 
 use super::dialect::quoted;
 use super::{MySql, literal};

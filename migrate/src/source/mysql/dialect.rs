@@ -1,4 +1,8 @@
 //! Fence SQL for MySQL and MariaDB.
+//!
+//! A *fence* is a set of triggers that rejects the IDs of the new sequence, the *target*: those
+//! beyond the *boundary*, and those in the *gaps* between the source's ranges. See also the terms
+//! in `lib.rs`.
 
 use std::fmt::Write as _;
 

@@ -1,4 +1,8 @@
 //! The source implementation for MySQL 8 and MariaDB 10.6 or later.
+//!
+//! A *supply* is a counter with the ID columns that it feeds. Its *fence* stops it at the
+//! *boundary*, the source's last ID, with triggers on a table or the maximum of a MariaDB sequence.
+//! A *limit* says whether to set, move, close or remove that fence. See also the terms in `lib.rs`.
 
 mod change;
 mod column;

@@ -1,4 +1,7 @@
 //! Loads the tables and stored code of a MySQL or MariaDB database for analysis.
+//!
+//! A *routine* is any stored code, including a trigger or an event. The triggers that this crate
+//! installs to limit a table's IDs, its *fences*, are not analyzed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -117,6 +120,7 @@ async fn load_routine(
         is_insert_only: event == "INSERT",
         ..Trigger::default()
     };
+    // The analysis reads neither other languages nor the syntax of MariaDB's compatibility modes.
     let unsupported = if language != "SQL" && !language.is_empty() {
         Some(Reason::Language.at(language))
     } else {
@@ -220,6 +224,7 @@ async fn load_database(
             schema.sequences.push([database.to_owned(), table.clone()]);
         }
         schema.add_relation(Relation {
+            // A view or a table of any other engine may pass its writes on to another table.
             kind: if LOCAL_ENGINES.contains(&&*engine) {
                 RelationKind::Table
             } else {
@@ -237,7 +242,8 @@ async fn load_database(
         source.catalog(["TABLE_NAME", "VIEW_DEFINITION"], &format!("VIEWS {filter}")).await?
     {
         let path = [database.to_owned(), name];
-        let dialect = Dialect::new(Engine::MySql, "");
+        let no_sql_mode = "";
+        let dialect = Dialect::new(Engine::MySql, no_sql_mode);
         schema.routines.push(Routine {
             path,
             text,

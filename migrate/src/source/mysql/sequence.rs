@@ -1,4 +1,8 @@
 //! Reads, fences, closes and reopens MariaDB sequences.
+//!
+//! A *fence* lowers `MAXVALUE`, the sequence's *end*, to the source's last ID. A *closed* sequence
+//! issues no more values, and a *seal* keeps a restart from undoing that. See also the terms in
+//! `lib.rs`.
 
 use super::MySql;
 use super::dialect::quoted;
@@ -31,6 +35,7 @@ impl MySql {
         let name = path.each_ref().map(|part| quoted(part)).join(".");
         let fields = [
             "next_not_cached_value",
+            // The smallest `MAXVALUE` that the server accepts.
             "GREATEST(start_value, minimum_value + 1)",
             "maximum_value",
             // An increment of 0 follows `auto_increment_increment`.

@@ -1,4 +1,8 @@
 //! Finds the ID columns and counters of a MySQL or MariaDB database.
+//!
+//! The resulting *survey* lists *supplies*, each a counter with the columns that it feeds. A supply
+//! is *unresolved* if it cannot be planned automatically, and *derived* if it only repeats the IDs
+//! of another table. See also the terms in `lib.rs`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -148,6 +152,7 @@ async fn sequences(
         let supply = Supply { counter: Some(path.clone()), columns: Vec::new() };
         match source.sequence(&path).await {
             Ok(sequence) => {
+                // The bounds are narrowed later, as the sequence's columns are added.
                 let found = Found {
                     increment_by: sequence.increment,
                     ..Found::counted(supply, (i64::MIN, i64::MAX))
@@ -191,6 +196,7 @@ async fn hidden(
         ));
     };
 
+    // No table is named, because the privilege must cover the whole database.
     if !sees_tables || !privileges.has("TRIGGER", name, None) {
         report("tables and triggers", &format!("SELECT, TRIGGER ON {database}.*"));
     }

@@ -1,4 +1,8 @@
 //! Reads the counter, largest ID and fence triggers of a MySQL table.
+//!
+//! The *counter* is its `AUTO_INCREMENT` value, and the *fence* stops that at the *boundary*. A
+//! table that `cutover` has *closed* generates no IDs, but may store those of the new sequence, the
+//! *target*. See also the terms in `lib.rs`.
 
 use super::MySql;
 use super::dialect::{MySqlDialect, literal, quoted};

@@ -1,4 +1,9 @@
 //! Combines the sequence and table statements that enforce a limit in PostgreSQL.
+//!
+//! A *limit* sets, moves, closes or removes the fence of a *supply*, which is a sequence with the
+//! ID columns that it feeds. A *counter fence* ends the sequence at the *boundary*, the source's
+//! last ID. A *table fence* adds a `CHECK` constraint to each column. See also the terms in
+//! `lib.rs`.
 
 use super::check::{Checks, Constraint};
 use super::counter::{Bound, State, end_of_type};
@@ -35,7 +40,7 @@ impl Postgres {
         let last = match (fence, limit) {
             (Fence::Counter, _) | (_, Limit::Reopen { .. }) => None,
             (Fence::Table, Limit::Fence(last) | Limit::Extend { boundary: last, .. }) => Some(last),
-            // Close the table at its current high-water mark.
+            // Close the tables at their furthest stored ID, or at 0 if they are empty.
             (Fence::Table, Limit::Close(last)) => {
                 let stored = self.read(supply).await?.stored;
                 Some(direction.nearest(last, stored.unwrap_or(0)))

@@ -1,4 +1,8 @@
 //! The source driver for PostgreSQL 12 and later.
+//!
+//! It works on *supplies*, each a sequence with the ID columns that it feeds. `cutover` *closes* a
+//! sequence, so that it issues no more IDs, and *seals* it against a restart. See also the terms in
+//! `lib.rs`.
 
 mod check;
 mod conditions;
@@ -138,6 +142,7 @@ impl Catalog for Postgres {
             format!("CASE WHEN increment > 0 THEN greatest({max}) ELSE least({min}) END AS stored");
 
         let Some(counter) = &supply.counter else {
+            // Without a sequence, there is no counter to read, and the IDs are taken to ascend.
             let sql = format!("SELECT {stored} FROM (SELECT 1 AS increment) AS ascending");
             let row = self.row(&sql).await?;
             return Ok(Reading::new(None, get(&row, "stored")?));

@@ -1,4 +1,8 @@
 //! The source driver for SQLite files.
+//!
+//! A *rowid key* is an `INTEGER PRIMARY KEY`, for which SQLite generates IDs. A *fence* is the
+//! triggers that keep a column from issuing the IDs of the new sequence, the *target*. A *limit*
+//! says whether to set, move, close or remove it. See also the terms in `lib.rs`.
 
 mod dialect;
 mod survey;
@@ -155,6 +159,8 @@ impl Sqlite {
         }
 
         let is_derived = rowid_key.is_some_and(|key| key.parent.is_some());
+        // A newer trigger of the application runs first, and may end the statement before the fence
+        // has run. A fence trigger that can be skipped in that way must be created again.
         let mut query = self.connection.prepare(SKIPPABLE)?;
         let skippable = query.query_map([&table], |row| row.get(0))?.collect::<Result<_, _>>()?;
         // Only `statements` needs the gaps, and it fills them in.

@@ -1,4 +1,8 @@
 //! Finds the ID columns and triggers of a SQLite database.
+//!
+//! The resulting *survey* lists a key as *found* if it needs a sequence, *derived* if it repeats
+//! another table's IDs, and *unresolved* if the operator must decide. See also the terms in
+//! `lib.rs`.
 
 use rusqlite::{Params, Row};
 
@@ -171,13 +175,14 @@ impl Sqlite {
             });
         }
 
+        let no_sql_mode = "";
         schema.routines = self.query(TRIGGERS, (), |row| {
             let (name, table, text): (String, _, _) = row.try_into()?;
             Ok(Routine {
                 label: format!("trigger {name}"),
                 path: path(name.clone()),
                 text,
-                dialect: Dialect::new(Engine::Sqlite, ""),
+                dialect: Dialect::new(Engine::Sqlite, no_sql_mode),
                 starts_at: &["when", "begin"],
                 triggers: vec![Trigger { name, table: path(table), ..Trigger::default() }],
                 ..Routine::default()

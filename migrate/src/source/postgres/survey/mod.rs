@@ -1,4 +1,8 @@
 //! Finds the sequences and ID columns of a PostgreSQL database, and the fence that each needs.
+//!
+//! The resulting *survey* lists *supplies*, each a sequence with the columns that it feeds. A
+//! column has a *generator* if something other than a plain sequence produces its IDs, and is
+//! *derived* if it only repeats those of another table. See also the terms in `lib.rs`.
 
 mod catalog;
 mod column;
@@ -77,6 +81,7 @@ fn classify_columns(rows: &[PgRow], survey: &mut Survey) -> Result<Columns, Erro
                 Some(Generator::Database("it is a view with its own default".to_owned()));
         }
 
+        // A default that is not a plain `nextval` may call a function that uses a sequence.
         if let Some(default) = get(row, "expression")?
             && column.generator.is_some()
             && column.is_id_column()

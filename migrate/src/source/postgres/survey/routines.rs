@@ -217,6 +217,7 @@ async fn load_routines(source: &mut Postgres, schema: &mut Schema) -> Result<(),
         schema.routines.push(Routine {
             label: get(&row, "label")?,
             text: get(&row, "text")?,
+            // The text is a whole `CREATE RULE`, whose action follows `DO`.
             starts_at: &["do"],
             triggers: vec![trigger(&row, &views)?],
             ..Routine::default()
