@@ -67,6 +67,7 @@ impl Countdown {
                 bar.update(seconds.saturating_sub(left), seconds, left.to_string());
             }
         };
+        // If no thread can start, the note above is enough.
         *lock(&DRAWING) = thread::Builder::new().spawn(draw).ok().map(|thread| (stop, thread));
     }
 }

@@ -35,6 +35,7 @@ pub(crate) fn parse(text: &str, range: [i64; 2]) -> Result<BTreeMap<i64, u32>, T
                     *ids.entry(id).or_default() += 1;
                 }
             }
+            // One row of headings may precede the first ID.
             _ if !has_ids && !below_header && row.filled().all(|(_, cell)| is_heading(cell)) => {
                 below_header = true;
             }

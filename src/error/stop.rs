@@ -1,4 +1,8 @@
 //! Stops: permanent failures of a sequence on one store handle (S5).
+//!
+//! A client *stops* a sequence when its next IDs could be duplicates, for example because the row
+//! has lost writes. A *retired* sequence is one that was dropped, and a *plain write* is a write to
+//! the row without a condition.
 
 use std::sync::Arc;
 
@@ -176,6 +180,7 @@ impl Stop {
 
     /// Returns human-readable recovery instructions for an operator.
     pub fn hint(&self) -> String {
+        // Unlike other advice, this explains why the sequence has stopped, so it comes first.
         if self.advice.as_deref() == Some(Self::TOO_SMALL_TO_SKIP) {
             return format!(
                 "{}; {}. Afterward, {} shows how to prevent the next stop",

@@ -1,4 +1,7 @@
 //! The acquisition loop, which polls held leases according to the caller's wait policy.
+//!
+//! The caller may accept any of several leases, the *candidates*. The *liveness* of each tracks
+//! whether its holder has shown signs of running, such as a renewal.
 
 use std::time::Duration;
 
@@ -57,6 +60,7 @@ impl Contender {
         let count = candidates.len();
         let start = self.rng.below(count);
         let mut is_warned = false;
+        // If this handle has just released the lease, give other clients a turn first.
         self.wait_for_cooldown(&candidates[start].target.name, policy).await;
 
         for tried in 0.. {

@@ -1,4 +1,7 @@
 //! Options for acquiring a lease.
+//!
+//! They yield a *contender*, which competes with other clients for the lease, and a *wait policy*,
+//! which says how long it keeps trying.
 
 use std::fmt;
 use std::future::IntoFuture;
@@ -70,6 +73,7 @@ impl Options {
             }
         }
 
+        // The TTL is at most 10 minutes, so it always fits.
         let ttl_ms = u32::try_from(ttl.as_millis()).unwrap_or(u32::MAX);
         // Only worker IDs must wait until this machine's clock has passed the last holder's.
         let waits_for_wall_clock = false;

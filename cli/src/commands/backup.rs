@@ -1,4 +1,8 @@
 //! `lseq backup`
+//!
+//! A backup must not record a row that is behind the IDs already issued. Each row is therefore
+//! first compared with its *evidence*: what watermarks and other records outside the row show to be
+//! reserved.
 
 use std::io::{self, BufWriter, Write};
 use std::path::PathBuf;
@@ -45,6 +49,7 @@ impl Args {
             return Err(Failure::refused(format!("{file} already exists")).hint(hint).into());
         }
 
+        // After a crash, wait until the sequences have skipped ahead, if the store requires that.
         let connection = context.connect_existing()?.after_skip()?;
         let sequences = loop {
             let sequences = healthy_sequences(&connection, Console(context.printer))?;
@@ -85,6 +90,8 @@ struct Saved {
 /// Returns all sequences, unless the evidence shows one of them or one of their keys to be behind.
 fn healthy_sequences(connection: &Connection, console: Console) -> anyhow::Result<Vec<Saved>> {
     let catalog = connection.client().catalog();
+    // Disregard the watermarks of an unrelated store with the same name, which would otherwise
+    // block the backup.
     let options = RecoveryOptions::default().own_watermarks(true);
     let mut recovery = Recovery::with_input(&catalog, options, console);
 

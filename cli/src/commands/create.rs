@@ -52,6 +52,7 @@ impl Args {
         let definition = self.definition.strict_if(self.per_key).build()?;
         let names = parse_names(&self.names)?;
         let columns = &context.tables()?.columns;
+        // After a crash, wait until the sequences have skipped ahead, if the store requires that.
         let connection = context.connect_or(IfMissing::Create)?.after_skip()?;
         let catalog = connection.catalog();
 

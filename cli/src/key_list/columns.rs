@@ -1,4 +1,7 @@
 //! Chooses the key columns and the value column from the options and the first row.
+//!
+//! The first row is either a *header*, such as `tenant,last_id`, whose cells are *headings*, or an
+//! *entry*, such as `acme,41`. The *value* is the last ID that was issued for the key.
 
 use std::collections::HashSet;
 
@@ -84,6 +87,7 @@ impl Columns {
                 return Err(ambiguous(first, rest, &[], named_value));
             };
             if named_value.is_none() && may_be_swapped(first, rest, key, value) {
+                // No column is settled, so the error offers choices for both key and value.
                 return Err(ambiguous(first, rest, &[], None));
             }
             keys.push(key);

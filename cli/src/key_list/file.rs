@@ -53,6 +53,7 @@ impl KeyFile {
                 accept(entry).with_context(|| format!("{name}: line {}", entry.line))?;
             }
             if let Some(last) = entries.last() {
+                // The total is unknown, and the progress line does not show it.
                 progress.update(last.line as u64, u64::MAX, &name);
             }
         }

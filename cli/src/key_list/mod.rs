@@ -1,5 +1,10 @@
 //! The CSV list of keys and their last values, which `lseq keys` writes and which `lseq import` and
 //! `lseq recover --keys` read. It is read as a stream.
+//!
+//! A *row* is a line that has been split into *cells*. An *entry* is the key and the value that a
+//! row yields: `acme,41` says that the last ID of the key `acme` was 41. Above the entries, a list
+//! may have *titles*, which are skipped, and then a *header*, whose cells are the *headings* of the
+//! columns.
 
 mod checks;
 mod chunks;

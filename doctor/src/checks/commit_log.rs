@@ -1,4 +1,8 @@
 //! What a crash can do to a cluster that syncs its commit log periodically.
+//!
+//! That depends on the store's *declaration*, which is the protection that the operator has chosen:
+//! none, skipping ahead after a crash, or a watermark store. The [parent module](super) explains
+//! facts, drafts and levels.
 
 use lamport_seq::__private::server::settings::{
     COMMIT_LOG, batch_commit_log, duration, has_periodic_commit_log,

@@ -1,4 +1,7 @@
 //! Node availability, clock and version checks.
+//!
+//! A clock's *skew* is its distance from the median of all nodes. The [parent module](super)
+//! explains facts, drafts and levels.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,4 +1,7 @@
 //! Privilege and authentication checks.
+//!
+//! Clients reserve IDs in the `counters` table, and use the `watermarks` table to notice lost
+//! writes. The [parent module](super) explains facts, drafts and levels.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -61,6 +64,7 @@ pub(super) fn wide_rights(facts: &Facts) -> CheckResult {
 
 /// Reports roles that can reserve IDs but cannot use the `watermarks` table.
 pub(super) fn missing_watermark_grants(facts: &Facts) -> Vec<Draft> {
+    // Without a cluster and a login, there are no privileges to check.
     let Ok((Cluster { keyspace, .. }, role)) = role(facts) else { return Vec::new() };
     let own = match &role.own {
         Ok(own) => own,

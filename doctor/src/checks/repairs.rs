@@ -1,4 +1,7 @@
 //! Checks that the keyspace had a recent full repair.
+//!
+//! A *full repair* is the cluster's own `nodetool repair`, which gives each replica the writes that
+//! it has missed. The [parent module](super) explains facts, drafts and levels.
 
 use std::time::Duration;
 
@@ -22,6 +25,7 @@ pub(super) fn repair_old(facts: &Facts) -> CheckResult {
 
     let creations = applicable(facts.creations.as_ref())?.as_ref()?;
     let repairs = cluster.repairs.as_ref()?;
+    // Find when the oldest sequence was created. Without one, there is nothing to repair.
     let Some(oldest_us) = creations.after.values().map(|record| record.at_us).min() else {
         return Ok(Vec::new());
     };

@@ -1,4 +1,8 @@
 //! Replica comparison, which detects missed repairs, lost disks and restored nodes.
+//!
+//! A *snapshot* holds each replica's copy of the rows, by sequence and then by node, with `None`
+//! for a missing row. The `last` is taken after the `first`, once writes in flight have had time to
+//! arrive. The [parent module](super) explains facts, drafts and levels.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -52,6 +56,7 @@ pub(crate) fn lagging_replicas(first: &Snapshot, last: &Snapshot) -> BTreeMap<St
         };
         let Some(high_water) = stored.iter().map(|stored| position(stored)).max() else { continue };
 
+        // A replica that lacks the row is behind too.
         let is_behind = |stored: &Option<ReplicaRow>| {
             stored.as_ref().is_none_or(|stored| position(stored) < high_water)
         };

@@ -1,4 +1,7 @@
 //! Checks sequence rows against their creation records, their bounds and the clock.
+//!
+//! A *creation record* is kept outside the row, and shows that the sequence was created. Names that
+//! end in `_us` are in microseconds. The [parent module](super) explains facts, drafts and levels.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -159,6 +162,7 @@ pub(super) fn future_write(facts: &Facts) -> CheckResult {
 
     let found = active(rows).filter_map(|(Listed { name, .. }, row)| {
         let written = row.written?;
+        // The `value` and `node` columns each have their own write timestamp.
         let last = written.value_us.max(written.node_us)?;
         if last <= now_us + MAX_SKEW_US {
             return None;

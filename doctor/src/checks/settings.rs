@@ -1,4 +1,8 @@
 //! Checks of node settings.
+//!
+//! A check that uses `by_node` has two parts: `detect` returns the fault of one node, if any, and a
+//! second closure describes each group of nodes with the same fault. The [parent module](super)
+//! explains facts, drafts and levels.
 
 use std::collections::BTreeMap;
 

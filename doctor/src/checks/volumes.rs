@@ -1,4 +1,7 @@
 //! Checks that the watermark directories have room to grow.
+//!
+//! Clients record there how far each sequence has got. If a directory is *required*, a client that
+//! cannot write it fails to allocate. The [parent module](super) explains facts, drafts and levels.
 
 use lamport_seq::__private::Space;
 

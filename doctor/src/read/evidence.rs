@@ -1,4 +1,8 @@
 //! Compares rows and keys with their durable watermarks and reservation records.
+//!
+//! Both are *evidence*: they show, outside a sequence's row, which IDs were reserved. A *location*
+//! keeps watermarks, and is the store's own table, a directory or a watermark store. A store
+//! *instance* is one set of its tables, so a restore into new tables creates another.
 
 use std::collections::BTreeSet;
 
@@ -177,6 +181,7 @@ async fn compare_keys(
     }
 
     let is_stopped = evidence.is_awaiting_recovery();
+    // A failed comparison was recorded above, and shows no outdated keys.
     let keys = compared.unwrap_or_default();
     // If the sequence's own row is missing, that is reported separately, so its outdated keys need
     // no further finding.

@@ -57,6 +57,7 @@ pub(super) async fn read(
         is_simple: is_simple(&replication),
         replicas: replicas(&replication),
         unknown_replicas: unknown_replicas(&replication),
+        // Writes are durable by default.
         durable_writes: durable_writes.unwrap_or(true),
         changed_us,
         // Paxos state expires after the table's `gc_grace_seconds`.

@@ -157,6 +157,7 @@ async fn read_and_check(
     facts.reservation_failure = health::read(store, &facts, options).await;
     // The handle knows the store's declared protection only now that it has read the evidence.
     facts.declaration = store.declaration();
+    // A claim records a reservation in the watermark store before its IDs are issued.
     if facts.has_claims() {
         facts.unrecorded = Some(unrecorded::read(store, &facts, options).await);
     }

@@ -57,6 +57,7 @@ pub(super) async fn read(
     let all_replicas = placement(store, tablets.as_ref(), &names, options)?;
 
     let mut unreadable = BTreeMap::new();
+    // A later snapshot tells a replica that stays behind from one with a write in flight.
     let (first, last) = first_and_last_snapshots(all_replicas.clone(), &mut unreadable).await;
     unreadable.extend(unscanned);
 

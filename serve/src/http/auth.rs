@@ -40,6 +40,7 @@ impl Login {
                 .hint("send `Authorization: Bearer PASSWORD`, or use `curl -u :PASSWORD`"));
         };
 
+        // A malformed header counts as an empty password.
         let candidate = credentials(header.as_bytes()).unwrap_or_default();
         if previous.as_ref().is_some_and(|previous| previous.matches(&candidate)) {
             return Ok(());

@@ -1,4 +1,7 @@
 //! Liveness and readiness probes.
+//!
+//! A sequence has *stopped* if the server refuses to issue its IDs, because they could be
+//! duplicates.
 
 use hyper::StatusCode;
 use lamport_seq::State;

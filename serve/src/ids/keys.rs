@@ -1,4 +1,8 @@
 //! Per-key sequences, and the resolution of combined names such as `tickets:acme`.
+//!
+//! A per-key sequence, here `tickets`, has a separate counter for each *key*, here `acme`, and is
+//! the *parent* of those keys. Any other sequence is *ordinary*, and may have a colon in its name
+//! too.
 
 use std::sync::PoisonError;
 

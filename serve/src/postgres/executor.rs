@@ -1,4 +1,8 @@
 //! The execution of queries that are not pipelined.
+//!
+//! The session waits for such a query before it handles the next message. A *block view* is an
+//! alias for a sequence whose `nextval` allocates a whole block of IDs, for ORMs that assign them
+//! locally.
 
 use std::sync::Arc;
 

@@ -1,4 +1,8 @@
 //! Resolves the argument of `nextval` to a sequence, a key or a block view.
+//!
+//! A *key* is one counter of a per-key sequence, as in `tickets:acme`. A *block view* is an alias
+//! for a sequence whose `nextval` allocates a whole block of IDs, for ORMs that assign them
+//! locally.
 
 use lamport_seq::__private::boxed;
 use lamport_seq::{IdRange, Sequence};

@@ -220,6 +220,7 @@ async fn authenticate(
     }
     // The client's SCRAM message fills the rest of the body, so its length is not needed.
     let _length = fields.array::<4>()?;
+    // The random bytes are the server's part of the nonce, which makes this exchange unique.
     let exchange = verifier
         .begin(utf8(fields.0)?, &random::<18>())
         .ok_or_else(|| PgError::protocol("malformed SCRAM message"))?;

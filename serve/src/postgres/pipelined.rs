@@ -56,6 +56,7 @@ impl Session {
         }
 
         let ids = &self.executor.shared.ids;
+        // If the name is invalid, the statement runs without the pipeline, which reports that.
         let target = name.resolve(parameters).ok()?;
         if let Target::Ordinary(name) | Target::Exact(name) = &*target
             // The buffer is faster than a task, and can be used if no earlier request waits.

@@ -1,4 +1,7 @@
 //! The message loop of an authenticated session, and the simple query protocol.
+//!
+//! A *pipelined* statement waits for the store in its own task while the session reads on. To
+//! *drain* is to wait for the responses of all such statements.
 
 use std::io;
 use std::sync::Arc;
@@ -145,13 +148,14 @@ impl Session {
     async fn query(&mut self, text: &str) -> Result<(), RequestError> {
         let statements = self.parse_cached(text)?;
         let no_parameters = &[];
+        let portal_formats = None;
         let bytes = memory(text, &statements);
         // The query counts against the client memory limit until this function returns.
         let _charge = self.executor.budget.charge(bytes, ALLOWANCE).map_err(PgError::from)?;
 
         // A lone `SELECT nextval(...)` can wait for the store while later queries are read.
         if let [only] = &*statements
-            && let Some(next) = self.pipelinable(only, no_parameters, None)
+            && let Some(next) = self.pipelinable(only, no_parameters, portal_formats)
         {
             return Ok(self.start(next, bytes).await?);
         }

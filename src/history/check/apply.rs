@@ -1,4 +1,7 @@
 //! Validates events and applies them to the ledger.
+//!
+//! The *ledger* holds what is known of the history so far. It stores IDs as *positions*, which grow
+//! even in a descending sequence. `check/mod.rs` defines the other terms.
 
 use super::checker::{Issued, Stopped, Update};
 use super::ledger::{
@@ -27,6 +30,7 @@ impl<T: Into<String>> From<T> for InvalidEvent {
 impl Ledger {
     /// Applies an event and returns the resulting update for the checkers.
     pub(super) fn apply(&mut self, line: u32, event: &Event<'_>) -> Result<Update, InvalidEvent> {
+        // A `process` event begins a run of a process, to which the following events belong.
         if let Event::Process(process) = event {
             return self.process(process).map(|()| Update::Nothing);
         }
@@ -61,6 +65,7 @@ impl Ledger {
                 Ok(Update::Nothing)
             }
             Event::Nemesis(nemesis) => self.nemesis(at, nemesis),
+            // This event was handled above.
             Event::Process(_) => Ok(Update::Nothing),
         }
     }

@@ -1,4 +1,7 @@
 //! Attributes issued IDs to reservations.
+//!
+//! A reservation covers the positions after `old`, up to and including `last`. A *position* is an
+//! ID in a form that grows even in a descending sequence. `check/mod.rs` defines the other terms.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -4,6 +4,9 @@
 //! no call has a later ID than a call that began after it ended. One sweep over time can check that
 //! by tracking the highest ID of all completed calls. The tests compare the sweep with an
 //! exhaustive search.
+//!
+//! Times on different clocks cannot be compared. An *edge* says that a moment on one clock is known
+//! to precede a moment on another, as when one client reads what another has written.
 
 use std::collections::BTreeMap;
 

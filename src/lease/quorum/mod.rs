@@ -3,6 +3,9 @@
 //! The rest of the library sees one store, in which a write is applied once a majority has applied
 //! it. A member grants the lease only if it is free or expired there, and leftovers of a failed
 //! attempt expire on their own.
+//!
+//! A *member* is one of these stores. A *grant* is one client's acquisition of the lease, and its
+//! *supporters* are the members in which it is held.
 
 mod member;
 mod votes;
@@ -76,6 +79,7 @@ impl Quorum {
         let missing = count - votes.responses.len();
         let rows: Vec<_> = votes.responses.into_iter().flatten().collect();
         let held = rows.iter().filter(|row| supporters(&rows, row) + missing >= majority(count));
+        // A renewal UUID starts with its writer's time, so this picks the latest row.
         if let Some(row) = held.max_by_key(|row| row.renewal) {
             return Ok(Some(row.clone()));
         }

@@ -48,6 +48,7 @@ impl<T: Send + 'static> Votes<T> {
             match response {
                 Ok(Ok(response)) => {
                     self.responses.push(response);
+                    // A majority has responded, so wait only briefly for the other members.
                     if self.responses.len() == needed {
                         until = deadline.min(Instant::now() + STRAGGLER_TIMEOUT);
                     }

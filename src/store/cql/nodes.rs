@@ -1,4 +1,7 @@
 //! Asks each node when it started, and how long it keeps writes in memory (S24).
+//!
+//! Clients use the answers to notice restarts that may have lost writes, which is called *watching*
+//! the cluster. A node is *silent* if it has not reported its status.
 
 use std::time::Duration;
 

@@ -148,8 +148,12 @@ impl Records for CqlStore {
         );
 
         Box::pin(async move {
-            let sent = self.executor.send(Action::WriteRecord, None, &values, None, deadline).await;
-            sent.map(drop).map_err(add_hint)
+            // The name is only a part of the partition key, so it cannot route the request.
+            let routing_key = None;
+            let timestamp = None;
+            let sent =
+                self.executor.send(Action::WriteRecord, routing_key, &values, timestamp, deadline);
+            sent.await.map(drop).map_err(add_hint)
         })
     }
 

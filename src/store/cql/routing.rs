@@ -107,9 +107,11 @@ impl Route {
             if preferred.is_some() {
                 add_candidates(&mut candidates, replicas(cluster, table, token, preferred));
             }
-            add_candidates(&mut candidates, replicas(cluster, table, token, None));
+            let any_datacenter = None;
+            add_candidates(&mut candidates, replicas(cluster, table, token, any_datacenter));
         }
 
+        // A target is a node and an optional shard. These nodes need no particular shard.
         let mut nodes: Vec<_> = cluster.get_nodes_info().iter().map(|node| (node, None)).collect();
         if let Some((_, token)) = partition {
             rank(&mut nodes, token);

@@ -141,6 +141,7 @@ impl Counter {
             return Err(format!("its definition is incomplete: {missing} is null"));
         }
 
+        // Every column is set, so none of these defaults is used.
         let builder = Definition::builder()
             .start_value(start_value.unwrap_or_default())
             .increment_by(increment_by.unwrap_or_default())

@@ -6,6 +6,10 @@
 //!
 //! Keys share 256 partitions per scope, because listing the sequences reads every partition of the
 //! table. The `name` column holds the key's bucket, and `lineage` holds the name of its row.
+//!
+//! A *watermark* records how far a sequence or key has got, and a *scope* is the name under which a
+//! set of them is kept. The table also holds the *journal*, whose entries record decisions such as
+//! drops in the form of watermarks. `store/mod.rs` defines the other terms.
 
 use std::sync::atomic::Ordering;
 
@@ -119,6 +123,7 @@ impl CqlStore {
         // scanned.
         loop {
             let values = (scope, name.as_str(), &previous_lineage);
+            // The name is only a part of the partition key, so no routing key is passed.
             let read = self.executor.read(Action::ReadWatermark, None, values, deadline);
             let mut rows: Vec<(String, String)> = read.await.map_err(add_hint)?;
             let Some((lineage, text)) = rows.pop() else { return Ok(watermarks) };

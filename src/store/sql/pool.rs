@@ -6,6 +6,10 @@
 //! Closing a connection does not end a session that waits for a standby, a lock or a disk. To leave
 //! the server's connections to its applications, an abandoned request keeps its place in the pool
 //! until the server lists it as stalled, and no connection is added while many requests are.
+//!
+//! A *place* is a request's permit to use one connection. The *generation* changes when the pool
+//! discards its connections. The *epoch* changes when a connection fails or another server
+//! responds, which tells clients that writes may have been lost.
 
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, Weak};
@@ -257,6 +261,7 @@ impl Pool {
             if state.generation == generation {
                 state.idle.push(Idle { connection, since: Instant::now() });
             }
+            // Start a task that closes the surplus idle connections, unless one is running.
             if state.idle.len() > 1 && !state.is_trimming {
                 state.is_trimming = true;
                 runtime::spawn(trim(Arc::downgrade(&shared)));

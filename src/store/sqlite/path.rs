@@ -111,6 +111,8 @@ impl DatabasePath {
             );
         }
 
+        // Each hard link would get its own write-ahead log, so clients could miss each other's
+        // writes.
         if found.nlink() != 1 {
             return Err(refused(hard_link_message(&self.path, &found)).with_hint(HARD_LINK_HINT));
         }

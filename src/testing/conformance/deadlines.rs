@@ -1,4 +1,7 @@
 //! Conformance cases for deadlines (S13) and cancellation (S11).
+//!
+//! `write_birth` writes a sequence's creation record. Passing `None` means that it replaces no
+//! earlier record.
 
 use std::future::poll_fn;
 use std::task::Poll;

@@ -1,4 +1,7 @@
 //! The conformance case for sequence names.
+//!
+//! `write_birth` with `None` writes a name's first creation record, which a store keeps apart from
+//! its row.
 
 use super::support::{
     apply, fresh_row, fresh_uuid, insert, move_to, name, read, read_birth, write_birth,

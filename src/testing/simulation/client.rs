@@ -1,4 +1,7 @@
 //! A simulated client process that opens generators, calls them at random, crashes and restarts.
+//!
+//! A *generator* is an open sequence. Rates are per mille, so `happens(300)` is true 30% of the
+//! time. The run is *healed* once its faults have ended.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -44,8 +47,7 @@ pub(super) async fn run_client(
         let handle = StoreHandle::new(connection.clone());
         let generators = open(&sim, &handle, &recorder).await;
 
-        // In 15% of the processes, a tenth of the swaps panic while the callers run. Rates are per
-        // mille.
+        // In 15% of the processes, a tenth of the swaps panic while the callers run.
         if sim.rng.happens(150) {
             connection.panic(100);
         }

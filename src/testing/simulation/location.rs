@@ -3,6 +3,10 @@
 //!
 //! IDs are compared by magnitude, since every simulated sequence moves away from zero. An ordinary
 //! sequence is treated as key 0.
+//!
+//! A *location* is the store's own table, a directory on a host, or a watermark store
+//! (`independent`). *Upkeep* says whether every reservation raises its watermark, or several share
+//! one background write (`Coalesced`).
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};

@@ -26,6 +26,14 @@
 //! # }
 //! ```
 
+// Terms that the simulations share:
+//
+// - Rates are per mille, so `rng.happens(300)` is true 30% of the time.
+// - Faults are injected until `heals_at`. The run is then *healed*, and clients must make progress.
+// - A *disaster* changes a row without the clients' knowledge, as a restore or a deletion does.
+// - A *monitor* is told what clients receive, and reports violations.
+// - A *location* is a place that keeps watermarks: the store, a host or a watermark store.
+
 mod buffer;
 mod client;
 mod connection;

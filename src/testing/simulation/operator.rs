@@ -1,4 +1,7 @@
 //! Operator actions and fault injection for the sequence simulation.
+//!
+//! A *disaster* restores, overwrites, deletes or drops a sequence's row. Rates are per mille, so
+//! `happens(300)` is true 30% of the time. The run is *healed* once its faults have ended.
 
 use std::sync::Arc;
 

@@ -1,4 +1,7 @@
 //! A store with seeded fault injection.
+//!
+//! Rates are per mille, so `happens(300)` is true 30% of the time. A *late* request arrives after
+//! its caller has timed out.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};

@@ -1,4 +1,7 @@
 //! Shows the findings of `lseq doctor` that matter before a store is used.
+//!
+//! The advice depends on the store's protection against lost writes, its `Declaration`: none,
+//! skipping ahead after a crash (`Skip`), or a watermark store (`Independent`).
 
 use lamport_seq::__private::settings::Settings;
 use lamport_seq::__private::{Declaration, Suggestion, admin};

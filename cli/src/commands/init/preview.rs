@@ -1,4 +1,7 @@
 //! Describes a change of protection for `--dry-run`.
+//!
+//! The *protection*, or `Declaration`, is how clients deal with lost writes. With `Skip` they skip
+//! ahead after a crash, and with `Independent` they rely on a watermark store.
 
 use lamport_seq::__private::settings::Settings;
 use lamport_seq::__private::{Declaration, admin};

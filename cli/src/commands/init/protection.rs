@@ -1,4 +1,8 @@
 //! Declares how a store is protected against lost writes, and fills its watermark store.
+//!
+//! The *watermark store* (`Independent`) is a second database that records how far each sequence
+//! has got. The *former* one is the one that this command removes or replaces. To *reconcile* the
+//! store with its watermark store is to give each what only the other has.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -200,7 +204,8 @@ pub(super) fn apply(
 
     let mut has_work = wanted.is_some() || gives_up_former;
     let mut created = None;
-    // If the watermark store is a SQLite file, create it by connecting to it.
+    // `request.connect` never creates a SQLite watermark store, because an empty file would hide
+    // the loss of evidence. Create it here, unless the operator has chosen another protection.
     if let Some(Independent::Store(file)) = &request.independent
         && let Some(path) = file.file()
         && wanted.is_none_or(|wanted| wanted == Declaration::Independent)
@@ -208,8 +213,9 @@ pub(super) fn apply(
         created = (!Path::new(path).exists()).then_some(path);
         let file = context.connect_with(Settings::clone(file), IfMissing::Create)?;
         let store = context.connect_with(settings.clone(), IfMissing::Fail)?;
-        // Even without a requested change, the store may already rely on this file, which must then
-        // be reconciled. That cannot be so if the file is the store being initialized.
+        // Even without a requested change, this file may already be the declared watermark store,
+        // which `change_protection` then reconciles. The exception is the file of the store itself,
+        // which `request.connect` would refuse as a watermark store.
         has_work |= file.store.location() != store.store.location();
     }
     if !has_work {
@@ -220,6 +226,7 @@ pub(super) fn apply(
     let timeout = settings.timeout.unwrap_or(super::TIMEOUT);
     let catalog = connection.catalog().timeout(timeout);
     let mut progress = Progress::new(printer, "{spinner} {human_pos} {msg}, {per_sec}");
+    // The total is unknown and is not shown, so the count stands in for it.
     let mut update = |rows| progress.update(rows, rows, "rows compared");
     let change = admin::change_protection(&catalog, wanted, former, &mut update);
     let reconciled = connection.wait(change).map_err(unfinished)?;
@@ -237,6 +244,7 @@ pub(super) fn apply(
             "created {path}, which holds no evidence yet; to fill it and make every client use it, \
              add `--protection independent`"
         )),
+        // No change was requested, so there is nothing to announce.
         _ if wanted.is_none() && !gives_up_former => {}
         _ => printer.note("each client follows its own settings after lost writes"),
     }
@@ -293,7 +301,9 @@ fn connect_to_former(
     })
 }
 
-/// Checks the store once. Concurrent reads of its journal would each do so, and contend for a row.
+/// Checks the store's schema and caches its identity, with retries. Call this before reading the
+/// journal, which records the protection. Its concurrent reads would otherwise each run that check,
+/// and the checks can time out as they contend for one row.
 #[cfg(feature = "sql")]
 pub(super) fn identify(connection: &Connection) -> anyhow::Result<()> {
     connection.wait(admin::store_tag(&connection.client().catalog())).map(drop).map_err(unfinished)

@@ -1,4 +1,9 @@
 //! Formats a recovery plan as text or JSON.
+//!
+//! A plan concerns one sequence. Its *evidence* is what each *source*, such as a watermark
+//! directory or a backup, shows to be reserved. Its *target* is the state that the row will get,
+//! including a *margin* of skipped IDs. A *concern* is either a warning or a *blocker*, which
+//! prevents the recovery. To *publish* is to copy this host's evidence to the store.
 
 use lamport_seq::__private::Suggestion;
 use lamport_seq::__private::text::{one_line, visible_name};

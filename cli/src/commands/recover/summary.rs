@@ -1,4 +1,8 @@
 //! The conclusion of `lseq recover`: the question about the evidence, and what to do next.
+//!
+//! The *evidence* is what watermarks, backups and other sources show to be reserved. The question
+//! is whether it is *complete*, which means that it shows every reservation. The *margin* is the
+//! number of IDs that a recovery skips to cover those that it does not show.
 
 use std::time::Duration;
 

@@ -52,7 +52,8 @@ impl Args {
         // Unlike other commands, the server logs at info level by default.
         let defaults = logging::directives(context.verbose.max(1));
         let log = if context.printer.is_quiet() { "error" } else { defaults };
-        logging::start(log, context.printer, None)?;
+        let countdown = None;
+        logging::start(log, context.printer, countdown)?;
 
         let runner = context.runner(timeout)?;
         let history = self.history(&file).map(History::start).transpose()?;

@@ -1,4 +1,7 @@
 //! Every ID belongs to a reservation that its generator made and that did not fail (S1).
+//!
+//! Issued IDs are *unambiguous* if only one reservation can have supplied them. While its outcome
+//! is still `Open`, they are *dependent* on it. `check/mod.rs` defines the other terms.
 
 use std::collections::{BTreeMap, HashMap};
 

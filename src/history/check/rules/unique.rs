@@ -2,6 +2,9 @@
 //!
 //! Consecutive IDs from one reservation are merged into a run, so memory grows with the number of
 //! reservations rather than IDs.
+//!
+//! An *epoch* is the time between two faults that can set the row back. Only runs with the same
+//! *scope* are compared. `check/mod.rs` defines the other terms.
 
 use crate::history::check::checker::{Checker, Issued, Table, Update};
 use crate::history::check::epochs::Boundaries;

@@ -2,6 +2,10 @@
 //!
 //! This also holds across a restore: a client that has seen a later value must not resume from the
 //! restored one.
+//!
+//! Here, the *watermark* is the furthest position that a store handle has seen of a sequence, and a
+//! *register* identifies that pair of handle and sequence. A reservation moves the row from `old`
+//! to `last`. `check/mod.rs` defines the other terms.
 
 use std::collections::HashMap;
 

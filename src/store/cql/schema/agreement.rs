@@ -1,4 +1,7 @@
 //! Reads the schema from each node and waits for agreement (S9).
+//!
+//! A *view* is what one node reports: its schema version, and the *layout*, which describes the
+//! keyspace and its tables. The *scope* selects the tables to read.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -84,6 +84,7 @@ impl Query {
         statement.set_consistency(self.consistency);
         statement.set_request_timeout(Some(self.timeout));
 
+        // These queries name neither a partition to route by nor a shard of the chosen node.
         let route = Route::new(suspects.clone(), None);
         let policy = match &self.node {
             Some(node) => {

@@ -37,10 +37,13 @@ fn from_ring(members: &Members, driver: &ClusterState, tables: &Tables) -> Optio
 
     let table = tables.spec(Tables::COUNTERS);
     let locator = driver.replica_locator();
+    let any_datacenter = None;
+
+    // Find the fewest replicas that any token has, and the nodes with which each node shares rows.
     let mut replicas = known.len();
     let mut neighbors = BTreeMap::<Uuid, BTreeSet<Uuid>>::new();
     for (token, _) in locator.ring().iter() {
-        let owners = locator.replicas_for_token(*token, &keyspace.strategy, None, &table);
+        let owners = locator.replicas_for_token(*token, &keyspace.strategy, any_datacenter, &table);
         let owners: Vec<_> = owners.into_iter().map(|(node, _)| node.host_id).collect();
         replicas = replicas.min(owners.len());
         for owner in &owners {

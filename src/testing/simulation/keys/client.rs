@@ -1,4 +1,8 @@
 //! Short-lived client processes, each with a follower, a tiny cache and concurrent callers.
+//!
+//! A *follower* watches for an operator's changes, such as a recovery. A *location* keeps
+//! watermarks, and the *monitor* checks the IDs that callers receive. Rates are per mille, so
+//! `happens(300)` is true 30% of the time. The run is *healed* once its faults have ended.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -15,6 +15,9 @@
 //! - every key works in the end, and followers resume after a recovery;
 //! - the history checker accepts runs without data loss or a client that predates keys.
 
+// Rates are per mille, so `happens(300)` is true 30% of the time. Faults end at `heals_at`. The
+// *monitor* is told what clients receive, and reports violations.
+
 mod client;
 mod legacy;
 mod losses;

@@ -1,6 +1,10 @@
 //! Judges a run by the IDs and errors that callers receive.
 //!
 //! IDs are compared by magnitude, since every simulated sequence moves away from zero.
+//!
+//! A *location* keeps watermarks, and *protects* the IDs that its clients have issued from being
+//! repeated. A *mark* is a change of the sequence's own row that stops every client after a key has
+//! lost writes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;

@@ -1,4 +1,7 @@
 //! Network faults, and a truncation with its recovery.
+//!
+//! The *parent row* holds the definition of the per-key sequence, and each key has a row of its
+//! own. Rates are per mille, so `happens(300)` is true 30% of the time.
 
 use std::sync::Arc;
 

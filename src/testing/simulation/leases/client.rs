@@ -1,4 +1,8 @@
 //! Simulated clients that acquire the lease, update the resource, pause and crash.
+//!
+//! The *resource* is what the lease protects, and rejects writes with a stale fencing token. The
+//! *monitor* tracks the holders and reports violations. Rates are per mille, so `happens(300)` is
+//! true 30% of the time.
 
 use std::pin::pin;
 use std::sync::Arc;

@@ -9,6 +9,9 @@
 //! - An unexpired lease is never taken over, except after one of those events.
 //! - Every client can acquire the lease once faults end.
 
+// Rates are per mille, so `happens(300)` is true 30% of the time. Faults end at `heals_at`. The
+// *monitor* is told what clients receive, and reports violations.
+
 mod client;
 mod monitor;
 mod nemesis;

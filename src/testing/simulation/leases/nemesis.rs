@@ -1,4 +1,7 @@
 //! Fault injection for the lease simulation.
+//!
+//! The *monitor* reports two simultaneous holders as a violation, unless it is told to allow the
+//! overlap. The run is *healed* once its faults have ended.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -57,6 +60,7 @@ pub(super) async fn inject_disasters(sim: Arc<Simulation>) {
         // while.
         sim.monitor.allow_overlap(MAX_OVERLAP);
         match rng.number(0..=2) {
+            // Delete the row.
             0 => sim.store.tamper_lease(&sim.lease, None),
             1 => {
                 let past = sim.store.past_leases(&sim.lease);

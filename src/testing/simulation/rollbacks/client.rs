@@ -1,4 +1,8 @@
 //! Short-lived client processes with varying watermark locations.
+//!
+//! A *location* keeps watermarks. A *snapshot* notes which IDs the client's locations should have
+//! evidence of at one moment, and the *monitor* reports a client that issues one of them again.
+//! Rates are per mille, so `happens(300)` is true 30% of the time.
 
 use std::sync::Arc;
 use std::time::Duration;

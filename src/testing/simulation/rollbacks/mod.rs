@@ -7,6 +7,9 @@
 //! - without data loss, no client stops and no ID is issued twice;
 //! - every host can issue IDs after recovery.
 
+// Rates are per mille, so `happens(300)` is true 30% of the time. Faults end at `heals_at`. The
+// *monitor* is told what clients receive, and reports violations.
+
 mod client;
 mod monitor;
 mod operator;

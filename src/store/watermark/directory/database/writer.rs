@@ -1,4 +1,7 @@
 //! Creates the database, and commits batches of raises.
+//!
+//! The database is the SQLite file that holds the watermarks of keys. A *raise* moves one watermark
+//! forward.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
