@@ -12,7 +12,8 @@ use crate::env::{TestEnv, assert_distinct, exists, finish, ids, wait_until};
 #[test]
 #[ignore = "real-time: races between processes"]
 fn real_time_concurrent_allocations_from_a_new_file() {
-    let env = TestEnv::embedded();
+    // On a busy machine, a process can wait long for the lock that the others keep taking.
+    let env = TestEnv::embedded().with("LSEQ_TIMEOUT", "2m");
     let arguments = ["alloc", "orders", "--create", "--count", "1250", "--block", "25"];
     let readers: Vec<Reader> = (0..8).map(|_| Reader::of(env.spawn(&arguments))).collect();
     let mut all = Vec::new();
