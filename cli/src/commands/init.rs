@@ -276,11 +276,11 @@ impl Args {
         let printer = context.printer;
         let shows_statements = self.dry_run || printer.is_json() || context.verbose > 0;
         // An output error must not interrupt the schema change, so it is kept until the end.
-        let mut printed = Ok(());
+        let mut output = Ok(());
         let mut print = |statement: &str| {
-            if shows_statements && printed.is_ok() {
+            if shows_statements && output.is_ok() {
                 let object = json!({ "statement": statement, "dry_run": self.dry_run });
-                printed = printer.answer(format_args!("{statement};"), &object);
+                output = printer.answer(format_args!("{statement};"), &object);
             }
         };
 
@@ -292,14 +292,14 @@ impl Args {
             let adopted = applied.map_err(unfinished)?;
             // Standard output stays empty if there was nothing to do, and --json has no summary.
             if !is_empty && !printer.is_json() {
-                printed = printed
-                    .and_then(|()| printer.answer(self.summary(plan, adopted), &json!(null)));
+                output =
+                    output.and_then(|()| printer.answer(self.summary(plan, adopted), &json!(null)));
             } else if adopted > 0 {
                 printer.note(&format!("{adopted} sequences were adopted"));
             }
         }
 
-        super::check_output(printed, !self.dry_run)
+        super::check_output(output, !self.dry_run)
     }
 
     fn note_if_unchanged(&self, context: &Context, plan: &SchemaPlan, request: &Request) {

@@ -56,9 +56,9 @@ fn tolerance(cluster: &Cluster) -> String {
 pub(super) fn clocks(facts: &Facts) -> CheckResult {
     let cluster = applicable(facts.cluster.as_ref())?;
     let nodes = &cluster.nodes;
-    let offsets_us: Vec<_> =
+    let known_offsets_us: Vec<_> =
         nodes.iter().filter_map(|node| node.clock_offset_us.as_ref().ok().copied()).collect();
-    let median = median_offset(&offsets_us);
+    let median = median_offset(&known_offsets_us);
     // With cross-node timeouts, a node judges a message's age by the sender's timestamp, and drops
     // the message if it appears too old.
     let drops_messages =
