@@ -1,4 +1,8 @@
 //! Advances and widens a sequence, and waits for the disk if the store skips (S33).
+//!
+//! An advance sets a *floor*, beyond which all later IDs lie, and tells the *followers*: running
+//! clients that may have earlier IDs buffered. A sequence's *position* is its row together with the
+//! *evidence*, its watermarks and journal entries. `catalog/mod.rs` defines the other terms.
 
 use super::{
     Advance, Advanced, Catalog, MOVED, MOVING, Operation, blocked, clones, dropping, moves,

@@ -1,5 +1,10 @@
 //! Drops a sequence, first in the journal and then in its row, so that the drop survives lost
 //! writes (S27).
+//!
+//! The *journal* keeps operators' decisions outside the row, beside the watermarks. A dropped row
+//! is not deleted, but *flagged* as `retired`. A *move* to another store also drops the sequence
+//! here. A *clone* is a copy of the store with the same names, whose entries can look like this
+//! store's. `catalog/mod.rs` defines the other terms.
 
 use uuid::Uuid;
 
@@ -130,6 +135,7 @@ pub(crate) async fn repeat_drop(
             moves::set_replaced(&catalog, Some(target)).await?;
         }
 
+        // Without a row there is nothing to flag, and the journal alone keeps the sequence dropped.
         let Some(row) = row else { return Ok(true) };
         let sequence = protocol.name();
         let is_flagged = operation.flag(row).await?.is_some();

@@ -1,4 +1,8 @@
 //! Makes every client of a store that declares skipping take part in it (S25, S32).
+//!
+//! After a crash, each sequence *skips* past the IDs that it may have lost. The handle's *guard*
+//! watches the nodes for crashes, and *admits* an operation only if no skip is due. A command
+//! *enters* before its writes to wait for that, and *leaves* afterward to wait for the disks.
 
 use std::time::Duration;
 

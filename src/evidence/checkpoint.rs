@@ -3,6 +3,10 @@
 //! A crash never sets a row back behind a value that is on disk, so the skip passes every ID within
 //! the margin of that value. A value is on disk once the nodes have kept running for one *sync
 //! time* after it was written. Clients share such values in the journal, as *checkpoints*.
+//!
+//! The *margin* is the number of IDs that a skip passes, and a *synced* value is one that is on
+//! disk. A *view* is a poll of the nodes that rules out an unnoticed crash, and an *era* is the
+//! time between two possible losses of writes (see `guard.rs`).
 
 use std::collections::VecDeque;
 use std::time::Duration;

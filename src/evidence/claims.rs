@@ -5,6 +5,10 @@
 //! recreated tables, or an operator who is dropping the sequence. So each of them first writes, and
 //! then reads what the others write. Of two that overlap, at least one therefore sees the other,
 //! and a client that does so burns its range.
+//!
+//! An *instance* is one set of the store's tables, and a *scope* is the name under which a group of
+//! watermarks or journal entries is kept. To *burn* a range is to leave it unused.
+//! `evidence/mod.rs` defines the other terms.
 
 use std::time::Duration;
 

@@ -1,4 +1,8 @@
 //! The protection that an operator has chosen for a store, and that all of its clients obey (S32).
+//!
+//! That choice is the *declaration*. It is a journal entry, with copies in the *locations* that
+//! keep watermarks: the store, the client's host and any watermark store. `evidence/mod.rs` defines
+//! the other terms.
 
 use std::time::Duration;
 

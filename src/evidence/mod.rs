@@ -13,6 +13,18 @@
 //! - A *scope* separates the watermarks of different stores within a location.
 //! - An *instance* is one creation of a store's tables. A restore into new tables and a clone are
 //!   both new instances with the old rows, so evidence from another instance may be a clone's.
+//! - An *identity* is the UUID in a row's `created` column, which changes if the sequence is
+//!   recreated. A *lineage* is one identity in one instance.
+//! - A *journal entry* records a decision, such as a drop. It has a time, is *open* while the
+//!   decision is in force, and has a *tag*: a UUID whose meaning depends on the kind of entry.
+//! - The *declaration* is the entry with the protection that an operator has chosen. If that is a
+//!   watermark store, clients *claim* each range there with a conditional write before they use it.
+//! - The *evidence* of a sequence is its watermarks and journal entries, and the *verdict* is the
+//!   result of comparing its row with them. For example, if a restore sets a row back to 200 while
+//!   a host has a watermark of 300, the verdict is `Behind`.
+//! - A *parent row* holds the definition of a per-key sequence, whose keys have rows of their own.
+//!
+//! The section "Terms" of `docs/design.md` has the full list.
 
 mod checkpoint;
 mod claims;

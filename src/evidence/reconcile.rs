@@ -1,4 +1,8 @@
 //! The requests with which a reconciliation compares rows with the watermark store (S31).
+//!
+//! A *reconciliation* gives each of the two databases what only the other has. Watermarks are kept
+//! under a name, their *scope*, which for keys also depends on the *instance*: the set of tables
+//! that the store had at the time. `evidence/mod.rs` defines the other terms.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -4,6 +4,9 @@
 //! reissue the IDs of a client that keeps its watermarks elsewhere. A store therefore names its
 //! watermark store with a random tag, which that store holds too. The first client to reserve
 //! adds its scope there.
+//!
+//! The journal entry with that tag is the *registration*. A *scope* is the name under which a
+//! client keeps the store's watermarks.
 
 use uuid::Uuid;
 

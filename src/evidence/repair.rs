@@ -3,6 +3,10 @@
 //! [`Repair`] derives from the evidence what a row must show, and [`RepairWrite`] chooses the
 //! writes that lead there. Clients, servers and `lseq init` take the result as it is. `lseq
 //! recover` adds the operator's evidence and a margin.
+//!
+//! A sequence's *identity* is the UUID in its row's `created` column, of which the *creation
+//! record* is a separate copy. A *revival* returns a dropped sequence to service. `evidence/mod.rs`
+//! defines the other terms.
 
 use uuid::Uuid;
 

@@ -1,5 +1,9 @@
 //! Decides from the start times of the nodes whether a cluster may have lost writes (S24). Performs
 //! no I/O.
+//!
+//! A node's status says when it `started`, and when it was last `seen` running. A node that does
+//! not respond to a poll is *silent*, and has no status in it. A finding is *conclusive* unless
+//! silent nodes may hide a further loss.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -109,9 +113,9 @@ impl Restarts {
                 // Of nodes that are seen for the first time, none counts against another.
                 None => old.is_none(),
             };
-            let mut partners = nodes.all.keys().filter(|other| nodes.share_rows(id, **other));
+            let mut other_replicas = nodes.all.keys().filter(|other| nodes.share_rows(id, **other));
             let is_only_replica = nodes.replicas < 2 && old.is_some();
-            if is_only_replica || !partners.all(was_up) {
+            if is_only_replica || !other_replicas.all(was_up) {
                 overlap = Some(new.started);
             }
         }

@@ -2,6 +2,10 @@
 //!
 //! Releases up to 0.1.6 took that name from the driver, which leaves it empty after a failed read.
 //! They then used the *unnamed* scope `/KEYSPACE.counters` instead of `CLUSTER/KEYSPACE.counters`.
+//!
+//! A *scope* is the name under which a location keeps a store's watermarks. Two journal entries
+//! show which one is in use: the *registration*, which ties the store to a watermark store, and the
+//! *declaration* of its protection (`Kind::Protection`). `evidence/mod.rs` defines the other terms.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;

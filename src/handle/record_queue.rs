@@ -1,5 +1,8 @@
 //! Writes a store handle's reservation records in the background, one at a time. Records that
 //! cannot be written are dropped and counted.
+//!
+//! A *reservation record* notes who has reserved a range, for `lseq explain`. It holds the range's
+//! `first` and `last` ID, and how far the generator had issued IDs (`given`).
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -68,15 +71,16 @@ impl State {
         // The tag in an attempt's UUID identifies the generator.
         let tag = Tag::of(record.attempt);
 
-        let last = self.waiting.iter_mut().rfind(|last| Tag::of(last.record.attempt) == tag);
-        if let Some(last) = last {
-            if can_merge(&last.record, &record, increment) {
-                let Record { last: end, attempt, given, .. } = record;
-                last.record = Record { last: end, attempt, given, ..last.record.clone() };
+        let previous =
+            self.waiting.iter_mut().rfind(|queued| Tag::of(queued.record.attempt) == tag);
+        if let Some(previous) = previous {
+            if can_merge(&previous.record, &record, increment) {
+                let Record { last, attempt, given, .. } = record;
+                previous.record = Record { last, attempt, given, ..previous.record.clone() };
                 return;
             }
             // Nothing more can be merged into it, so it need not wait.
-            last.due = now;
+            previous.due = now;
         }
 
         if self.waiting.len() >= MAX_QUEUED || self.refused_until > Some(now) {

@@ -2,6 +2,11 @@
 //!
 //! There are only two proofs (S1): an *applied* response or, after an unknown outcome, a serial
 //! read that shows the attempt's UUID and value. Without one, the range is never used.
+//!
+//! A *serial read* takes part in Paxos, so it is never stale. Under contention, clients write in
+//! *turns*, and report each outcome to `turns.rs`. For a key, the client also confirms the *parent
+//! row*, which shows whether the whole sequence is still in service. `protocol/mod.rs` defines the
+//! other terms.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;

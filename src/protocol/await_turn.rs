@@ -1,4 +1,8 @@
 //! Delays a transaction while other clients are taking their turns on the row.
+//!
+//! The UUID in a row's `node` starts with the *tag* of the client that wrote it, and clients write
+//! in the order of their tags (see `turns.rs`). A waiting client follows them with *peeks*, which
+//! are cheap reads that may be stale.
 
 use std::time::Duration;
 

@@ -1,4 +1,7 @@
 //! Sequence creation and lookup (S6).
+//!
+//! A creation takes two writes: first the *creation record*, which proves that the sequence exists
+//! even if its row is lost, and then the row. Both hold the same UUID, the sequence's *identity*.
 
 use std::time::Duration;
 
@@ -41,6 +44,7 @@ impl Protocol {
             match (row, creation) {
                 (None, None) => return Ok(None),
                 (Some(row), Some(created)) => {
+                    // A row that was created manually and then adopted may have no identity.
                     let identities_match = row.created.is_none_or(|own| own == created);
                     if identities_match || !backoff.wait(&self.rng, creation_grace).await {
                         return self.check_identity(row, created).map(Some);

@@ -2,6 +2,10 @@
 //!
 //! A key is a strict sequence without a creation record. Its parent row has
 //! one, and is in the same table, so checking the parent reveals a truncated or replaced table.
+//!
+//! A key's row shares the namespace of ordinary sequences, so one of those may have its name. With
+//! a declared watermark store, a client *claims* each range there after it has written the row.
+//! `protocol/mod.rs` defines the other terms.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -179,10 +183,10 @@ impl Protocol {
         deadline: Instant,
     ) -> Result<(Row, WatermarkReport), Error> {
         self.check_stop()?;
-        let claims = self.locations.claims();
+        let uses_claims = self.locations.claims();
 
         let retry = &mut Retry::until(deadline);
-        let (evidence, mut row, is_sequence) = try_join3(
+        let (evidence, mut row, is_name_taken) = try_join3(
             self.read_evidence(Urgency::Immediate, retry),
             self.read_key_ignoring_watermarks(deadline),
             self.is_known_as_sequence(deadline),
@@ -193,7 +197,7 @@ impl Protocol {
             // The reads were concurrent, so the watermarks may include a reservation that came
             // after the row was read. Only a row that is read after them can show a loss (S17).
             row = self.read_key_ignoring_watermarks(deadline).await?;
-        } else if claims && !is_sequence && !self.locations.awaits_claim(&evidence, &row) {
+        } else if uses_claims && !is_name_taken && !self.locations.awaits_claim(&evidence, &row) {
             // No ordinary sequence has this key's name, and no other client is about to claim its
             // row. Note that, so that the key's first reservation need not repeat these reads.
             self.state.watermarks.set_claimed(&row);

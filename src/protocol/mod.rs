@@ -6,10 +6,10 @@
 //! 1. Start from the last known row, `old`. Under contention, wait for a turn.
 //! 2. Compute `new`, the last of the requested IDs after `old.value`.
 //! 3. Generate a UUID and send `UPDATE .. SET node = uuid, value = new .. IF value = old.value ..`.
-//! 4. If *applied*, read the row. If it shows this attempt or a later value, the client owns the
-//!    IDs.
+//! 4. If *applied*, read the row. If it shows this attempt or a later value, the client has won
+//!    the range. The store's protection, described below, can still burn it.
 //! 5. If *not applied*, another client won the race. Retry from the row that it wrote.
-//! 6. If the outcome is *unknown*, read the row. The client owns the IDs only if the row shows this
+//! 6. If the outcome is *unknown*, read the row. The client has won only if the row shows this
 //!    exact attempt; a later value proves nothing. Otherwise abandon the attempt, which may still
 //!    be applied, and retry from the row just read. Under contention, this read also waits for a
 //!    turn, and is omitted if another client has written meanwhile.
@@ -28,6 +28,17 @@
 //!
 //! - `protection/claim.rs`: the client must also win the range in a second database.
 //! - `protection/skip.rs`: after a crash, the row skips past all IDs that it may have lost.
+//!
+//! # Terms
+//!
+//! - A row's *timestamp* is the pair of `value` and `node`, and has nothing to do with a clock.
+//! - A *serial read* takes part in Paxos, and so returns the current row. A *peek* is cheaper, but
+//!   may be stale.
+//! - To *burn* a range is to leave its IDs unused. That causes a gap, but never a duplicate.
+//! - A *stop* is a client's refusal to issue a sequence's IDs, because that may be unsafe.
+//! - A *repair* moves a row that has lost writes up to the watermark store, instead of stopping.
+//!
+//! `evidence/mod.rs` defines watermarks, the journal, claims, identities and parent rows.
 //!
 //! # Rules
 //!

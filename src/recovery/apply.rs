@@ -1,4 +1,9 @@
 //! Carries out or publishes the plan for one sequence.
+//!
+//! A plan's *target* is the value and definition that the row must get. *Publishing* instead copies
+//! the evidence of a loss to where all clients find it. *Decisions* are the journal's entries about
+//! the sequence, such as a drop or a move to another store. `recovery/mod.rs` defines the other
+//! terms.
 
 use super::{Action, Evidence, Plan, Target, dropped, parent};
 use crate::catalog::{Advance, Catalog, moves};
@@ -32,19 +37,22 @@ async fn recover_ordinary(catalog: &Catalog, plan: &Plan, target: Target) -> Res
     let name = &plan.evidence.name;
     let Target { value, definition, .. } = target;
 
+    // If the store has lost a drop or a move, record that again before the row is read.
     dropped::restore_decisions(catalog, plan).await?;
     let (row, _) = catalog.read_row(name).await?;
     let stored_definition = row.map_or(definition, |row| row.definition());
 
-    // If the row has changed since planning, recreating it could undo a new drop.
+    // If the row has changed since planning, recreating it could undo a new drop. Two changes are
+    // harmless: the drop that was just repeated, and a repair of the dropped row from the same
+    // evidence.
     let is_as_planned = row == plan.evidence.effective_row()
         || row.is_some_and(|row| row.retired && plan.evidence.explains(&row));
-    let is_recreated = matches!(plan.action, Action::Restore | Action::Revive) && is_as_planned;
+    let must_recreate = matches!(plan.action, Action::Restore | Action::Revive) && is_as_planned;
 
     if plan.stays_dropped {
         return dropped::recover(catalog, plan, target).await;
     }
-    if is_recreated && plan.evidence.was_moved {
+    if must_recreate && plan.evidence.was_moved {
         // The sequence returns from another store. Advance its row past that store's IDs while it
         // is still dropped, and only then remove the record of the move, which prevents a revival.
         dropped::recover(catalog, plan, target).await?;
@@ -53,7 +61,7 @@ async fn recover_ordinary(catalog: &Catalog, plan: &Plan, target: Target) -> Res
 
     // Planning has already checked the size of the jump, so these advances have no limit (S12).
     let above = |value| Advance { is_recovery: true, ..Advance::above(value).max_jump(u64::MAX) };
-    if is_recreated {
+    if must_recreate {
         // A dropped sequence cannot be widened, so it returns with its stored bounds, and moves
         // only as far as they allow. The advance below covers the rest.
         let value = if stored_definition.is_beyond(value, stored_definition.end()) {
@@ -99,6 +107,7 @@ pub(super) async fn publish(catalog: &Catalog, plan: &Plan) -> Result<(), Error>
     let evidence = &plan.evidence;
     let name = &evidence.name;
     let lost = lost_rows(evidence);
+    // A stop is permanent on its handle, so write through a new one.
     let fresh = catalog.for_recovery();
 
     let decisions = evidence.decisions();

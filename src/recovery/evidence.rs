@@ -1,4 +1,8 @@
 //! Gathers the evidence for one sequence.
+//!
+//! *Evidence* is whatever shows, outside the row, which IDs were reserved. An *observation* is the
+//! value that one source shows. A watermark is *applicable* if it counts as this store's, and not
+//! as that of an unrelated store with the same name. `recovery/mod.rs` defines the other terms.
 
 use uuid::Uuid;
 

@@ -1,5 +1,9 @@
 //! The heartbeat, which shows whether a reservation would succeed. It also notices that the store
 //! or its declared watermark store has lost writes, even if no client uses what was lost (S31).
+//!
+//! A *heartbeat* is a journal entry that a client regularly writes to both databases, and expects
+//! to find again. A *comparison* gives each database what only the other has. Clients agree on who
+//! runs it through one further entry (see `standing.rs`).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -81,7 +85,7 @@ impl<'a> Monitor<'a> {
         let name = &SequenceName::new(self.number.to_string()).expect("a number is a valid name");
         let is_first = self.comparisons.is_starting();
         let exchanged = exchange(journal, name, previous, is_first).await;
-        let Exchange { heartbeat, is_intact, entry } = match exchanged {
+        let Exchange { heartbeat, is_intact, entry: comparison_entry } = match exchanged {
             // The store permanently refuses the heartbeat, which goes to its table of watermarks.
             // Reservations work without that table, so test what they do need: the rows and the
             // watermark store. This client then cannot share comparisons with others.
@@ -100,7 +104,7 @@ impl<'a> Monitor<'a> {
         if may_have_lost || repairs != self.repairs {
             self.comparisons.require();
         }
-        if let Some(entry) = self.comparisons.after_heartbeat(self.client, entry) {
+        if let Some(entry) = self.comparisons.after_heartbeat(self.client, comparison_entry) {
             journal.write_comparison(entry).await?;
         }
 

@@ -1,4 +1,8 @@
 //! Chooses how far an ordinary sequence moves beyond its evidence.
+//!
+//! That distance, the *margin*, covers reservations that left no evidence. By default, there is
+//! none if the operator says that the evidence is *complete*. A *blocker* keeps the plan from being
+//! applied until the operator decides. `recovery/mod.rs` defines the other terms.
 
 use super::options::Completeness::Complete;
 use super::plan::{largest_block, margin_for, max_margin};
@@ -41,16 +45,16 @@ impl Plan {
             return options.margin.map_or(Margin::Default(0), Margin::Given);
         }
 
-        // `required` covers a crash, as an automatic skip does, and anything less needs the
-        // operator's consent. If evidence may be missing, `wanted` also covers the restore of a
-        // daily backup.
+        // `crash_margin` covers a crash, as an automatic skip does, and anything less needs the
+        // operator's consent. If evidence may be missing, `ideal_margin` also covers the restore of
+        // a daily backup.
         let records = self.evidence.record.as_slice();
-        let required = margin_for(records, definition);
+        let crash_margin = margin_for(records, definition);
         let is_new = self.evidence.has_no_history() && !self.is_in_doubt;
-        let wanted = if self.may_lack_ids(options) && !is_new {
+        let ideal_margin = if self.may_lack_ids(options) && !is_new {
             largest_block(records, definition).saturating_mul(DAILY_BLOCKS).max(DAILY_IDS)
         } else {
-            required
+            crash_margin
         };
 
         // Reduce the margin to a small share of the room in the application's narrowest column.
@@ -60,21 +64,24 @@ impl Plan {
         let columns = self.evidence.columns.iter();
         let rooms = columns.map(|column| column.column_type.room(definition, furthest));
         let room = rooms.filter(|ids| *ids > 0).min().unwrap_or(remaining);
-        let usual = wanted.min(max_margin(room)).max(required);
+        let fitted_margin = ideal_margin.min(max_margin(room)).max(crash_margin);
 
         // A margin that was chosen for another sequence can only enlarge this one's.
         if let Some(ids) = options.margin
-            && (!options.is_margin_shared || ids >= usual)
+            && (!options.is_margin_shared || ids >= fitted_margin)
         {
             return Margin::Given(ids);
         }
-        let ids = usual.min(max_margin(remaining));
+
+        // The default never takes more than a small share of the sequence's remaining IDs, even if
+        // it then falls below `crash_margin`.
+        let ids = fitted_margin.min(max_margin(remaining));
 
         // A row that stays dropped issues no IDs, so even a small margin is no reason to block it.
         if self.may_lack_ids(options) && remaining > 0 && !self.stays_dropped {
-            if ids < required {
+            if ids < crash_margin {
                 self.blockers.push(Concern::SmallMargin(ids.max(1)));
-            } else if ids < wanted {
+            } else if ids < ideal_margin {
                 self.warnings.push(Concern::ReducedMargin(ids));
             }
 

@@ -5,6 +5,22 @@
 //!
 //! [`declare`] chooses a protection, with which clients recover by themselves.
 
+// These terms recur in the submodules, in addition to those of `src/evidence/mod.rs` (watermark,
+// location, instance, journal entry) and `src/catalog/mod.rs` (creation record, revival, move):
+//
+// - *Evidence* is anything outside a row that shows which IDs were reserved: watermarks,
+//   reservation records, the application's data, or a backup of the sequences (a *saved list*). It
+//   is *complete* if it shows every reservation.
+// - The *margin* is the number of IDs that a recovery leaves out beyond the evidence, to cover
+//   reservations that left none.
+// - A *plan* holds the action for one sequence and its *target*, the state that the row gets. With
+//   a row at 200, a watermark at 300 and a margin of 1,000, the target's value is 1,300.
+// - A *blocker* is a concern that keeps a plan from being applied until an operator resolves it.
+// - A sequence is *in doubt* if it may have lost writes that no evidence shows. An open *margin
+//   entry* in the journal stops it until it has moved by the margin.
+// - A *skip* is the automatic advance by the margin after a crash. `Action::Skip` is unrelated: it
+//   means that a plan leaves its sequence alone.
+
 mod apply;
 pub(crate) mod automatic;
 pub(crate) mod change;

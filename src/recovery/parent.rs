@@ -1,4 +1,8 @@
 //! Recognizes a per-key sequence and recovers its parent row.
+//!
+//! The *parent row* holds the definition that all keys share, and the sequence's *identity*, the
+//! UUID in `created`. A client that finds a key behind its watermark *marks* that row, which stops
+//! all keys until a recovery. `recovery/mod.rs` defines the other terms.
 
 use super::options::Completeness::{Complete, Unstated};
 use super::{
@@ -65,6 +69,7 @@ pub(super) async fn recover(catalog: &Catalog, plan: &Plan, target: Target) -> R
     }
 
     let keys = catalog.keys_unchecked(name, definition).await?;
+    // After a restore into new tables, clients must still find the keys' earlier watermarks.
     link_instances(catalog, plan).await?;
     if plan.stays_dropped {
         return dropped::recover(catalog, plan, target).await;
@@ -74,6 +79,7 @@ pub(super) async fn recover(catalog: &Catalog, plan: &Plan, target: Target) -> R
         if plan.evidence.was_moved {
             moves::forget_move(catalog, name).await?;
         }
+        // This writes the parent row with its new identity.
         keys.restore().await?;
     }
     let has_lost_bounds = row.is_some_and(|row| !definition.widens_to(&row.definition()));

@@ -1,4 +1,9 @@
 //! Decides how to recover a sequence, without any I/O.
+//!
+//! A plan's *target* is the state that the row must get: the furthest value in the evidence, plus a
+//! *margin* of IDs for reservations that left none. A *blocker* keeps the plan from being applied.
+//! A *saved list* is a backup of the sequences, and a sequence is *in doubt* if it may have lost
+//! writes that no source shows. `recovery/mod.rs` defines the other terms.
 
 use super::concern::Concern;
 use super::evidence::{Evidence, same_direction};
@@ -425,6 +430,7 @@ impl Plan {
         let remaining = definition.remaining(furthest);
         let choice = self.choose_margin(definition, furthest, options);
         let (Margin::Given(margin) | Margin::Default(margin)) = choice;
+        // The margin is cut off at the end of the sequence, which is reported below.
         let is_margin_past_end =
             margin > remaining || (remaining == 0 && self.may_lack_ids(options));
         let margin = margin.max(minimum).min(remaining);
@@ -436,6 +442,8 @@ impl Plan {
             self.blockers.push(Concern::LargeJump(jump));
         }
 
+        // Add the margin, if any. The evidence may lie between two IDs of the sequence, so round
+        // the result back to one, but never to a value behind the row.
         let last = definition.ids_after(furthest, margin).map_or(furthest, |ids| ids.last());
         let value = definition.furthest(current, definition.align(last).unwrap_or(current));
         if is_margin_past_end {

@@ -1,5 +1,9 @@
 //! Gives the store and its declared watermark store whatever only the other one has, including
 //! the sequences and keys that nobody uses (S30, S31).
+//!
+//! A row that is behind its watermark is *repaired*: it moves up to the watermark. A row that is
+//! ahead is *unrecorded*, and its watermark is raised. A *claim* is the write with which a client
+//! records its own reservation in the watermark store. `recovery/mod.rs` defines the other terms.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, RandomState};
@@ -205,7 +209,8 @@ impl Reconciliation {
         clones::record_original(catalog).await?;
         moves::spread(catalog).await?;
 
-        let (reconciled, listed) = self.compare_rows(&sequences, u64::MAX, on_progress).await?;
+        let max_rows = u64::MAX;
+        let (reconciled, listed) = self.compare_rows(&sequences, max_rows, on_progress).await?;
         for (row, protocol) in sequences.into_values() {
             // A parent row that awaits a recovery is left to the operator, together with its keys.
             if row.is_per_key() && !row.is_awaiting_recovery() {
@@ -326,6 +331,8 @@ impl Reconciliation {
 
     /// Gives both databases the journal entries about a sequence, such as its drop and its bounds,
     /// and repairs its row from the watermark store.
+    ///
+    /// Returns the resulting row, or `None` if it cannot be repaired.
     async fn repair_sequence(
         &self,
         protocol: &Protocol,
@@ -358,6 +365,7 @@ impl Reconciliation {
             protocol.raise_unmoved(&row, deadline).await?;
         }
 
+        // A later repair takes the bounds from the journal, so record them if it lacks them.
         if let Some(definition) = repaired.or(row).and_then(|row| row.definition)
             && !decisions.have_bounds(definition)
         {

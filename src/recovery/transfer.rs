@@ -9,6 +9,11 @@
 //! 4. Record the departure of each sequence and drop it, which makes its value final, and forbid
 //!    new ones in the source.
 //! 5. Copy each final value and all keys, and revive the sequences that were in service.
+//!
+//! Both stores record the move in their *journal*, whose entries name the other store by a UUID,
+//! its *tag*. A move's entry is *open* until it has finished. A dropped row is `retired`, and a
+//! sequence is *live* if it was in service before the move. `recovery/mod.rs` defines the other
+//! terms.
 
 use uuid::Uuid;
 
@@ -274,7 +279,8 @@ impl<I: Input> Transfer<I> {
         for (index, sequence) in self.sequences.clone().iter().enumerate() {
             let mut values = None;
             if sequence.row.is_per_key() {
-                let keys = self.read_keys(sequence, None).await?;
+                let known_keys = None;
+                let keys = self.read_keys(sequence, known_keys).await?;
                 self.sequences[index].keys = keys.total();
                 values = Some(keys);
             }
@@ -302,6 +308,8 @@ impl<I: Input> Transfer<I> {
 
         self.sequences.clear();
         for Plan { evidence, .. } in self.recovery.plans().flat_map(|(_, plan)| plan) {
+            // Only a sequence with both its row and its creation record can be moved. The caller
+            // checks for lost writes afterward.
             let (Some(row), Some(creation)) = (evidence.row, evidence.creation) else { continue };
             let mut sequence = Transferred {
                 name: evidence.name.clone(),
@@ -361,6 +369,7 @@ impl<I: Input> Transfer<I> {
                 if !is_already_dropped {
                     protocol.open_entry(Kind::Departure, tag, deadline).await?;
                 }
+                // It is no failure if an earlier run or an operator has dropped the sequence.
                 match dropping::retire(&source, &operation, tag).await {
                     Err(error) if !error.is_dropped() => return Err(error),
                     _ => {}
@@ -440,10 +449,12 @@ impl<I: Input> Transfer<I> {
         let (row, values) = self.read_claims(sequence).await?;
         let definition = row.definition();
 
+        // Give the target's copy its final value and its keys while it is still dropped.
         dropped::write(target, name, Row { created: Some(sequence.creation), ..row }).await?;
         if row.is_per_key() {
             let mut values = self.read_keys(sequence, values).await?;
             let keys = target.keys_unchecked(name, definition).await?;
+            // The values come from the source itself, so no jump needs confirmation.
             let advance = KeyAdvance::default().max_jump(u64::MAX);
             let report = values.advance(&keys, advance, self.recovery.input().progress()).await?;
             if let Some(problem) = report.errors.first() {

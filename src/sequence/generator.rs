@@ -1,5 +1,8 @@
 //! The state shared by all clones of a [`Sequence`](crate::Sequence), and the checks that guard its
 //! buffer. See `refill.rs` for the slow path.
+//!
+//! A *stop* is the permanent refusal to issue IDs that may be unsafe. It *burns*, or discards,
+//! those in the buffer. `sequence/mod.rs` defines the other terms.
 
 use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};

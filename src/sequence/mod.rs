@@ -7,6 +7,15 @@
 //! 3. `refill.rs` waits for a reservation, which concurrent callers share (`in_flight.rs`).
 //! 4. `block_size.rs` and `demand.rs` choose the size of the block.
 //! 5. `protocol/mod.rs` reserves the block with the store's conditional write, `swap`.
+//!
+//! These terms recur:
+//!
+//! - A *generator* is the state that the clones of a [`Sequence`] share, including their buffer.
+//! - A *prefetch* reserves the next block before the buffer is empty.
+//! - A *floor* is a value beyond which all later IDs must lie. To *burn* IDs is to discard them.
+//! - With skip-ahead, issued IDs stay within a million of the value that is on the cluster's disks.
+//!   The *room* is what remains of that: 700,000 IDs if the row is 300,000 beyond that value. A
+//!   larger reservation waits for the disks.
 
 mod block_size;
 mod buffer;

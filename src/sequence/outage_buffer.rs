@@ -210,7 +210,8 @@ impl Generator {
             && !buffer.needs_waiting_blocks()
         {
             let deadline = Instant::now() + self.policy.timeout;
-            self.protocol.await_room(Room::AMPLE, deadline, &|| ()).await;
+            let on_wait = || ();
+            self.protocol.await_room(Room::AMPLE, deadline, &on_wait).await;
         }
 
         // The slots limit how many buffers are filled at once. Sequences in use have their own, so
@@ -222,6 +223,7 @@ impl Generator {
         if has_moved {
             let largest = self.largest_recent_block(buffer.lasts).await;
             let state = &mut *lock(&buffer.state);
+            // If no recent record can be read, the other clients' load is left out.
             state.largest_block = largest.unwrap_or(0);
             state.searched = value;
         }

@@ -1,4 +1,7 @@
 //! Reserves a range of IDs for one caller, bypassing the buffer.
+//!
+//! With skip-ahead, the *room* is the number of IDs that all clients together can still reserve
+//! before they must wait for the cluster's disks. `sequence/mod.rs` defines the other terms.
 
 use std::sync::{Arc, Once};
 

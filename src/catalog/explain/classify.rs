@@ -1,4 +1,11 @@
 //! Derives the status of IDs from reservation records. Performs no I/O.
+//!
+//! A *reservation record* is a client's best-effort note of a range that it has reserved, skipped
+//! or burned. Its `given` field says how far that generator had issued IDs. In this file, a *claim*
+//! is the span that one record covers, and an *edge* is a point at which the status may change.
+//!
+//! Spans hold *indexes*, to which a `Grid` converts IDs. In the sequence 10, 20, 30, the ID 30 has
+//! index 2. A timestamp's `node` is the UUID of the attempt that wrote it.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::time::Duration;
@@ -119,6 +126,7 @@ impl<'a> Evidence<'a> {
     fn collect(records: &'a [Record], grid: &'a Grid, value: LamportTimestamp) -> Self {
         let mut given = BTreeMap::<Tag, Vec<_>>::new();
         let mut latest = BTreeMap::<Tag, &Record>::new();
+        // The attempt that the row shows now was certainly applied.
         let mut applied = HashSet::from([value.node]);
         let mut before = Vec::new();
 

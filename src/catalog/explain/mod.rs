@@ -102,7 +102,6 @@ pub(super) async fn explain(
     {
         // The row has lost writes, so the IDs beyond it may have been issued. Fail instead of
         // reporting them as not reserved yet.
-        // The row would show IDs that may have been issued as not reserved yet.
         return Err(catalog.store.track(&name).0.describe(cause).into());
     }
 

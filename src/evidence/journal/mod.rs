@@ -5,6 +5,10 @@
 //!
 //! An entry is *open* while its decision is in force. Entries cannot be deleted, so a decision is
 //! undone by a later entry that is *closed*.
+//!
+//! A *location* is a database or directory that keeps watermarks, and the *own* one is a table in
+//! the store itself. Within a location, each kind of entry is kept under a name, its *scope*.
+//! `evidence/mod.rs` defines the other terms.
 
 mod declaration;
 mod entry;

@@ -3,6 +3,9 @@
 //! A SQL URL is known by its *address*. The declaration and the entries of release 0.1.6 have only
 //! its *location*, which lacks the user and the parameters, so that a copy can share it. A location
 //! therefore vouches for an address only until an accepted client has bound it to its own.
+//!
+//! A URL's *standing* says how well it is known to lead to the watermark store. These entries are
+//! stored among the heartbeats, which is why `read_heartbeat` reads them.
 
 use uuid::Uuid;
 
@@ -105,6 +108,7 @@ impl<'a> Journal<'a> {
         location: &str,
         address: &str,
     ) -> Result<UrlRecord, StoreError> {
+        // An entry has no room for the address itself, so a checksum stands for it.
         let tag = Uuid::from_u128(crc(address).into());
         let binding = Entry { time: BOUND, is_open: false, tag };
 
@@ -128,6 +132,8 @@ impl<'a> Journal<'a> {
         // even if its location is bound to another address.
         let name = entry_name("address", choice, address);
         if self.read_heartbeat(WatermarkKind::Store, &name).await?.is_none() {
+            // Only the existence of this entry matters. It goes first, so that the binding stays
+            // last.
             record.missing.insert(0, (name, Entry::default()));
         } else if is_other_spelling_declared || choice.is_at(location) {
             record.standing = record.standing.max(Standing::AtDeclaredLocation);

@@ -13,9 +13,11 @@
 //! loser burns its range, moves the row up to the watermark (`repair.rs`) and tries again.
 //!
 //! If the watermark store loses writes instead, the row still grants each range only once, and the
-//! watermarks are raised to the rows again (S31). A duplicate needs both databases to lose the ID.
+//! watermarks are raised to the rows again (S31). Provided that all clients claim, a duplicate
+//! needs both databases to lose the ID. Clients of release 0.1.4 do not claim.
 //!
-//! Uniqueness therefore rests on the claim *after* the write. The steps before it avoid gaps and
+//! The claim *after* the write is therefore what excludes overlapping ranges. The steps before the
+//! write enforce stops, read the *decisions* (journal entries such as a drop), and avoid gaps and
 //! futile writes. `evidence/claims.rs` sends the claim, and covers recreated sequences and drops.
 
 use tokio::time::Instant;
@@ -53,8 +55,12 @@ struct Wait {
 }
 
 impl Protection<'_> {
-    /// Checks the row against the watermarks before a write, and repairs it if it is behind them.
-    /// This only avoids gaps and futile writes: uniqueness rests on the claim after the write.
+    /// Checks the row against the watermarks and the journal's decisions before a write. Repairs a
+    /// row that is behind, and fails if the sequence must stop. The claim after the write relies on
+    /// the decisions that are read here.
+    ///
+    /// Asks the caller to repeat this step if the store's protection has changed, or after a wait
+    /// for another client's claim.
     pub(super) async fn before_claimed_write(
         &mut self,
         start: Start,

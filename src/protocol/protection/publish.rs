@@ -1,4 +1,8 @@
 //! Tells the other clients of a store about a loss (S19).
+//!
+//! Clients that start later learn of it from the *watermarks*, the copies of a row that are kept
+//! outside it. Running clients get a *notice*, which asks them to check the sequence again.
+//! `protocol/mod.rs` defines the other terms.
 
 use std::time::Duration;
 
@@ -67,7 +71,8 @@ pub(super) async fn publish(
 
     let mut writes = Vec::new();
     for watermark in &watermarks {
-        writes.push(locations.raise_everywhere(identity, None, name, *watermark, until));
+        let parent = None;
+        writes.push(locations.raise_everywhere(identity, parent, name, *watermark, until));
     }
     for key in &lost_keys {
         let watermark = DurableWatermark::new(key.watermark.row, identity.instance);

@@ -3,6 +3,11 @@
 //! Claims keep IDs unique whatever the row shows, so any client may do this at any time. Where a
 //! repair returns `None`, the caller goes on to the checks that stop the sequence. This file reads
 //! and writes, and `evidence/repair.rs` plans.
+//!
+//! The *goal* is the row as the *evidence*, its watermarks and journal entries, says it should be.
+//! A repair also restores the *creation record*, the separate copy of the UUID that is the
+//! sequence's *identity*. For a key, the *root* is its whole sequence. `protocol/mod.rs` defines
+//! the other terms.
 
 use tokio::time::Instant;
 use uuid::Uuid;
@@ -180,6 +185,7 @@ impl Protocol {
 
         let mut seen: Vec<_> =
             evidence.applicable(row.as_ref()).map(|found| found.watermark).collect();
+        // Without a creation record or a watermark, nothing shows that the sequence was created.
         let is_unknown_sequence = restores_creation && creation.is_none() && seen.is_empty();
         if is_unknown_sequence {
             return Ok(None);
@@ -292,6 +298,7 @@ impl Protocol {
         let read = || self.locations.unrecorded(root, &rows, deadline);
         let is_recorded = self.retry_locations(&mut Retry::until(deadline), read).await?.is_empty();
         if !is_recorded {
+            // The tag is nil because the entry belongs to no operator's recovery.
             self.root().open_entry(Kind::Margin, Uuid::nil(), deadline).await?;
             return Ok(Approval::NeedsOperator);
         }

@@ -1,4 +1,7 @@
 //! Moves a sequence and its keys up to the watermark store's watermarks (S26).
+//!
+//! Those watermarks are the *evidence*. It is *complete* if it shows every reservation, so that no
+//! *margin* of additional IDs has to be left out. `recovery/mod.rs` defines the other terms.
 
 use super::{Outcome, keep_dropped, objection};
 use crate::catalog::Catalog;
@@ -20,9 +23,11 @@ pub(super) async fn recover(
 ) -> Result<Outcome, Error> {
     let catalog = catalog.on_fresh_handle();
     let options = RecoveryOptions::default().complete(true);
+    // There is no operator to supply data or to see progress, so the input is `()`.
     let mut proposal = Proposal::gather(&catalog, name, &options, &mut ()).await??;
     let plan = proposal.plan();
 
+    // Leave the sequence alone if it was dropped or belongs to another store.
     if keep_dropped(&catalog, plan).await? || plan.action == Action::Skip {
         return Ok(Outcome::Ignored);
     }

@@ -3,6 +3,11 @@
 //! The guard finds possible losses, `skip.rs` and `evidence.rs` plan and apply the recovery of one
 //! sequence, this file decides when, and `schedule.rs` in which order. A sequence that cannot be
 //! recovered is stopped.
+//!
+//! The *guard* polls the nodes. After restarts that may have lost writes (`Losses`), it begins a
+//! new *era*, and pauses each sequence until this file *releases* it. With `Method::Skip`, the
+//! sequence first *skips* a *margin* of IDs. A *stop* differs from that pause: a client has found
+//! something wrong with the sequence itself. `recovery/mod.rs` defines the other terms.
 
 mod evidence;
 mod progress;
@@ -329,7 +334,7 @@ impl Automatic {
         // caused the refusal, and the next skip would deal with that, so check the nodes first.
         if self.method == Method::Skip && matches!(outcome, Outcome::Refused(_)) {
             self.guard().await_view(Instant::now() + POLL_TIMEOUT).await;
-            // What a further crash has lost is for the next skip to pass.
+            // An error means that no recent poll rules out such a crash, so it counts as one.
             if !self.guard().is_current(losses.era).unwrap_or(false) {
                 return Err(disk::not_on_disk(&self.catalog()));
             }

@@ -1,6 +1,9 @@
 //! Orders the recoveries, so that no caller waits for a sequence that it does not use.
 //!
 //! Sweeps and callers have separate permits. Only one of them recovers a sequence at a time.
+//!
+//! A *sweep* recovers a whole set of sequences in the background, and a *permit* is one of a
+//! limited number of places for concurrent recoveries.
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;
@@ -52,7 +55,8 @@ impl Automatic {
         let failures = &Mutex::new(Vec::new());
 
         let mut names = Vec::from_iter(names);
-        // Clients that work in the same order would contend for every row.
+        // Clients that work in the same order would contend for every row, so start at a random
+        // name. Any order is correct, so a failure to get a random number is ignored.
         let start = ClientRng::draw(self.entropy.clone()).map_or(0, |rng| rng.below(names.len()));
         names.rotate_left(start);
 

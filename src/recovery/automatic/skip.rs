@@ -1,4 +1,10 @@
 //! Moves an ordinary sequence past the writes that a crash may have lost (S25).
+//!
+//! Such a *skip* advances the row by the *margin*, the number of IDs that a crash is taken to lose
+//! at most. A write is *synced* once it is on disk. An *objection* is a reason to leave the
+//! sequence to an operator. `recovery/mod.rs` defines the other terms.
+//!
+//! Planning uses a fresh store handle, because a stop is permanent on the client's own.
 
 use super::{Automatic, Outcome, keep_dropped, objection};
 use crate::catalog::Catalog;
@@ -58,8 +64,10 @@ impl Automatic {
         is_last_attempt: bool,
     ) -> Result<Outcome, Error> {
         let catalog = self.catalog_at(losses.time_of_skip()).on_fresh_handle();
-        // Ignore unreadable sources, because a skip with less evidence is still safer than none.
-        // This first plan treats the evidence as complete, so it has no margin yet.
+        // Ignore sources that are permanently unreadable, because a skip with less evidence is
+        // still safer than none. After a transient failure, `objection` fails this attempt instead.
+        // Also disregard the watermarks of an unrelated store with the same name. This first plan
+        // treats the evidence as complete, so it has no margin yet.
         let options = RecoveryOptions::default().ignore_unreadable(true).own_watermarks(true);
         let mut plan = match catalog.plan_recovery(name, &options.clone().complete(true)).await {
             // A caller has asked for a name that belongs to a key, and keys never skip.
@@ -96,8 +104,11 @@ impl Automatic {
         let unsynced = self.lost_unsynced(name, &row).filter(|ids| *ids >= margin.ids());
         let jump = unsynced.map_or(margin.ids(), |ids| ids.saturating_add(MARGIN_IDS));
         if jump > 0 {
+            // Plan again with the margin. A row that is *in doubt* moves even if no evidence is
+            // ahead of it.
             let options = RecoveryOptions { is_in_doubt: true, ..options }.complete(false);
-            plan = Plan::new(plan.evidence, None, &options.margin(jump).max_jump(jump));
+            let key_report = None;
+            plan = Plan::new(plan.evidence, key_report, &options.margin(jump).max_jump(jump));
         }
         // Move the row only if it is unchanged, so that concurrent clients skip once. The last
         // attempt omits that condition, because a client without automatic recovery may keep moving
@@ -167,6 +178,7 @@ impl Automatic {
             seen.extend(state.row());
         }
 
+        // A lost skip has issued no IDs, so treat the evidence as complete, which adds no margin.
         let options = RecoveryOptions::default().complete(true);
         let mut plan = catalog.plan_recovery(name, &options).await?;
 
@@ -174,12 +186,14 @@ impl Automatic {
         // value, the second may be known only to this handle, so add it to the evidence.
         if let Some(rival) = seen.into_iter().find_map(|row| unpublished_rival(&plan, row)) {
             plan.evidence.applicable.push(rival);
-            plan = Plan::new(plan.evidence, None, &options);
+            let key_report = None;
+            plan = Plan::new(plan.evidence, key_report, &options);
         }
         if keep_dropped(&catalog, &plan).await? {
             return Ok(Outcome::Ignored);
         }
 
+        // A lost skip cannot explain a missing row. The list is then empty, and the stop remains.
         let lost = plan.evidence.row.map(|row| lost_writes(&plan, &row)).unwrap_or_default();
         // A row that is a whole margin behind a skip was restored, and may have lost much more.
         let is_harmless = lost.iter().all(|write| write.is_skip && write.ids < MARGIN_IDS);

@@ -1,4 +1,8 @@
 //! Reads what the databases have recorded about a store's protection, and takes the planned steps.
+//!
+//! The *declaration* is the journal entry with the store's protection. A step's *side* says which
+//! watermark store it uses: the old one, the new one or neither. The command writes a *heartbeat*
+//! entry to the store, whose later absence reveals a restore.
 
 use std::sync::Arc;
 
@@ -80,7 +84,7 @@ async fn prepare(
 ) -> Result<(Driver, Vec<ChangeStep>), Error> {
     // This random UUID identifies the command's heartbeat, and any watermark store that it
     // declares.
-    let run = catalog.begin().await?.0.attempt()?;
+    let run_id = catalog.begin().await?.0.attempt()?;
     // A store can require a watermark store through a registration, even without a declaration.
     let registration = old.read_entry(Kind::Registration, &Kind::Registration.name()).await?;
     let registration = registration.map(DeclarationEntry::decode);
@@ -94,11 +98,11 @@ async fn prepare(
 
     // Find out whether the new and the former database are the watermark store that is required
     // now.
-    recorded.new = examine(catalog, recorded.required(), run).await?;
+    recorded.new = examine(catalog, recorded.required(), run_id).await?;
 
     let former = match former {
         Former::Given(_) => {
-            examine(&old, recorded.required(), run).await?.map_or(Former::Kept, Former::Given)
+            examine(&old, recorded.required(), run_id).await?.map_or(Former::Kept, Former::Given)
         }
         Former::Kept => Former::Kept,
         Former::Lost => Former::Lost,
@@ -108,8 +112,8 @@ async fn prepare(
 
     // The latest declaration counts, so the next one must be later than the entry in every
     // location.
-    let in_new = catalog.with_journal(Journal::read_declarations).await?.independent;
-    let entries = [declarations.current(), declarations.host, registration, in_new];
+    let declaration_in_new = catalog.with_journal(Journal::read_declarations).await?.independent;
+    let entries = [declarations.current(), declarations.host, registration, declaration_in_new];
     let driver = Driver {
         alone: with_independent(catalog, None),
         old,
@@ -117,7 +121,7 @@ async fn prepare(
         entry: declarations.current().unwrap_or_default(),
         latest_time: entries.into_iter().flatten().fold(0, |time, entry| entry.time.max(time)),
         watch: None,
-        heartbeat: Entry { tag: run, ..Entry::default() },
+        heartbeat: Entry { tag: run_id, ..Entry::default() },
         has_lost_writes: false,
         reconciled: Reconciled::default(),
     };

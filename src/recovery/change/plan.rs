@@ -2,6 +2,10 @@
 //!
 //! [`plan`] maps what the databases have recorded, and what the operator asks for, to the steps
 //! that remain. A command keeps no other state, so any command can continue an interrupted one.
+//!
+//! The *declaration* is the journal entry with the protection, and `Independent` is the protection
+//! by a watermark store. A *suspension* pauses all reservations. The *handover* consists of the
+//! steps after which the next protection covers the IDs that were issued under the current one.
 
 use crate::evidence::{Choice, Declaration, Declarations};
 
@@ -202,7 +206,9 @@ struct Transition<'a> {
     recorded: &'a Recorded,
     current: Choice,
     next: Choice,
+    /// Which of the given databases is the current watermark store, if either is.
     holder: Side,
+    /// Whether the operator has neither named a watermark store to give up nor declared it lost.
     is_kept: bool,
     /// Whether the operator has named a database to give up, even one that is no longer required.
     has_old: bool,

@@ -1,4 +1,8 @@
 //! Runs the comparisons that a client's heartbeats call for (S31).
+//!
+//! A *heartbeat* is an entry that a client regularly writes to both the store and its watermark
+//! store. If one disappears, that database may have lost writes, and a *comparison* gives each of
+//! them what only the other has.
 
 mod election;
 
@@ -156,6 +160,7 @@ impl Comparisons {
         sleep_until(at).await;
         let (result, resumed) = reconcile::reconcile_through_outages(catalog).await;
         if let Some(on_success) = on_success.filter(|_| result.is_ok()) {
+            // This fails only if nobody waits for the signal any longer.
             let _ = on_success.send(());
         }
 

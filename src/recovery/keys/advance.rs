@@ -1,4 +1,8 @@
 //! Advances one key of many past its evidence.
+//!
+//! A key's *evidence* is its furthest ID that a watermark or the caller knows of. The *margin* is a
+//! number of IDs to leave out beyond that. For example, a key whose row is at 20, with evidence of
+//! 30 and a margin of 100, moves to 130.
 
 use crate::catalog::{Advance, KeyAccess, KeyCatalog};
 use crate::error::{Error, StopCause};
@@ -91,47 +95,53 @@ impl KeyAdvance {
         let definition = keys.definition();
         let access =
             if self.mode == Mode::Report { KeyAccess::ReadOnly } else { KeyAccess::ReadWrite };
-        let read = keys.read(&key, access).await?;
-        let from = read.row.timestamp.value;
-        let before = (!read.row.is_absent_key()).then_some(from);
+        let stored = keys.read(&key, access).await?;
+        let current = stored.row.timestamp.value;
+        let has_row = !stored.row.is_absent_key();
 
-        // The margin starts at `base`. A key that has reached its evidence gets none, so that a
+        // Round the evidence back to an ID of the sequence. If that is beyond the row, the key has
+        // lost writes.
+        let last_lost_id =
+            definition.align(evidence).filter(|id| definition.is_beyond(*id, current));
+
+        // The margin follows the lost IDs. A key that has lost none gets no margin, so that a
         // second run changes nothing, unless `all_keys` asks for it.
-        let lost = definition.align(evidence).filter(|id| definition.is_beyond(*id, from));
-        let base = match lost {
-            None if self.all_keys => Some(from),
-            lost => lost,
+        let margin_start = match last_lost_id {
+            None if self.all_keys => Some(current),
+            last_lost_id => last_lost_id,
         };
-        let add_margin = |id| definition.ids_after(id, self.margin).map_or(id, |ids| ids.last());
-        let mut after = base.map_or(from, add_margin);
-        let is_exhausted = base.is_some_and(|id| definition.remaining(id) < self.margin);
 
-        if after == from {
+        // The margin is cut off at the end of the sequence, and the key then counts as exhausted.
+        let add_margin = |id| definition.ids_after(id, self.margin).map_or(id, |ids| ids.last());
+        let mut target = margin_start.map_or(current, add_margin);
+        let is_exhausted = margin_start.is_some_and(|id| definition.remaining(id) < self.margin);
+
+        if target == current {
             // This moves nothing, but gives the key the watermarks that it lacks (S18).
-            if self.mode == Mode::Advance && !definition.is_beyond(from, definition.end()) {
-                read.advance(Advance::above(from)).await?;
+            if self.mode == Mode::Advance && !definition.is_beyond(current, definition.end()) {
+                stored.advance(Advance::above(current)).await?;
             }
             return Ok(Outcome::Current { is_exhausted });
         }
-        if let Some(ids) = self.large_jump(&definition, from, after) {
+        if let Some(ids) = self.large_jump(&definition, current, target) {
             return Ok(Outcome::LargeJump(key, ids));
         }
 
         match self.mode {
             Mode::Advance => {
                 // The size of the jump was checked above.
-                after = read.advance(Advance::above(after).max_jump(u64::MAX)).await?.after;
+                target = stored.advance(Advance::above(target).max_jump(u64::MAX)).await?.after;
             }
             Mode::Publish => {
-                let row = Row { timestamp: after.into(), ..read.row };
-                let operation = read.operation;
+                let row = Row { timestamp: target.into(), ..stored.row };
+                let operation = stored.operation;
                 operation.protocol.raise_watermarks(&row, operation.deadline).await?;
             }
             Mode::Report => {}
         }
 
-        let change = KeyChange { key, before, evidence, after };
-        Ok(Outcome::Changed { change, is_lost: lost.is_some(), is_exhausted })
+        let change = KeyChange { key, before: has_row.then_some(current), evidence, after: target };
+        Ok(Outcome::Changed { change, is_lost: last_lost_id.is_some(), is_exhausted })
     }
 }
 

@@ -1,6 +1,9 @@
 //! Recovery of the keys of a per-key sequence.
 //!
 //! The evidence is the keys' watermarks and the caller's values. Keys have no reservation records.
+//!
+//! The *parent row* holds the sequence's definition, and each key has a row of its own. A plan's
+//! *target* is the state that the parent row must get. `recovery/mod.rs` defines the other terms.
 
 mod advance;
 mod table;

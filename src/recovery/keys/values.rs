@@ -1,4 +1,8 @@
 //! The last issued ID of many keys, and its comparison with their rows.
+//!
+//! The *table* is a local map with one *entry* for each key: the furthest ID that any source shows.
+//! An entry is *supplied* if the caller has given a value for the key, and *independent* if the
+//! watermark store has its value. A key is *current* if its row has reached that value.
 
 use futures_util::{StreamExt as _, stream};
 

@@ -1,4 +1,8 @@
 //! Streams the watermarks of a sequence's keys from every location.
+//!
+//! A *location* is a database or directory that keeps watermarks. It keeps those of keys separately
+//! for each *instance*, or set of tables, that the store has had. A *source* is one such group in
+//! one location. `recovery/mod.rs` defines the other terms.
 
 use super::Progress;
 use super::values::KeyValues;

@@ -1,4 +1,9 @@
 //! Carries out or publishes the plans of a recovery.
+//!
+//! A *candidate* is a sequence that the run has examined, and its *proposal* holds its plan. The
+//! *margin* is the number of IDs to leave out beyond the evidence. `self.margins` has the journal
+//! entries that, while *open*, stop a sequence until it has moved that far. `recovery/mod.rs`
+//! defines the other terms.
 
 use futures_util::future::try_join;
 use tokio::time::Instant;
@@ -88,6 +93,7 @@ impl<I: Input> Recovery<I> {
 
         let plans = self.plans().flat_map(|(_, plan)| plan);
         let plans: Vec<_> = plans.filter(|plan| plan.action != Action::Skip).collect();
+        // Wait until the rows of these sequences are on disk.
         entered.leave(plans.iter().map(|plan| plan.evidence.name.clone()).collect()).await?;
 
         // The wait notices only the crashes since it began, so check that each row still has its
@@ -194,6 +200,7 @@ impl<I: Input> Recovery<I> {
             && candidate.plan().is_ok_and(|plan| plan.action.is_change());
         let was_open = self.margins.is_open(&candidate.name);
         if was_open || has_used_margin {
+            // Keep the tag of the recovery that last involved the sequence, or nil if none has.
             let tag = self.margins.tag(&candidate.name).unwrap_or_default();
             self.margins.close(&self.catalog, candidate, tag).await?;
         }

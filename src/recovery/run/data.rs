@@ -42,7 +42,8 @@ pub(super) async fn add(
         }
     }
 
-    *plan = Plan::new(evidence, None, options);
+    let key_report = None;
+    *plan = Plan::new(evidence, key_report, options);
     Ok(())
 }
 

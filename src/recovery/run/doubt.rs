@@ -2,6 +2,10 @@
 //!
 //! A crash or a restore rarely affects only one sequence. Unless the evidence is complete, a loss
 //! in any sequence therefore puts all of them *in doubt*, and each moves by the margin.
+//!
+//! The evidence is *complete* if it shows every reservation, and the operator's *answer* says
+//! whether it is. The *margin* is the number of IDs to leave out beyond it. A *candidate* is a
+//! sequence that the run has examined.
 
 use super::candidate::Candidate;
 use super::{Input, Recovery};
@@ -14,6 +18,8 @@ impl<I: Input> Recovery<I> {
     /// source shows. Revises all plans, so that those sequences move by the margin.
     pub(super) async fn decide(&mut self) {
         let answer = self.options.answer();
+        // `in_doubt` has the new finding for each candidate. Until the loop below, a candidate's
+        // `options.is_in_doubt` says only whether it was already declared to be in doubt.
         let in_doubt = self.find_doubt();
 
         // A margin leaves a gap in keys and strict sequences, whose IDs should be consecutive. The

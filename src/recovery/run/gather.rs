@@ -1,4 +1,9 @@
 //! Selects the sequences of a recovery, and gathers their evidence.
+//!
+//! The *inventory* lists the sequences that are known to exist, and each one that is examined
+//! becomes a *candidate*. A sequence is *in doubt* if it may have lost writes that no source shows.
+//! An open *margin entry* in the journal then stops it until a recovery has advanced it.
+//! `recovery/mod.rs` defines the other terms.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

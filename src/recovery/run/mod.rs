@@ -1,4 +1,8 @@
 //! One whole recovery: it gathers the evidence for all sequences, plans, and applies.
+//!
+//! A *candidate* is a sequence that the run has examined. It is *in doubt* if it may have lost
+//! writes that no source shows, and an open entry in `margins` stops it until it is recovered.
+//! `recovery/mod.rs` defines the other terms.
 
 mod apply;
 mod candidate;

@@ -28,6 +28,8 @@ impl<I: Input> Recovery<I> {
             let is_final =
                 saved.iter().any(|saved| saved.is_dropped) || self.options.ignore_unreadable;
 
+            // Refuse an undo that leaves out the sequence. If the target may still issue its IDs,
+            // refuse any undo, and also its recovery into a store that the target has replaced.
             let remedy = if is_undo && is_final && !is_named {
                 "name it together with the other sequences"
             } else if !is_final

@@ -3,6 +3,9 @@
 //! Restoring a backup that is newer than the last notice leaves the token unchanged. If the restore
 //! lost any of this handle's reservations, it lost the latest one, so that sequence is sampled in
 //! every round. The others take turns.
+//!
+//! A *notice* asks running clients to check a sequence, and the *token* is the value that they poll
+//! to learn of new notices.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -58,6 +61,8 @@ impl Audit {
 /// Returns whether a cheap read suggests that a running sequence has lost writes or is damaged.
 /// That read may be stale, so the caller must confirm it with a serial read before a stop (S4).
 async fn is_suspect(handle: &StoreHandle, name: &SequenceName) -> bool {
+    // A sequence that this handle has never read offers nothing to compare with, and one that has
+    // stopped already needs no further check.
     let Some(state) = handle.tracked(name) else { return false };
     if state.check().is_err() {
         return false;
@@ -73,6 +78,7 @@ async fn is_suspect(handle: &StoreHandle, name: &SequenceName) -> bool {
 
     let store = handle.store();
     let deadline = Instant::now() + POLL_TIMEOUT;
+    // A peek is the cheapest read, but not every store has one, and it returns only the timestamp.
     let found = match store.peek(name, deadline) {
         Some(peek) => peek.await.map(|found| found.map(|timestamp| Row { timestamp, ..known })),
         None => store.read(name, deadline).await,

@@ -1,4 +1,8 @@
 //! Checks one sequence against the store, and then discards its buffered IDs, stops or resumes it.
+//!
+//! A *stop* is this client's refusal to issue the sequence's IDs. The *evidence* consists of the
+//! watermarks and the journal's *decisions*, such as drops. To *publish* a loss is to copy its
+//! evidence to where all clients find it. `protocol/mod.rs` defines the other terms.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -214,9 +218,9 @@ impl Protocol {
             _ => true,
         };
 
-        // A sequence that now runs in the other direction would return to its old IDs.
         let mut known = self.state.watermarks.evidence();
         known.extend(remembered.map(|old| DurableWatermark::new(old, evidence.instance)));
+        // A sequence that now runs in the other direction would return to its old IDs.
         let direction = |row: &Row| row.definition().increment_by().signum();
         let is_passed = |old: &DurableWatermark| {
             direction(&old.row) == direction(row) && !old.contradicts(Some(row))
