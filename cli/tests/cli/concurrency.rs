@@ -41,7 +41,7 @@ fn real_time_concurrent_creation_of_a_new_file() {
 #[test]
 #[ignore = "real-time: races between processes"]
 fn real_time_killed_processes_cause_no_duplicates() {
-    let env = TestEnv::with_sequence(&["orders"]);
+    let env = TestEnv::with_sequence(&["orders"]).with("LSEQ_TIMEOUT", "2m");
     let arguments = ["alloc", "orders", "--count", "40000", "--block", "1000"];
     let mut readers: Vec<Reader> = (0..8).map(|_| Reader::of(env.spawn(&arguments))).collect();
     for (index, reader) in readers.iter_mut().enumerate().filter(|(index, _)| index % 2 == 0) {
