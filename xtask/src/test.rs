@@ -328,9 +328,14 @@ fn optimized_all() -> anyhow::Result<usize> {
     let seed = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs() * 1_000_000;
     out::note(format_args!("the property tests use PROPTEST_RNG_SEED={seed}"));
 
-    let mut tests = cargo::test();
-    tests.args(["--tests", "--profile", cargo::OPTIMIZED]);
-    let passed = step::run_tests(tests.env("PROPTEST_RNG_SEED", seed.to_string()))?;
+    let tests = || {
+        let mut command = cargo::test();
+        command.args(["--tests", "--profile", cargo::OPTIMIZED]);
+        command.env("PROPTEST_RNG_SEED", seed.to_string());
+        command
+    };
+    let mut passed = step::run_tests(&mut tests())?;
+    passed += step::run_tests(tests().args(["--", "--ignored", "::real_time", "::exhaustive"]))?;
 
     let mut simulator = Command::new(cargo::build_optimized("lamport-seq-simulate")?);
     step::run(simulator.args(["--from", &seed.to_string(), "--seeds", "2000"]))?;
