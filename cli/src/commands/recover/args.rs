@@ -29,8 +29,10 @@ use crate::scan::ScanArgs;
 /// docs/guides/recovery.md for the procedure.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"Examples:
-  lseq recover                         Review the evidence and the proposed changes
-  lseq recover --incomplete --execute  Recover with a margin, if evidence may be lost
+  lseq recover               Review the evidence and the proposed changes
+  lseq recover --incomplete  Review them with a margin, if evidence may be lost
+
+Follow docs/guides/recovery.md to gather all evidence before you add --execute.
 
 With --json, one object per sequence:
   {"sequence":..,"action":..,"before":..,"after":..,"next":..,"margin":..,"changed":..,
