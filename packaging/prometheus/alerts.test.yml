@@ -160,7 +160,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: lseq, sequence: orders}
             exp_annotations:
-              summary: The reserve of orders lasts for only 1m 0s.
+              summary: The buffer of orders lasts for only 1m 0s.
               description: Postpone database maintenance, and see the limits in the production guide.
 
   - name: a sequence is nearly full

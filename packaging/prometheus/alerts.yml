@@ -49,7 +49,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The reserve of {{ $labels.sequence }} lasts for only {{ $value | humanizeDuration }}."
+          summary: "The buffer of {{ $labels.sequence }} lasts for only {{ $value | humanizeDuration }}."
           description: Postpone database maintenance, and see the limits in the production guide.
 
       - alert: LseqSequenceRecovered
