@@ -1,4 +1,6 @@
 //! Memory use with many sequences and leases in one process.
+//!
+//! Run these alone: `cargo test --test core -- --ignored --test-threads=1 memory::`.
 
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::{Catalog, Definition, Lease, Sequence, StoreHandle};

@@ -138,7 +138,7 @@ fn file(process: u64, calls: &[Call]) -> Source {
 
 #[test]
 #[cfg_attr(debug_assertions, ignore = "slow without optimization")]
-fn real_time_check_agrees_with_stateright() {
+fn check_of_real_time_order_agrees_with_stateright() {
     let mut random = Rng::with_seed(7);
     let mut valid = 0;
     for _ in 0..HISTORIES {

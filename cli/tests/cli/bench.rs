@@ -335,7 +335,7 @@ fn live_per_key_bench_compares_with_the_baseline() {
 }
 
 #[test]
-#[ignore = "stock: needs a default Cassandra node"]
+#[ignore = "crashes: needs a default Cassandra node"]
 fn one_node_plain_bench_measures_after_the_waits_for_the_disks() {
     let live = crate::live::Live::new();
     live.env.ok(&["init", "--rf=1", "--protection=skip-ahead"]);

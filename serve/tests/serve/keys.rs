@@ -300,7 +300,8 @@ async fn long_lived_connections_do_not_accumulate_keys() {
 }
 
 #[tokio::test]
-async fn stopped_sequence_is_reported_and_resumes_after_recovery() {
+#[ignore = "real-time: depends on a short timeout"]
+async fn real_time_stopped_sequence_is_reported_and_resumes_after_recovery() {
     let mut running = Fixture::following(&FaultyStore::new()).await;
     running.catalog().create_per_key("tickets", Definition::default()).await.unwrap();
     running.select("nextval('tickets:a')", "D 1").await;

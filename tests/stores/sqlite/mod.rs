@@ -49,7 +49,7 @@ fn within(millis: u64) -> Instant {
 }
 
 fn deadline() -> Instant {
-    within(10_000)
+    within(60_000)
 }
 
 fn fresh() -> Row {

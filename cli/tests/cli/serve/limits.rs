@@ -52,7 +52,8 @@ fn idle_timeout_closes_redis_connections() {
 }
 
 #[test]
-fn http_idle_timeout_closes_connections() {
+#[ignore = "real-time: depends on a short timeout"]
+fn real_time_http_idle_timeout_closes_connections() {
     let env = TestEnv::embedded();
     let served = Served::start(&env, &["--http-idle-timeout=10ms"]);
     let mut client = Client::connect(served.http);

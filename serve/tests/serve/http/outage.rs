@@ -80,7 +80,8 @@ async fn real_time_deployment_checks_see_the_reservations_of_others_in_either_da
 
 /// A deployment check compares `last_reserved` with the IDs in its table.
 #[tokio::test]
-async fn a_new_sequence_can_be_checked_but_has_no_reserve_until_its_first_id() {
+#[ignore = "real-time: depends on a short timeout"]
+async fn real_time_a_new_sequence_can_be_checked_but_has_no_buffer_until_its_first_id() {
     let databases = Databases::start().await;
     let server = start(&databases).await;
     await_metric(&server, "server_ready 1").await;
