@@ -360,9 +360,8 @@ impl Locations {
         // A follower samples this sequence in every round, since a restore loses the latest write.
         *lock(&self.last_raised) = Some(state.parent_name().unwrap_or(name).clone());
 
-        // Where ranges are claimed, the watermark store is raised first. If another location is
-        // ever ahead of it, that proves that it has lost writes (S30). A claim has already raised
-        // it.
+        // Where ranges are claimed, the watermark store is raised first. A host's watermark that is
+        // ahead of it then proves that it has lost writes (S30). A claim has already raised it.
         let is_claimed = urgency == Urgency::Claimed;
         let independent_goes_first = is_claimed || self.claims();
         if independent_goes_first && !is_claimed {

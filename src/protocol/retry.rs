@@ -93,12 +93,14 @@ impl Retry {
 
     /// Returns the most severe failure seen so far.
     fn give_up(&mut self, at: &SequenceState) -> Error {
-        let (location, waited) = (at.location.clone(), self.waited());
+        let location = at.location.clone();
+        let waited = self.waited();
+
         match (self.doubt.take(), self.last_error.take()) {
             (Some(source), _) => Error::Unknown { location, source },
             (None, None) if self.conflicts > 0 => {
-                let (sequence, conflicts) = (at.sequence.clone(), self.conflicts);
-                Error::Contended { sequence, conflicts, waited }
+                let sequence = at.sequence.clone();
+                Error::Contended { sequence, conflicts: self.conflicts, waited }
             }
             (None, source) => Error::Unavailable { location, waited, source },
         }

@@ -101,7 +101,8 @@ struct Failures {
 }
 
 /// Repairs the store from its declared watermark store, and raises that to the rows.
-/// Returns the sequences that were reconciled. `on_progress` receives the number of rows done.
+/// Returns the sequences whose watermarks were raised. `on_progress` receives the number of rows
+/// done.
 ///
 /// A sequence or key that cannot be repaired makes the call fail once the others are done.
 #[boxed]

@@ -3,7 +3,8 @@
 //! A call of [`Sequence::next_id`] goes only as far down this list as it must:
 //!
 //! 1. `buffer/dispenser.rs` issues a buffered ID without locking.
-//! 2. `generator.rs` locks the buffer, checks that its IDs are still valid, and takes one.
+//! 2. `supervisor.rs` finds the current generator, which a recovery may have replaced.
+//!    `generator.rs` locks its buffer, checks that the IDs are still valid, and takes one.
 //! 3. `refill.rs` waits for a reservation, which concurrent callers share (`in_flight.rs`).
 //! 4. `block_size.rs` and `demand.rs` choose the size of the block.
 //! 5. `protocol/mod.rs` reserves the block with the store's conditional write, `swap`.
@@ -100,6 +101,9 @@ impl Sequence {
     /// conflict. It also reads the [durable watermarks](crate::store::WatermarkOptions) before the
     /// write and raises them after it. In Cassandra's `watermarks` table, that takes at least two
     /// reads and one write, which reservations within 100 ms of each other share.
+    ///
+    /// With a watermark store, a reservation also takes a conditional write there. With skip-ahead,
+    /// a very large one [waits for the cluster's disks](SequenceBuilder::timeout).
     ///
     /// Concurrent callers share a reservation, and prefetching keeps a steady load from waiting. On
     /// a strict sequence, every call waits for a reservation that is sent after the call starts.

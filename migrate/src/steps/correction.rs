@@ -97,12 +97,15 @@ async fn reason_for_table_fence(
         if !stores_counter_values(shard, entry) {
             return Ok(Some(NOT_COUNTED));
         }
+
+        // An operator has waived this entry's checks, and may have relied on its table fence.
         if planned.accepted.is_some() {
             return Ok(Some(ACCEPTED));
         }
 
-        // Rows ahead of the counter, other than the known seed rows, suggest another generator or
-        // hi/lo. However, a shard with its own range may have received them from a later shard.
+        // Rows ahead of the counter suggest another generator or hi/lo, unless the plan lists them
+        // as *seed rows*, which were loaded with fixed keys. A shard with its own range may also
+        // have received them from a later shard.
         let last_seed_row = shard.plan.details(planned).last_seed_row;
         let is_ahead = reading.is_ahead(planned.direction()) && reading.stored > last_seed_row;
         if is_ahead && !shard.has_own_range(entry) {

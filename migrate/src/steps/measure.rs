@@ -67,14 +67,16 @@ impl Measured {
         Self { earlier, reading, furthest: reading.furthest(direction), moved, over }
     }
 
-    /// Discards the stored IDs that came from the target, which has reserved up to `value`.
+    /// Measures again without the stored IDs that came from the target, which has reserved up to
+    /// `value`. They would otherwise suggest that the source has crossed its boundary.
     pub(super) fn without_target_ids(
         self,
         source: &Database,
         planned: &Planned,
         value: i64,
     ) -> Self {
-        // A table fence admits no target IDs, and a CSV source cannot show where an ID came from.
+        // A *table fence* makes the table reject all target IDs, so there are none to leave out. A
+        // CSV source cannot show where an ID came from.
         if planned.fence == Fence::Table || !source.has_counters() {
             return self;
         }
@@ -87,13 +89,14 @@ impl Measured {
             });
             match reading.counter {
                 // The counter alone gives the source's position, because inserting a target ID
-                // moves neither a sequence nor the counter that is reported for a fenced table.
+                // does not change the reading of the counter.
                 Some(_) if is_target_id => Reading { stored: None, ..reading },
                 // Without a counter, nothing shows which side issued the ID. If the operator has
-                // accepted the entry, the position at discovery stands in for the source's.
+                // vouched for the entry in the plan, use the position that the plan has recorded.
                 None if is_target_id && planned.accepted.is_some() => {
                     Reading { stored: Some(planned.furthest), ..reading }
                 }
+                // Any other ID may be the source's, so it must count.
                 _ => reading,
             }
         };

@@ -14,12 +14,15 @@
 //!    `evidence/guard.rs`).
 //! 3. **Nobody reserves until the row has skipped.** In a new era, the guard admits no attempt
 //!    until some client has moved the row forward by the margin. By 1, the row is then past every
-//!    issued ID. The skip must be on disk first, or a second crash could lose both it and later
-//!    reservations (S25, `recovery/automatic/`).
+//!    issued ID. The guard also waits until the skip is on disk, or a second crash could lose
+//!    both it and later reservations (S25, `recovery/automatic/`).
 //! 4. **A reservation that overlaps a crash is burned,** because it may have started from the row
 //!    that was set back. Its last step therefore checks that its era is still current (S24).
 //!
 //! # Assumptions and limits
+//!
+//! Step 1 cannot observe the disks. It assumes that a write is on disk once the nodes have kept
+//! running for their configured sync period and an allowance for the sync itself.
 //!
 //! Step 2 assumes that no node crashes and serves again within 3 seconds, for which a poll stays
 //! valid, and that the nodes' clocks agree within a few seconds. It also takes the crash of one
@@ -28,9 +31,10 @@
 //! succession.
 //!
 //! A sequence with fewer than 10 million IDs left stops instead of skipping, until an operator
-//! recovers it. Keys cannot skip, so they are refused unless every node syncs each write or the
-//! operator has allowed unsafe keys. Neither such keys nor a restore, which can lose any number of
-//! IDs, are covered: a client only stops if it finds the row behind a watermark.
+//! recovers it. The keys of a per-key sequence cannot skip, because their numbers should be
+//! consecutive. They are refused unless every node syncs each write or the operator has allowed
+//! unsafe keys. Neither such keys nor a restore, which can lose any number of IDs, are covered: a
+//! client only stops if it finds the row behind a watermark.
 //!
 //! A store without a declaration takes the same steps, but the guard admits every attempt unless
 //! the client has enabled automatic recovery. No range waits for the disk there, so step 1 does not

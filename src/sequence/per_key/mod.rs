@@ -90,9 +90,9 @@ impl PerKeySequence {
     /// Returns the strict generator of one key, for example to [reserve](Sequence::reserve) a
     /// range.
     ///
-    /// This writes nothing, and reads the key's watermarks and row unless it is cached. The key
-    /// stays in memory until the generator is dropped. A recovery ends that generator, so do not
-    /// keep it.
+    /// Unless the key is cached, this reads its watermarks and its row, and may repair a row that
+    /// has lost writes. It reserves nothing. The key stays in memory until the generator is
+    /// dropped. A recovery ends that generator, so do not keep it.
     ///
     /// # Errors
     ///

@@ -87,7 +87,8 @@ pub(super) fn features() -> anyhow::Result<usize> {
 
 /// Checks the fuzz targets with the stable compiler, reusing the workspace's built dependencies.
 fn fuzz_targets() -> anyhow::Result<Command> {
-    let (root, fuzz) = (paths::workspace(), paths::workspace().join("verification/fuzz"));
+    let root = paths::workspace();
+    let fuzz = root.join("verification/fuzz");
     std::fs::copy(root.join("Cargo.lock"), fuzz.join("Cargo.lock"))?;
     let mut check = cargo::command(&["check", "--quiet", "--no-default-features"]);
     check.arg("--manifest-path").arg(fuzz.join("Cargo.toml"));
