@@ -34,6 +34,8 @@ const INITIAL_LATENCY: Duration = Duration::from_millis(10);
 /// How long a rival may take for its turn, as a multiple of the latency. It is generous because
 /// latency varies, and a conflict costs more than waiting.
 const TURN_LATENCIES: u32 = 8;
+/// The shortest pause between two polls, which applies to a store that responds almost at once.
+const MIN_POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// The most turns that a client waits for while none of them is taken.
 const MAX_MISSED_TURNS: u32 = 24;
 /// A transaction that took longer than this indicates a fault rather than more rivals.
@@ -142,7 +144,7 @@ impl State {
     /// before the last of them, and then polls twice per write.
     fn poll_interval(&self, ahead: u32) -> Duration {
         let earlier_writes = f64::from(ahead.saturating_sub(1));
-        self.latency.mul_f64(0.9 * earlier_writes).max(self.latency / 2)
+        self.latency.mul_f64(0.9 * earlier_writes).max(self.latency / 2).max(MIN_POLL_INTERVAL)
     }
 
     /// Counts the known rivals whose turns come between those of `writer` and `own`.
@@ -490,6 +492,12 @@ mod tests {
             state.follow(client(writer).tag(), client(100).tag());
         }
         assert!(state.backoff(1.0) < initial / 2);
+    }
+
+    #[test]
+    fn a_client_pauses_between_polls_of_a_store_without_latency() {
+        let state = State { latency: ZERO, ..State::default() };
+        assert!(!state.poll_interval(1).is_zero());
     }
 
     #[tokio::test(start_paused = true)]
