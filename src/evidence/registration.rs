@@ -118,9 +118,9 @@ pub(crate) fn wrong_store() -> StoreError {
         "the store requires a watermark store that this client does not use, so a crash could \
          cause duplicates",
         // A removed database lacks the IDs issued since, so its URL alone could cause duplicates.
-        "give this client the servers' LSEQ_WATERMARK_STORE (for a Rust `StoreHandle`: \
-         `WatermarkOptions::independent`). If the watermark store was \
-         removed, follow docs/reference/lost-writes.md instead",
+        "give this client the servers' LSEQ_WATERMARK_STORE (for a store handle in Rust: \
+         `WatermarkOptions::independent`). If the watermark store was removed, follow \
+         docs/reference/lost-writes.md instead",
     )
 }
 
