@@ -18,7 +18,7 @@ pub(crate) struct Timeout<'a> {
     pub(crate) deadline: Instant,
     /// Whether the deadline includes a wait for the disk.
     is_extended: bool,
-    /// Why the last reservation failed.
+    /// Why the last reservation failed, unless an earlier one had an unknown outcome.
     last: Option<Error>,
 }
 
@@ -63,7 +63,11 @@ impl<'a> Timeout<'a> {
         if !error.is_retryable() && !error.is_unknown() {
             return Err(error);
         }
-        self.last = Some(error);
+
+        // A write with an unknown outcome may still be applied, whatever fails after it (S3).
+        if !self.last.as_ref().is_some_and(Error::is_unknown) {
+            self.last = Some(error);
+        }
         Ok(())
     }
 

@@ -136,6 +136,24 @@ async fn s3_a_timeout_after_an_unknown_outcome_is_both_retryable_and_unknown() {
     assert_eq!(sequence.next_id().await.unwrap(), 1);
 }
 
+/// The last call waits for two reservations: the first ends in doubt, and the second in an outage.
+#[tokio::test(start_paused = true)]
+async fn s3_a_call_stays_unknown_if_its_next_reservation_changes_nothing() {
+    let (store, sequence) = opened().await;
+    store.next_swaps([Fault::ResponseLost]);
+    store.fail_reads(true);
+
+    let call_in_outage = async |delay_ms| {
+        tokio::time::sleep(Duration::from_millis(delay_ms)).await;
+        store.set_unavailable(true);
+        sequence.next_id().await
+    };
+    let (_, _, last) = tokio::join!(sequence.next_id(), call_in_outage(500), call_in_outage(1000));
+
+    let error = last.unwrap_err();
+    assert!(error.is_unknown(), "{error:?}");
+}
+
 /// Later definite failures do not rule out that the first write is still applied.
 #[tokio::test(start_paused = true)]
 async fn s3_an_unknown_outcome_is_still_reported_at_the_deadline() {
