@@ -33,7 +33,7 @@ const MAX_RIVALS: usize = 1024;
 const INITIAL_LATENCY: Duration = Duration::from_millis(10);
 /// How long a rival may take for its turn, as a multiple of the latency. It is generous because
 /// latency varies, and a conflict costs more than waiting.
-const TURN_LATENCIES: u32 = 8;
+const TURN_LATENCIES: u32 = 7;
 /// The shortest pause between two polls, which applies to a store that responds almost at once.
 const MIN_POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// The most turns that a client waits for while none of them is taken.
@@ -53,7 +53,7 @@ const BACKOFF_AFTER_PASS: f64 = 0.6;
 const MIN_PASS: f64 = 0.1;
 /// The part of the latency that is left to the previous writer for its confirming read. With
 /// Paxos v1, the next write would preempt that read, whose retry would preempt a later write.
-const CONFIRMATION: f64 = 0.3;
+const CONFIRMATION: f64 = 0.45;
 /// A write that takes this many times as long as usual has probably been preempted.
 const PREEMPTED_LATENCIES: u32 = 3;
 
