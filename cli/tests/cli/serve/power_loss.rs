@@ -224,6 +224,8 @@ fn three_nodes_files_harmless_faults_cause_no_skip() {
         sleep(Duration::from_secs(25));
         deployment.wait_for_ids();
         drop(lost);
+        // A restart is harmless only once the servers have seen the other nodes running after it.
+        deployment.wait_for_ids();
         without_network(|| sleep(Duration::from_secs(25)));
         deployment.wait_for_ids();
         deployment.without_server(0, || ());

@@ -6,7 +6,7 @@ use std::thread;
 use std::time::Duration;
 
 use rustix::process::Signal;
-use test_support::{Fault, assert_distinct, nodetool};
+use test_support::{Fault, assert_contains, assert_distinct, nodetool};
 
 use super::Served;
 use super::nodes::{all_nodes, node_count, node_dir, restart, setting, signal_nodes};
@@ -28,6 +28,19 @@ fn alloc(env: &TestEnv) -> Vec<i64> {
 
 fn assert_refuses(env: &TestEnv) {
     env.fails(1, "lseq recover", &["alloc", "orders"]);
+}
+
+/// Asserts that a refusal after a crash persists, unless one of several replicas has kept the
+/// writes that the others lost. A read that reaches it restores the row, so this returns any new ID
+/// for the caller's check of duplicates.
+fn alloc_after_refusal(env: &TestEnv) -> Vec<i64> {
+    let output = env.output(&["alloc", "orders"]);
+    let is_restored = output.status.success() && node_count() > 1;
+    if !is_restored {
+        assert_eq!(output.status.code(), Some(1), "{output:?}");
+        assert_contains!(String::from_utf8_lossy(&output.stderr), "lseq recover");
+    }
+    ids(&output.stdout)
 }
 
 /// Requests an ID, and returns the error reply if there is none.
@@ -95,8 +108,9 @@ fn stock_files_crash_reissues_no_id() {
         let output = env.output(&["alloc", "orders", "--count", "100"]);
         new.extend(ids(&output.stdout));
         if !output.status.success() {
-            assert_refuses(env);
-            assert_refuses(&live.new_env());
+            assert_contains!(String::from_utf8_lossy(&output.stderr), "lseq recover");
+            new.extend(alloc_after_refusal(env));
+            new.extend(alloc_after_refusal(&live.new_env()));
             rollbacks += 1;
         }
         let server = Served::start(env, &["--wait=30s"]);
