@@ -43,7 +43,7 @@ impl Protocol {
 
         let mut row = old;
         let mut writer_since = Instant::now();
-        let give_up_at = writer_since + self.patience(retry);
+        let give_up_at = writer_since + self.max_wait_for_turn(retry);
 
         // If a peek fails, proceed: the write will surface any real problem.
         while let Some(found) = self.poll(&row, retry).await? {
@@ -74,15 +74,15 @@ impl Protocol {
 
     /// Returns how long to wait for a turn before writing out of turn, which leaves time for the
     /// write (S13).
-    fn patience(&self, retry: &Retry) -> Duration {
+    fn max_wait_for_turn(&self, retry: &Retry) -> Duration {
         // The share is random, because clients that started together would all write at once again.
         let share = 0.4 + 0.4 * self.rng.fraction();
         let remaining = retry.remaining();
-        let patience = remaining.mul_f64(share);
+        let wait = remaining.mul_f64(share);
 
         // A write out of turn often conflicts, so a call that is late needs time for several.
         let is_late = retry.waited() > remaining;
-        if is_late { patience / 3 } else { patience }
+        if is_late { wait / 3 } else { wait }
     }
 
     /// Returns whether the store can be polled without a transaction.
