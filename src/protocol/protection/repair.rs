@@ -101,7 +101,7 @@ impl Protocol {
     }
 
     /// Alternately reads the row and sends one write, until the row agrees with the evidence. Other
-    /// clients may be repairing it too, so each write is planned anew.
+    /// clients may be repairing it too, so each write is planned again.
     ///
     /// Returns `None` if the row cannot be repaired, for example because it needs an operator or
     /// the store no longer declares a watermark store.

@@ -20,7 +20,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 /// Shorter than any pause between attempts, so [`with_frozen_clock`] allows exactly one attempt.
 const ONE_ATTEMPT: Duration = Duration::from_millis(10);
 
-/// Runs `future` while Tokio's clock stands still, so that no deadline interrupts a request.
+/// Runs `future` while Tokio's clock is paused, so that no deadline interrupts a request.
 async fn with_frozen_clock<T>(future: impl Future<Output = T>) -> T {
     // A paused clock jumps to the next timer whenever all tasks wait, unless a blocking task runs.
     let (_running, finished) = std::sync::mpsc::channel::<()>();
