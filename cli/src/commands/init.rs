@@ -78,7 +78,7 @@ pub(super) struct ReplicationArgs {
     #[arg(long, value_name = "N", conflicts_with = "replication", allow_negative_numbers = true)]
     #[arg(value_parser = replicas)]
     rf: Option<Replication>,
-    /// Replication factor per datacenter of a new keyspace, such as dc1=3,dc2=3
+    /// Replication factor per datacenter of a new keyspace, such as dc1=3,dc2=3,dc3=3
     #[arg(long, value_name = "DC=N,...", value_parser = datacenters)]
     replication: Option<Replication>,
 }
@@ -370,7 +370,7 @@ fn replicas(text: &str) -> Result<Replication, String> {
 
 fn datacenters(text: &str) -> Result<Replication, String> {
     if !text.contains('=') {
-        return Err("expected DATACENTER=N, such as dc1=3,dc2=3".to_owned());
+        return Err("expected DATACENTER=N, such as dc1=3,dc2=3,dc3=3".to_owned());
     }
     text.parse::<Replication>().map_err(|error| error.to_string())
 }

@@ -88,8 +88,8 @@ fn errors_name_the_invalid_argument() {
          alter few --type int --max 9",
     );
     assert_snapshot!(errors, @"
-    invalid value '3' for '--replication <DC=N,...>': expected DATACENTER=N, such as dc1=3,dc2=3
-    invalid value 'dc1=3,dc2' for '--replication <DC=N,...>': invalid replication `dc1=3,dc2`; expected a replication factor such as 3, or one per datacenter such as dc1=3,dc2=3
+    invalid value '3' for '--replication <DC=N,...>': expected DATACENTER=N, such as dc1=3,dc2=3,dc3=3
+    invalid value 'dc1=3,dc2' for '--replication <DC=N,...>': invalid replication `dc1=3,dc2`; expected a replication factor such as 3, or one per datacenter such as dc1=3,dc2=3,dc3=3
     invalid value '0' for '--rf <N>': expected a positive integer
     invalid value '9223372036854775808' for '--max <ID>': number too large to fit in target type
     the argument '--max <ID>' cannot be used with '--type <TYPE>'

@@ -61,7 +61,7 @@ fn factor(number: &str, whole: &str) -> Result<u32, Error> {
 fn malformed(text: &str) -> Error {
     invalid(format!(
         "invalid replication `{}`; expected a replication factor such as 3, or one per datacenter \
-         such as dc1=3,dc2=3",
+         such as dc1=3,dc2=3,dc3=3",
         text.escape_debug()
     ))
 }
