@@ -65,7 +65,8 @@ impl Effect {
             Self::Repaired => "no duplicate IDs, unless the watermark store loses the same writes",
             Self::Synced => "loses no reservation, because each one is synced to disk",
             Self::SkipsAhead => {
-                "sequences skip ahead, and small ones stop; some crashes can still cause duplicates"
+                "sequences skip ahead, or stop if they have too few IDs left; some crashes can \
+                 still cause duplicates"
             }
             Self::NeedsRecovery => {
                 "can cause duplicate IDs unless you recover the store before clients reserve"
