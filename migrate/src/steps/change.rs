@@ -15,8 +15,8 @@ use crate::source::{Batch, Limit, RunMode, flatten};
 pub struct Change {
     /// Whether to apply the changes. `false` is a dry run.
     pub execute: bool,
-    /// How long to keep trying to get the lock of each table or counter, from 1 ms to 1 hour. Each
-    /// attempt holds up the application for at most a hundredth of this, or half a second.
+    /// How long to keep trying to get the lock of each table or counter, from 1 ms to 1 hour. An
+    /// attempt delays the application by up to half a second, or by 1% of this if that is more.
     pub lock_timeout: Duration,
 }
 

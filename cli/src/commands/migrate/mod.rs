@@ -101,7 +101,7 @@ struct ChangeArgs {
     dry_run: DryRunByDefault,
     /// How long to keep trying to lock each table or counter
     ///
-    /// Each attempt holds up the application for at most a hundredth of this, or half a second.
+    /// An attempt delays the application by up to half a second, or by 1% of TIME if that is more.
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = duration::parse)]
     lock_timeout: Duration,
 }
