@@ -3,7 +3,6 @@
 use std::collections::{BTreeSet, HashMap};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
-use std::time::Duration;
 
 use lamport_seq::store::{
     Change, Listed, Row, Store, StoreError, StoreErrorKind, StoreFuture, Swapped,
@@ -11,7 +10,8 @@ use lamport_seq::store::{
 use lamport_seq::testing::{MemoryStore, conformance};
 use lamport_seq::{Definition, LamportTimestamp, SequenceName};
 use test_support::{Intercepted, Interceptor, StoreResult};
-use tokio::time::Instant;
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout_at};
 use uuid::Uuid;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -49,7 +49,9 @@ enum Bug {
     ReplacesAnyCreation,
     ReplacesMissingCreation,
     RetiresNode,
-    NonAtomic,
+    NonAtomicCreations,
+    NonAtomicInserts,
+    NonAtomicSwaps,
     WidensWholeRow,
     WritesInHalves,
     FabricatesPeeks,
@@ -87,10 +89,10 @@ const CAUGHT: &[(Bug, &str)] = &[
     (Bug::KeepsIdentity, "a_revival_changes_the_identity"),
     (Bug::ForgetsCreated, "a_revival_under_another_identity_is_not_applied"),
     (Bug::FoldsCase, "names_are_registers_of_their_own"),
-    (Bug::NonAtomic, "of_racing_swaps_one_is_applied"),
-    (Bug::NonAtomic, "of_racing_births_one_is_applied"),
-    (Bug::NonAtomic, "of_racing_insertions_one_is_applied"),
-    (Bug::NonAtomic, "no_applied_swap_is_lost"),
+    (Bug::NonAtomicSwaps, "of_racing_swaps_one_is_applied"),
+    (Bug::NonAtomicCreations, "of_racing_births_one_is_applied"),
+    (Bug::NonAtomicInserts, "of_racing_insertions_one_is_applied"),
+    (Bug::NonAtomicSwaps, "no_applied_swap_is_lost"),
     (Bug::ReadsStale, "an_applied_swap_is_seen_at_once"),
     (Bug::LosesName, "a_listing_shows_every_register"),
     (Bug::ChangesOrder, "a_listing_keeps_its_order"),
@@ -127,6 +129,23 @@ fn each_conformance_case_detects_a_bug() {
     assert_detected(conformance::CLAUSES, CAUGHT, |bug| Broken { bug, ..Broken::default() });
 }
 
+/// Makes the first two writers of a store overlap, however their threads are scheduled.
+#[derive(Default)]
+pub(crate) struct Race {
+    writers: watch::Sender<u32>,
+}
+
+impl Race {
+    /// Holds a writer that has read the row, until another writer has read it too.
+    pub(crate) async fn wait_for_a_rival(&self, deadline: Instant) {
+        self.writers.send_modify(|writers| *writers += 1);
+
+        // A case that starts no second writer must not detect the bug, so a timeout is no error.
+        let mut writers = self.writers.subscribe();
+        drop(timeout_at(deadline, writers.wait_for(|writers| *writers >= 2)).await);
+    }
+}
+
 /// A memory store with one injected bug.
 #[derive(Default)]
 struct Broken {
@@ -135,6 +154,7 @@ struct Broken {
     /// Each row before its last swap, returned by [`Bug::ReadsStale`].
     before: Mutex<HashMap<SequenceName, Row>>,
     write_lock: tokio::sync::Mutex<()>,
+    race: Race,
 }
 
 impl Broken {
@@ -198,14 +218,18 @@ impl Broken {
         row.admits(change, &expected)
     }
 
-    /// Serializes writers, except with [`Bug::NonAtomic`].
+    /// Serializes writers, unless the bug is a lack of atomicity.
     async fn write_lock(&self) -> Option<tokio::sync::MutexGuard<'_, ()>> {
-        if self.has(Bug::NonAtomic) { None } else { Some(self.write_lock.lock().await) }
+        match self.bug {
+            Bug::NonAtomicCreations | Bug::NonAtomicInserts | Bug::NonAtomicSwaps => None,
+            _ => Some(self.write_lock.lock().await),
+        }
     }
 
-    async fn pause(&self) {
-        if self.has(Bug::NonAtomic) {
-            tokio::time::sleep(Duration::from_millis(2)).await;
+    /// With `bug`, lets another writer in between the caller's read and its write.
+    async fn race_with(&self, bug: Bug, deadline: Instant) {
+        if self.has(bug) {
+            self.race.wait_for_a_rival(deadline).await;
         }
     }
 
@@ -245,7 +269,7 @@ impl Broken {
         let Some(row) = self.store.read(name, deadline).await?.or(missing) else {
             return Ok(Swapped::NotApplied { found: None });
         };
-        self.pause().await;
+        self.race_with(Bug::NonAtomicSwaps, deadline).await;
         if self.has(Bug::NeverApplies) || !self.admits(&row, expected, change) {
             let hint = if self.has(Bug::HintsAtExpected) { expected } else { &row };
             let found = Some(hint.timestamp);
@@ -273,7 +297,7 @@ impl Broken {
         deadline: Instant,
     ) -> StoreResult<Swapped> {
         let found = self.store.read(name, deadline).await?;
-        self.pause().await;
+        self.race_with(Bug::NonAtomicInserts, deadline).await;
         if let Some(found) = found.filter(|_| !self.has(Bug::OverwritesRow)) {
             return Ok(Swapped::NotApplied { found: Some(found.timestamp) });
         }
@@ -292,7 +316,7 @@ impl Broken {
         deadline: Instant,
     ) -> StoreResult<Swapped> {
         let found = self.store.read_birth(name, deadline).await?;
-        self.pause().await;
+        self.race_with(Bug::NonAtomicCreations, deadline).await;
         let applies = match (found, replaces) {
             (None, None) => true,
             (Some(_), None) => self.has(Bug::OverwritesCreation),
@@ -306,8 +330,12 @@ impl Broken {
             return Ok(Swapped::NotApplied { found: None });
         }
         // Overwrite any concurrent write.
-        let now = self.store.read_birth(name, deadline).await?;
-        self.store.write_birth(name, created, now, deadline).await
+        loop {
+            let now = self.store.read_birth(name, deadline).await?;
+            if self.store.write_birth(name, created, now, deadline).await? == Swapped::Applied {
+                return Ok(Swapped::Applied);
+            }
+        }
     }
 }
 

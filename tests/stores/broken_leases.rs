@@ -1,13 +1,13 @@
 //! Checks that each lease conformance case detects a deliberately broken store.
 
-use std::time::Duration;
-
 use lamport_seq::SequenceName;
 use lamport_seq::store::{LeaseChange, LeaseRow, ListedLease, Store, Swapped};
 use lamport_seq::testing::{MemoryStore, conformance};
 use test_support::{Interceptor, StoreResult};
 use tokio::time::Instant;
 use uuid::Uuid;
+
+use crate::broken::{Race, assert_detected};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Bug {
@@ -37,14 +37,15 @@ const CAUGHT: [(Bug, &str); 8] = [
 
 #[test]
 fn each_lease_conformance_case_detects_a_bug() {
-    let broken = |bug| Broken { bug, memory: MemoryStore::new() };
-    crate::broken::assert_detected(conformance::LEASE_CLAUSES, &CAUGHT, broken);
+    let broken = |bug| Broken { bug, memory: MemoryStore::new(), race: Race::default() };
+    assert_detected(conformance::LEASE_CLAUSES, &CAUGHT, broken);
 }
 
 /// A memory store with one injected bug.
 struct Broken {
     bug: Bug,
     memory: MemoryStore,
+    race: Race,
 }
 
 impl Broken {
@@ -97,11 +98,12 @@ impl Interceptor for Broken {
         deadline: Instant,
     ) -> StoreResult<Swapped> {
         let current = self.memory.read_lease(name, deadline).await?;
+        // The first grant of a lease only prepares the race, so it has no rival to wait for.
         if self.bug == Bug::NonAtomic
+            && current.is_some()
             && let Some(row) = change.of(current.as_ref())
         {
-            // Let other writers run between the read and the write.
-            tokio::time::sleep(Duration::from_millis(2)).await;
+            self.race.wait_for_a_rival(deadline).await;
             self.memory.tamper_lease(name, Some(row));
             return Ok(Swapped::Applied);
         }

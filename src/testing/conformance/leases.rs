@@ -157,15 +157,19 @@ pub async fn of_racing_grants_one_is_applied(store: &dyn Store) {
     let (name, row) = granted(store, "racing grants").await;
     let contenders: Vec<_> = (0..8).map(|_| held(8)).collect();
     let race = async |contender: &LeaseRow| {
-        // The outcome may be unknown on a busy cluster, so rely on the read.
-        drop(store.swap_lease(&name, &grant(Some(&row), contender), deadline()).await);
-        read(store, &name).await
+        let result = store.swap_lease(&name, &grant(Some(&row), contender), deadline()).await;
+        (matches!(result, Ok(Swapped::Applied)), read(store, &name).await)
     };
-    let seen = concurrently(8, |contender| race(&contenders[contender as usize]));
+    let results = concurrently(8, |contender| race(&contenders[contender as usize]));
 
+    let applied = results.iter().filter(|(is_applied, _)| *is_applied).count();
+    assert!(applied <= 1, "{applied} grants of one race were applied");
+
+    // On a busy cluster, every outcome may be unknown, so only the reads show the winner.
     let winner = read(store, &name).await;
     assert!(winner.as_ref().is_some_and(|winner| contenders.contains(winner)), "{winner:?}");
-    assert!(seen.iter().all(|seen| *seen == winner), "contenders disagree about the winner");
+    let is_agreed = results.iter().all(|(_, seen)| *seen == winner);
+    assert!(is_agreed, "contenders disagree about the winner");
 }
 
 /// Checks that pagination lists every lease, and that a lease does not create a sequence.
