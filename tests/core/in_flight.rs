@@ -38,7 +38,8 @@ fn runtime() -> tokio::runtime::Runtime {
 fn s11_runtime_shutdown_during_a_refill_does_not_block_the_next() {
     let store = FaultyStore::new();
     let first = runtime();
-    let sequence = first.block_on(async { tens(&store.handle()).await.unwrap() });
+    let open = async { tens(&store.handle()).timeout(Duration::from_mins(2)).await.unwrap() };
+    let sequence = first.block_on(open);
     store.next_swaps([Fault::Hang]);
     first.block_on(async {
         tokio::select! {

@@ -20,7 +20,8 @@ fn listen(on_event: impl Fn() + Send + Sync + 'static) -> tracing::subscriber::D
 fn a_subscriber_can_query_the_sequence_without_deadlock() {
     let (sender, ended) = mpsc::channel();
     thread::spawn(move || {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let mut builder = tokio::runtime::Builder::new_current_thread();
+        let runtime = builder.enable_all().start_paused(true).build().unwrap();
         let store = FaultyStore::new();
         let sequence = runtime.block_on(async { tens(&store.handle()).await.unwrap() });
         let (looked, looks) = mpsc::channel();
@@ -34,7 +35,7 @@ fn a_subscriber_can_query_the_sequence_without_deadlock() {
     assert_eq!(ended, (1, 2), "one event when the outage begins and one when it ends");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn s5_a_stop_takes_effect_before_it_is_logged() {
     let store = FaultyStore::new();
     let handle = store.handle();

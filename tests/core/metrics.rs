@@ -10,7 +10,8 @@ use test_support::faulty::{Fault, FaultyStore, tens};
 fn collect_metrics(work: impl AsyncFnOnce()) -> BTreeMap<String, DebugValue> {
     let recorder = DebuggingRecorder::new();
     let snapshotter = recorder.snapshotter();
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
+    let mut builder = tokio::runtime::Builder::new_current_thread();
+    let runtime = builder.enable_time().start_paused(true).build().unwrap();
     metrics::with_local_recorder(&recorder, || runtime.block_on(work()));
     let named = |(key, _, _, value): (metrics_util::CompositeKey, _, _, _)| {
         let labels = key.key().labels().map(|label| format!(" {}={}", label.key(), label.value()));

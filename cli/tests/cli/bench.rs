@@ -188,7 +188,8 @@ fn real_time_html_report_is_self_contained() {
 
 #[test]
 #[cfg(target_os = "linux")]
-fn html_path_may_be_invalid_utf_8() {
+#[ignore = "real-time: runs a benchmark"]
+fn real_time_html_path_may_be_invalid_utf_8() {
     use std::os::unix::ffi::OsStrExt as _;
     let env = TestEnv::bare();
     let name = std::ffi::OsStr::from_bytes(b"caf\xe9.html");
@@ -283,7 +284,8 @@ fn invalid_plan_is_rejected_before_opening_the_store() {
 fn worker_error_is_shown_unchanged() {
     let env = TestEnv::with_sequence(&["few", "--max", "10"]);
     let arguments = ["bench", "few", "--existing", "--mode", "reserve", "--block", "11"];
-    assert_snapshot!(env.run(&[&arguments, &BRIEF[..]].concat()), @"
+    // The error ends the round, which must not end before the first call has started.
+    assert_snapshot!(env.run(&[&arguments[..], &["--duration", "1m"]].concat()), @"
     --- exit 1
     error: sequence `few` is exhausted: 10 IDs remain before its limit 10, 11 requested
 

@@ -129,8 +129,9 @@ mod tests {
 
     #[test]
     fn skips_ports_in_use() {
-        let from = free_port(PORTS.start).unwrap();
-        let _held = TcpListener::bind((Ipv4Addr::LOCALHOST, from)).unwrap();
+        let bind = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).ok();
+        let held = PORTS.into_iter().find_map(bind).unwrap();
+        let from = held.local_addr().unwrap().port();
         assert!(free_port(from).unwrap() > from);
         assert!(free_port(PORTS.end).is_err());
     }

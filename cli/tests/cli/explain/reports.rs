@@ -110,11 +110,17 @@ fn record_failures_do_not_block_allocation() {
 pub(super) fn check_client_exits(env: &TestEnv) {
     use rustix::process::Signal;
 
+    use crate::env::wait_until;
     use crate::serve::Served;
 
     let [killed, ended] = [(); 2].map(|()| Served::start(env, &["--linger", "1ms"]));
     let [mut client, mut other] = [killed.client(), ended.client()];
     let mut used: Vec<i64> = (0..37).map(|_| client.id()).collect();
+    // The record of the block is written in the background, and must precede the kill.
+    let is_recorded =
+        |id: i64| shown(env, &["explain", "orders", &id.to_string()]).contains("possibly issued");
+    wait_until("the first block is recorded", || is_recorded(used[36]));
+
     used.extend((0..20).map(|_| other.id()));
     let [first, second] = [killed.process(), ended.process()];
     for (server, signal) in [(killed, Signal::KILL), (ended, Signal::TERM)] {

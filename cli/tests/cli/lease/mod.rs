@@ -110,10 +110,10 @@ fn is_running(id: i32) -> bool {
     state.is_some_and(|state| !matches!(state, 'Z' | 'X'))
 }
 
-/// Returns whether a process handles SIGTERM. `lseq lease run` installs its handler just before
-/// acquiring the lease.
+/// Returns whether `lseq lease run` has installed its signal handlers, which it does just before
+/// acquiring the lease. The handler for SIGCHLD is the last one.
 fn catches_signals(id: u32) -> bool {
-    catches(id, Signal::TERM)
+    catches(id, Signal::CHILD)
 }
 
 /// Returns whether a process has a handler for `signal`.

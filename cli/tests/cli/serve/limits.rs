@@ -41,8 +41,9 @@ fn monitoring_works_at_the_hard_descriptor_limit() {
     }
     assert!(served.metric("", "rejected_connections_total{protocol=\"redis\"}") > Some(0));
     assert_eq!(first.id(), 2);
+    served.wait_for_log("connection limit reached", 1);
     let log = served.log.lock().unwrap().clone();
-    assert!(log.contains("connection limit reached") && !log.contains("cannot accept"), "{log}");
+    assert!(!log.contains("cannot accept"), "{log}");
 }
 
 #[test]
