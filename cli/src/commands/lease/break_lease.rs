@@ -23,7 +23,7 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    /// Takes a lease from its holder and frees it. Without `--yes`, only says who would be affected.
+    /// Frees a lease, even if it is held. Without `--yes`, only says who would be affected.
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let name = crate::commands::name(&self.name)?;
         let connection = context.connect()?;
