@@ -90,7 +90,13 @@ impl Context {
 
     /// Resolves connection settings that never create the default store.
     pub(crate) fn existing_settings(&self) -> Result<Settings, Failure> {
-        self.with_watermarks(self.store_settings(IfMissing::Fail)?)
+        if let Some(settings) = self.configured_settings()? {
+            return self.with_watermarks(settings);
+        }
+
+        let settings = self.with_watermarks(self.default_settings(IfMissing::Fail)?)?;
+        default_store::require_file(&settings)?;
+        Ok(settings)
     }
 
     /// Resolves the connection settings without printing a note, for worker processes.
@@ -109,16 +115,22 @@ impl Context {
     /// Like [`settings`](Self::settings), but without watermark locations. `if_missing` applies
     /// only to the default store, which is safe to create because its path cannot be a typo.
     pub(crate) fn store_settings(&self, if_missing: IfMissing) -> Result<Settings, Failure> {
+        self.configured_settings()?.map_or_else(|| self.default_settings(if_missing), Ok)
+    }
+
+    /// Returns the settings of the store that the user has named, if any.
+    fn configured_settings(&self) -> Result<Option<Settings>, Failure> {
         let config = self.config()?;
         if self.store.as_deref() == Some("") {
             return Err(Failure::usage("--store is empty").hint(URL_HINT));
         }
-        if let Some(settings) = Settings::of_store(config)? {
-            return Ok(settings);
-        }
+        Ok(Settings::of_store(config)?)
+    }
 
+    /// Returns the settings of the default store, and prints a note that names it.
+    fn default_settings(&self, if_missing: IfMissing) -> Result<Settings, Failure> {
         let creates = if_missing == IfMissing::Create;
-        let settings = Settings { creates, ..default_store::settings(config)? };
+        let settings = Settings { creates, ..default_store::settings(self.config()?)? };
         // Printed even with `--quiet`: using the wrong store by accident issues duplicates.
         self.printer.important_note(&format!(
             "no store is configured, so using the file {}; \

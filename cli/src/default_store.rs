@@ -4,6 +4,7 @@ use std::env;
 use std::fs::DirBuilder;
 use std::path::Path;
 
+use lamport_seq::__private::Suggestion;
 use lamport_seq::__private::settings::{Config, Settings, URL_HINT, user_directory};
 
 use crate::failure::Failure;
@@ -45,6 +46,24 @@ fn reject_partial_config(config: &Config) -> Result<(), Failure> {
         }
     }
     Ok(())
+}
+
+/// Fails if the default store does not exist. The likely cause is a store that was not named, but
+/// SQLite's own error would advise creating the missing directory.
+pub(crate) fn require_file(settings: &Settings) -> Result<(), Failure> {
+    let file = settings.file().unwrap_or_default();
+    // Any other problem with the path is left to the connection, which can explain it.
+    if !matches!(Path::new(file).try_exists(), Ok(false)) {
+        return Ok(());
+    }
+
+    let message = format!("the default store {file} does not exist; nothing was changed");
+    let hint = format!(
+        "name your store with --store, LSEQ_STORE or LSEQ_CONFIG. To start with this file instead, \
+         run {}. If the file was lost, follow docs/guides/recovery.md",
+        Suggestion::Init
+    );
+    Err(Failure::refused(message).hint(hint))
 }
 
 /// Creates the directory of the default store with mode 0700, as the XDG Base Directory

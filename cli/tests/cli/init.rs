@@ -75,7 +75,7 @@ fn scylladb_is_warned_only_of_node_changes_on_vnodes() {
     assert_snapshot!(advice(scylladb("disabled"), &[]), @"
     warning: keyspace shop uses vnodes, whose Paxos state ScyllaDB does not move with the data: adding, removing or replacing a node can cause duplicate IDs
     note: stop all clients while you add, remove or replace a node
-    note: or use a SQL database: `lseq init --protection independent --watermark-store URL`
+    note: or use a SQL database, so that clients can keep running: `lseq init --protection independent --watermark-store URL`
     ");
 }
 

@@ -60,7 +60,21 @@ fn nothing_is_promised_without_the_required_databases() {
         assert!(shown.starts_with("--- exit 1\n"), "{option}: {shown}");
     }
     assert!(!env.path("missing.db").exists());
-    assert!(TestEnv::bare().run(&["status"]).starts_with("--- exit 1\n"));
+}
+
+#[test]
+fn without_a_store_the_hint_says_how_to_name_or_create_one() {
+    let env = TestEnv::bare();
+    assert_snapshot!(env.run(&["status"]), @"
+    --- exit 1
+    note: no store is configured, so using the file [FOLDER]/data/lseq/lseq.db; for a cluster, set LSEQ_STORE=cassandra://HOST/KEYSPACE
+    error: the default store [FOLDER]/data/lseq/lseq.db does not exist; nothing was changed
+
+    hint: name your store with --store, LSEQ_STORE or LSEQ_CONFIG. To start with this file instead, run `lseq init`. If the file was lost, follow docs/guides/recovery.md
+    ");
+
+    env.ok(&["init"]);
+    assert_contains!(env.ok(&["status"]), "protection       off");
 }
 
 #[test]

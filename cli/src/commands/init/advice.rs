@@ -80,7 +80,10 @@ pub(super) fn on_protection(
         context.printer.warning(&finding.problem);
         context.printer.note("stop all clients while you add, remove or replace a node");
         if !is_dry_run && !request.is_removal {
-            let alternative = format!("or use a SQL database: {}", Suggestion::AddIndependentStore);
+            let alternative = format!(
+                "or use a SQL database, so that clients can keep running: {}",
+                Suggestion::AddIndependentStore
+            );
             context.printer.note(&on_the_same_store(&alternative, context));
         }
     }

@@ -276,7 +276,7 @@ fn report(Reconciled { repaired, copied }: &Reconciled, printer: Printer) {
 /// Describes the effect of `--protection skip-ahead` on this store.
 async fn describe_skip(catalog: &Catalog) -> &'static str {
     if admin::can_lose_reservations(catalog).await {
-        return "every client must skip ahead after a crash";
+        return "after a crash, clients will skip ahead by themselves";
     }
     "the store syncs every reservation, so a crash needs no skip; a restore needs a recovery"
 }
@@ -328,7 +328,7 @@ mod tests {
     #[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
     async fn skipping_is_announced_only_if_a_crash_can_lose_reservations() {
         for (is_scylladb, commit_log, expected) in [
-            (false, "periodic", "must skip ahead"),
+            (false, "periodic", "will skip ahead"),
             (false, "batch", "needs no skip"),
             (true, "periodic", "needs no skip"),
         ] {
