@@ -237,7 +237,7 @@ impl Plan {
             // loss forever, and a client without them could create it from its start.
             return evidence.creation.is_some()
                 || !evidence.applicable.is_empty()
-                || options.saved.iter().any(|saved| saved.created.is_some());
+                || !options.saved.is_empty();
         }
 
         // A dropped row still moves past its evidence, because a list or a revival relies on it.

@@ -29,16 +29,31 @@ fn released_list_is_read_in_every_encoding() {
     }
 }
 
+/// Regression: the recovery skipped the sequence, and `--create` then started it again at 1.
 #[test]
-fn sequence_listed_as_dropped_needs_revive() {
+fn sequence_listed_as_dropped_stays_dropped_until_it_is_revived() {
     let env = empty_store(RELEASED);
-    assert!(env.ok(&["recover", "--from=list"]).contains("old: skipped"));
+    env.ok(&["recover", "old", "--from=list", "--execute", "--margin=0"]);
+    env.fails(1, "it was dropped", &["alloc", "old", "--create"]);
+
     env.fails(1, "--revive", &["recover", "old", "--from=list", "--execute"]);
-    env.fails(1, "does not exist", &["alloc", "old"]);
     for _ in 0..2 {
         env.ok(&["recover", "old", "--from=list", "--execute", "--revive", "--margin=0"]);
     }
     assert_eq!(env.ok(&["alloc", "old"]), "2\n");
+}
+
+/// A list has no keys, so it must not let them start again either.
+#[test]
+fn per_key_sequence_listed_as_dropped_needs_its_keys_to_be_revived() {
+    let lost = TestEnv::embedded();
+    lost.ok(&["alloc", "tickets", "--key=acme", "--create"]);
+    lost.ok(&["drop", "tickets", "--yes"]);
+
+    let env = empty_store(lost.ok(&["list", "--json"]));
+    env.ok(&["recover", "--from=list", "--execute"]);
+    env.fails(1, "it was dropped", &["alloc", "tickets", "--key=acme", "--create"]);
+    env.fails(1, "--keys", &["recover", "tickets", "--from=list", "--execute", "--revive"]);
 }
 
 #[test]
