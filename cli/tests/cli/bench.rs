@@ -13,7 +13,9 @@ fn measure(env: &TestEnv, arguments: &[&str]) -> Vec<Value> {
     let output = env.output(&[&["bench", "--json"], arguments].concat());
     let (printed, errors) = (String::from_utf8(output.stdout).unwrap(), output.stderr);
     let rows: Vec<_> = printed.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
-    let (errors, is_empty) = (String::from_utf8_lossy(&errors), !rows.iter().all(has_ids));
+
+    let errors = String::from_utf8_lossy(&errors);
+    let is_empty = rows.iter().any(|row| !has_ids(row) && !is_contended_baseline(row));
     assert_eq!(output.status.code(), Some(is_empty.into()), "{arguments:?}: {errors}");
     assert_eq!(errors.contains("are 0 IDs per second"), is_empty, "{arguments:?}: {errors}");
     rows
@@ -43,6 +45,11 @@ pub(crate) fn measure_until(
 
 fn has_ids(row: &Value) -> bool {
     figure(row, "ids_per_second") > 0.0
+}
+
+/// Competing naive callers can stall each other for a whole round, which is not an error.
+fn is_contended_baseline(row: &Value) -> bool {
+    row["mode"] == "naive" && (row["clients"] != 1 || row["callers"] != 1)
 }
 
 /// Returns whether a row counts IDs, and also reservations unless its mode has no store.
