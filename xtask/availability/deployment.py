@@ -46,7 +46,7 @@ class Deployment(ExitStack):
             done.touch()
 
     def create(self, name: str, *options: str) -> None:
-        """Creates a sequence and takes its first ID, before which it has no reserve."""
+        """Creates a sequence and takes its first ID, before which it has no buffer."""
         self.lseq("create", name, *options)
         self.lseq("alloc", name)
 
@@ -56,15 +56,15 @@ class Deployment(ExitStack):
             server.start("--ahead=1h", *options)
         return sum(server.wait_until_ready() for server in self.servers)
 
-    def wait_for_reserves(self, names: list[str]) -> float:
-        """Returns the seconds until both servers hold the smallest reserve, one ID per second."""
+    def wait_for_buffers(self, names: list[str]) -> float:
+        """Returns the seconds until both servers hold the smallest buffer, one ID per second."""
 
         def are_filled() -> bool:
             buffers = (server.gauge("buffered_ids") for server in self.servers)
             return all(ids.get(name, 0) >= 3600 for ids in buffers for name in names)
 
         limit, pause = 120 + len(names), 1 + len(names) / 1000
-        return wait_until("the reserves are filled", are_filled, limit=limit, pause=pause)
+        return wait_until("the buffers are filled", are_filled, limit=limit, pause=pause)
 
     def restart_servers(self) -> None:
         """Restarts one server at a time, with the current environment."""

@@ -1,6 +1,6 @@
 """Measures two `lseq serve --ahead 1h` servers while their databases fail or change.
 
-Exits with 1 if lseq repeats an ID, or if a request fails that a reserve should have covered.
+Exits with 1 if lseq repeats an ID, or if a request fails that a buffer should have covered.
 `outage cassandra` and `scale` kill every node, so they need a cluster that nothing else uses.
 """
 

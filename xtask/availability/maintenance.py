@@ -38,11 +38,11 @@ class Application:
     def running(self, warm_up: float) -> Iterator[None]:
         """Runs the load until every sequence works after the block, and checks the results."""
         self._deployment.start_servers()
-        self._deployment.wait_for_reserves([each.name for each in self.loads if not each.may_fail])
+        self._deployment.wait_for_buffers([each.name for each in self.loads if not each.may_fail])
         try:
             with running(self.loads):
                 time.sleep(warm_up)
-                self.note_reserves()
+                self.note_buffers()
                 yield
                 begin("afterward", self.loads)
                 end, unbuffered = time.monotonic(), [each for each in self.loads if each.may_fail]
@@ -56,7 +56,7 @@ class Application:
             report(self.loads)
         verify(self.loads)
 
-    def note_reserves(self) -> None:
+    def note_buffers(self) -> None:
         for server in self._deployment.servers:
             ids = sorted(server.gauge("buffered_ids").items())
             note(f"{server.url} holds " + ", ".join(f"{name}: {count:.0f}" for name, count in ids))
@@ -99,7 +99,7 @@ def outage(deployment: Deployment, options: Namespace) -> None:
         django.request()
         time.sleep(max(0, end - time.monotonic()))
         application.idle.request()
-        application.note_reserves()
+        application.note_buffers()
 
 
 def change(deployment: Deployment, options: Namespace) -> None:
@@ -118,7 +118,7 @@ def change(deployment: Deployment, options: Namespace) -> None:
         begin("replaced", application.loads)
         time.sleep(options.warm_up)
         application.idle.request()
-        application.note_reserves()
+        application.note_buffers()
 
         begin("removing", application.loads)
         deployment.lseq("init", "--watermark-store", "off", "--protection", "skip")

@@ -51,7 +51,7 @@ def compare(deployment: Deployment, options: Namespace) -> None:
     deployment.create("buffered")
     deployment.lseq("create", "strict", "--strict")
     deployment.start_servers()
-    deployment.wait_for_reserves(["buffered"])
+    deployment.wait_for_buffers(["buffered"])
 
     def load(name: str) -> Load:
         call = partial(deployment.client().sequence(name).next_ids, 1)

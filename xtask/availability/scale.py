@@ -29,7 +29,7 @@ def measure(deployment: Deployment, options: Namespace) -> None:
 
     ready = deployment.start_servers("--ids-per-call=100000")
     result("Ready after", f"{ready:.1f} s")
-    result("All reserves filled after", f"{ready + deployment.wait_for_reserves(buffered):.0f} s")
+    result("All buffers filled after", f"{ready + deployment.wait_for_buffers(buffered):.0f} s")
     time.sleep(options.seconds)
     counters = {
         "Cassandra": deployment.nodes.query_count,
@@ -85,7 +85,7 @@ def _lose_power(deployment: Deployment, strict: list[str], buffered: list[str]) 
             if load.name in strict:
                 wait_for(load)
             else:
-                # A request to a server would change the size of its reserve.
+                # A request to a server would change the size of its buffer.
                 load.record([int(deployment.lseq("alloc", load.name))])
     note("all nodes have crashed")
     with ThreadPoolExecutor(len(loads) + 1) as pool:
