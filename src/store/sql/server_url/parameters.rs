@@ -91,6 +91,12 @@ impl Parameters {
         self.values(name).last().filter(|value| !value.is_empty())
     }
 
+    /// Returns the TLS file that a parameter names. An empty value does not cancel an earlier one,
+    /// because that could allow a connection without TLS.
+    pub(super) fn tls_file(&self, name: &'static str) -> Option<&str> {
+        self.values(name).filter(|value| !value.is_empty()).last()
+    }
+
     pub(super) fn values(&self, name: &'static str) -> impl Iterator<Item = &str> {
         self.applied.iter().filter(move |(key, _)| key == name).map(|(_, value)| value.as_str())
     }

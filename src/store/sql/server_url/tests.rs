@@ -53,6 +53,10 @@ fn modes(end: &str) -> [&'static str; 2] {
 fn parameters_choose_the_mode() {
     for (end, expected) in [
         ("?ssl-ca=ca.pem", ["verify-ca", "VERIFY_CA"]),
+        ("?ssl-ca=ca.pem&ssl-ca=", ["verify-ca", "VERIFY_CA"]),
+        ("?sslcert=me.pem&ssl-cert=", ["require", "REQUIRED"]),
+        ("?sslkey=me.key&sslkey=", ["require", "REQUIRED"]),
+        ("?sslrootcert=system&ssl-ca=", ["verify-full", "rejected"]),
         ("?sslmode=require&sslrootcert=ca.pem", ["verify-ca", "rejected"]),
         ("?ssl=true", ["require", "rejected"]),
         ("?ssl=true&sslmode=disable", ["rejected", "rejected"]),

@@ -83,7 +83,7 @@ impl Tls {
         environment: Environment<'_>,
     ) -> Result<Self, InvalidUrl> {
         let setting = |name, variable| {
-            parameters.get(name).map(str::to_owned).or_else(|| environment(variable))
+            parameters.tls_file(name).map(str::to_owned).or_else(|| environment(variable))
         };
         let ca = setting("ssl-ca", "PGSSLROOTCERT");
         let trusts_only_system = !url.is_mysql() && ca.as_deref() == Some("system");
@@ -159,15 +159,15 @@ fn requested(
 
 /// Returns the weakest mode that uses the URL's certificates and obeys PostgreSQL's `ssl=true`.
 fn implied(url: SqlUrl<'_>, parameters: &Parameters) -> Mode {
-    let has = |name| parameters.get(name).is_some();
+    let has_file = |name| parameters.tls_file(name).is_some();
     let asks_for_ssl = parameters.get("ssl") == Some("true");
 
     // The JDBC driver verifies the server in this case, although libpq does not.
-    if asks_for_ssl && url.is_jdbc && !has("sslmode") {
+    if asks_for_ssl && url.is_jdbc && parameters.get("sslmode").is_none() {
         Mode::VerifyFull
-    } else if has("ssl-ca") {
+    } else if has_file("ssl-ca") {
         Mode::VerifyCa
-    } else if asks_for_ssl || has("sslcert") || has("sslkey") {
+    } else if asks_for_ssl || has_file("sslcert") || has_file("sslkey") {
         Mode::Required
     } else {
         Mode::Disabled
