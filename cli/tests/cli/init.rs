@@ -63,6 +63,19 @@ fn default_cluster_gets_a_choice_of_protections() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
+fn cassandra_gets_the_rules_for_node_changes_with_either_paxos() {
+    for variant in ["v1", "v2"] {
+        let cluster = default_cassandra().each(|node| node.settings(&[("paxos_variant", variant)]));
+        let shown = advice(cluster, &["--dry-run", "--protection=skip-ahead"]);
+
+        assert_contains!(shown, "repair the keyspace before", "#changing-the-cluster");
+        assert!(!shown.contains("warning") && !shown.contains("stop all"), "{shown}");
+        assert_eq!(shown.contains("Paxos v2"), variant == "v1", "{shown}");
+    }
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 fn scylladb_is_warned_only_of_node_changes_on_vnodes() {
     let scylladb = |tablets| {
         Cluster::new().each(|node| {

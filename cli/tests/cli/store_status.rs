@@ -2,7 +2,7 @@
 
 use insta::assert_snapshot;
 use test_support::assert_contains;
-use test_support::mock_cql::{Cluster, SAFE};
+use test_support::mock_cql::{Cluster, LWT_ON_TABLETS, SAFE};
 use tokio::runtime::Runtime;
 
 use crate::env::{TestEnv, closed_pipe};
@@ -91,11 +91,22 @@ fn a_cluster_that_can_lose_reservations_needs_a_protection() {
     assert_contains!(
         env.run(&["status"]),
         "crash            can cause duplicate IDs\n",
-        "node change      stop the clients",
+        "node change      clients can keep running if you repair",
         "--- exit 1",
         "`lseq init --protection skip-ahead`"
     );
     assert_contains!(env.run_into(closed_pipe(), &["status"]), "--- exit 1");
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
+fn scylladb_needs_stopped_clients_for_a_node_change() {
+    let cluster = Cluster::with_tables().each(|node| node.scylladb(LWT_ON_TABLETS));
+    let runtime = Runtime::new().unwrap();
+    let running = runtime.block_on(cluster.start());
+    let env = TestEnv::bare().with("LSEQ_STORE", &running.url());
+
+    assert_contains!(env.run(&["status"]), "node change      stop the clients");
 }
 
 /// An alert whose sequence name is an unset variable must not pass.

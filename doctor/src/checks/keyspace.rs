@@ -15,6 +15,7 @@ use crate::format::{count, format_duration, join_names};
 pub(super) const DEFAULT_GRACE: Duration = Duration::from_secs(864_000);
 /// The shortest lifetime of Paxos state that leaves time for a repair.
 const MIN_GRACE: Duration = Duration::from_secs(86_400);
+const AWAIT_SCHEMA: &str = "wait until `nodetool describecluster` shows one schema version";
 
 /// Returns the cluster, if every replication factor of its keyspace is known.
 fn replicated(facts: &Facts) -> Result<&Cluster, SkipReason> {
@@ -33,8 +34,8 @@ fn nodes_per_datacenter(cluster: &Cluster) -> BTreeMap<&str, u32> {
 /// Returns an `ALTER KEYSPACE` statement for each step, with a full repair before and after each.
 ///
 /// A new replica starts empty, and not even a repair reads the old one, so data held only there
-/// would be lost. Leaving `SimpleStrategy` can move replicas even within one datacenter, if it has
-/// several racks.
+/// would be lost. A repair must wait for the schema, because a node that still has the old one
+/// keeps writing to the old replicas only.
 fn alter(keyspace: &str, distribution: Distribution, steps: &[BTreeMap<&str, u32>]) -> Fix {
     let mut fix = Fix::repair(keyspace, distribution);
     for replicas in steps {
@@ -45,33 +46,49 @@ fn alter(keyspace: &str, distribution: Distribution, steps: &[BTreeMap<&str, u32
             CqlStore::quoted(keyspace),
             replicas.collect::<String>()
         );
-        fix = fix.then(statement).then_repair(keyspace, distribution);
+        fix = fix.then(statement).and(AWAIT_SCHEMA).then_repair(keyspace, distribution);
     }
     fix
 }
 
 /// Returns the fix that changes the replication of the store's keyspace to `target`.
-fn change_replication(keyspace: &Keyspace, target: BTreeMap<&str, u32>) -> Fix {
+fn change_replication(cluster: &Cluster, target: BTreeMap<&str, u32>) -> Fix {
+    let keyspace = &cluster.keyspace;
     let Keyspace { name, distribution, .. } = keyspace;
-    let fix = match distribution {
-        Distribution::Vnodes => alter(name, *distribution, &[target]),
-        Distribution::Tablets if keyspace.has_rack_lists => Fix::manual(format!(
+    let fix = if keyspace.is_simple {
+        alter(name, *distribution, &[target])
+    } else if keyspace.has_tablets() && keyspace.has_rack_lists {
+        Fix::manual(format!(
             "add racks to the replication of {name}, one per `ALTER KEYSPACE`, until each \
              datacenter has three; run {} before and after each change",
             repair_instruction(name, Some(*distribution))
-        )),
-        Distribution::Tablets => alter(name, *distribution, &single_steps(keyspace, &target)),
+        ))
+    } else {
+        alter(name, *distribution, &single_steps(keyspace, &target))
     };
-    fix.after(STOP_CLIENTS)
+    fix.after(precaution(cluster))
 }
 
-/// Adds one replica in one datacenter at a time, which is all that tablets allow.
+/// Says whether clients can keep running while the replication changes.
+///
+/// Leaving `SimpleStrategy` can move several replicas at once, even within one datacenter if it has
+/// several racks. On other products than Cassandra, no change was tested with running clients.
+fn precaution(cluster: &Cluster) -> &'static str {
+    if cluster.product.is_cassandra_based() && !cluster.keyspace.is_simple {
+        "clients can keep running if all nodes stay up, and you finish each step before the next"
+    } else {
+        "stop all clients until this is done"
+    }
+}
+
+/// Adds one replica in one datacenter at a time, so that every new quorum overlaps every old one.
 fn single_steps<'a>(
     keyspace: &'a Keyspace,
     target: &BTreeMap<&'a str, u32>,
 ) -> Vec<BTreeMap<&'a str, u32>> {
-    let mut replicas: BTreeMap<_, _> =
-        keyspace.replicas.iter().map(|(name, n)| (name.as_str(), *n)).collect();
+    // A datacenter without replicas may no longer exist, and the server would reject its name.
+    let current = keyspace.replicas.iter().filter(|(_, n)| **n > 0);
+    let mut replicas: BTreeMap<_, _> = current.map(|(name, n)| (name.as_str(), *n)).collect();
     let mut steps = Vec::new();
     for (datacenter, wanted) in target {
         for factor in replicas.get(datacenter).map_or(1, |n| n + 1)..=*wanted {
@@ -81,8 +98,6 @@ fn single_steps<'a>(
     }
     steps
 }
-
-const STOP_CLIENTS: &str = "stop all clients until this is done";
 
 /// Assigns up to `max` replicas to every datacenter that may hold one now. None can be omitted,
 /// because it might hold all replicas of a sequence.
@@ -108,7 +123,7 @@ fn use_three_replicas(cluster: &Cluster) -> Fix {
             Suggestion::Doctor
         ));
     }
-    change_replication(keyspace, replicas)
+    change_replication(cluster, replicas)
 }
 
 /// Names the scope of a replication factor: one datacenter, or the whole cluster.
@@ -221,7 +236,12 @@ pub(super) fn two_datacenters(facts: &Facts) -> CheckResult {
     let how = format!(
         "replicate the keyspace to three datacenters, or to the one that the application already \
          depends on\n\
-         stop all clients first, and run {} before and after the change",
+         {}\n\
+         run {}\n\
+         add or remove one replica with `ALTER KEYSPACE`\n\
+         {AWAIT_SCHEMA}\n\
+         repair again, and continue with the next replica",
+        precaution(cluster),
         repair_instruction(name, Some(*distribution))
     );
     Ok(Draft::new(problem, Fix::manual(how)).when(names.len() == 2 && !is_simple))
@@ -233,5 +253,5 @@ pub(super) fn simple_strategy(facts: &Facts) -> CheckResult {
     let name = &keyspace.name;
     let problem = format!("keyspace {name} uses SimpleStrategy, which ignores datacenters");
     let replicas = replicas_per_datacenter(cluster, keyspace.total_replicas().max(3));
-    Ok(Draft::new(problem, change_replication(keyspace, replicas)).when(keyspace.is_simple))
+    Ok(Draft::new(problem, change_replication(cluster, replicas)).when(keyspace.is_simple))
 }

@@ -41,6 +41,9 @@ pub(crate) use self::settings::{READ as SETTINGS, TABLETS_MODE};
 use crate::facts::{Cluster, Facts, Unreadable};
 use crate::finding::{Draft, Finding, Level};
 
+/// The rules for whoever changes the nodes or the replication.
+const CLUSTER_GUIDE: &str = "docs/guides/operations.md#changing-the-cluster";
+
 /// The findings of a check; empty if it passed.
 type CheckResult = Result<Vec<Draft>, SkipReason>;
 
@@ -121,7 +124,6 @@ pub(crate) const CHECKS: [Check; 53] = [
     danger("local-serial", replicas::local_serial),
     danger(COMMITLOG_PERIODIC, commit_log::commitlog_periodic),
     danger("disk-errors-ignored", settings::disk_errors_ignored),
-    danger(PAXOS_V1, settings::paxos_v1),
     danger("paxos-lax-reads", settings::paxos_lax_reads),
     danger("paxos-repair-off", settings::paxos_repair_off),
     danger("one-replica", keyspace::one_replica),
@@ -151,6 +153,7 @@ pub(crate) const CHECKS: [Check; 53] = [
     outage("consistency-refused", settings::consistency_refused),
     advice("moved", losses::moved),
     advice("repair-old", repairs::repair_old),
+    advice(PAXOS_V1, settings::paxos_v1),
     advice("vnode-topology", servers::vnode_topology),
     advice("tablet-migration", servers::tablet_migration),
     advice(READ_BALANCING, forwarding::read_balancing),

@@ -9,7 +9,7 @@ use std::time::Duration;
 use lamport_seq::__private::server::Server;
 
 use super::settings::{by_node, is};
-use super::{CheckResult, applicable};
+use super::{CLUSTER_GUIDE, CheckResult, applicable};
 use crate::facts::{Cluster, Facts, Node};
 use crate::finding::{Draft, Fix};
 use crate::format::{count, join_names, verb, with_verb};
@@ -23,12 +23,23 @@ pub(super) fn node_away(facts: &Facts) -> CheckResult {
     let down: Vec<_> = cluster.nodes.iter().filter(|node| !node.is_connected).collect();
     let names: Vec<_> = down.iter().map(|node| node.name.as_str()).collect();
     let problem = format!("cannot reach {}: {}", join_names(&names), tolerance(cluster));
-    let fix = format!(
+    let how = format!(
         "start or replace {}; if a node is running, check its certificate, and add `map=` to the \
          store URL if its ports are forwarded",
         verb(&names, "it", "them")
     );
-    let mut found = Draft::new(problem, Fix::manual(fix)).nodes(&names).when(!down.is_empty());
+    let mut fix = Fix::manual(how);
+    // A replacement can get its data from a replica that has missed a reservation.
+    if !facts.has_claims() {
+        let step = if cluster.product.is_cassandra_based() {
+            format!("repair keyspace {} on the other nodes", cluster.keyspace.name)
+        } else {
+            "stop all clients".to_owned()
+        };
+        fix = fix.and(&format!("before you replace or remove a node, {step}; see {CLUSTER_GUIDE}"));
+    }
+
+    let mut found = Draft::new(problem, fix).nodes(&names).when(!down.is_empty());
     // A stalled node keeps its connections.
     let silent = cluster.unreadable(|node| &node.server).filter(|(name, _)| !names.contains(name));
     found.extend(Draft::unreadable_nodes(silent));

@@ -13,8 +13,7 @@ use lamport_seq::__private::server::settings::{
 };
 use lamport_seq::__private::server::{Product, Server};
 
-use super::protection::or_independent_store;
-use super::{CheckResult, SkipReason, applicable, cluster_if};
+use super::{CLUSTER_GUIDE, CheckResult, SkipReason, applicable, cluster_if};
 use crate::facts::{Cluster, Facts, Node, ReadResult, Unreadable};
 use crate::finding::{Draft, Fix};
 use crate::format::{format_duration, join_names, with_verb};
@@ -178,21 +177,18 @@ pub(super) fn paxos_v1(facts: &Facts) -> CheckResult {
     let has_v2 = cluster.nodes.iter().flat_map(|node| &node.server).all(Server::has_paxos_v2);
     Ok(by_node(cluster, detect, |fault, nodes| {
         let problem = format!(
-            "{} Paxos v1: adding, removing or replacing a node can cause duplicate IDs, and \
-             each reservation takes two extra round trips",
+            "{} Paxos v1: Paxos v2 would reduce the risk of duplicate IDs when nodes change, and \
+             save two round trips per reservation",
             with_verb(nodes, "run"),
         );
         let fix = if has_v2 {
             paxos_v2(cluster, nodes)
-                .and("or stop all clients while nodes are added, removed or replaced")
         } else {
-            Fix::manual(
-                "stop all clients while nodes are added, removed or replaced, or upgrade to \
-                 Cassandra 4.1 or later and set `paxos_variant: v2`",
-            )
+            Fix::manual("upgrade to Cassandra 4.1 or later, and set `paxos_variant: v2`")
         };
+        let fix = fix.and(&format!("with either version of Paxos, follow {CLUSTER_GUIDE}"));
 
-        let found = Draft::new(problem, or_independent_store(fix));
+        let found = Draft::new(problem, fix);
         match fault {
             PaxosV1::Reported => found,
             PaxosV1::Assumed(unread) => assume_default(found, PAXOS_V1, PAXOS, Some(unread)),

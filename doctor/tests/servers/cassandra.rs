@@ -33,7 +33,7 @@ async fn version_3_11_gets_warnings_without_a_settings_table() {
     let expected =
         ["commitlog-periodic", "disk-errors-ignored", "paxos-v1", "read-balancing", "slow-server"];
     assert_eq!(ids(&report), expected);
-    assert_contains!(finding(&report, "paxos-v1", Danger).how, "upgrade to Cassandra 4.1");
+    assert_contains!(finding(&report, "paxos-v1", Advice).how, "upgrade to Cassandra 4.1");
     let commit_log = finding(&report, "commitlog-periodic", Danger);
     assert_contains!(commit_log.problem, "`commitlog_sync` could not be read");
     assert_eq!(commit_log.mend, ["commitlog_sync: batch", "commitlog_sync_batch_window_in_ms: 2"]);
@@ -56,7 +56,7 @@ async fn paxos_v2_is_not_advised_until_every_node_has_it() {
     cluster.nodes[0].settings(&[("paxos_variant", "v1"), ("paxos_repair_enabled", "true")]);
     let report = examine(cluster).await;
     assert_eq!(ids(&report), ["mixed-versions", "paxos-v1"]);
-    assert_eq!(finding(&report, "paxos-v1", Danger).mend, [""; 0]);
+    assert_eq!(finding(&report, "paxos-v1", Advice).mend, [""; 0]);
 }
 
 #[tokio::test]

@@ -14,10 +14,11 @@ use crate::report::on_the_same_store;
 use crate::skip_obstacles;
 
 const CRASH: &str = "commitlog-periodic";
-const NODE_CHANGES: [&str; 2] = ["paxos-v1", "vnode-topology"];
+const PAXOS_V1: &str = "paxos-v1";
+const SCYLLADB_VNODES: &str = "vnode-topology";
 
 fn depends_on_protection(finding: &Finding) -> bool {
-    finding.level != Level::Unseen && (finding.id == CRASH || NODE_CHANGES.contains(&finding.id))
+    finding.level != Level::Unseen && [CRASH, PAXOS_V1, SCYLLADB_VNODES].contains(&finding.id)
 }
 
 /// Warns of the findings that apply under any protection.
@@ -73,18 +74,21 @@ pub(super) fn on_protection(
         return Readiness::NeedsProtection;
     }
 
-    // Skip-ahead covers only crashes. A change of nodes needs a watermark store.
-    if let Some(finding) = node_change
-        && protection != Declaration::Independent
-    {
-        context.printer.warning(&finding.problem);
-        context.printer.note("stop all clients while you add, remove or replace a node");
-        if !is_dry_run && !request.is_removal {
-            let alternative = format!(
-                "or use a SQL database, so that clients can keep running: {}",
-                Suggestion::AddIndependentStore
-            );
-            context.printer.note(&on_the_same_store(&alternative, context));
+    // Skip-ahead covers only crashes. Without a watermark store, a change of nodes needs care.
+    if protection != Declaration::Independent {
+        match node_change {
+            Some(finding) if finding.id == SCYLLADB_VNODES => {
+                context.printer.warning(&finding.problem);
+                context.printer.note("stop all clients while you add, remove or replace a node");
+                if !is_dry_run && !request.is_removal {
+                    let alternative = format!(
+                        "or use a SQL database, so that clients can keep running: {}",
+                        Suggestion::AddIndependentStore
+                    );
+                    context.printer.note(&on_the_same_store(&alternative, context));
+                }
+            }
+            paxos_v1 => on_changing_cassandra(context, paxos_v1),
         }
     }
 
@@ -96,6 +100,21 @@ pub(super) fn on_protection(
         skip_obstacles::warn_of_all(context, &connection, protection);
     }
     Readiness::Ready
+}
+
+/// Gives the rules under which clients can keep running while a Cassandra cluster changes.
+fn on_changing_cassandra(context: &Context, paxos_v1: Option<&Finding>) {
+    context.printer.note(
+        "to avoid duplicate IDs, repair the keyspace before you replace or remove a dead node and \
+         after every node change, and change its replication by one replica at a time",
+    );
+    context.printer.note(
+        "clients can keep running meanwhile; give docs/guides/operations.md#changing-the-cluster \
+         to whoever operates the cluster",
+    );
+    if let Some(finding) = paxos_v1 {
+        context.printer.note(&finding.problem);
+    }
 }
 
 fn ask_for_protection(context: &Context, is_dry_run: bool) {

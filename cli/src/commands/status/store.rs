@@ -7,6 +7,7 @@ use lamport_seq::Error;
 use lamport_seq::store::WatermarkKind;
 use lamport_seq::store::cql::CqlStore;
 use serde_json::{Value, json};
+use tokio::time::Instant;
 
 use crate::connection::Connection;
 use crate::context::Context;
@@ -76,13 +77,31 @@ impl Effect {
     }
 }
 
+/// Says what a change of nodes requires, if the store is a cluster.
+fn node_change(connection: &Connection, protection: Declaration) -> Option<&'static str> {
+    let cluster = connection.store.downcast::<CqlStore>()?;
+    if protection == Declaration::Independent {
+        return Some(Effect::Repaired.description());
+    }
+
+    // A server that cannot be identified gets the stricter advice.
+    let server = connection.wait(cluster.identify(Instant::now() + connection.timeout()));
+    Some(if server.is_ok_and(|server| server.product.is_cassandra_based()) {
+        "clients can keep running if you repair as in \
+         docs/guides/operations.md#changing-the-cluster; some risk of duplicates remains"
+    } else {
+        "stop the clients first, unless docs/guarantee.md lists the change as safe"
+    })
+}
+
 struct StoreStatus {
     location: String,
-    is_cluster: bool,
     protection: Declaration,
     /// `None` unless the protection requires a watermark store.
     watermark_store: Option<String>,
     crash: Effect,
+    /// `None` unless the store is a cluster.
+    node_change: Option<&'static str>,
 }
 
 impl StoreStatus {
@@ -111,10 +130,10 @@ impl StoreStatus {
 
         Ok(Self {
             location: store.location().to_owned(),
-            is_cluster: store.downcast::<CqlStore>().is_some(),
             protection,
             watermark_store,
             crash,
+            node_change: node_change(connection, protection),
         })
     }
 
@@ -122,13 +141,6 @@ impl StoreStatus {
         match self.protection {
             Declaration::Independent => Effect::Repaired,
             _ => Effect::NeedsRecovery,
-        }
-    }
-
-    fn node_change(&self) -> &'static str {
-        match self.protection {
-            Declaration::Independent => Effect::Repaired.description(),
-            _ => "stop the clients first, unless docs/guarantee.md lists the change as safe",
         }
     }
 
@@ -151,8 +163,8 @@ impl StoreStatus {
             add("keys", "a crash can repeat the numbers of per-key sequences");
         }
         add("restore", self.restore().description());
-        if self.is_cluster {
-            add("node change", self.node_change());
+        if let Some(advice) = self.node_change {
+            add("node change", advice);
         }
 
         lines.join("\n")

@@ -50,9 +50,11 @@ fn check_cassandra(found: &[Value], stock: bool) {
     let version = topology().version;
     let (reports_settings, has_paxos_v2) = (version >= [4, 0], version >= [4, 1]);
     let (periodic, paxos_v1) = (stock || !reports_settings, stock || !has_paxos_v2);
-    let dangers = [periodic.then_some("commitlog-periodic"), paxos_v1.then_some("paxos-v1")];
-    assert_eq!(ids(found, &["danger"]), dangers.into_iter().flatten().collect(), "{found:#?}");
-    assert!(ids(found, &["outage", "advice"]).is_empty(), "{found:#?}");
+    let (danger, advice) =
+        (periodic.then_some("commitlog-periodic"), paxos_v1.then_some("paxos-v1"));
+    assert_eq!(ids(found, &["danger"]), BTreeSet::from_iter(danger), "{found:#?}");
+    assert_eq!(ids(found, &["advice"]), BTreeSet::from_iter(advice), "{found:#?}");
+    assert!(ids(found, &["outage"]).is_empty(), "{found:#?}");
 
     let finding = |id| with_id(found, id).remove(0);
     if periodic && reports_settings {

@@ -17,8 +17,11 @@ fn unread_settings_fail_until_the_operator_says_otherwise() {
     let running = runtime.block_on(cluster.start());
     let env = TestEnv::bare().with("LSEQ_STORE", &running.url());
     let shown = env.run(&["doctor", "--fail-on=danger", "--metrics=lseq.prom"]);
-    assert_contains!(shown, "danger  commitlog-periodic", "danger  paxos-v1", "--- exit 1");
-    assert_contains!(shown, "cannot remove, pass `--accept paxos-v1`", r#"accept = ["paxos-v1"]"#);
+    assert_contains!(shown, "danger  commitlog-periodic", "advice  paxos-v1", "--- exit 1");
+    assert!(!shown.contains("cannot remove"), "{shown}");
+    let strict = env.run(&["doctor", "--fail-on=advice"]);
+    let (_, instructions) = strict.split_once("cannot remove, pass `--accept ").unwrap();
+    assert_contains!(instructions, "accept = [", r#""paxos-v1""#);
     assert_contains!(env.read("lseq.prom"), r#"{id="commitlog-periodic",level="danger"} 1"#);
     assert_contains!(
         env.run(&["init"]),
@@ -26,11 +29,13 @@ fn unread_settings_fail_until_the_operator_says_otherwise() {
         "--protection skip-ahead"
     );
 
-    let passes = |options: &[&str]| {
-        env.ok(&[&["doctor", "--fail-on=danger", "--accept=paxos-v1"], options].concat())
-    };
+    let passes = |options: &[&str]| env.ok(&[&["doctor", "--fail-on=danger"], options].concat());
     passes(&["--accept=commitlog-periodic"]);
     assert_contains!(passes(&["--auto-recover"]), "advice  commitlog-periodic", "skip a million");
+    env.write("lseq.toml", "doctor.accept = ['paxos-v1']");
+    let accepted = env.run(&["doctor", "-q", "--config=lseq.toml"]);
+    assert_contains!(accepted, "danger  commitlog-periodic");
+    assert!(!accepted.contains("paxos-v1"), "{accepted}");
     env.ok(&["--store=sqlite:independent.db", "init"]);
     env.write("lseq.toml", "watermark_store = 'sqlite:independent.db'\nserve.auto_recover = true");
     assert_contains!(passes(&["--config=lseq.toml"]), "sequences and keys continue");

@@ -39,9 +39,9 @@ fn live_cassandra_only_doctor_finds_replicas_that_were_never_repaired() {
     let found = findings(&live.env);
     let few = with_id(&found, "one-replica");
     assert_eq!(few.len(), 1, "{found:#?}");
-    // Run the suggested ALTER KEYSPACE, but skip the repairs before and after it.
+    // Run only the last of the suggested statements, without any repair.
     let steps = texts(&few[0]["mend"]);
-    let alter = steps.into_iter().find(|step| step.starts_with("ALTER KEYSPACE ")).unwrap();
+    let alter = steps.into_iter().rfind(|step| step.starts_with("ALTER KEYSPACE ")).unwrap();
     plain(&[alter]).unwrap();
     let found = findings(&live.env);
     assert_eq!(with_id(&found, "repair-old").len(), 1, "{found:#?}");

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use lamport_seq::__private::server::Version;
+use lamport_seq::__private::Declaration;
+use lamport_seq::__private::server::{Distribution, Version};
 use lamport_seq::Definition;
 
 use super::{DAY, NOW, SECOND, denied, healthy, node};
@@ -20,10 +21,14 @@ fn too_few_replicas() {
         "one-replica",
         Danger,
         "1 replica in datacenter dc1: a disk failure",
-        "stop all clients",
+        "clients can keep running",
     );
     let repair = "nodetool repair --full shop";
-    assert_eq!(facts.only_finding().mend, [repair, alter, repair]);
+    let found = facts.only_finding();
+    assert_eq!(found.mend, [repair, &alter.replace('3', "2"), repair, alter, repair]);
+    assert_eq!(found.how.matches("};\nwait until `nodetool describecluster`").count(), 2);
+    // The statement must not name a datacenter that is gone.
+    facts.keyspace().replicas.insert("gone".to_owned(), 0);
     facts.keyspace().replicas.insert("dc1".to_owned(), 2);
     facts.assert_finding("two-replicas", Outage, "allocation stops while one node is down", alter);
     facts.keyspace().name = "Order".to_owned();
@@ -31,6 +36,58 @@ fn too_few_replicas() {
     // The fix cannot ask for more replicas than there are nodes.
     facts.cluster().nodes.truncate(2);
     facts.assert_finding("two-replicas", Outage, "2 replicas", "grow the cluster to 3 nodes");
+}
+
+impl Facts {
+    #[track_caller]
+    fn fix_of(&self, id: &str) -> String {
+        self.findings().into_iter().find(|found| found.id == id).unwrap().how
+    }
+}
+
+#[test]
+fn only_scylladb_needs_stopped_clients() {
+    let mut facts = healthy();
+    facts.second_datacenter();
+    facts.keyspace().replicas = ["dc1", "dc2"].map(|name| (name.to_owned(), 1)).into();
+    facts.cluster().nodes[0].is_connected = false;
+    let stops = |facts: &Facts| {
+        let ids = ["two-replicas", "two-datacenters", "node-away"];
+        ids.map(|id| facts.fix_of(id).contains("stop all clients"))
+    };
+    assert_eq!(stops(&facts), [false; 3]);
+    assert_eq!(facts.fix_of("two-replicas").matches("ALTER KEYSPACE").count(), 4);
+
+    facts.scylladb("2026.1.11");
+    for distribution in [Distribution::Vnodes, Distribution::Tablets] {
+        facts.keyspace().distribution = distribution;
+        assert_eq!(stops(&facts), [true; 3]);
+    }
+}
+
+#[test]
+fn a_replacement_needs_a_repair_first_unless_there_is_a_watermark_store() {
+    let mut facts = healthy();
+    facts.cluster().nodes[0].is_connected = false;
+    assert!(facts.fix_of("node-away").contains("remove a node, repair keyspace shop"));
+    facts.declaration = Declaration::Independent;
+    assert!(!facts.fix_of("node-away").contains("repair"));
+}
+
+#[test]
+fn four_replicas_or_two_in_each_of_three_datacenters_are_healthy() {
+    let mut facts = healthy();
+    facts.cluster().nodes.push(node(4));
+    facts.keyspace().replicas.insert("dc1".to_owned(), 4);
+    assert_eq!(facts.findings(), []);
+
+    let datacenters = ["dc1", "dc2", "dc3"].map(str::to_owned);
+    facts.cluster().nodes.extend([node(5), node(6)]);
+    for (node, name) in facts.cluster().nodes.iter_mut().zip(datacenters.iter().cycle()) {
+        node.datacenter.clone_from(name);
+    }
+    facts.keyspace().replicas = datacenters.map(|name| (name, 2)).into();
+    assert_eq!(facts.findings(), []);
 }
 
 #[test]

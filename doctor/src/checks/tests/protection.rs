@@ -28,6 +28,22 @@ fn claims_make_crashes_and_node_changes_safe() {
 }
 
 #[test]
+fn default_cassandra_passes_with_skip_ahead() {
+    let mut facts = Facts { declaration: Declaration::Skip { allows_keys: false }, ..healthy() };
+    facts.sequence("orders", Definition::default(), 100);
+    for node in 1..=3 {
+        facts.set(node, "commitlog_sync", "periodic");
+        facts.set(node, "paxos_variant", "v1");
+        facts.set(node, "dynamic_snitch", "true");
+    }
+    let found: Vec<_> = facts.findings().iter().map(|found| (found.id, found.level)).collect();
+    assert_eq!(
+        found,
+        [("read-balancing", Unseen), ("commitlog-periodic", Advice), ("paxos-v1", Advice)]
+    );
+}
+
+#[test]
 fn an_incomplete_comparison_does_not_pass() {
     let partial = Unrecorded { sequences: Vec::new(), is_partial: true };
     let mut facts = Facts { unrecorded: Some(Ok(partial)), ..healthy() };

@@ -75,7 +75,7 @@ fn run_time_is_a_separate_metric() {
         "lamport_seq_doctor_up 1",
         "lamport_seq_doctor_run_timestamp_seconds 1797757115",
         "lamport_seq_doctor_findings{id=\"commitlog-periodic\",level=\"danger\"} 1",
-        "lamport_seq_doctor_findings{id=\"paxos-v1\",level=\"danger\"} 0",
+        "lamport_seq_doctor_findings{id=\"paxos-v1\",level=\"advice\"} 0",
         "lamport_seq_doctor_findings{id=\"repair-old\",level=\"unseen\"} 1",
         "lamport_seq_used_ratio{sequence=\"o\\\"dd\\\\\"} 0.00025",
     ] {

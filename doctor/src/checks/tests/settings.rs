@@ -119,12 +119,7 @@ fn cassandra_4_0() {
         ];
         node.settings = Ok(settings.map(|(k, v)| (k.to_owned(), v.to_owned())).into());
     }
-    facts.assert_finding(
-        "paxos-v1",
-        Danger,
-        "run Paxos v1",
-        "stop all clients while nodes are added",
-    );
+    facts.assert_finding("paxos-v1", Advice, "run Paxos v1", "#changing-the-cluster");
     assert_eq!(facts.only_finding().mend, Vec::<String>::new());
     facts.set(1, "commitlog_sync", "periodic");
     facts.set(1, "commitlog_sync_period_in_ms", "5000");
@@ -138,7 +133,7 @@ fn cassandra_4_0() {
 fn unsafe_paxos_variants() {
     let mut facts = healthy();
     facts.set(1, "paxos_variant", "v1");
-    facts.assert_finding("paxos-v1", Danger, "10.0.0.1 runs Paxos v1", "`paxos_variant: v2`");
+    facts.assert_finding("paxos-v1", Advice, "10.0.0.1 runs Paxos v1", "`paxos_variant: v2`");
     assert_eq!(
         facts.only_finding().mend,
         ["paxos_variant: v2", "nodetool repair --paxos-only shop"]
@@ -227,12 +222,16 @@ fn unread_settings_count_as_the_defaults() {
         assert!(finding.remove.is_empty() && finding.how.starts_with(grant), "{finding:#?}");
         assert_eq!(finding.nodes.len(), 3);
     }
-    for (finding, id) in report.findings.iter().zip(["commitlog-periodic", "paxos-v1"]) {
-        assert_eq!((finding.id, finding.level), (id, Danger));
+    for (id, level) in [("commitlog-periodic", Danger), ("paxos-v1", Advice)] {
+        let finding = report.findings.iter().find(|found| found.id == id).unwrap();
+        assert_eq!(finding.level, level);
         assert!(finding.problem.contains("could not be read (this role lacks"), "{finding:#?}");
         assert!(finding.how.contains(&format!("`--accept {id}`")), "{finding:#?}");
     }
-    assert_eq!(report.verdict().to_string(), "2 dangers; 6 of 36 checks could not run");
+    assert_eq!(
+        report.verdict().to_string(),
+        "1 danger, 1 recommendation; 6 of 36 checks could not run"
+    );
     report.accept(&["commitlog-periodic", "paxos-v1"]);
     assert_eq!(report.verdict().verdict, "unseen");
 }
@@ -245,10 +244,10 @@ fn only_a_reachable_node_is_assumed_to_have_the_defaults() {
     };
     let mut facts = healthy();
     facts.cluster().nodes[1].server = Err(Unreadable::new("no response within 3s"));
-    for (is_connected, level) in [(true, Danger), (false, Unseen)] {
+    for (is_connected, commit_log, paxos) in [(true, Danger, Advice), (false, Unseen, Unseen)] {
         facts.cluster().nodes[1].is_connected = is_connected;
-        assert_eq!(levels(&facts, "commitlog-periodic"), [level]);
-        assert_eq!(levels(&facts, "paxos-v1"), [level]);
+        assert_eq!(levels(&facts, "commitlog-periodic"), [commit_log]);
+        assert_eq!(levels(&facts, "paxos-v1"), [paxos]);
     }
     facts.set(1, "commitlog_sync", "periodic");
     assert_eq!(levels(&facts, "commitlog-periodic"), [Danger, Unseen]);
