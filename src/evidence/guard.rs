@@ -22,7 +22,7 @@ use super::restarts::Restarts;
 use super::{Declaration, Durability, Locations};
 use crate::error::Suggestion;
 use crate::runtime::{self, Clock, TIMEOUT, lock};
-use crate::store::{NodeStatus, Nodes, StoreError, StoreErrorKind};
+use crate::store::{NodeStatus, Nodes, Silence, StoreError, StoreErrorKind};
 use crate::values::SequenceName;
 
 /// S24: no node crashes and serves again within this time, so a view of the nodes lasts that long.
@@ -120,6 +120,7 @@ struct State {
     method: Option<Method>,
     era: Era,
     restarts: Restarts,
+    latest_poll: Option<Nodes>,
     view: Option<View>,
     /// Why the nodes cannot be watched.
     refusal: Option<StoreError>,
@@ -141,6 +142,26 @@ impl State {
     /// Returns whether all sequences have been dealt with since the latest loss.
     fn is_settled(&self) -> bool {
         self.settled == Some(self.losses)
+    }
+
+    /// Explains why there is no recent view.
+    fn lack_of_view(&self) -> StoreError {
+        const TOO_FEW: &str = "too few nodes respond to tell whether the cluster has crashed";
+
+        let poll = self.latest_poll.as_ref().filter(|poll| !poll.silent_addresses.is_empty());
+        let Some(poll) = poll.filter(|_| !self.restarts.doubted.is_empty()) else {
+            return waiting(TOO_FEW);
+        };
+        let hint = if poll.silence == Silence::Down {
+            "the cluster reports those nodes as down; start them, or allow a timeout of a minute \
+             so that the sequences can skip ahead and continue without them"
+        } else {
+            "check that those nodes are running and that this host can connect to them; if it \
+             reaches them at other addresses, as through a tunnel, add \
+             `map=PRIVATE:PORT=PUBLIC:PORT,...` to the store URL"
+        };
+        let addresses = poll.silent_addresses.join(", ");
+        waiting(&format!("{TOO_FEW}: this client cannot reach {addresses}")).with_hint(hint)
     }
 }
 
@@ -341,9 +362,11 @@ impl Guard {
 
         let is_recent =
             |view: View| self.clock.elapsed().saturating_sub(view.requested) < MIN_RESTART;
-        match state.view {
+        // A restart that may yet count as a loss also invalidates the views before it. Automatic
+        // recovery would otherwise record its start time as dealt with.
+        match state.view.filter(|_| !state.restarts.is_undecided()) {
             Some(view) if is_recent(view) && state.method == self.method() => Ok(view),
-            _ => Err(waiting("too few nodes respond to tell whether the cluster has crashed")),
+            _ => Err(state.lack_of_view()),
         }
     }
 
@@ -381,6 +404,16 @@ impl Guard {
     pub(super) fn latest_view(&self) -> Option<(Era, View)> {
         let state = lock(&self.state);
         state.view.map(|view| (state.era, view))
+    }
+
+    /// Returns the last poll that was observed, even if it was inconclusive. Causes no poll.
+    pub(crate) fn latest_poll(&self) -> Option<Nodes> {
+        lock(&self.state).latest_poll.clone()
+    }
+
+    /// Returns the silent nodes that the next poll must ask the cluster about.
+    pub(super) fn doubted(&self) -> BTreeSet<Uuid> {
+        lock(&self.state).restarts.doubted.clone()
     }
 
     /// Returns when a reservation of this sequence last began to wait for the disk (S33).
@@ -426,6 +459,7 @@ impl Guard {
     ) {
         let mut state = lock(&self.state);
         state.refusal = None;
+        state.latest_poll = Some(nodes.clone());
         for (id, status) in recorded {
             // Never replace what this client has seen itself. If its polling task was restarted,
             // the journal may by now have a node's restart that this client has yet to count as a

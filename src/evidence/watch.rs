@@ -50,7 +50,7 @@ impl Guard {
                             alert_until = Instant::now() + ALERT_TIME;
                         }
                         self.observe(&nodes, recorded, requested);
-                        previous = nodes;
+                        previous = Nodes { doubted: self.doubted(), ..nodes };
                     }
                     // Opening a sequence reports the same failure.
                     Err(error) => tracing::debug!(%error, "cannot read the nodes' start times"),

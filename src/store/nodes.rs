@@ -19,6 +19,28 @@ pub struct Nodes {
     pub neighbors: Arc<BTreeMap<Uuid, BTreeSet<Uuid>>>,
     /// Why this view cannot show restarts. It may then lack nodes.
     pub refusal: Option<StoreError>,
+    /// The advertised addresses of the silent nodes, as far as they are known.
+    pub silent_addresses: Vec<String>,
+    /// The silent nodes that the next poll must ask the cluster about. The caller sets this before
+    /// it passes the view to that poll.
+    pub doubted: BTreeSet<Uuid>,
+    /// What the cluster says about the `doubted` nodes of the previous view that are still silent.
+    pub silence: Silence,
+}
+
+/// What the nodes that respond to a client say about some that do not.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Silence {
+    /// They were not asked, or gave no clear answer.
+    #[default]
+    Unexplained,
+    /// A silent node is up, so it is this client that cannot reach it.
+    Unreachable,
+    /// The silent nodes are down, and the others still form a quorum for some rows.
+    Down,
+    /// The silent nodes seem to be down, but the others form no quorum. It may be those others that
+    /// are cut off from a working cluster.
+    NoQuorum,
 }
 
 impl Nodes {
@@ -26,6 +48,11 @@ impl Nodes {
     #[cfg(feature = "cassandra")]
     pub(crate) fn silent(ids: impl IntoIterator<Item = Uuid>) -> Self {
         Self { all: ids.into_iter().map(|id| (id, None)).collect(), ..Self::default() }
+    }
+
+    /// Returns whether a node belongs to this view, but has not responded.
+    pub(crate) fn is_silent(&self, id: Uuid) -> bool {
+        self.all.get(&id).is_some_and(Option::is_none)
     }
 
     /// Returns whether two different nodes can hold the same row.

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use lamport_seq::__private::BoxFuture;
 use lamport_seq::recovery::{Declaration, declare};
-use lamport_seq::store::{NodeStatus, Nodes, Store, WatermarkStore};
+use lamport_seq::store::{NodeStatus, Nodes, Silence, Store, WatermarkStore};
 use lamport_seq::testing::{MemoryStore, SimulatedClock};
-use lamport_seq::{Catalog, Definition, Follower, Sequence, StoreHandle};
-use test_support::{Intercepted, Interceptor};
+use lamport_seq::{Catalog, Definition, Error, Follower, Sequence, StoreHandle};
+use test_support::{Intercepted, Interceptor, assert_contains};
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
@@ -18,7 +18,7 @@ const ROUND_TRIP: Duration = Duration::from_millis(2);
 const PERIODIC: Duration = NodeStatus::DEFAULT_SYNC_PERIOD;
 const SKIP: i64 = 1_000_000;
 
-/// Three replicas of a store that skips ahead.
+/// The replicas of a store that skips ahead.
 #[derive(Clone)]
 struct Cluster {
     rows: MemoryStore,
@@ -29,7 +29,9 @@ struct Cluster {
 
 struct State {
     /// The start time of each node that responds.
-    started: [Option<i64>; 3],
+    started: Vec<Option<i64>>,
+    /// What the cluster says about the other nodes.
+    silence: Silence,
     first_host_id: u128,
     sync_period: Duration,
     polls: u32,
@@ -51,16 +53,29 @@ impl Interceptor for Cluster {
             state.polls += 1;
 
             let status = |started| NodeStatus::new(started, self.now(), state.sync_period);
-            let statuses = state.started.map(|started| started.map(status));
+            let statuses = state.started.iter().map(|started| started.map(status));
             let all = (state.first_host_id..).map(Uuid::from_u128).zip(statuses).collect();
-            Nodes { replicas: 3, all, ..Nodes::default() }
+            let replicas = state.started.len();
+            let silent = (0..replicas).filter(|node| state.started[*node].is_none());
+            let silent_addresses = silent.map(|node| format!("db{node}:9042")).collect();
+            Nodes { replicas, all, silent_addresses, silence: state.silence, ..Nodes::default() }
         }))
     }
 }
 
 impl Cluster {
     async fn start(sync_period: Duration) -> Self {
-        let state = State { started: [Some(1); 3], first_host_id: 1, sync_period, polls: 0 };
+        Self::with_nodes(3, sync_period).await
+    }
+
+    async fn with_nodes(count: usize, sync_period: Duration) -> Self {
+        let state = State {
+            started: vec![Some(1); count],
+            silence: Silence::Down,
+            first_host_id: 1,
+            sync_period,
+            polls: 0,
+        };
         let cluster = Self {
             rows: MemoryStore::new(),
             table: MemoryStore::new(),
@@ -107,6 +122,27 @@ impl Cluster {
         self.state().polls
     }
 
+    /// Makes the first `count` nodes silent, and waits until an idle client has noticed.
+    async fn silence(&self, count: usize, silence: Silence) {
+        self.state().started[..count].fill(None);
+        self.state().silence = silence;
+        sleep(6 * SECOND).await;
+    }
+
+    /// Takes the first node out of the cluster.
+    fn remove_node(&self) {
+        let mut state = self.state();
+        state.started.remove(0);
+        state.first_host_id += 1;
+    }
+
+    async fn add_node(&self) {
+        let started = self.now();
+        sleep(MINUTE).await;
+        self.state().started.push(Some(started));
+        sleep(6 * SECOND).await;
+    }
+
     async fn restart(&self, node: usize) {
         self.state().started[node] = None;
         sleep(4 * SECOND).await;
@@ -118,6 +154,17 @@ impl Cluster {
 
 async fn reserve(sequence: &Sequence) -> i64 {
     sequence.reserve(1).await.unwrap().first()
+}
+
+async fn refusal(sequence: &Sequence) -> Error {
+    let error = sequence.reserve(1).await.unwrap_err();
+    assert!(error.is_retryable(), "{error:?}");
+    error
+}
+
+async fn reserve_later(sequence: &Sequence) -> i64 {
+    sleep(MINUTE).await;
+    reserve(sequence).await
 }
 
 async fn reserve_at_once(sequence: &Sequence) -> i64 {
@@ -173,9 +220,9 @@ async fn s24_a_crash_between_two_idle_polls_is_noticed_before_the_next_reservati
         let client = cluster.idle_client().await;
         sleep(phase * SECOND / 2).await;
 
-        cluster.state().started = [None; 3];
+        cluster.state().started.fill(None);
         sleep(3 * SECOND).await;
-        cluster.state().started = [Some(cluster.now()); 3];
+        cluster.state().started.fill(Some(cluster.now()));
         assert_eq!(reserve(&client).await, SKIP + 2);
     }
 }
@@ -187,7 +234,7 @@ async fn s24_a_restart_is_a_loss_if_the_old_or_the_new_setting_is_periodic() {
     for (old, new, skipped) in [(BATCH, PERIODIC, SKIP), (PERIODIC, BATCH, SKIP), (BATCH, BATCH, 0)]
     {
         let cluster = Cluster::start(old).await;
-        cluster.state().started = [Some(cluster.now()); 3];
+        cluster.state().started.fill(Some(cluster.now()));
         cluster.state().sync_period = new;
         assert_eq!(cluster.alloc().await, skipped + 1);
     }
@@ -201,4 +248,115 @@ async fn s24_start_times_under_invented_host_ids_cause_one_skip() {
     let (one, other) = tokio::join!(cluster.alloc(), cluster.alloc());
     assert_eq!([one.min(other), one.max(other)], [SKIP + 1, SKIP + 2]);
     assert_eq!(cluster.alloc().await, SKIP + 3);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s24_silent_nodes_that_may_be_running_cause_a_refusal_and_no_skip() {
+    for silence in [Silence::Unreachable, Silence::Unexplained, Silence::NoQuorum] {
+        let cluster = Cluster::start(PERIODIC).await;
+        let client = cluster.idle_client().await;
+        cluster.silence(2, silence).await;
+
+        let command = Sequence::open(&cluster.connect(), "orders").timeout(MINUTE).await;
+        for error in [command.unwrap_err(), refusal(&client).await] {
+            assert_contains!(format!("{error:?}"), "cannot reach db0:9042, db1:9042");
+            let hint = error.hint().unwrap();
+            assert!(hint.contains("map=") && !hint.contains("timeout"), "{hint}");
+        }
+
+        cluster.state().started.fill(Some(1));
+        assert_eq!(reserve_later(&client).await, 2, "{silence:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn s24_a_quorum_continues_after_one_skip_while_two_nodes_are_down() {
+    let cluster = Cluster::with_nodes(5, PERIODIC).await;
+    let client = cluster.idle_client().await;
+    cluster.silence(2, Silence::Down).await;
+    assert_eq!(reserve(&client).await, SKIP + 2);
+
+    cluster.silence(2, Silence::Unexplained).await;
+    cluster.silence(2, Silence::Down).await;
+    assert_eq!(reserve_later(&client).await, SKIP + 3);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s24_nodes_that_have_counted_as_crashed_can_crash_again_unseen() {
+    for (silence, time) in [(Silence::Unreachable, SECOND), (Silence::Unexplained, MINUTE)] {
+        let cluster = Cluster::with_nodes(5, PERIODIC).await;
+        let client = cluster.idle_client().await;
+        cluster.silence(2, Silence::Down).await;
+        assert_eq!(reserve(&client).await, SKIP + 2);
+
+        cluster.silence(2, silence).await;
+        let reserved = tokio::time::timeout(time, client.reserve(1)).await;
+        assert!(!matches!(reserved, Ok(Ok(_))), "{silence:?}");
+
+        cluster.silence(2, Silence::Down).await;
+        assert_eq!(reserve_later(&client).await / SKIP, 2, "{silence:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn s24_a_restart_beside_an_unreachable_node_is_judged_when_that_responds() {
+    for has_crashed_too in [false, true] {
+        let cluster = Cluster::start(PERIODIC).await;
+        let client = cluster.idle_client().await;
+        cluster.silence(1, Silence::Unreachable).await;
+        assert_eq!(reserve(&client).await, 2);
+
+        // The client still has a recent view when it finds the new start time.
+        let restart = cluster.now();
+        cluster.state().started[1] = Some(restart - 1);
+        sleep(SECOND).await;
+        refusal(&client).await;
+
+        cluster.state().started[0] = Some(if has_crashed_too { restart } else { 1 });
+        assert_eq!(reserve_later(&client).await, if has_crashed_too { SKIP + 3 } else { 3 });
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn s24_a_restart_beside_a_dead_node_is_a_loss() {
+    for silence in [Silence::Down, Silence::Unexplained] {
+        let cluster = Cluster::start(PERIODIC).await;
+        cluster.silence(1, silence).await;
+        cluster.restart(1).await;
+        assert_eq!(cluster.alloc().await, SKIP + 1, "{silence:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn s24_removing_one_of_two_silent_nodes_is_a_loss_unless_they_were_up() {
+    for (silence, skipped) in
+        [(Silence::NoQuorum, SKIP), (Silence::Unexplained, SKIP), (Silence::Unreachable, 0)]
+    {
+        let cluster = Cluster::with_nodes(4, PERIODIC).await;
+        let client = cluster.idle_client().await;
+        cluster.silence(2, silence).await;
+        sleep(MINUTE).await;
+
+        cluster.remove_node();
+        assert_eq!(reserve_later(&client).await, skipped + 2, "{silence:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn s24_adding_removing_and_replacing_nodes_causes_no_skip() {
+    for has_client in [false, true] {
+        let cluster = Cluster::start(PERIODIC).await;
+        let client = if has_client { Some(cluster.idle_client().await) } else { None };
+        cluster.add_node().await;
+        cluster.add_node().await;
+        cluster.remove_node();
+
+        // A replacement is briefly listed beside the dead node.
+        cluster.silence(1, Silence::Unexplained).await;
+        cluster.add_node().await;
+        cluster.remove_node();
+
+        sleep(MINUTE).await;
+        assert_eq!(cluster.alloc().await, if client.is_some() { 2 } else { 1 });
+    }
 }

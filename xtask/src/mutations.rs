@@ -40,7 +40,7 @@ enum CaughtBy {
 }
 
 /// Each mutation is the patch `xtask/mutations/NAME.patch`.
-const MUTATIONS: [(&str, CaughtBy); 112] = [
+const MUTATIONS: [(&str, CaughtBy); 120] = [
     ("advance-moves-backward", CaughtBy::Simulation),
     ("canceled-block-reused", CaughtBy::Simulation),
     ("change-draws-new-tag", CaughtBy::ChangeTests),
@@ -58,6 +58,8 @@ const MUTATIONS: [(&str, CaughtBy); 112] = [
     ("crash-creation-unsynced", CaughtBy::CrashSimulation),
     ("crash-declaration-ignored", CaughtBy::RuleTests),
     ("crash-declaration-unsynced", CaughtBy::RuleTests),
+    ("crash-down-counted-once", CaughtBy::RuleTests),
+    ("crash-down-unconfirmed", CaughtBy::RuleTests),
     ("crash-drop-record-ignored", CaughtBy::RuleTests),
     ("crash-keys-without-consent", CaughtBy::RuleTests),
     ("crash-lost-checkpoint-trusted", CaughtBy::RuleTests),
@@ -65,6 +67,8 @@ const MUTATIONS: [(&str, CaughtBy); 112] = [
     ("crash-range-unsynced", CaughtBy::RuleTests),
     ("crash-recorded-before-skip", CaughtBy::CrashSimulation),
     ("crash-refused-skip-resumed", CaughtBy::CrashSimulation),
+    ("crash-removed-node-forgotten", CaughtBy::RuleTests),
+    ("crash-replacement-skips", CaughtBy::RuleTests),
     ("crash-reserved-before-skip", CaughtBy::CrashSimulation),
     ("crash-rolling-restart-skips", CaughtBy::CrashSimulation),
     ("crash-skip-unsynced", CaughtBy::CrashSimulation),
@@ -72,6 +76,10 @@ const MUTATIONS: [(&str, CaughtBy); 112] = [
     ("crash-synced-cluster-skips", CaughtBy::CrashSimulation),
     ("crash-unchecked-after-write", CaughtBy::RuleTests),
     ("crash-unchecked-before-write", CaughtBy::RuleTests),
+    ("crash-undecided-view-kept", CaughtBy::RuleTests),
+    ("crash-unreachable-ignored", CaughtBy::CrashSimulation),
+    ("crash-unreachable-partner-skips", CaughtBy::CrashSimulation),
+    ("crash-unreachable-skips", CaughtBy::CrashSimulation),
     ("creation-record-unchecked", CaughtBy::RuleTests),
     ("declaration-dispute-ignored", CaughtBy::RuleTests),
     ("declaration-read-once", CaughtBy::ClaimSimulation),

@@ -46,6 +46,11 @@ impl CqlStore {
             nodes.all.entry(*id).and_modify(|slot| *slot = Some(*status));
         }
 
+        let silent = topology.targets().filter(|node| nodes.is_silent(node.host_id));
+        nodes.silent_addresses = silent.map(|node| node.address.to_string()).collect();
+        nodes.silent_addresses.sort();
+        nodes.silence = topology.explain_silence(&nodes, &previous.doubted, deadline).await;
+
         // If no node reports its status, a permanent error means that this cluster cannot be
         // watched. Otherwise, a node that refuses only counts as silent.
         if nodes.all.values().all(Option::is_none) {
@@ -54,11 +59,10 @@ impl CqlStore {
             nodes.refusal = permanent.as_ref().map(unwatchable);
         }
 
-        // Nodes that the driver does not know cannot be asked, and would soon be presumed to have
-        // crashed. One such node is tolerable if there are other replicas, because a single silent
-        // replica does not count as a loss.
-        let is_silent = |id: &&Uuid| matches!(nodes.all.get(id), Some(None));
-        let unasked = topology.unknown.iter().filter(is_silent).count();
+        // Nodes that the driver does not know cannot be asked, which needs another remedy than
+        // a node that is out of reach. One such node is tolerable if there are other replicas,
+        // because a single silent replica does not count as a loss.
+        let unasked = topology.unknown.iter().filter(|id| nodes.is_silent(**id)).count();
         let has_second_replica = nodes.replicas > 1;
         let is_tolerable = unasked == 0 || (unasked == 1 && has_second_replica);
         if !is_tolerable {

@@ -6,7 +6,8 @@ use std::time::Duration;
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::cql::scylla::client::session_builder::SessionBuilder;
 use lamport_seq::store::cql::scylla::errors::DbError;
-use lamport_seq::store::{Nodes, Store};
+use lamport_seq::store::cql::scylla::statement::Consistency;
+use lamport_seq::store::{Nodes, Silence, Store};
 use test_support::assert_contains;
 use test_support::mock_cql::{Cluster, MockNode, Running, collection, host_id};
 
@@ -171,4 +172,39 @@ async fn a_poll_of_a_large_ring_costs_one_request_for_each_node() {
     assert_eq!(second.all.values().flatten().count(), 100);
     assert_eq!(running.requests("").len() - before, 100);
     assert!(Arc::ptr_eq(&first.neighbors, &second.neighbors), "the ring was computed again");
+}
+
+#[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
+async fn s24_the_cluster_is_asked_only_about_silent_nodes_that_are_in_doubt() {
+    const QUESTION: &str = "WHERE token(name) =";
+    let alive =
+        |alive| Some(DbError::Unavailable { consistency: Consistency::All, required: 3, alive });
+
+    for (silent, answer, expected) in [
+        (2, None, Silence::Unreachable),
+        (2, alive(2), Silence::Unreachable),
+        (2, alive(1), Silence::NoQuorum),
+        (1, alive(2), Silence::Down),
+        (1, alive(1), Silence::Unexplained),
+        (1, Some(DbError::Overloaded), Silence::Unexplained),
+    ] {
+        let mut cluster = cluster();
+        for node in cluster.nodes.iter_mut().rev().take(silent) {
+            node.refuse("gossip_generation", DbError::Overloaded, "overloaded");
+        }
+        if let Some(error) = answer {
+            cluster = cluster.each(|node| node.refuse(QUESTION, error.clone(), "failed"));
+        }
+        let running = cluster.start().await;
+        let store = running.connect().await.unwrap();
+
+        let mut first = poll(&store, &Nodes::default()).await;
+        assert_eq!((first.silence, first.silent_addresses.len()), (Silence::Unexplained, silent));
+        first.doubted = (1..3).map(host_id).collect();
+        assert_eq!(poll(&store, &first).await.silence, expected);
+
+        let levels: Vec<_> = running.requests(QUESTION).iter().map(|it| it.consistency).collect();
+        assert_eq!(levels, [Consistency::All]);
+    }
 }

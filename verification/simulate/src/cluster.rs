@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use lamport_seq::__private::lock;
 use lamport_seq::__private::simulation::NodeView;
-use lamport_seq::store::{NodeStatus, Nodes};
+use lamport_seq::store::{NodeStatus, Nodes, Silence};
 use lamport_seq::testing::simulation::SimulatedStore;
 use lamport_seq::testing::{Clock as _, MemoryStore, SimulatedClock};
 use tokio::time::{Instant, sleep};
@@ -93,6 +93,23 @@ impl Cluster {
         }
     }
 
+    /// Returns what the nodes report to a client that cannot reach the `blocked` ones.
+    fn poll(&self, blocked: [bool; NODES]) -> Nodes {
+        let state = self.state();
+        let status = |started| NodeStatus::new(started, unix_time(&self.clock), self.sync_period);
+        let statuses: [_; NODES] =
+            std::array::from_fn(|node| state.started[node].filter(|_| !blocked[node]).map(status));
+
+        let silence = match statuses.iter().flatten().count() {
+            0 => Silence::Unexplained,
+            count if count < state.started.iter().flatten().count() => Silence::Unreachable,
+            _ if state.has_quorum() => Silence::Down,
+            _ => Silence::NoQuorum,
+        };
+        let all = (1..).map(Uuid::from_u128).zip(statuses).collect();
+        Nodes { replicas: NODES, all, silence, ..Nodes::default() }
+    }
+
     fn lose_unsynced_writes(&self) {
         let servers = self.store.servers();
         let mut unsynced = std::mem::take(&mut self.state().unsynced);
@@ -108,15 +125,32 @@ impl Cluster {
 
 impl NodeView for Cluster {
     fn view(&self, is_reachable: bool) -> Nodes {
-        let seen = unix_time(&self.clock);
-        let sync_period = self.sync_period;
-        let statuses = self.state().started.map(|started| {
-            started
-                .filter(|_| is_reachable)
-                .map(|started| NodeStatus::new(started, seen, sync_period))
-        });
-        let all = (1..).map(Uuid::from_u128).zip(statuses).collect();
-        Nodes { replicas: NODES, all, ..Nodes::default() }
+        self.poll([!is_reachable; NODES])
+    }
+}
+
+/// One client's network routes. Its requests succeed through any node, but it cannot poll the nodes
+/// that are blocked.
+#[derive(Debug)]
+pub(crate) struct Routes {
+    cluster: Arc<Cluster>,
+    blocked: Mutex<[bool; NODES]>,
+}
+
+impl Routes {
+    pub(crate) fn to(cluster: &Arc<Cluster>) -> Arc<Self> {
+        Arc::new(Self { cluster: cluster.clone(), blocked: Mutex::default() })
+    }
+
+    /// Blocks exactly these nodes.
+    pub(crate) fn block(&self, nodes: &[usize]) {
+        *lock(&self.blocked) = std::array::from_fn(|node| nodes.contains(&node));
+    }
+}
+
+impl NodeView for Routes {
+    fn view(&self, is_reachable: bool) -> Nodes {
+        self.cluster.poll(lock(&self.blocked).map(|is_blocked| is_blocked || !is_reachable))
     }
 }
 

@@ -79,6 +79,13 @@ impl Members {
         self.ids.iter().copied().filter(|id| driver.get_node_by_host_id(*id).is_none()).collect()
     }
 
+    /// Returns whether the driver has other nodes, or another replication of `keyspace`.
+    pub(super) fn differ_from(&self, driver: &ClusterState, keyspace: &str) -> bool {
+        let known: BTreeSet<_> = driver.get_nodes_info().iter().map(|node| node.host_id).collect();
+        let strategies = self.strategy.as_ref().zip(driver.get_keyspace(keyspace));
+        known != self.ids || strategies.is_some_and(|(own, keyspace)| *own != keyspace.strategy)
+    }
+
     /// Returns the number of replicas of a row, or 0 if that is unknown.
     pub(super) fn replicas(&self) -> usize {
         let wanted = match &self.strategy {

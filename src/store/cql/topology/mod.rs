@@ -12,6 +12,7 @@
 
 mod members;
 mod placement;
+mod silence;
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, OnceLock};
@@ -23,6 +24,7 @@ use tokio::time::{Instant, timeout_at};
 use uuid::Uuid;
 
 use self::members::Members;
+use self::placement::ReplicaSets;
 use super::executor::Executor;
 use super::{CqlOptions, CqlStore, connection};
 use crate::error::Error;
@@ -36,6 +38,9 @@ const LIFETIME: Duration = Duration::from_secs(90);
 /// The same while the driver lacks nodes, and thus the pause between attempts to correct that.
 const INCOMPLETE_LIFETIME: Duration = Duration::from_secs(10);
 
+/// The same when the driver and the system tables have only just begun to differ.
+const MIN_LIFETIME: Duration = Duration::from_secs(1);
+
 /// The nodes of the cluster at one time.
 pub(super) struct Topology {
     /// The nodes that can hold a row, without their statuses.
@@ -44,7 +49,10 @@ pub(super) struct Topology {
     pub(super) unknown: BTreeSet<Uuid>,
     /// The session that the [targets](Self::targets) belong to.
     pub(super) executor: Arc<Executor>,
+    replica_sets: ReplicaSets,
     driver: Arc<ClusterState>,
+    /// Since when the driver and the system tables differ.
+    differs_since: Option<Instant>,
     expires: Instant,
 }
 
@@ -114,12 +122,29 @@ impl Discovery {
         // The search may have refreshed the metadata, or opened another session.
         let executor = self.executor().clone();
         let driver = executor.session.get_cluster_state();
-        let holders = placement::holders(&members, &driver, &executor.tables);
+        let (holders, replica_sets) = placement::holders(&members, &driver, &executor.tables);
         let unknown = members.unknown_to(&driver);
-        let lifetime = if unknown.is_empty() { LIFETIME } else { INCOMPLETE_LIFETIME };
+        let mut lifetime = if unknown.is_empty() { LIFETIME } else { INCOMPLETE_LIFETIME };
+
+        // Nodes learn of a change at slightly different times, and the driver reports it only once.
+        // So read again soon, and less often the longer a difference lasts.
+        let earlier = lock(&self.latest).as_ref().and_then(|latest| latest.differs_since);
+        let differs = members.differ_from(&driver, &executor.tables.keyspace);
+        let differs_since = differs.then(|| earlier.unwrap_or_else(Instant::now));
+        if let Some(since) = differs_since {
+            lifetime = since.elapsed().clamp(MIN_LIFETIME, lifetime);
+        }
         let expires = Instant::now() + lifetime;
 
-        let topology = Arc::new(Topology { holders, unknown, executor, driver, expires });
+        let topology = Arc::new(Topology {
+            holders,
+            unknown,
+            executor,
+            replica_sets,
+            driver,
+            differs_since,
+            expires,
+        });
         *lock(&self.latest) = Some(topology.clone());
         Ok(topology)
     }

@@ -179,6 +179,10 @@ pub(super) fn error(error: &DbError, reason: &str) -> Vec<u8> {
         DbError::AuthenticationError => (0x0100, Vec::new()),
         DbError::Unauthorized => (0x2100, Vec::new()),
         DbError::Invalid => (0x2200, Vec::new()),
+        DbError::Unavailable { consistency, required, alive } => {
+            let level = (*consistency as u16).to_be_bytes();
+            (0x1000, [&level[..], &required.to_be_bytes(), &alive.to_be_bytes()].concat())
+        }
         DbError::WriteTimeout { consistency, received, required, write_type } => {
             let level = (*consistency as u16).to_be_bytes();
             let counts = [received.to_be_bytes(), required.to_be_bytes()].concat();

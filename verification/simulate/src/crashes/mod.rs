@@ -61,6 +61,8 @@ pub enum Deployment {
     Declared,
     /// Default settings and power losses, with a watermark store.
     Independent,
+    /// Default settings, and power losses of nodes that the servers cannot reach.
+    PartlyReachable,
 }
 
 /// State shared by the servers and the nemesis.
@@ -86,6 +88,7 @@ pub fn run(seed: u64) -> Run {
         1 => Deployment::Synced,
         2 | 3 => Deployment::Independent,
         4 | 5 => Deployment::Declared,
+        6 if seed % 16 == 6 => Deployment::PartlyReachable,
         _ => Deployment::Unsynced,
     };
     run_on(deployment, seed)

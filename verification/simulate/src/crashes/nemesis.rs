@@ -60,6 +60,9 @@ impl<'a> Nemesis<'a> {
             }
             return;
         }
+        if *deployment == Deployment::PartlyReachable {
+            return self.lose_power_unseen().await;
+        }
         if *deployment == Deployment::Independent && rng.happens(500) {
             self.drop_sequence().await;
         }
@@ -90,7 +93,7 @@ impl<'a> Nemesis<'a> {
         let scenario = self.scenario;
         let Scenario { rng, cluster, .. } = &**scenario;
 
-        match rng.number(0..=3) {
+        match rng.number(0..=5) {
             0 => {
                 scenario.count("rolling restart");
                 let pause = if rng.happens(500) { Duration::ZERO } else { rng.millis(0..=5_000) };
@@ -112,8 +115,67 @@ impl<'a> Nemesis<'a> {
                 self.any_server().process.cut_off(Instant::now() + outage);
                 sleep(outage).await;
             }
+            3 => {
+                scenario.count("two nodes unreachable");
+                let blocked = self.pick_two_nodes();
+                let routes = &self.any_server().process.routes;
+                routes.block(&blocked);
+                sleep(rng.millis(10_000..=60_000)).await;
+                routes.block(&[]);
+            }
+            4 => {
+                scenario.count("restart beside an unreachable node");
+                let [blocked, restarted] = self.pick_two_nodes();
+                self.block_for_all(&[blocked]);
+                cluster.stop(restarted);
+                cluster.boot(restarted, rng.millis(1_100..=30_000)).await;
+                sleep(rng.millis(0..=40_000)).await;
+                self.block_for_all(&[]);
+                // An idle server must see the node before the next fault restarts it.
+                sleep(Duration::from_secs(5)).await;
+            }
             _ => self.any_server().restart(scenario),
         }
+    }
+
+    /// Cuts the power of two nodes, one or both of which have long been out of the servers' reach.
+    async fn lose_power_unseen(&mut self) {
+        let scenario = self.scenario;
+        let Scenario { rng, cluster, .. } = &**scenario;
+        let nodes = self.pick_two_nodes();
+        let (blocked, event) = if rng.happens(500) {
+            (&nodes[..], "crash unseen")
+        } else {
+            (&nodes[..1], "crash partly seen")
+        };
+        scenario.count(event);
+        self.block_for_all(blocked);
+        sleep(rng.millis(40_000..=70_000)).await;
+
+        for node in nodes {
+            cluster.stop(node);
+        }
+        if rng.happens(500) {
+            self.servers.fill_with(|| Server::start_afresh(scenario));
+            self.block_for_all(blocked);
+        }
+        join_all(nodes.map(|node| cluster.boot(node, rng.millis(0..=25_000)))).await;
+
+        sleep(rng.millis(10_000..=30_000)).await;
+        self.any_server().restart(scenario);
+        sleep(rng.millis(0..=10_000)).await;
+        self.block_for_all(&[]);
+    }
+
+    fn block_for_all(&self, nodes: &[usize]) {
+        for server in &self.servers {
+            server.process.routes.block(nodes);
+        }
+    }
+
+    fn pick_two_nodes(&self) -> [usize; 2] {
+        let first = self.pick(NODES);
+        [first, (first + 1) % NODES]
     }
 
     async fn drop_sequence(&self) {

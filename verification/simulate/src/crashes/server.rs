@@ -16,6 +16,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::{BOUNDED, BUFFERED, DROPPED, Deployment, PER_KEY, STRICT, Scenario};
+use crate::cluster::Routes;
 use crate::rng::ChanceExt as _;
 
 /// How long a caller may go without an ID once the faults have ended.
@@ -28,6 +29,7 @@ const KEYS: u64 = 3;
 pub(super) struct Process {
     /// The connections to the cluster, and to everything else.
     connections: [SimulatedConnection; 2],
+    pub(super) routes: Arc<Routes>,
     tasks: JoinSet<()>,
 }
 
@@ -36,10 +38,18 @@ pub(super) fn connect(
     scenario: &Scenario,
     directory: Option<&MemoryStore>,
 ) -> (StoreHandle, [SimulatedConnection; 2]) {
+    connect_through(Routes::to(&scenario.cluster), scenario, directory)
+}
+
+fn connect_through(
+    routes: Arc<Routes>,
+    scenario: &Scenario,
+    directory: Option<&MemoryStore>,
+) -> (StoreHandle, [SimulatedConnection; 2]) {
     let cluster = ConnectionOptions {
         upkeep: Some(Upkeep::Coalesced),
         has_notices: true,
-        cluster: Some(scenario.cluster.clone()),
+        cluster: Some(routes),
         ..ConnectionOptions::default()
     }
     .connect(&scenario.store);
@@ -58,10 +68,11 @@ pub(super) fn connect(
 
 impl Process {
     pub(super) fn start(scenario: &Arc<Scenario>, directory: Option<&MemoryStore>) -> Self {
-        let (handle, connections) = connect(scenario, directory);
+        let routes = Routes::to(&scenario.cluster);
+        let (handle, connections) = connect_through(routes.clone(), scenario, directory);
         let mut tasks = JoinSet::new();
         tasks.spawn(serve(scenario.clone(), handle));
-        Self { connections, tasks }
+        Self { connections, routes, tasks }
     }
 
     pub(super) fn cut_off(&self, until: Instant) {

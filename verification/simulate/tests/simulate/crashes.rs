@@ -25,9 +25,9 @@ fn assert_clean(deployment: Deployment, seeds: u64, events: &[&str]) {
 /// Runs each deployment with debug assertions, which the optimized tests lack.
 #[test]
 fn the_first_seed_finds_no_violations() {
-    use Deployment::{Declared, Independent, Synced, Undamaged, Unsynced};
+    use Deployment::{Declared, Independent, PartlyReachable, Synced, Undamaged, Unsynced};
 
-    for deployment in [Undamaged, Synced, Unsynced, Declared, Independent] {
+    for deployment in [Undamaged, Synced, Unsynced, Declared, Independent, PartlyReachable] {
         let run = run_on(deployment, 0);
         assert!(run.is_clean(), "{run}");
     }
@@ -36,8 +36,22 @@ fn the_first_seed_finds_no_violations() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 fn s24_faults_that_lose_no_write_cause_no_skip() {
-    let events = ["rolling restart", "one node lost", "cut off", "server replaced"];
+    let events = [
+        "rolling restart",
+        "one node lost",
+        "cut off",
+        "server replaced",
+        "two nodes unreachable",
+        "restart beside an unreachable node",
+    ];
     assert_clean(Deployment::Undamaged, 12, &events);
+}
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
+fn s24_a_crash_of_unreachable_nodes_causes_no_duplicate() {
+    let events = ["crash unseen", "crash partly seen", "recovered automatically"];
+    assert_clean(Deployment::PartlyReachable, 10, &events);
 }
 
 #[test]
