@@ -114,13 +114,26 @@ async fn connect(
         TCP_HANDSHAKE.max
     };
 
+    // With several hosts, it is unknown which of them the driver has read its metadata from.
+    let contact_point = prober.first_responder().filter(|_| options.hosts.len() == 1);
+    let translator = Arc::new(Translator::new(options, prober, contacts.probes));
     let builder = transport
         .configure(builder)
         .known_nodes(contacts.selected)
         .hostname_resolution_timeout(Some(phase_timeout))
         .connection_timeout(tcp_timeout.min(phase_timeout))
-        .address_translator(Arc::new(Translator::new(options, prober, contacts.probes)));
-    let session = builder.build().await.map_err(|error| reason::session(&error));
+        .address_translator(translator.clone());
+    let mut session = builder.build().await;
+
+    // A single node behind a published port advertises an address inside its container. Only a new
+    // session waits for the connections to the right address.
+    if let (Ok(first), Some(contact_point)) = (&session, contact_point)
+        && translator.redirect_only_node(&first.get_cluster_state(), contact_point)
+    {
+        session = builder.build().await;
+    }
+    translator.log_stalls();
+    let session = session.map_err(|error| reason::session(&error));
 
     // The driver reports only the last contact point's error, which may hide another node's bad
     // certificate. So log rejected certificates, unless the caller gets a definite refusal anyway.

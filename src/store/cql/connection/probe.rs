@@ -7,6 +7,7 @@
 
 use std::io::ErrorKind;
 use std::net::SocketAddr;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use tokio::net::TcpStream;
@@ -46,12 +47,23 @@ pub(super) struct Prober {
     max_grace: Duration,
     /// The duration of the TCP handshake with the first node that responded.
     round_trip: watch::Sender<Option<Duration>>,
+    /// The address of that node.
+    first_responder: OnceLock<SocketAddr>,
 }
 
 impl Prober {
     pub(super) fn new(transport: Transport, connect_timeout: Duration) -> Self {
         // Contact points and discovered nodes may each use up one grace period.
-        Self { transport, max_grace: connect_timeout / 3, round_trip: watch::Sender::new(None) }
+        Self {
+            transport,
+            max_grace: connect_timeout / 3,
+            round_trip: watch::Sender::new(None),
+            first_responder: OnceLock::new(),
+        }
+    }
+
+    pub(super) fn first_responder(&self) -> Option<SocketAddr> {
+        self.first_responder.get().copied()
     }
 
     /// Fails only if `address` stalls. Other failures are left for the driver to report.
@@ -69,6 +81,7 @@ impl Prober {
             Err(error) => error.kind() == ErrorKind::InvalidData,
         };
         if has_responded {
+            self.first_responder.get_or_init(|| address);
             self.round_trip.send_modify(|first| *first = first.or(Some(round_trip)));
         }
         Ok(())

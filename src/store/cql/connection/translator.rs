@@ -3,9 +3,10 @@
 use std::collections::{HashMap, HashSet};
 use std::io;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use async_trait::async_trait;
+use scylla::cluster::ClusterState;
 use scylla::errors::TranslationError;
 use scylla::policies::address_translator::{AddressTranslator, UntranslatedPeer};
 use uuid::Uuid;
@@ -24,12 +25,63 @@ pub(super) struct Translator {
     prober: Prober,
     contact_points: Probes,
     attempted: Mutex<HashSet<Uuid>>,
+    /// The node that is reached through the contact point, and that address.
+    redirected: OnceLock<(Uuid, SocketAddr)>,
+    /// The stalls that have yet to be logged, or `None` once they are logged as they occur.
+    unlogged: Mutex<Option<Vec<String>>>,
 }
 
 impl Translator {
     pub(super) fn new(options: &CqlOptions, prober: Prober, contact_points: Probes) -> Self {
         let map = AddressMap(options.addresses.clone());
-        Self { map, prober, contact_points, attempted: Mutex::default() }
+        Self {
+            map,
+            prober,
+            contact_points,
+            attempted: Mutex::default(),
+            redirected: OnceLock::new(),
+            unlogged: Mutex::new(Some(Vec::new())),
+        }
+    }
+
+    /// If `cluster` has one node, which cannot be reached at its advertised address, sends further
+    /// connections to `contact_point` instead. Returns whether it has done so.
+    ///
+    /// The node is recognized by its host ID, so one that joins later keeps its own address.
+    pub(super) fn redirect_only_node(
+        &self,
+        cluster: &ClusterState,
+        contact_point: SocketAddr,
+    ) -> bool {
+        let [node] = cluster.get_nodes_info() else { return false };
+        let advertised = SocketAddr::new(node.address.ip(), node.address.port());
+        // Without a name, the driver has not read `system.local`, so the node may be a peer.
+        let is_contact_point = !cluster.cluster_name().is_empty();
+        let is_configured =
+            advertised == contact_point || self.map.public(advertised) != advertised;
+        if node.is_connected() || !is_contact_point || is_configured {
+            return false;
+        }
+
+        tracing::debug!(%advertised, %contact_point, "using the contact point for the only node");
+        *lock(&self.unlogged) = Some(Vec::new());
+        self.redirected.set((node.host_id, contact_point)).is_ok()
+    }
+
+    /// Starts warning about nodes that stall, including those that have done so already.
+    pub(super) fn log_stalls(&self) {
+        let unlogged = lock(&self.unlogged).take();
+        for message in unlogged.unwrap_or_default() {
+            self.report_stall(message);
+        }
+    }
+
+    fn report_stall(&self, message: String) {
+        if let Some(unlogged) = &mut *lock(&self.unlogged) {
+            unlogged.push(message);
+        } else {
+            tracing::warn!(hint = STALLED_NODE_HINT, "continuing without node {message}");
+        }
     }
 }
 
@@ -39,6 +91,12 @@ impl AddressTranslator for Translator {
         &self,
         peer: &UntranslatedPeer,
     ) -> Result<SocketAddr, TranslationError> {
+        if let Some((id, contact_point)) = self.redirected.get()
+            && *id == peer.host_id()
+        {
+            return Ok(*contact_point);
+        }
+
         let address = self.map.public(peer.untranslated_address());
         let is_first_attempt = lock(&self.attempted).insert(peer.host_id());
         if !is_first_attempt {
@@ -52,7 +110,7 @@ impl AddressTranslator for Translator {
         let Err(stall) = outcome else { return Ok(address) };
 
         let message = format!("{address}: {stall}");
-        tracing::warn!(hint = STALLED_NODE_HINT, "continuing without node {message}");
+        self.report_stall(message.clone());
         Err(TranslationError::IoError(Arc::new(io::Error::new(io::ErrorKind::TimedOut, message))))
     }
 }

@@ -3,14 +3,16 @@
 use std::time::Duration;
 
 use lamport_seq::store::Store as _;
+use lamport_seq::store::cql::scylla::errors::DbError;
 use lamport_seq::store::cql::{CqlOptions, CqlStore};
 use rustls::version::TLS13;
+use test_support::mock_cql::{Cluster, Running, host_id};
 use test_support::{SharedBuffer, assert_contains};
 use tokio::net::TcpSocket;
 use tokio::time::Instant;
 use tracing::Level;
 
-use super::gateway::acceptor;
+use super::gateway::{Gateway, acceptor};
 use super::{Network, TIMEOUT, connected_nodes, tls_query, wait_until};
 
 /// Checks that the driver is never left to wait for a node that drops packets.
@@ -114,4 +116,34 @@ async fn error_names_an_advertised_address_that_refuses_connections() {
     let mut advertised = network.gateways.iter().map(|gateway| format!("{}:", gateway.node.ip()));
     assert!(advertised.any(|address| error.to_string().contains(&address)), "{error}");
     assert_contains!(error.hint().unwrap(), "map=");
+}
+
+/// Connects without a map, through a port that is forwarded to the first node.
+async fn through_published_port(cluster: &Running) -> CqlStore {
+    let gateway = Gateway::new(cluster.contact_point);
+    gateway.serve(None, Duration::ZERO);
+    let options = CqlOptions::new(&gateway.address.to_string(), "shop").unwrap();
+    CqlStore::connect(options.connect_timeout(TIMEOUT)).await.unwrap()
+}
+
+#[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
+async fn a_single_node_behind_a_published_port_needs_no_map() {
+    let cluster = Cluster::<1>::with_tokens(1).start().await;
+    let store = through_published_port(&cluster).await;
+    store.check(Instant::now() + TIMEOUT).await.unwrap();
+}
+
+#[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
+async fn nodes_that_appear_later_are_not_reached_through_the_published_port() {
+    let mut cluster = Cluster::with_tables();
+    cluster.nodes[0].refuse_first(2, "system.peers", DbError::Overloaded, "overloaded");
+    let cluster = cluster.start().await;
+    let store = through_published_port(&cluster).await;
+    store.session().refresh_metadata().await.unwrap();
+
+    let state = store.session().get_cluster_state();
+    let is_connected = |node| state.get_node_by_host_id(host_id(node)).unwrap().is_connected();
+    assert_eq!([0, 1, 2].map(is_connected), [true, false, false]);
 }
