@@ -187,8 +187,11 @@ impl Catalog {
         after: Option<&SequenceName>,
         limit: u32,
     ) -> Result<Vec<Result<SequenceInfo, CorruptSequence>>, Error> {
-        let compare = |Listed { name, row }| async move {
+        let compare = |Listed { name, mut row }| async move {
             let Operation { protocol, deadline, .. } = self.operation(&name).await?;
+            if row.as_ref().map_or(true, Row::may_be_partial) {
+                row = protocol.try_all_replicas(deadline).await.map_or(row, Ok);
+            }
             SequenceInfo::listed(&protocol, row.and_then(Row::checked), deadline).await
         };
         let rows = self.list_rows(after, limit).await?.into_iter();

@@ -75,7 +75,7 @@ impl Operation {
     }
 
     /// Reads the row and creation record without validating them, so that operators can inspect a
-    /// stopped sequence. With a watermark store, this may complete a row that lacks its identity.
+    /// stopped sequence. This may complete a row that lacks its identity.
     pub(crate) async fn read_and_complete(&self) -> Result<(Option<Row>, Option<Uuid>), Error> {
         let row = self.protocol.read_and_complete(&mut Retry::until(self.deadline)).await?;
         Ok((row, self.protocol.read_creation(self.deadline).await?))
@@ -83,6 +83,24 @@ impl Operation {
 
     /// Returns the sequence's state, and the stop that its evidence calls for.
     pub(crate) async fn info(&self) -> Result<(SequenceInfo, Option<Arc<Stop>>), Error> {
+        let info = self.read_info().await;
+        if !self.protocol.asks_all_replicas() {
+            return info;
+        }
+
+        // Other replicas may have what is missing (S37).
+        match &info {
+            Ok((_, Some(stop))) | Err(Error::Stopped(stop))
+                if matches!(stop.cause, StopCause::Missing | StopCause::RolledBack { .. }) => {}
+            Err(Error::NotAdopted { .. }) => {}
+            _ => return info,
+        }
+        self.protocol.ask_all_replicas(&mut Retry::until(self.deadline)).await?;
+        self.read_info().await
+    }
+
+    #[boxed]
+    async fn read_info(&self) -> Result<(SequenceInfo, Option<Arc<Stop>>), Error> {
         let Position { row, stop, .. } = self.protocol.position(self.deadline).await?;
         match (row, self.protocol.read_creation(self.deadline).await?) {
             (Some(row), Some(_)) => {

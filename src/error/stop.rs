@@ -128,7 +128,8 @@ pub enum StopCause {
         found: Option<i64>,
     },
     /// The sequence may have lost writes, and needs a recovery: a client has found a rolled-back
-    /// key, automatic recovery could not skip safely, or an operator's recovery has not finished.
+    /// key or a restore of the store, automatic recovery could not skip safely, or an operator's
+    /// recovery has not finished.
     #[error("it may have lost writes, and has not been recovered yet")]
     AwaitingRecovery,
 }
@@ -178,9 +179,16 @@ impl Stop {
     pub(crate) const TOO_SMALL_TO_SKIP: &str = "it is too small to skip ahead, so it stops whenever a \
         crash or a restart of the cluster may have lost writes";
 
+    /// The advice for a sequence that was stopped together with all others (S39).
+    pub(crate) const STORE_WAS_RESTORED: &str = "a client has stopped every sequence, because one \
+        of them shows that the whole store has lost writes, as in a restore";
+
     /// Returns human-readable recovery instructions for an operator.
     pub fn hint(&self) -> String {
-        // Unlike other advice, this explains why the sequence has stopped, so it comes first.
+        // Unlike other advice, these two explain why the sequence has stopped, so they come first.
+        if self.advice.as_deref() == Some(Self::STORE_WAS_RESTORED) {
+            return format!("{}; {}", Self::STORE_WAS_RESTORED, self.remedy());
+        }
         if self.advice.as_deref() == Some(Self::TOO_SMALL_TO_SKIP) {
             return format!(
                 "{}; {}. Afterward, {} shows how to prevent the next stop",

@@ -307,6 +307,6 @@ fn has_reached(row: &Row, value: i64) -> bool {
 }
 
 /// Names a checkpoint after the row's identity, which a revival changes. An adopted row has none.
-fn entry_name(name: &SequenceName, row: &Row) -> SequenceName {
+pub(super) fn entry_name(name: &SequenceName, row: &Row) -> SequenceName {
     row.created.map_or_else(|| name.clone(), name_of)
 }

@@ -170,6 +170,11 @@ impl Decisions {
         self.margin.map(|found| found.entry)
     }
 
+    /// Returns whether the sequence is stopped because another has shown a restore (S39).
+    pub(crate) fn show_restore(&self) -> bool {
+        self.margin().is_some_and(Entry::is_restore_stop)
+    }
+
     /// Returns whether a recovery has finished, but the store lacks the entry that says so.
     pub(crate) fn has_unpublished_recovery(&self) -> bool {
         self.margin.is_some_and(|found| !found.entry.is_open && !found.is_in_store)

@@ -274,6 +274,11 @@ impl Locations {
             watermarks.extend(location.read(&scope, &state.name, deadline).await?);
         }
 
+        if location.is_own() {
+            for watermark in &watermarks {
+                state.note_stored(*watermark);
+            }
+        }
         if is_coalesced {
             state.set_last_read(sent, watermarks.clone());
         }
@@ -377,7 +382,11 @@ impl Locations {
                 return Ok(());
             }
             let scope = location.scope(identity, state.parent_name());
-            location.raise(&scope, name, watermark, deadline).await
+            location.raise(&scope, name, watermark, deadline).await?;
+            if location.is_own() {
+                state.note_stored(watermark);
+            }
+            Ok(())
         }));
 
         // For a key, the parent row needs a watermark too, through which the keys are found after a
@@ -438,7 +447,10 @@ impl Locations {
         }
         match location.upkeep() {
             Upkeep::Immediate => false,
-            Upkeep::Transactional => true,
+            Upkeep::Transactional => {
+                state.note_stored(watermark);
+                true
+            }
             Upkeep::Coalesced => match state.plan_write(watermark, urgency) {
                 WriteTime::Now => false,
                 WriteTime::Scheduled => true,
@@ -479,6 +491,7 @@ impl Locations {
             let scope = own.scope(&identity, state.parent_name());
             own.raise(&scope, &state.name, watermark, deadline).await?;
             state.remove_deferred(watermark);
+            state.note_stored(watermark);
         }
         Ok(())
     }

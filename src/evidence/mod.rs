@@ -43,6 +43,7 @@ mod reconcile;
 mod registration;
 mod removal;
 mod repair;
+mod replicas;
 mod report;
 mod restarts;
 mod room;

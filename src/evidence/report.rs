@@ -125,6 +125,11 @@ impl WatermarkReport {
         Verdict::of(row, self.applicable(row), &self.decisions)
     }
 
+    /// Returns whether the verdict on `row` is one that lagging replicas could cause (S37).
+    pub(crate) fn is_missed_by(&self, row: Option<&Row>) -> bool {
+        matches!(self.verdict(row), Verdict::Behind(found) if found.watermark.is_missed_by(row))
+    }
+
     /// Returns the store instances of a sequence that has the `applicable` watermarks.
     pub(crate) fn instances<'a>(
         &self,

@@ -39,6 +39,10 @@ struct Inner {
     deferred: Vec<DurableWatermark>,
     unraised: Option<Box<Row>>,
     evidence: Vec<DurableWatermark>,
+    /// The furthest watermarks that the store's own table is known to have had.
+    stored: Vec<DurableWatermark>,
+    /// A watermark that was missing from that table, until this client published it again.
+    erased: Option<Box<DurableWatermark>>,
     announced: Option<Announcement>,
     instances: Option<Box<Instances>>,
     is_raised: bool,
@@ -220,6 +224,33 @@ impl WatermarkState {
         let last_key = last_key.clone();
         let inner = Mutex::new(Inner { instances, last_key, ..Inner::default() });
         Arc::new(Self { name: self.name.clone(), parent: None, inner })
+    }
+}
+
+/// Proving a restore (S39).
+impl WatermarkState {
+    /// Notes that the store's own table has `watermark`. Keys prove no restore, so they keep none.
+    pub(super) fn note_stored(&self, watermark: DurableWatermark) {
+        if self.parent.is_none() {
+            watermark.merge_into(&mut lock(&self.inner).stored);
+        }
+    }
+
+    pub(crate) fn stored(&self) -> Vec<DurableWatermark> {
+        lock(&self.inner).stored.clone()
+    }
+
+    pub(crate) fn erased(&self) -> Option<DurableWatermark> {
+        lock(&self.inner).erased.as_deref().copied()
+    }
+
+    pub(crate) fn set_erased(&self, watermark: Option<DurableWatermark>) {
+        lock(&self.inner).erased = watermark.map(Box::new);
+    }
+
+    /// Forgets the erased watermark if `row` has reached it after all.
+    pub(crate) fn note_row(&self, row: &Row) {
+        lock(&self.inner).erased.take_if(|erased| !erased.contradicts(Some(row)));
     }
 }
 

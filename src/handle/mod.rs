@@ -6,6 +6,7 @@ mod name_map;
 mod record_queue;
 mod record_writer;
 mod recoveries;
+mod restore;
 mod sequence_state;
 mod task;
 mod volume;
@@ -29,6 +30,7 @@ use self::record_queue::RecordQueue;
 pub(crate) use self::record_writer::{RecordFields, RecordWriter};
 pub use self::recoveries::AutoRecovered;
 pub(crate) use self::recoveries::Recoveries;
+pub(crate) use self::restore::Restore;
 pub(crate) use self::sequence_state::{SequenceState, WriteOrder};
 pub(crate) use self::task::Recover;
 use self::task::Task;
@@ -70,6 +72,7 @@ struct Inner {
     locations: Arc<Locations>,
     guard: Guard,
     recoveries: Recoveries,
+    restore: Mutex<Option<Restore>>,
     recover: Recover,
     tasks: Tasks,
     health: sync::Mutex<Health>,
@@ -130,6 +133,7 @@ impl StoreHandle {
                 guard: Guard::new(clock.clone(), locations.clone()),
                 locations,
                 recoveries: Recoveries::new(clock.clone()),
+                restore: Mutex::default(),
                 recover,
                 tasks,
                 health: sync::Mutex::default(),
@@ -288,6 +292,10 @@ impl StoreHandle {
 
     pub(crate) fn recoveries(&self) -> &Recoveries {
         &self.0.recoveries
+    }
+
+    pub(crate) fn restore(&self) -> &Mutex<Option<Restore>> {
+        &self.0.restore
     }
 
     /// Limits the reservations that no caller waits for. Sequences that are in use have their own

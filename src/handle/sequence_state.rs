@@ -6,12 +6,14 @@
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, OnceLock};
 
+use uuid::Uuid;
+
 use crate::error::{Error, Stop, StopCause};
 use crate::evidence::WatermarkState;
 use crate::recording::SharedRecording;
 use crate::runtime::atomic::{AtomicU64, CachePadded, Ordering};
 use crate::runtime::lock;
-use crate::store::{Row, StoreError, StoreErrorKind};
+use crate::store::{DurableWatermark, Row, StoreError, StoreErrorKind};
 use crate::values::{Definition, LamportTimestamp, SequenceName};
 
 /// Shared by all generators of one sequence on one store handle.
@@ -105,6 +107,16 @@ impl SequenceState {
     /// [`check_read`](Self::check_read).
     pub(crate) fn row(&self) -> Option<Row> {
         lock(&self.progress).known
+    }
+
+    /// Returns the furthest watermarks that were read, merged with the last known position as a
+    /// watermark of the store's `instance`.
+    pub(crate) fn furthest_known(&self, instance: Uuid) -> Vec<DurableWatermark> {
+        let mut watermarks = self.watermarks.evidence();
+        if let Some(row) = self.row().filter(|row| !row.is_absent_key()) {
+            DurableWatermark::new(row, instance).merge_into(&mut watermarks);
+        }
+        watermarks
     }
 
     pub(crate) fn set_sampled(&self, timestamp: LamportTimestamp) {
@@ -291,6 +303,7 @@ impl SequenceState {
         let known = progress.known;
         progress.raise(new);
         drop(progress);
+        self.watermarks.note_row(&new);
 
         let Some(Row { timestamp: seen, .. }) = known else { return Ok(WriteOrder::Latest) };
         let has_passed = |row: &Row| old.definition().is_beyond(seen.value, row.timestamp.value);
@@ -330,6 +343,7 @@ impl SequenceState {
     /// write (S4).
     pub(crate) fn raise(&self, row: Row) {
         lock(&self.progress).raise(row);
+        self.watermarks.note_row(&row);
     }
 }
 

@@ -92,7 +92,10 @@ impl Protocol {
         if needs_serial_read {
             let parent = self.confirm_parent(retry.deadline);
             let (own, parent) = join(self.confirm_or_repair(target, retry), parent).await;
-            own.and(parent).inspect_err(|error| self.count_if_unknown(error))?;
+            let confirmed = own.and_then(|ownership| parent.map(|()| ownership));
+            if confirmed.inspect_err(|error| self.count_if_unknown(error))? == Ownership::Burned {
+                return Ok(Attempt::ReadAgain);
+            }
         }
 
         self.turns.won(began.elapsed());

@@ -8,6 +8,7 @@ use tokio::time::{Instant, timeout};
 
 use super::{Protocol, Retry};
 use crate::error::{Error, Stop, StopCause};
+use crate::evidence::Ownership;
 use crate::runtime::{Clock as _, OsClock};
 use crate::store::{Row, WriteTimes};
 use crate::values::LamportTimestamp;
@@ -25,19 +26,28 @@ impl Protocol {
         &self,
         target: LamportTimestamp,
         retry: &mut Retry,
-    ) -> Result<(), Error> {
+    ) -> Result<Ownership, Error> {
         retry.add_doubt("the write was applied, but the confirming read failed");
         let known = self.state.row();
-        let found = self.read_and_complete(retry).await?;
+        let mut found = self.read_and_complete(retry).await?;
+
+        // A quorum that lacks this write may have granted its range to another client too (S37).
+        let mut ownership = Ownership::Owned;
+        if self.may_lag(known.as_ref(), found.as_ref()) {
+            ownership = Ownership::Burned;
+            self.seek_missing_writes(retry).await?;
+            found = self.read_and_complete(retry).await?;
+        }
 
         let repaired = self.repair_if_lost(known.as_ref(), found.as_ref(), retry.deadline).await;
         if repaired.map_err(Error::after_change)?.is_some() {
             // The write stays unconfirmed, and the claim alone decides who owns the range (S29).
-            return Ok(());
+            return Ok(ownership);
         }
 
         let found = self.state.check_confirmation(target, known.as_ref(), found)?;
-        Ok(self.check_write_times(&found)?)
+        self.check_write_times(&found)?;
+        Ok(ownership)
     }
 
     /// Returns whether a quorum read shows that the sequence of `row` has not been dropped. The

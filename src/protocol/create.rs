@@ -36,10 +36,23 @@ impl Protocol {
         let missing_row_deadline =
             Instant::now() + deadline.saturating_duration_since(Instant::now()) / 2;
         let creation_grace = creation_grace(deadline);
+        let mut may_lag = self.asks_all_replicas();
 
         loop {
             let row = self.read_optional(deadline).await?;
             let creation = self.read_creation(deadline).await?;
+
+            let is_whole = row.is_some_and(|row| row.matches_creation(creation));
+            if !is_whole && std::mem::take(&mut may_lag) {
+                // Other replicas may have what is missing (S37). But a name without any trace is
+                // normally just unknown, and looking it up must work while a replica is down.
+                if row.is_some() || creation.is_some() {
+                    self.ask_all_replicas(&mut Retry::until(deadline)).await?;
+                } else if self.try_all_replicas(deadline).await.is_none() {
+                    return Ok(None);
+                }
+                continue;
+            }
 
             match (row, creation) {
                 (None, None) => return Ok(None),
@@ -56,8 +69,8 @@ impl Protocol {
                         return Err(self.state.describe(StopCause::Missing).into());
                     }
                 }
-                // Either the row was created manually, or the record was read from new, unrepaired
-                // replicas. A retry may reach other replicas.
+                // The row was created manually, unless this client has read only from new replicas.
+                // A retry may reach other ones.
                 (Some(_), None) => {
                     if !backoff.wait(&self.rng, creation_grace).await {
                         return Err(self.not_adopted());

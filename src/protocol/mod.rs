@@ -56,7 +56,7 @@
 //! | S7 | A read confirms every applied write, unless the application opts out | `confirm.rs` |
 //! | S8 | The driver never retries or downgrades consistency | `store/cql/statements.rs` |
 //! | S9 | All writes are conditional, and partial rows are rejected | `store/cql/` |
-//! | S10 | A definition is immutable, except that its bounds can be widened | `values/definition.rs`, `handle/sequence_state.rs` |
+//! | S10 | A definition is immutable, except that its bounds can be widened, and is never assumed | `values/definition.rs`, `partial.rs`, `handle/sequence_state.rs` |
 //! | S11 | A generator has one reservation in flight, in a task that callers cannot cancel | `sequence/in_flight.rs` |
 //! | S12 | Arithmetic is checked, and a large jump needs confirmation | `values/`, `request.rs`, `handle/sequence_state.rs` |
 //! | S13 | Every wait and retry has a deadline | `retry.rs`, `runtime/deadline.rs` |
@@ -83,6 +83,9 @@
 //! | S34 | Reservations are suspended while an operator changes the protection | `recovery/change/`, `evidence/suspension.rs` |
 //! | S35 | All clients claim in the same server of the watermark store | `evidence/server.rs`, `store/sql/pool.rs` |
 //! | S36 | A command succeeds only when what it has recorded is on disk | `catalog/disk.rs` |
+//! | S37 | Writes count as lost only if no replica has them | `replicas.rs`, `store/cql/replicas.rs` |
+//! | S38 | After the nodes have changed, a follower reads every sequence from all replicas | `protection/follow/read_repair.rs` |
+//! | S39 | A restore that one sequence proves stops the others too | `protection/restore.rs` |
 
 mod attempt;
 mod await_turn;
@@ -90,9 +93,11 @@ mod confirm;
 mod create;
 mod keys;
 mod outage;
+mod partial;
 mod pending;
 mod protection;
 mod reads;
+mod replicas;
 mod request;
 mod retry;
 mod state;
@@ -109,7 +114,7 @@ pub(crate) use self::keys::Parent;
 use self::pending::Pending;
 pub use self::protection::Follower;
 pub(crate) use self::protection::resume_recovered;
-pub(crate) use self::protection::{Position, escalated};
+pub(crate) use self::protection::{Position, escalated, stop_all_if_restored};
 use self::protection::{Protection, Purpose};
 pub(crate) use self::request::{Plan, Request};
 pub(crate) use self::retry::Retry;

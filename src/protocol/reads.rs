@@ -3,11 +3,12 @@
 //! 1. `read_serially` only reads, and retries.
 //! 2. `read_and_complete` may also restore a partial row's other columns, or wait for a skip.
 //! 3. `read_or_repair` also compares the row with the last known one. If it has gone back, the
-//!    client repairs it where ranges are claimed (S30), and otherwise stops the sequence (S4).
+//!    client repairs it where ranges are claimed (S30). Otherwise it asks all replicas (S37), and
+//!    stops the sequence if none has the missing writes (S4).
 
 use tokio::time::Instant;
 
-use super::protection::Completion;
+use super::partial::{Completion, Reach};
 use super::turns::is_congestion;
 use super::{Protocol, Retry};
 use crate::error::Error;
@@ -16,7 +17,7 @@ use crate::store::{Row, StoreErrorKind, StoreFuture};
 
 impl Protocol {
     /// Retries a serial read of the row.
-    async fn read_serially(&self, retry: &mut Retry) -> Result<Option<Row>, Error> {
+    pub(super) async fn read_serially(&self, retry: &mut Retry) -> Result<Option<Row>, Error> {
         self.retry_read(retry, |protocol, until| protocol.store.read(protocol.name(), until)).await
     }
 
@@ -24,14 +25,15 @@ impl Protocol {
     /// [complete](Self::complete) a partial row, or wait for a skip that is due.
     #[boxed]
     pub(crate) async fn read_and_complete(&self, retry: &mut Retry) -> Result<Option<Row>, Error> {
+        let mut reach = Reach::Quorum;
         loop {
             let found = self.read_serially(retry).await?;
 
             if let Some(row) = found
                 && row.created.is_none()
-                && self.locations.claims()
-                && self.complete(row, retry).await? == Completion::Sent
+                && let Completion::ReadAgain(next) = self.complete(row, reach, retry).await?
             {
+                reach = next;
                 retry.check(&self.state)?;
             } else if self.needs_skip(found.as_ref()) {
                 self.await_skip(retry).await?;
@@ -47,7 +49,7 @@ impl Protocol {
         // Other generators may advance the known row during the read, which is no contradiction.
         let known = self.state.row();
         let found = self.read_and_complete(retry).await?;
-        let row = self.check_or_repair(known.as_ref(), found, retry.deadline).await?;
+        let row = self.check_or_repair(known.as_ref(), found, retry).await?;
 
         // Only a change shows a rival: the writer of the first row that is read may be long gone.
         if known.is_some_and(|known| known.timestamp != row.timestamp) {
@@ -60,11 +62,12 @@ impl Protocol {
     /// be missing.
     pub(crate) async fn read_optional(&self, deadline: Instant) -> Result<Option<Row>, Error> {
         let known = self.state.row();
-        let found = self.read_and_complete(&mut Retry::until(deadline)).await?;
+        let retry = &mut Retry::until(deadline);
+        let found = self.read_and_complete(retry).await?;
         if known.is_none() && found.is_none() {
             return Ok(None);
         }
-        self.check_or_repair(known.as_ref(), found, deadline).await.map(Some)
+        self.check_or_repair(known.as_ref(), found, retry).await.map(Some)
     }
 
     /// Compares the row that a read has `found` with the one that was `known` when it was sent.
@@ -74,9 +77,15 @@ impl Protocol {
     async fn check_or_repair(
         &self,
         known: Option<&Row>,
-        found: Option<Row>,
-        deadline: Instant,
+        mut found: Option<Row>,
+        retry: &mut Retry,
     ) -> Result<Row, Error> {
+        if self.may_lag(known, found.as_ref()) {
+            self.seek_missing_writes(retry).await?;
+            found = self.read_and_complete(retry).await?;
+        }
+
+        let deadline = retry.deadline;
         if let Some(repaired) = self.repair_if_lost(known, found.as_ref(), deadline).await? {
             return Ok(repaired);
         }

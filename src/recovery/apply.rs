@@ -5,12 +5,14 @@
 //! the sequence, such as a drop or a move to another store. `recovery/mod.rs` defines the other
 //! terms.
 
+use uuid::Uuid;
+
 use super::{Action, Evidence, Plan, Target, dropped, parent};
 use crate::catalog::{Advance, Catalog, moves};
 use crate::error::Error;
-use crate::evidence::Kind;
+use crate::evidence::{Entry, Kind};
 use crate::runtime::boxed;
-use crate::store::Row;
+use crate::store::{NoticeKind, Row};
 use crate::values::{Definition, SequenceName};
 
 /// Moves a sequence to its plan's target. Fails if the plan has a blocker.
@@ -25,10 +27,28 @@ pub(super) async fn recover(catalog: &Catalog, plan: &Plan) -> Result<(), Error>
     }
 
     if plan.evidence.is_per_key {
-        parent::recover(&catalog, plan, target).await
+        parent::recover(&catalog, plan, target).await?;
     } else {
-        recover_ordinary(&catalog, plan, target).await
+        recover_ordinary(&catalog, plan, target).await?;
     }
+
+    if plan.evidence.decisions().show_restore() {
+        end_restore_stop(&catalog, &plan.evidence.name).await?;
+    }
+    Ok(())
+}
+
+/// Returns a recovered sequence to service, if it is stopped because of a restore (S39).
+#[boxed]
+pub(super) async fn end_restore_stop(catalog: &Catalog, name: &SequenceName) -> Result<(), Error> {
+    let catalog = catalog.for_recovery();
+    if catalog.read_entry(Kind::Margin, name).await?.is_some_and(Entry::is_restore_stop) {
+        catalog.close_entry(Kind::Margin, name, Uuid::nil()).await?;
+        if let Err(error) = catalog.post(NoticeKind::Change, name).await {
+            catalog.notice_error.get_or_init(|| error);
+        }
+    }
+    Ok(())
 }
 
 /// Gives an ordinary sequence the value and bounds of `target`, and raises its watermarks. If the

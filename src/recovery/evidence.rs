@@ -240,7 +240,7 @@ pub(super) async fn gather(
 
     // Searching the records needs the sequence's direction, so read a preliminary row and
     // definition. Only ordinary sequences have records.
-    let (row, _) = catalog.read_row(&name).await?;
+    let (row, creation) = catalog.read_row(&name).await?;
     let definition = find_definition(row, &watermarks, options, Layout::Ordinary);
     let mut record = None;
     if let (Some(records), Some(definition)) = (catalog.store.store().records(), definition) {
@@ -251,6 +251,19 @@ pub(super) async fn gather(
             Ok(furthest) => record = furthest,
             Err(error) => unreadable.push(Unreadable { source: Source::Records, error }),
         }
+    }
+
+    // Other replicas may have what the row lacks (S37). A recovery only moves rows forward, so it
+    // need not wait for one that is down.
+    let is_current = |row: Row| {
+        let is_ahead =
+            |record: &Record| row.definition().is_beyond(record.last, row.timestamp.value);
+        row.matches_creation(creation) && !record.as_ref().is_some_and(is_ahead)
+    };
+    let may_lag = !row.is_some_and(is_current) || watermarks.is_missed_by(row.as_ref());
+    if may_lag && catalog.store.store().replicas().is_some() {
+        let operation = catalog.operation(&name).await?;
+        operation.protocol.try_all_replicas(operation.deadline).await;
     }
 
     // Read the row again, after the watermarks and records. Otherwise a concurrent reservation

@@ -25,6 +25,7 @@ mod nodes;
 mod notice;
 pub(crate) mod pages;
 mod record;
+mod replicas;
 #[cfg(any(feature = "mysql", feature = "postgres"))]
 pub mod sql;
 #[cfg(feature = "sqlite")]
@@ -43,11 +44,13 @@ use uuid::Uuid;
 pub use self::address::address;
 pub use self::lease::{LeaseChange, LeaseRow, ListedLease};
 #[doc(hidden)]
-pub use self::nodes::{NodeStatus, Nodes};
+pub use self::nodes::{NodeStatus, Nodes, Silence};
 pub(crate) use self::notice::notices_of;
 pub use self::notice::{Notice, NoticeKind, Notices};
 pub(crate) use self::record::{RECORD_RETENTION, day};
 pub use self::record::{Record, RecordKind, RecordPage, Records};
+#[doc(hidden)]
+pub use self::replicas::Replicas;
 #[cfg(fuzzing)]
 pub use self::watermark::check_compaction;
 pub use self::watermark::{
@@ -268,6 +271,12 @@ pub trait Store: Any + Send + Sync {
         None
     }
 
+    /// Returns the store's replicas, or `None` if every read sees all of its data (S37).
+    #[doc(hidden)]
+    fn replicas(&self) -> Option<&dyn Replicas> {
+        None
+    }
+
     /// Returns the storage for notices, or `None` if this store cannot notify running clients.
     fn notices(&self) -> Option<&dyn Notices> {
         None
@@ -408,6 +417,18 @@ impl Row {
     /// Returns the definition. An adopted row increments by one over the whole `i64` range.
     pub fn definition(&self) -> Definition {
         self.definition.unwrap_or_else(Definition::undefined)
+    }
+
+    /// Returns whether a creation record exists, and belongs to this row. An adopted row has no
+    /// identity to compare with it (S6).
+    pub(crate) fn matches_creation(&self, creation: Option<Uuid>) -> bool {
+        creation.is_some() && (self.created.is_none() || self.created == creation)
+    }
+
+    /// Returns whether this row has only the columns that a reservation writes, and a client has
+    /// written them. It is then either adopted, or comes from replicas that lack the rest (S10).
+    pub(crate) fn may_be_partial(&self) -> bool {
+        self.created.is_none() && self.timestamp.node.get_version() == Some(uuid::Version::Custom)
     }
 
     /// Returns whether this row matches the definition that a caller expects (S10).

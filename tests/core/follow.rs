@@ -222,7 +222,7 @@ async fn s20_lost_row_resumes_only_past_its_ids_and_in_its_direction() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s20_only_an_operator_ends_a_stop() {
+async fn s20_a_stop_ends_with_a_warning_once_others_have_passed_the_lost_writes() {
     let (cluster, mut follower, store) = Cluster::start().await;
     let sequence = open(&store, "orders").await;
     restore(cluster.memory(), &orders(), 0).await;
@@ -237,6 +237,14 @@ async fn s20_only_an_operator_ends_a_stop() {
         token,
         "notices must not loop"
     );
+
+    let log = SharedBuffer::default();
+    let _guard = log.listen();
+    tokio::spawn(follower.run());
+    sleep(10 * Follower::INTERVAL).await;
+    assert!(sequence.can_reopen());
+    assert_eq!(log.text().matches("IDs may have been repeated").count(), 1);
+    assert_eq!(store.auto_recoveries()[0].count, 1);
 }
 
 #[tokio::test(start_paused = true)]

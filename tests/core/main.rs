@@ -28,6 +28,7 @@ mod records;
 mod recovery;
 mod refill;
 mod repair;
+mod replicas;
 mod requests;
 mod reserve;
 mod rollback;

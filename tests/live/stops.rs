@@ -3,7 +3,7 @@
 use lamport_seq::{Advance, Catalog, Definition, Error, Sequence, StopCause, TryNextError};
 use test_support::{Fault, assert_matches, replicas, replication};
 
-use crate::support::{Keyspace, blocks_of_ten, first_replica};
+use crate::support::{Keyspace, TIMEOUT, blocks_of_ten, first_replica};
 
 /// Exhausts a generator's block, runs `tamper`, and returns the cause of the resulting stop.
 async fn stop_after<F>(keyspace: &Keyspace, name: &str, tamper: F) -> StopCause
@@ -182,30 +182,36 @@ async fn live_nodes_s4_s6_unrepaired_replicas_do_not_restart_a_sequence() {
         // Pause the only replica that has the row, so the empty replicas form the majority.
         let _paused = Fault::pause(holder);
         let error = sequence.next_id().await.unwrap_err();
-        assert_eq!(error.stop().expect("a stop").cause, StopCause::Missing, "{error:?}");
-        assert_repair_first(&error);
-        // A new client finds no row, creation record or format version, and must create nothing.
-        assert_repair_first(&blocks_of_ten(&keyspace.connect().await, name).await.unwrap_err());
+        assert!(error.is_retryable() || error.is_unknown(), "{error:?}");
+        // A new client finds no row or creation record, and must create nothing.
+        let error = blocks_of_ten(&keyspace.connect().await, name).await.unwrap_err();
+        assert!(error.is_retryable(), "{error:?}");
     }
-    // With all replicas up, running `init` again without a repair must not restart the sequence.
-    keyspace.init(replicas()).await;
-    let issued = match blocks_of_ten(&keyspace.connect().await, name).await {
-        Ok(sequence) => sequence.next_id().await,
-        Err(error) => Err(error),
-    };
-    match issued {
-        // Every quorum happened to include the original replica.
-        Ok(id) => assert!(id > 10, "{id}"),
-        // The error depends on what was read from the empty replicas: the row, or only its
-        // creation record.
-        Err(error) => assert_repair_first(&error),
-    }
+
+    // With all replicas up, both clients continue without a repair (S37).
+    let store = keyspace.connect().await;
+    let other = blocks_of_ten(&store, name).timeout(TIMEOUT).await.unwrap();
+    let ids = [other.next_id().await.unwrap(), sequence.next_id().await.unwrap()];
+    assert!(ids[0] > 10 && ids[1] > 10 && ids[0] != ids[1], "{ids:?}");
 }
 
-fn assert_repair_first(error: &Error) {
-    let hint = error.hint().unwrap_or_else(|| panic!("no hint: {error}"));
-    let (first, _) = hint.split_once("`lseq ").unwrap_or_else(|| panic!("{error}: {hint}"));
-    assert!(first.contains("nodetool repair --full"), "{error}: {hint}");
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "live: needs a Cassandra cluster"]
+async fn live_s10_row_without_its_definition_keeps_its_direction() {
+    let keyspace = Keyspace::shared().await;
+    let descending = Definition::builder().increment_by(-1).build().unwrap();
+    let reserve = async || {
+        let open =
+            Sequence::open(&keyspace.connect().await, "partial").create_if_missing(descending);
+        open.await.unwrap().reserve(10).await.unwrap().first()
+    };
+    assert_eq!(reserve().await, -1);
+
+    let columns = "created, start_value, increment_by, min_value, max_value, strict, retired";
+    keyspace
+        .execute(&format!("DELETE {columns} FROM {{t}} WHERE name = 'partial' IF EXISTS"))
+        .await;
+    assert_eq!(reserve().await, -11);
 }
 
 #[tokio::test(flavor = "multi_thread")]

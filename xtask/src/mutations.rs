@@ -40,7 +40,7 @@ enum CaughtBy {
 }
 
 /// Each mutation is the patch `xtask/mutations/NAME.patch`.
-const MUTATIONS: [(&str, CaughtBy); 120] = [
+const MUTATIONS: [(&str, CaughtBy); 129] = [
     ("advance-moves-backward", CaughtBy::Simulation),
     ("canceled-block-reused", CaughtBy::Simulation),
     ("change-draws-new-tag", CaughtBy::ChangeTests),
@@ -91,6 +91,7 @@ const MUTATIONS: [(&str, CaughtBy); 120] = [
     ("durable-write-failure-ignored", CaughtBy::RuleTests),
     ("follower-keeps-buffer", CaughtBy::RuleTests),
     ("follower-resumes-unchecked", CaughtBy::RuleTests),
+    ("follower-stays-stopped", CaughtBy::RuleTests),
     ("get-trusts-row", CaughtBy::RuleTests),
     ("heartbeat-ignores-epoch", CaughtBy::ClaimSimulation),
     ("heartbeat-unchecked", CaughtBy::ClaimSimulation),
@@ -138,6 +139,7 @@ const MUTATIONS: [(&str, CaughtBy); 120] = [
     ("observe-keeps-buffer", CaughtBy::Simulation),
     ("on-doubt-ignores-drop", CaughtBy::RuleTests),
     ("ownership-by-node-only", CaughtBy::Simulation),
+    ("partial-row-adopted", CaughtBy::RuleTests),
     ("range-from-old-value", CaughtBy::Simulation),
     ("reconcile-omits-drop", CaughtBy::ClaimSimulation),
     ("reconcile-omits-keys", CaughtBy::ClaimSimulation),
@@ -150,8 +152,15 @@ const MUTATIONS: [(&str, CaughtBy); 120] = [
     ("repair-omitted", CaughtBy::ClaimSimulation),
     ("repair-overtakes", CaughtBy::RuleTests),
     ("repair-skips-key", CaughtBy::ClaimSimulation),
+    ("replicas-evidence-unshared", CaughtBy::RuleTests),
+    ("replicas-lagging-write-owned", CaughtBy::RuleTests),
+    ("replicas-left-stale", CaughtBy::RuleTests),
+    ("replicas-unasked", CaughtBy::RuleTests),
     ("reserve-filled-once", CaughtBy::ClaimSimulation),
     ("reserve-ignores-idle", CaughtBy::ClaimSimulation),
+    ("restore-presumed-after-crash", CaughtBy::RuleTests),
+    ("restore-presumed-after-edit", CaughtBy::RuleTests),
+    ("restore-stops-one", CaughtBy::RuleTests),
     ("rollback-unpublished", CaughtBy::RollbackSimulation),
     ("scope-unchecked", CaughtBy::RuleTests),
     ("stop-keeps-buffer", CaughtBy::Simulation),

@@ -24,7 +24,8 @@ pub(crate) enum Kind {
     /// Named after the tag of a store that is known not to be a clone.
     Original,
     /// Open until a recovery has moved the sequence by a margin. The tag identifies an operator's
-    /// recovery, and is nil if an automatic one has refused the sequence.
+    /// recovery, and is nil if an automatic one has refused the sequence. See also
+    /// [`Entry::RESTORE`].
     Margin,
     /// Open while a move to the store in the tag is unfinished, in both stores. The tag is nil once
     /// the sequence may be in service in this store.
@@ -153,6 +154,20 @@ pub(crate) struct Entry {
 }
 
 impl Entry {
+    /// The tag of a margin entry that was opened because another sequence has shown a restore
+    /// (S39). It starts with `backup` in ASCII.
+    pub(crate) const RESTORE: Uuid = Uuid::from_u128(0x6261_636b_7570_8000_8000_0000_0000_0000);
+
+    /// Returns whether this margin entry stops its sequence because of a [restore](Self::RESTORE).
+    pub(crate) fn is_restore_stop(self) -> bool {
+        self.is_open && self.tag == Self::RESTORE
+    }
+
+    /// Returns the tag of the operator's recovery that has written this margin entry, if one has.
+    pub(crate) fn recovery(self) -> Option<Uuid> {
+        Some(self.tag).filter(|tag| !tag.is_nil() && *tag != Self::RESTORE)
+    }
+
     /// Returns the time of an entry that replaces `previous`, whose writer's clock may be ahead.
     pub(in crate::evidence) fn time_after(previous: Option<Self>) -> i64 {
         now().max(previous.map_or(0, |previous| previous.time.saturating_add(1)))

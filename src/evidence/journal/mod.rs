@@ -242,6 +242,15 @@ impl<'a> Journal<'a> {
         Ok(())
     }
 
+    /// Like [`stop`](Self::stop), for a restore that another sequence has shown (S39).
+    pub(crate) async fn stop_after_restore(self, name: &'a SequenceName) -> Result<(), StoreError> {
+        match self.find(Kind::Margin, name).await?.filter(|found| found.entry.is_open) {
+            // Only this host may still have that stop.
+            Some(found) => self.publish(Kind::Margin, name, Some(found)).await,
+            None => self.open(Kind::Margin, name, Entry::RESTORE).await.map(drop),
+        }
+    }
+
     /// Writes an entry to every location that keeps its kind, unless that has a later one.
     #[boxed]
     pub(crate) async fn write(

@@ -47,7 +47,7 @@ impl Protocol {
         let until = deadline.min(Instant::now() + PUBLISH_TIMEOUT);
         drop(self.publish_decisions(&own, until).await);
         if own.show_loss() {
-            drop(publish(&*self.store, &self.locations, &root.state, until).await);
+            drop(publish(&self.handle, &root.state, until).await);
         }
         Ok(decisions)
     }

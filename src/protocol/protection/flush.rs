@@ -1,5 +1,6 @@
 //! Completes the background writes of a store handle before its process exits.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join;
@@ -39,14 +40,12 @@ impl StoreHandle {
 
 async fn flush_state(
     store: &StoreHandle,
-    state: &SequenceState,
+    state: &Arc<SequenceState>,
     deadline: Instant,
 ) -> Result<(), StoreError> {
     match state.check() {
         // S19: callers see a stop before the task that detected it has finished publishing.
-        Err(stop) if stop.cause.is_loss() => {
-            publish(&**store.store(), store.locations(), state, deadline).await
-        }
+        Err(stop) if stop.cause.is_loss() => publish(store, state, deadline).await,
         _ => store.locations().write_deferred(&state.watermarks, deadline).await,
     }
 }

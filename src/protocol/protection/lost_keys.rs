@@ -121,7 +121,14 @@ impl Protocol {
         }
 
         // That read may be stale, so only a serial one can cause a stop (S4).
-        match self.store.read(&key.name, deadline).await {
+        let mut found = self.store.read(&key.name, deadline).await;
+        if let Some(replicas) = self.replicas_to_ask()
+            && found.as_ref().is_ok_and(|row| is_behind(*row, key))
+        {
+            found = replicas.read_row_from_all(&key.name, deadline).await;
+        }
+
+        match found {
             Ok(row) if is_behind(row, key) => Ok(Some(StopCause::KeyRolledBack {
                 name: key.name.clone(),
                 seen: key.watermark.row.timestamp.value,

@@ -9,7 +9,8 @@
 //! *evidence*. That consists of the watermarks, which are copies of confirmed rows kept elsewhere
 //! (`watermarks.rs`), and the operators' decisions, such as a drop (`decisions.rs`). If the row
 //! contradicts it, `position.rs` stops the sequence, `publish.rs` tells the other clients, and
-//! `follow/` is how they listen.
+//! `follow/` is how they listen. If the whole store has gone back, `restore.rs` stops the other
+//! sequences too.
 
 mod claim;
 mod decisions;
@@ -19,6 +20,7 @@ mod lost_keys;
 mod position;
 mod publish;
 mod repair;
+mod restore;
 mod room;
 mod skip;
 mod watermarks;
@@ -30,7 +32,7 @@ pub use self::follow::Follower;
 pub(crate) use self::follow::resume_recovered;
 pub(crate) use self::lost_keys::escalated;
 pub(crate) use self::position::Position;
-pub(super) use self::repair::Completion;
+pub(crate) use self::restore::stop_all_if_restored;
 pub(super) use self::watermarks::Opened;
 use super::{Protocol, Retry, Start, hinted};
 use crate::error::Error;

@@ -37,7 +37,10 @@ impl Protocol {
     /// no row, and stops no generator because of them.
     #[boxed]
     pub(crate) async fn position(&self, deadline: Instant) -> Result<Position, Error> {
-        let (row, evidence) = self.read_position(deadline).await?;
+        let (mut row, mut evidence) = self.read_position(deadline).await?;
+        if evidence.is_missed_by(row.as_ref()) && self.try_all_replicas(deadline).await.is_some() {
+            (row, evidence) = self.read_position(deadline).await?;
+        }
 
         let mut stop = self.compare(&evidence, row.as_ref());
         if evidence.verdict(row.as_ref()) == Verdict::DropLost {
@@ -153,6 +156,8 @@ impl Protocol {
         };
         let advice = if may_be_clone {
             Some(CLONE_ADVICE)
+        } else if verdict == Verdict::InDoubt && evidence.decisions.show_restore() {
+            Some(Stop::STORE_WAS_RESTORED)
         } else if cause == StopCause::AwaitingRecovery
             && row.is_some_and(|row| self.is_too_small_to_skip(row))
         {

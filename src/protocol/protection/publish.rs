@@ -4,13 +4,15 @@
 //! outside it. Running clients get a *notice*, which asks them to check the sequence again.
 //! `protocol/mod.rs` defines the other terms.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::restore::stop_all_if_restored;
 use crate::error::{Error, StopCause};
-use crate::evidence::{Announcement, Locations};
-use crate::handle::SequenceState;
+use crate::evidence::Announcement;
+use crate::handle::{SequenceState, StoreHandle};
 use crate::protocol::{Protocol, Retry};
 use crate::runtime::boxed;
 use crate::runtime::concurrent::join_all;
@@ -28,8 +30,11 @@ impl Protocol {
     ) -> Result<T, Error> {
         if matches!(&result, Err(Error::Stopped(stop)) if stop.cause.is_loss()) {
             self.handle.recoveries().request(self.name());
+            // Stopping every sequence can take longer than publishing this one.
+            stop_all_if_restored(&self.handle, &self.state, halfway_to(deadline)).await;
+
             let deadline = deadline.min(Instant::now() + PUBLISH_TIMEOUT);
-            let request = || publish(&*self.store, &self.locations, &self.state, deadline);
+            let request = || publish_sequence(&self.handle, &self.state, deadline);
             if let Err(error) = self.retry_locations(&mut Retry::until(deadline), request).await {
                 let sequence = self.name();
                 tracing::warn!(
@@ -40,6 +45,41 @@ impl Protocol {
         }
         result
     }
+
+    /// Raises the watermarks for a loss that a replica has yet to confirm (S37). That holds back
+    /// the other clients only for as long as the row is behind, and lets them keep their buffers.
+    #[boxed]
+    pub(in crate::protocol) async fn share_evidence(&self, deadline: Instant) {
+        let Self { locations, state, .. } = self;
+        let deadline = halfway_to(deadline).min(Instant::now() + PUBLISH_TIMEOUT);
+        stop_all_if_restored(&self.handle, state, halfway_to(deadline)).await;
+
+        let Ok(identity) = locations.identity_of(&state.watermarks, deadline).await else { return };
+        let parent = state.parent.as_ref().map(|parent| &parent.sequence);
+        for watermark in state.furthest_known(identity.instance) {
+            // After a failure, the client still remembers the evidence, and its next call tries again.
+            drop(
+                locations
+                    .raise_everywhere(&identity, parent, self.name(), watermark, deadline)
+                    .await,
+            );
+        }
+    }
+}
+
+fn halfway_to(deadline: Instant) -> Instant {
+    Instant::now() + deadline.saturating_duration_since(Instant::now()) / 2
+}
+
+/// Tells the other clients that a sequence has lost writes, and perhaps the whole store.
+#[boxed]
+pub(super) async fn publish(
+    handle: &StoreHandle,
+    state: &Arc<SequenceState>,
+    deadline: Instant,
+) -> Result<(), StoreError> {
+    stop_all_if_restored(handle, state, halfway_to(deadline)).await;
+    publish_sequence(handle, state, deadline).await
 }
 
 /// Tells the other clients that a sequence has lost writes.
@@ -48,26 +88,23 @@ impl Protocol {
 /// writes a notice for running clients. If a key has lost writes, it also *marks* the parent row,
 /// which stops all keys until a recovery. Each step runs even if an earlier one has failed.
 #[boxed]
-pub(super) async fn publish(
-    store: &dyn Store,
-    locations: &Locations,
+async fn publish_sequence(
+    handle: &StoreHandle,
     state: &SequenceState,
     deadline: Instant,
 ) -> Result<(), StoreError> {
+    let store = &**handle.store();
+    let locations = handle.locations();
     let identity = &locations.identity_of(&state.watermarks, deadline).await?;
     let name = &state.sequence;
 
-    let mut watermarks = state.watermarks.evidence();
+    let mut watermarks = state.furthest_known(identity.instance);
     let lost_keys = state.watermarks.lost_keys();
-    if let Some(row) = state.row() {
-        DurableWatermark::new(row, identity.instance).merge_into(&mut watermarks);
-    }
 
     // The evidence goes first, so that a recovery that finds the mark also finds its cause. A
     // location that hangs must leave time for the mark.
     let needs_mark = !lost_keys.is_empty();
-    let halfway = Instant::now() + deadline.saturating_duration_since(Instant::now()) / 2;
-    let until = if needs_mark { halfway } else { deadline };
+    let until = if needs_mark { halfway_to(deadline) } else { deadline };
 
     let mut writes = Vec::new();
     for watermark in &watermarks {

@@ -46,15 +46,6 @@ enum Approval {
     NeedsOperator,
 }
 
-/// The outcome of [`Protocol::complete`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::protocol) enum Completion {
-    /// A write was sent, so the row must be read again.
-    Sent,
-    /// The row is dropped, or is not known to have had an identity, like an adopted one.
-    NotNeeded,
-}
-
 impl Protocol {
     /// Returns whether this client repairs rows. An operator's recovery of keys has its own plan.
     pub(in crate::protocol) fn repairs(&self) -> bool {
@@ -75,9 +66,16 @@ impl Protocol {
     pub(in crate::protocol) async fn repair_or_stop(
         &self,
         evidence: &WatermarkReport,
-        row: Row,
+        mut row: Row,
         deadline: Instant,
     ) -> Result<Row, Error> {
+        if self.asks_all_replicas() && evidence.is_missed_by(Some(&row)) {
+            let retry = &mut Retry::until(deadline);
+            self.state.watermarks.remember(evidence, Some(&row));
+            self.seek_missing_writes(retry).await?;
+            row = self.read_or_repair(retry).await?;
+        }
+
         if matches!(evidence.verdict(Some(&row)), Verdict::Behind(_))
             && let Some(repaired) = self.repair(deadline).await?
         {
@@ -222,47 +220,6 @@ impl Protocol {
             parent.protocol.repair(deadline).await?;
         }
         Ok(())
-    }
-
-    /// Gives a row that has only a timestamp its identity and definition back. A write that is
-    /// committed after a `TRUNCATE` leaves such a row.
-    #[boxed]
-    pub(in crate::protocol) async fn complete(
-        &self,
-        row: Row,
-        retry: &mut Retry,
-    ) -> Result<Completion, Error> {
-        if row.retired {
-            return Ok(Completion::NotNeeded);
-        }
-        let Some(Row { created: Some(created), definition, .. }) = self.earlier_row(retry).await?
-        else {
-            return Ok(Completion::NotNeeded);
-        };
-
-        let change = Change::Revive { to: row.timestamp, created };
-        self.send_repair(RepairWrite::Change(Row { definition, ..row }, change), retry).await?;
-        Ok(Completion::Sent)
-    }
-
-    /// Returns an earlier state of the row, from memory, a key's parent or the watermarks.
-    async fn earlier_row(&self, retry: &mut Retry) -> Result<Option<Row>, Error> {
-        if let Some(known) = self.state.row() {
-            return Ok(Some(known));
-        }
-
-        // Keys have no creation records (S21).
-        let may_be_key = self.read_creation(retry.deadline).await?.is_none();
-        if let Some(parent) = &self.parent {
-            return Ok(may_be_key.then(|| Row::absent_key(parent.definition())));
-        }
-        if may_be_key {
-            self.check_not_key(retry).await?;
-        }
-
-        let evidence = self.read_evidence(Urgency::Immediate, retry).await?;
-        let watermarks = evidence.applicable(None).map(|found| found.watermark);
-        Ok(watermarks.max_by_key(DurableWatermark::position).map(|furthest| furthest.row))
     }
 
     /// Decides whether the row can be repaired without an operator. If neither database has

@@ -67,9 +67,14 @@ impl Protocol {
             Err(error) => Err(error.clone()),
         };
 
-        let row = found?;
+        let mut row = found?;
         let mut evidence = evidence?;
         evidence.decisions = decisions?;
+        if self.asks_all_replicas() && evidence.is_missed_by(row.as_ref()) {
+            self.seek_missing_writes(retry).await?;
+            row = self.find(deadline).await?;
+        }
+
         self.check_evidence(&evidence, row.as_ref())?;
         if row.is_some_and(|row| row.is_per_key()) {
             self.check_recent_keys(deadline).await?;

@@ -10,9 +10,10 @@ use super::{Automatic, Outcome, keep_dropped, objection};
 use crate::catalog::Catalog;
 use crate::error::Error;
 use crate::evidence::{FoundWatermark, Journal, Losses, MARGIN_IDS, MIN_IDS_TO_SKIP};
+use crate::protocol::stop_all_if_restored;
 use crate::recovery::plan::{margin_for, max_margin};
 use crate::recovery::{Action, Plan, RecoveryOptions, apply, records};
-use crate::runtime::Tag;
+use crate::runtime::{Tag, deadline};
 use crate::store::{DurableWatermark, Row};
 use crate::values::{LamportTimestamp, SequenceName};
 
@@ -116,6 +117,11 @@ impl Automatic {
         plan.is_conditional = !is_last_attempt;
 
         if let Some(reason) = objection_to_skip(&catalog, &plan, &row, margin)? {
+            // If the loss is too large for a crash, no sequence can rely on its skip (S39).
+            let (state, _) = self.store.track(name);
+            state.watermarks.remember(&plan.evidence.watermarks, Some(&row));
+            stop_all_if_restored(&self.store, &state, deadline(catalog.timeout)?).await;
+
             // S19: the other clients must not rely on their skip either.
             apply::publish(&catalog, &plan).await?;
             return Ok(Outcome::Refused(reason));

@@ -175,6 +175,9 @@ impl KeyRecovery {
         }
 
         parent::recover(catalog, plan, target).await?;
+        if plan.evidence.decisions().show_restore() {
+            apply::end_restore_stop(catalog, &plan.evidence.name).await?;
+        }
         plan.keys = Some(report);
         Ok(())
     }

@@ -12,6 +12,7 @@ use super::candidate::Candidate;
 use super::{Input, Proposal, Recovery, Timeouts};
 use crate::catalog::{Catalog, disk, skipping};
 use crate::error::Error;
+use crate::evidence::Kind;
 use crate::recovery::{Action, Concern, Plan, Target, apply, dropped, parent, transfer};
 use crate::store::{NoticeKind, StoreErrorKind};
 
@@ -38,6 +39,9 @@ impl<I: Input> Recovery<I> {
         let applied = self.apply_each(&mut candidates).await;
         self.candidates = candidates;
         applied?;
+        if self.has_loss() && !self.is_unanswered {
+            self.end_restore_stops().await?;
+        }
 
         if self.plans().any(|(_, plan)| plan.is_ok_and(|plan| plan.action.is_change())) {
             // S20: until they see the notices, servers may issue IDs from a lost range.
@@ -53,6 +57,23 @@ impl<I: Input> Recovery<I> {
 
         let catalog = self.catalog.clone();
         try_join(disk::await_sync(&catalog, began), self.await_skip()).await.map(drop)
+    }
+
+    /// Ends the remaining stops for a restore (S39): those of sequences that needed no change, and
+    /// those that a client has written during this run.
+    async fn end_restore_stops(&self) -> Result<(), Error> {
+        let is_recovered = |candidate: &Candidate| {
+            candidate.plan().is_ok_and(|plan| plan.action != Action::Blocked)
+                && (candidate.is_included() || !candidate.shows_loss())
+        };
+
+        for (name, entry) in self.list_entries(Kind::Margin).await? {
+            let candidate = self.candidates.iter().find(|candidate| candidate.name == name);
+            if entry.is_restore_stop() && candidate.is_some_and(is_recovered) {
+                apply::end_restore_stop(&self.catalog, &name).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Fails if the applied plans leave anything for the operator to do.

@@ -106,7 +106,8 @@ impl<I: Input> Recovery<I> {
 
     /// Returns whether the operator or an earlier run has put a sequence in doubt.
     pub(super) fn is_declared_in_doubt(&self, name: &SequenceName) -> bool {
-        if self.margins.is_open(name) {
+        // A restore counts as a new loss instead, so that gaps still need the operator's consent.
+        if self.margins.is_open(name) && !self.margins.shows_restore(name) {
             // Complete evidence makes up for a skip that automatic recovery has refused.
             return self.margins.is_unfinished(name) || self.options.answer() != Complete;
         }
@@ -124,6 +125,7 @@ impl<I: Input> Recovery<I> {
         let is_missing = candidate.plan().is_ok_and(|plan| plan.evidence.row.is_none());
         let is_loss = candidate.shows_loss() || (self.names.is_empty() && is_listed && is_missing);
         (is_loss && !self.margins.is_unfinished(&candidate.name))
+            || self.margins.shows_restore(&candidate.name)
             || candidate.plan().is_ok_and(|plan| plan.evidence.decisions().show_loss())
     }
 }

@@ -34,7 +34,12 @@ impl Margins {
 
     /// Returns the tag of the operator's recovery that last involved a sequence.
     pub(super) fn tag(&self, name: &SequenceName) -> Option<Uuid> {
-        self.0.get(name).map(|entry| entry.tag).filter(|tag| !tag.is_nil())
+        self.0.get(name)?.recovery()
+    }
+
+    /// Returns whether a client has stopped a sequence because another has shown a restore (S39).
+    pub(super) fn shows_restore(&self, name: &SequenceName) -> bool {
+        self.0.get(name).is_some_and(|entry| entry.is_restore_stop())
     }
 
     /// Returns whether an operator's recovery, rather than an automatic one, has left an entry

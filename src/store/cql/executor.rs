@@ -12,8 +12,8 @@ use scylla::response::query_result::{QueryResult, QueryRowsResult};
 use scylla::routing::Token;
 use scylla::routing::partitioner::{Murmur3Partitioner, Partitioner as _};
 use scylla::serialize::row::SerializeRow;
-use scylla::statement::Statement;
 use scylla::statement::prepared::PreparedStatement;
+use scylla::statement::{Consistency, Statement};
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -287,16 +287,21 @@ impl Executor {
     }
 }
 
-/// Adds a hint that creating a sequence requires every replica (S6).
+/// Adds a hint that explains why a statement requires every replica (S6, S37).
 fn add_hint(action: Action, error: StoreError) -> StoreError {
-    let needs_all_replicas = matches!(action, Action::ConfirmNoRow | Action::ConfirmNoCreation);
-    if needs_all_replicas && error.hint().is_none() {
-        return error.with_hint(
-            "creating a sequence requires a response from every replica; retry when all nodes are \
-             up",
-        );
+    if action.consistency() != Consistency::All || error.hint().is_some() {
+        return error;
     }
-    error
+    error.with_hint(match action {
+        Action::ConfirmNoRow | Action::ConfirmNoCreation => {
+            "creating a sequence requires a response from every replica; retry when all nodes are \
+             up"
+        }
+        _ => {
+            "the replicas that respond lack writes that another may have; retry when all nodes are \
+             up. If a node is lost for good, replace or remove it as in docs/guides/operations.md"
+        }
+    })
 }
 
 pub(super) fn decoded<T: OwnedRow>(response: QueryResult) -> Result<Vec<T>, String> {

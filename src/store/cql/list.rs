@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tokio::time::Instant;
 
 use super::executor::Executor;
-use super::rows::{Counter, Creation, Lease, OwnedRow};
+use super::rows::{Counter, Creation, CreationFromAll, Lease, OwnedRow};
 use super::statements::Action;
 use crate::runtime::concurrent::try_join_all;
 use crate::store::{Listed, ListedLease, StoreError};
@@ -48,6 +48,20 @@ impl Listable for Creation {
     type Entry = SequenceName;
     const FIRST_PAGE: Action = Action::ListFirstCreations;
     const NEXT_PAGE: Action = Action::ListCreationsAfter;
+
+    fn name(&self) -> Option<&str> {
+        self.name.as_deref()
+    }
+
+    fn entry(&self, name: SequenceName) -> Option<SequenceName> {
+        Some(name)
+    }
+}
+
+impl Listable for CreationFromAll {
+    type Entry = SequenceName;
+    const FIRST_PAGE: Action = Action::ListFirstCreationsAll;
+    const NEXT_PAGE: Action = Action::ListCreationsAfterAll;
 
     fn name(&self) -> Option<&str> {
         self.name.as_deref()

@@ -15,6 +15,7 @@ mod liveness;
 mod nodes;
 mod notices;
 mod records;
+mod replicas;
 mod routing;
 mod rows;
 #[doc(hidden)]
@@ -50,8 +51,8 @@ use self::statements::Action;
 use self::tables::Tables;
 use self::topology::Discovery;
 use super::{
-    Change, LeaseChange, LeaseRow, Listed, ListedLease, Nodes, Notices, Records, Row, Store,
-    StoreError, StoreErrorKind, StoreFuture, StoreIdentity, Swapped, WatermarkStore,
+    Change, LeaseChange, LeaseRow, Listed, ListedLease, Nodes, Notices, Records, Replicas, Row,
+    Store, StoreError, StoreErrorKind, StoreFuture, StoreIdentity, Swapped, WatermarkStore,
 };
 use crate::error::Error;
 use crate::runtime::{BoxFuture, boxed};
@@ -211,7 +212,8 @@ impl CqlStore {
         name: &SequenceName,
         deadline: Instant,
     ) -> Result<Option<Row>, StoreError> {
-        let found: Option<Counter> = self.select_row(action, name, deadline).await?;
+        let is_partial = |counter: &Counter| counter.row().is_err();
+        let found = self.select_whole_row(action, name, is_partial, deadline).await?;
         let Some(counter) = found else { return Ok(None) };
         counter.row().map(Some).map_err(|problem| StoreError::new(StoreErrorKind::Corrupt, problem))
     }
@@ -224,7 +226,7 @@ impl CqlStore {
     ) -> Result<Option<LeaseRow>, StoreError> {
         schema::check::check_leases(&self.executor, deadline).await?;
 
-        let found: Option<Lease> = self.select_row(action, name, deadline).await?;
+        let found = self.select_whole_row(action, name, Lease::is_partial, deadline).await?;
         let Some(lease) = found else { return Ok(None) };
         lease.row().map_err(|problem| corrupt(name, &problem))
     }
@@ -294,8 +296,9 @@ impl Store for CqlStore {
         deadline: Instant,
     ) -> StoreFuture<'a, Option<Uuid>> {
         Box::pin(async move {
-            let found: Option<Creation> =
-                self.select_row(Action::ReadCreation, name, deadline).await?;
+            let is_partial = |record: &Creation| record.created.is_none();
+            let found =
+                self.select_whole_row(Action::ReadCreation, name, is_partial, deadline).await?;
             let Some(record) = found else { return Ok(None) };
             let Some(created) = record.created else {
                 let message = "its creation record has no identity";
@@ -407,6 +410,10 @@ impl Store for CqlStore {
         Some(Box::pin(self.read_nodes(previous, deadline)))
     }
 
+    fn replicas(&self) -> Option<&dyn Replicas> {
+        Some(self)
+    }
+
     fn notices(&self) -> Option<&dyn Notices> {
         Some(self)
     }
@@ -440,6 +447,9 @@ impl Store for CqlStore {
         Box::pin(async move {
             schema::check::check_leases(&self.executor, deadline).await?;
             let (action, values) = statements::swap_lease(name, change)?;
+            if action == Action::GrantFirst {
+                return self.grant_first(name, &values, deadline).await;
+            }
             self.executor.write(action, Some(name), values, deadline).await
         })
     }

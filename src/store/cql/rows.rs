@@ -163,6 +163,13 @@ row! {
 }
 
 row! {
+    /// One row of `sequences`, in a listing from every replica.
+    struct CreationFromAll {
+        pub(super) name: String,
+    }
+}
+
+row! {
     /// One row of `leases`.
     struct Lease {
         pub(super) name: String,
@@ -175,6 +182,11 @@ row! {
 }
 
 impl Lease {
+    /// Returns whether the row has a renewal, but not the grant that it renews.
+    pub(super) fn is_partial(&self) -> bool {
+        self.fencing_token.is_none() && self.renewal.is_some()
+    }
+
     /// Converts to a [`LeaseRow`]. A null token means no row, as in the conditions of lease writes.
     pub(super) fn row(&self) -> Result<Option<LeaseRow>, String> {
         let Some(fencing_token) = self.fencing_token else { return Ok(None) };

@@ -66,6 +66,8 @@ pub(super) enum Action {
     /// Reads a sequence's row linearizably.
     Read,
     ReadQuorum,
+    /// Like the other reads that end in `All`, this involves every replica (S37).
+    ReadAll,
     /// Reads a row's timestamp from one replica.
     Peek,
     ConfirmNoRow,
@@ -77,6 +79,7 @@ pub(super) enum Action {
     Insert,
 
     ReadCreation,
+    ReadCreationAll,
     ConfirmNoCreation,
     WriteCreation,
     RestoreCreation,
@@ -87,15 +90,21 @@ pub(super) enum Action {
     ListNamed,
     ListFirstCreations,
     ListCreationsAfter,
+    ListFirstCreationsAll,
+    ListCreationsAfterAll,
 
     ReadFormat,
     ReadFormatQuorum,
+    ReadFormatAll,
     WriteFormat,
 
     ReadLease,
+    ReadLeaseAll,
     PeekLease,
     /// Grants a lease that has no row.
     GrantFirst,
+    /// Grants a lease of which only a renewal is left.
+    GrantPartial,
     GrantNext,
     Renew,
     Free,
@@ -103,6 +112,7 @@ pub(super) enum Action {
     ListLeasesAfter,
 
     ReadWatermark,
+    ReadWatermarkAll,
     ReadKeyWatermark,
     ScanKeyWatermarks,
     RaiseWatermark,
@@ -121,6 +131,9 @@ pub(super) enum Action {
 const COLUMNS: &str = "node, value, created, start_value, increment_by, min_value, max_value, \
     strict, retired, WRITETIME(node) AS node_written, WRITETIME(value) AS value_written";
 
+/// Cassandra repairs only the columns that a read selects.
+const CREATION: &str = "name, created, created_at";
+
 const LEASE: &str = "fencing_token, node, renewal, ttl_ms, holder";
 const SET_LEASE: &str = "fencing_token = ?, node = ?, renewal = ?, ttl_ms = ?, holder = ?";
 const RECORD: &str = "last, attempt, kind, first, before_value, before_attempt, given, client, at";
@@ -131,6 +144,13 @@ impl Action {
         match self {
             Self::Read | Self::ReadQuorum | Self::Peek => "reading the row",
             Self::ConfirmNoRow | Self::ConfirmNoCreation => "checking every replica for the name",
+            Self::ReadAll
+            | Self::ReadCreationAll
+            | Self::ListFirstCreationsAll
+            | Self::ListCreationsAfterAll
+            | Self::ReadFormatAll
+            | Self::ReadLeaseAll
+            | Self::ReadWatermarkAll => "looking for missing writes on every replica",
             Self::Move(_) => "updating the row",
             Self::Widen => "widening the bounds",
             Self::Retire(_) => "marking the row as dropped",
@@ -145,7 +165,7 @@ impl Action {
             Self::ReadFormat | Self::ReadFormatQuorum => "reading the format version",
             Self::WriteFormat => "writing the format version",
             Self::ReadLease | Self::PeekLease => "reading the lease",
-            Self::GrantFirst | Self::GrantNext => "acquiring the lease",
+            Self::GrantFirst | Self::GrantPartial | Self::GrantNext => "acquiring the lease",
             Self::Renew => "renewing the lease",
             Self::Free => "freeing the lease",
             Self::ListFirstLeases | Self::ListLeasesAfter => "listing the leases",
@@ -165,22 +185,30 @@ impl Action {
     pub(super) fn table(self) -> &'static str {
         match self {
             Self::ReadCreation
+            | Self::ReadCreationAll
             | Self::ConfirmNoCreation
             | Self::WriteCreation
             | Self::RestoreCreation
             | Self::ListFirstCreations
             | Self::ListCreationsAfter
+            | Self::ListFirstCreationsAll
+            | Self::ListCreationsAfterAll
             | Self::ReplaceCreation => Tables::SEQUENCES,
-            Self::ReadFormat | Self::ReadFormatQuorum | Self::WriteFormat => Tables::META,
+            Self::ReadFormat | Self::ReadFormatQuorum | Self::ReadFormatAll | Self::WriteFormat => {
+                Tables::META
+            }
             Self::ReadLease
+            | Self::ReadLeaseAll
             | Self::PeekLease
             | Self::GrantFirst
+            | Self::GrantPartial
             | Self::GrantNext
             | Self::Renew
             | Self::Free
             | Self::ListFirstLeases
             | Self::ListLeasesAfter => Tables::LEASES,
             Self::ReadWatermark
+            | Self::ReadWatermarkAll
             | Self::ReadKeyWatermark
             | Self::ScanKeyWatermarks
             | Self::RaiseWatermark
@@ -199,7 +227,7 @@ impl Action {
     pub(super) fn text(self, tables: &Tables) -> String {
         let table = tables.cql(self.table());
         match self {
-            Self::Read | Self::ReadQuorum => {
+            Self::Read | Self::ReadQuorum | Self::ReadAll => {
                 format!("SELECT {COLUMNS} FROM {table} WHERE name = ?")
             }
             Self::Peek => format!("SELECT node, value FROM {table} WHERE name = ?"),
@@ -234,6 +262,7 @@ impl Action {
             ),
 
             Self::ReadCreation => format!("SELECT created FROM {table} WHERE name = ?"),
+            Self::ReadCreationAll => format!("SELECT {CREATION} FROM {table} WHERE name = ?"),
             Self::WriteCreation => format!(
                 "INSERT INTO {table} (name, created, created_at) \
                  VALUES (?, ?, toTimestamp(now())) IF NOT EXISTS"
@@ -255,20 +284,28 @@ impl Action {
             Self::ListCreationsAfter => {
                 format!("SELECT name FROM {table} WHERE token(name) > token(?) LIMIT ?")
             }
+            Self::ListFirstCreationsAll => format!("SELECT {CREATION} FROM {table} LIMIT ?"),
+            Self::ListCreationsAfterAll => {
+                format!("SELECT {CREATION} FROM {table} WHERE token(name) > token(?) LIMIT ?")
+            }
 
-            Self::ReadFormat | Self::ReadFormatQuorum => {
+            Self::ReadFormat | Self::ReadFormatQuorum | Self::ReadFormatAll => {
                 format!("SELECT value FROM {table} WHERE key = '{FORMAT_KEY}'")
             }
             Self::WriteFormat => format!(
                 "INSERT INTO {table} (key, value) VALUES ('{FORMAT_KEY}', '{FORMAT}') IF NOT EXISTS"
             ),
 
-            Self::ReadLease | Self::PeekLease => {
+            Self::ReadLease | Self::ReadLeaseAll | Self::PeekLease => {
                 format!("SELECT {LEASE} FROM {table} WHERE name = ?")
             }
             // An INSERT would write a row marker without a TTL, leaving a row of nulls when a free
-            // lease expires.
-            Self::GrantFirst => {
+            // lease expires. A new replica can have a holder's renewal without its token (S37).
+            Self::GrantFirst => format!(
+                "UPDATE {table} SET {SET_LEASE} WHERE name = ? \
+                 IF fencing_token = null AND renewal = null"
+            ),
+            Self::GrantPartial => {
                 format!("UPDATE {table} SET {SET_LEASE} WHERE name = ? IF fencing_token = null")
             }
             // The grant must fail if the holder has renewed the lease since it was observed (L5).
@@ -290,7 +327,7 @@ impl Action {
                 format!("SELECT name, {LEASE} FROM {table} WHERE token(name) > token(?) LIMIT ?")
             }
 
-            Self::ReadWatermark => format!(
+            Self::ReadWatermark | Self::ReadWatermarkAll => format!(
                 "SELECT lineage, watermark FROM {table} \
                  WHERE scope = ? AND name = ? AND lineage > ? LIMIT 1"
             ),
@@ -354,8 +391,16 @@ impl Action {
             }
             // The result is only a hint for a conditional write, so it may be stale (S4).
             Self::Peek | Self::PeekLease => Consistency::One,
-            // S6: the only replica that has the row may be outside the majority.
-            Self::ConfirmNoRow | Self::ConfirmNoCreation => Consistency::All,
+            // S6, S37: the only replica that has a write may be outside the majority.
+            Self::ConfirmNoRow
+            | Self::ConfirmNoCreation
+            | Self::ReadAll
+            | Self::ReadCreationAll
+            | Self::ListFirstCreationsAll
+            | Self::ListCreationsAfterAll
+            | Self::ReadFormatAll
+            | Self::ReadLeaseAll
+            | Self::ReadWatermarkAll => Consistency::All,
             // Includes listings, which are informational.
             _ => Consistency::Quorum,
         }

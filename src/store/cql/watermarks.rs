@@ -109,8 +109,9 @@ impl CqlStore {
 
     /// Reads the furthest watermark of each *lineage*, which is one identity of the sequence in one
     /// set of tables.
-    async fn read_lineages(
+    pub(super) async fn read_lineages(
         &self,
+        action: Action,
         scope: &str,
         name: &SequenceName,
         deadline: Instant,
@@ -124,7 +125,7 @@ impl CqlStore {
         loop {
             let values = (scope, name.as_str(), &previous_lineage);
             // The name is only a part of the partition key, so no routing key is passed.
-            let read = self.executor.read(Action::ReadWatermark, None, values, deadline);
+            let read = self.executor.read(action, None, values, deadline);
             let mut rows: Vec<(String, String)> = read.await.map_err(add_hint)?;
             let Some((lineage, text)) = rows.pop() else { return Ok(watermarks) };
 
@@ -207,7 +208,7 @@ impl WatermarkStore for CqlStore {
         if is_key_scope(scope) {
             Box::pin(self.read_key_watermark(scope, name, deadline))
         } else {
-            Box::pin(self.read_lineages(scope, name, deadline))
+            Box::pin(self.read_lineages(Action::ReadWatermark, scope, name, deadline))
         }
     }
 

@@ -57,6 +57,11 @@ impl DurableWatermark {
         self.has_reached(row) && self.row.timestamp.value != row.timestamp.value
     }
 
+    /// Returns whether `row` is missing or behind, as it is on replicas that have missed writes.
+    pub(crate) fn is_missed_by(&self, row: Option<&Row>) -> bool {
+        row.is_none_or(|row| self.is_beyond(row))
+    }
+
     /// Returns whether this watermark covers every ID that `row` has reserved.
     pub(crate) fn has_reached(&self, row: &Row) -> bool {
         is_ascending(&self.row) == is_ascending(row)

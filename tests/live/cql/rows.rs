@@ -1,10 +1,11 @@
 //! Cassandra row behavior that the conformance suite does not require.
 
 use lamport_seq::Definition;
-use lamport_seq::store::{Change, Store};
+use lamport_seq::store::{Change, LeaseChange, LeaseRow, Store, Swapped};
 use uuid::Uuid;
 
-use super::{at, conflicting_value, deadline, fresh, name, store};
+use super::{at, conflicting_value, deadline, fresh, name, store, table};
+use crate::support::run;
 
 #[tokio::test]
 #[ignore = "live: needs a Cassandra cluster"]
@@ -42,4 +43,25 @@ async fn live_swap_never_creates_a_missing_row() {
     let swapped = store.swap(&missing, &row, widen, deadline()).await;
     assert_eq!(conflicting_value(swapped), None);
     assert_eq!(store.read(&missing, deadline()).await.unwrap(), None);
+}
+
+#[tokio::test]
+#[ignore = "live: needs a Cassandra cluster"]
+async fn live_renewal_that_has_lost_its_grant_on_every_replica_does_not_block_the_lease() {
+    let store = store().await;
+    let leases = table(&store, "leases");
+    let job = name("partial");
+    run(
+        &store,
+        &format!("UPDATE {leases} SET renewal = uuid() WHERE name = '{job}' IF node = null"),
+    )
+    .await;
+    assert_eq!(store.read_lease(&job, deadline()).await.unwrap(), None);
+
+    let id = Uuid::from_u128(1);
+    let row =
+        LeaseRow { fencing_token: 1, node: id, renewal: id, ttl_ms: 1000, holder: "a".into() };
+    let grant = LeaseChange::Grant { seen: None, row };
+    assert_eq!(store.swap_lease(&job, &grant, deadline()).await.unwrap(), Swapped::Applied);
+    assert_ne!(store.swap_lease(&job, &grant, deadline()).await.unwrap(), Swapped::Applied);
 }

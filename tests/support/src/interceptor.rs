@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use lamport_seq::__private::BoxFuture;
 use lamport_seq::store::{
-    Change, LeaseChange, LeaseRow, Listed, ListedLease, Nodes, Notices, Records, Row, Store,
-    StoreError, StoreFuture, StoreIdentity, Swapped, WatermarkStore,
+    Change, LeaseChange, LeaseRow, Listed, ListedLease, Nodes, Notices, Records, Replicas, Row,
+    Store, StoreError, StoreFuture, StoreIdentity, Swapped, WatermarkStore,
 };
 use lamport_seq::{LamportTimestamp, SequenceName};
 use tokio::time::Instant;
@@ -74,6 +74,11 @@ macro_rules! operations {
                 None
             }
 
+            /// Intercepts `Store::replicas`.
+            fn replicas(&self) -> Option<&dyn Replicas> {
+                None
+            }
+
             /// Intercepts [`Store::notices`].
             fn notices(&self) -> Option<&dyn Notices> {
                 None
@@ -132,6 +137,10 @@ macro_rules! operations {
 
             fn nodes<'a>(&'a self, _: &'a Nodes, _: Instant) -> Option<BoxFuture<'a, Nodes>> {
                 self.0.nodes()
+            }
+
+            fn replicas(&self) -> Option<&dyn Replicas> {
+                self.0.replicas()
             }
 
             fn notices(&self) -> Option<&dyn Notices> {

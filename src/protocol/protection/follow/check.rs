@@ -17,7 +17,7 @@ use crate::runtime::{ClientRng, Entropy, boxed};
 use crate::store::{DurableWatermark, Row};
 use crate::values::SequenceName;
 
-const CHECK_TIMEOUT: Duration = Duration::from_secs(4);
+pub(super) const CHECK_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Why a sequence is checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,8 +43,7 @@ impl Reason {
         }
     }
 
-    /// Returns whether the check may resume the sequence. A row that other clients have moved
-    /// forward again is no proof of recovery.
+    /// Returns whether an operator may have recovered the sequence.
     pub(super) fn is_from_operator(self) -> bool {
         matches!(self, Self::Advance | Self::Change)
     }
@@ -202,7 +201,12 @@ impl Protocol {
     /// Returns whether the `cause` of a stop is resolved, and `row` has reached every position that
     /// this client knows of (S20). Besides the stored `evidence`, that includes the positions in
     /// its memory, because it may have failed to publish them.
-    fn is_recovered(&self, row: &Row, cause: &StopCause, evidence: &WatermarkReport) -> bool {
+    pub(super) fn is_recovered(
+        &self,
+        row: &Row,
+        cause: &StopCause,
+        evidence: &WatermarkReport,
+    ) -> bool {
         let remembered = self.state.row();
         let is_resolved = match cause {
             // Only an operator's revival or recovery ends these stops, and both give the row a new

@@ -1,17 +1,21 @@
 //! Applies other clients' changes to the sequences of a store handle (S20).
 //!
 //! `inbox.rs` finds new notices, `audit.rs` finds losses that no client has reported, and
-//! `check.rs` discards buffered IDs, stops or resumes.
+//! `check.rs` discards buffered IDs, stops or resumes. `recheck.rs` ends the stops that have
+//! outlasted their cause, and `read_repair.rs` brings stale replicas up to date.
 
 mod audit;
 mod check;
 mod inbox;
+mod read_repair;
+mod recheck;
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join;
 use futures_util::{StreamExt as _, stream};
 use tokio::sync::Mutex;
 use tokio::time::sleep;
@@ -19,6 +23,7 @@ use tokio::time::sleep;
 use self::audit::Audit;
 use self::check::{Outcome, Reason, check};
 use self::inbox::Inbox;
+use self::recheck::Recheck;
 use crate::handle::StoreHandle;
 use crate::runtime::{Entropy, OsEntropy, Start, boxed};
 use crate::values::SequenceName;
@@ -37,7 +42,8 @@ const CONCURRENCY: usize = 32;
 /// - After an [advance](crate::Catalog::advance), it burns the buffered IDs that are excluded.
 /// - After a [drop](crate::Catalog::drop) or a detected loss, it stops.
 /// - After `lseq recover`, a stopped sequence [can be reopened](crate::Sequence::can_reopen) on the
-///   same handle.
+///   same handle. So can one whose lost writes have returned, for example in a repair of the
+///   cluster.
 ///
 /// An idle follower sends at most three reads per round, regardless of the number of sequences.
 /// Store failures are logged and retried; buffered IDs are still issued in the meantime. Use one
@@ -65,7 +71,8 @@ pub struct Follower {
     pub(crate) entropy: Arc<dyn Entropy>,
     inbox: Inbox,
     audit: Audit,
-    /// The sequences to check. An entry stays until its check succeeds.
+    recheck: Recheck,
+    /// The sequences to check. A notice stays until its check succeeds.
     pending: BTreeMap<SequenceName, Reason>,
     /// Dropping this ends the automatic recovery.
     pub(crate) recovery: Option<Arc<()>>,
@@ -91,6 +98,7 @@ impl Follower {
             entropy,
             inbox: Inbox::default(),
             audit: Audit::default(),
+            recheck: Recheck::new(),
             pending: BTreeMap::new(),
             recovery: None,
         };
@@ -100,10 +108,13 @@ impl Follower {
 
     /// Polls until the future is dropped, and continues after a round that panics.
     pub async fn run(self) {
-        let tasks = self.store.tasks().clone();
+        let store = self.store.clone();
+        let tasks = store.tasks();
         let follower = &Mutex::new(self);
         let follow = |start| async move { follower.lock().await.follow(start).await };
-        tasks.supervise("follower", follow).await;
+        let read_repair = |start| read_repair::run(&store, start);
+        join(tasks.supervise("follower", follow), tasks.supervise("read repair", read_repair))
+            .await;
     }
 
     async fn follow(&mut self, start: Start) {
@@ -131,6 +142,7 @@ impl Follower {
             self.enqueue(name, reason);
         }
         let mut changed = self.check_pending().await;
+        self.recheck.run(&self.store, &self.entropy).await;
 
         // S25: the skip repairs the rows that a crash has set back, so they need not stop.
         if self.store.guard().may_skip_soon() {
@@ -143,6 +155,9 @@ impl Follower {
                 self.enqueue(name, Reason::Suspicion);
             }
             changed.extend(self.check_pending().await);
+            // Suspects that wait for a replica would pile up and delay the notices (S37). The audit
+            // finds them again.
+            self.pending.retain(|_, reason| *reason != Reason::Suspicion);
         }
         changed
     }

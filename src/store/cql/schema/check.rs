@@ -153,15 +153,20 @@ pub(super) fn require_valid(
 ///
 /// With Paxos v1, the serial reads of processes that start together preempt each other until they
 /// time out. The version is committed to a quorum, so only its absence needs a serial read, which
-/// completes an interrupted write.
+/// completes an interrupted write. If that finds none either, another replica may have it (S37).
 async fn committed_format(
     executor: &Arc<Executor>,
     deadline: Instant,
 ) -> Result<Option<String>, StoreError> {
-    match read_format(executor, Action::ReadFormatQuorum, deadline).await? {
-        Some(version) => Ok(Some(version)),
-        None => format(executor, deadline).await,
+    for action in [Action::ReadFormatQuorum, Action::ReadFormat] {
+        if let Some(version) = read_format(executor, action, deadline).await? {
+            return Ok(Some(version));
+        }
     }
+
+    // A client with a watermark store continues without the version, and so without a replica.
+    let from_all = read_format(executor, Action::ReadFormatAll, deadline).await;
+    from_all.map_err(StoreError::after_data_loss)
 }
 
 /// Reads the format version serially.
@@ -172,7 +177,7 @@ pub(super) async fn format(
     read_format(executor, Action::ReadFormat, deadline).await
 }
 
-async fn read_format(
+pub(in crate::store::cql) async fn read_format(
     executor: &Arc<Executor>,
     action: Action,
     deadline: Instant,

@@ -35,7 +35,7 @@ use crate::server::accord::PAXOS_OPTION;
 use crate::server::settings::DETERMINISTIC_TABLE_IDS;
 use crate::server::{Server, repair_instruction};
 use crate::store::pages::Pages;
-use crate::store::{StoreError, StoreErrorKind, Swapped};
+use crate::store::{Replicas as _, StoreError, StoreErrorKind, Swapped};
 
 /// How many rows are listed at a time while creation records are written.
 const PAGE_SIZE: u32 = 1000;
@@ -214,7 +214,9 @@ impl Schema {
         let tables = self.tables();
         if let Some(keyspace) = &self.layout.keyspace {
             let repair = repair_instruction(&tables.keyspace, self.store.executor.distribution());
-            plan.warnings = warnings::for_keyspace(keyspace, tables, &self.datacenters, &repair);
+            let product = self.server.product;
+            plan.warnings =
+                warnings::for_keyspace(keyspace, tables, &self.datacenters, product, &repair);
             if replication.is_some() {
                 plan.notes.push(format!(
                     "keyspace {} already exists; its replication is unchanged",
@@ -467,7 +469,16 @@ impl Schema {
         while let Some(rows) = pages.next().await? {
             // S21: keys have no creation records.
             for listed in rows.iter().filter(|listed| !listed.is_key()) {
-                let Ok(row) = &listed.row else { continue };
+                let Ok(mut row) = listed.row else { continue };
+                if row.may_be_partial() {
+                    // Other replicas may have the row's identity, which a new one must not replace.
+                    let read = || self.store.read_row_from_all(&listed.name, deadline);
+                    match retry(deadline, read).await? {
+                        Some(whole) if !whole.is_key() => row = whole,
+                        _ => continue,
+                    }
+                }
+
                 let created = match (action, row.created) {
                     (Action::WriteCreation, None) => rng.creation().map_err(no_entropy)?,
                     (Action::RestoreCreation, Some(created)) => created,

@@ -62,9 +62,9 @@ async fn settings_of(node: &Query) -> Result<Settings, StoreError> {
     Ok(settings)
 }
 
-const ONLY_PAXOS_V1: &str = "this version of Cassandra only has Paxos v1, so adding, removing or \
-    replacing nodes can cause duplicate IDs; stop all clients during such changes, or upgrade to \
-    4.1 or later and set `paxos_variant: v2`";
+const ONLY_PAXOS_V1: &str = "this version of Cassandra only has Paxos v1; follow \
+    docs/guides/operations.md#changing-the-cluster when nodes change; to reduce the remaining risk \
+    of duplicate IDs, upgrade to 4.1 or later and set `paxos_variant: v2`";
 
 /// Returns warnings for a server that is untested or does not expose its settings.
 pub(super) fn for_server(server: &Server) -> Vec<String> {
@@ -93,8 +93,8 @@ const SETTING_CHECKS: [SettingCheck; 4] = [
     (|settings| !settings.contains_key(PAXOS), ONLY_PAXOS_V1),
     (
         |settings| settings.contains_key(PAXOS) && settings::uses_paxos_v1(settings),
-        "`paxos_variant` is `v1`, so adding, removing or replacing nodes can cause duplicate IDs, \
-         and each reservation takes two extra round trips; set `paxos_variant: v2` in every node's \
+        "`paxos_variant` is `v1`; Paxos v2 would reduce the risk of duplicate IDs when nodes \
+         change, and save two round trips per reservation; set `paxos_variant: v2` in every node's \
          cassandra.yaml, restart the nodes one by one, then run `nodetool repair --paxos-only`",
     ),
     (
@@ -140,17 +140,21 @@ pub(super) fn for_settings(nodes: &[NodeSettings]) -> Vec<String> {
     warnings
 }
 
-/// Returns a warning, ending in `fix`, for each datacenter with fewer than three replicas.
+/// Returns a warning, ending in `fix`, for each datacenter if the keyspace has too few replicas.
 pub(super) fn for_replicas(replicas: &BTreeMap<String, u32>, fix: &str) -> Vec<String> {
-    let few = replicas.iter().filter(|(_, replicas)| **replicas < MIN_REPLICAS);
-    few.map(|(datacenter, replicas)| {
+    // A quorum spans all datacenters, so only the total matters.
+    if replicas.values().copied().fold(0, u32::saturating_add) >= MIN_REPLICAS {
+        return Vec::new();
+    }
+
+    let warnings = replicas.iter().map(|(datacenter, replicas)| {
         let plural = if *replicas == 1 { "" } else { "s" };
         format!(
             "{replicas} replica{plural} in datacenter {datacenter}: with fewer than 3, one \
              unavailable node blocks reservations, and a failed disk can lose sequences; {fix}"
         )
-    })
-    .collect()
+    });
+    warnings.collect()
 }
 
 /// Returns warnings for an existing keyspace.
@@ -158,16 +162,25 @@ pub(super) fn for_keyspace(
     keyspace: &Keyspace,
     tables: &Tables,
     datacenters: &BTreeMap<String, u32>,
+    product: Product,
     repair: &str,
 ) -> Vec<String> {
     let mut warnings = Vec::new();
     let name = &tables.keyspace;
-    let fix = format!(
-        "stop all clients, and change it with `ALTER KEYSPACE` between two runs of {repair}"
-    );
-
     let class = keyspace.replication.get("class").map_or("", String::as_str);
     let is_simple = class.ends_with("SimpleStrategy");
+
+    // A change of strategy can move several replicas at once.
+    let fix = if product.is_cassandra_based() && !is_simple {
+        format!(
+            "run {repair}, then add one replica per `ALTER KEYSPACE`; after each, wait until the \
+             nodes agree on the schema, and repeat the repair"
+        )
+    } else {
+        format!(
+            "stop all clients, and change it with `ALTER KEYSPACE` between two runs of {repair}"
+        )
+    };
     if is_simple {
         warnings.push(format!(
             "keyspace {name} has SimpleStrategy, which ignores datacenters; use \
@@ -270,19 +283,41 @@ mod tests {
         assert!(warnings[0].contains("10.0.0.2 were not checked"), "{warnings:?}");
     }
 
+    fn warnings_of(
+        product: Product,
+        durable_writes: bool,
+        options: &[(&str, &str)],
+    ) -> Vec<String> {
+        let datacenters = BTreeMap::from([("dc1".to_owned(), 3)]);
+        let keyspace = Keyspace { replication: map(options), durable_writes };
+        for_keyspace(&keyspace, &Tables::new("shop", ""), &datacenters, product, "a repair")
+    }
+
+    #[test]
+    fn clients_stop_only_on_scylladb_or_for_a_change_of_strategy() {
+        let by_datacenter = [("class", "NetworkTopologyStrategy"), ("dc1", "1")];
+        let simple = [("class", "SimpleStrategy"), ("replication_factor", "1")];
+        let stops = |product, options: &[(&str, &str)]| {
+            warnings_of(product, true, options)[0].contains("stop all clients")
+        };
+        assert!(!stops(Product::Cassandra, &by_datacenter));
+        assert!(stops(Product::Cassandra, &simple));
+        assert!(stops(Product::ScyllaDb, &by_datacenter));
+    }
+
     #[test]
     fn weak_replication_is_reported() {
-        let datacenters = BTreeMap::from([("dc1".to_owned(), 3)]);
         let of = |durable_writes, options: &[(&str, &str)]| {
-            let keyspace = Keyspace { replication: map(options), durable_writes };
-            for_keyspace(&keyspace, &Tables::new("shop", ""), &datacenters, "a repair")
+            warnings_of(Product::Cassandra, durable_writes, options)
         };
         let class = ("class", "org.apache.cassandra.locator.NetworkTopologyStrategy");
         assert_eq!(of(true, &[class, ("dc1", "3")]), [""; 0]);
-        let few = of(true, &[class, ("dc1", "3"), ("dc2", "2")]);
+        assert_eq!(of(true, &[class, ("dc1", "4")]), [""; 0]);
+        assert_eq!(of(true, &[class, ("dc1", "2"), ("dc2", "2"), ("dc3", "2")]), [""; 0]);
+        let few = of(true, &[class, ("dc1", "2")]);
         assert_eq!(few.len(), 1);
-        assert!(few[0].contains("2 replicas in datacenter dc2"), "{few:?}");
-        assert!(few[0].contains("between two runs of a repair"), "{few:?}");
+        assert!(few[0].contains("2 replicas in datacenter dc1"), "{few:?}");
+        assert!(few[0].contains("run a repair, then add one replica per"), "{few:?}");
         let class = ("class", "org.apache.cassandra.locator.SimpleStrategy");
         let simple = of(true, &[class, ("replication_factor", "1")]);
         assert_eq!(simple.len(), 2, "{simple:?}");

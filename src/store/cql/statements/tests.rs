@@ -1,7 +1,7 @@
 use super::*;
 use crate::values::LamportTimestamp;
 
-const ALL: [Action; 48] = [
+const ALL: [Action; 56] = [
     Action::Read,
     Action::Peek,
     Action::ConfirmNoRow,
@@ -50,6 +50,14 @@ const ALL: [Action; 48] = [
     Action::Free,
     Action::ListFirstLeases,
     Action::ListLeasesAfter,
+    Action::GrantPartial,
+    Action::ReadAll,
+    Action::ReadCreationAll,
+    Action::ListFirstCreationsAll,
+    Action::ListCreationsAfterAll,
+    Action::ReadFormatAll,
+    Action::ReadLeaseAll,
+    Action::ReadWatermarkAll,
 ];
 
 #[test]
@@ -77,6 +85,7 @@ fn s8_every_statement_sets_consistency_and_disables_retries() {
             }
             Action::Peek | Action::PeekLease => Consistency::One,
             Action::ConfirmNoRow | Action::ConfirmNoCreation => Consistency::All,
+            _ if format!("{action:?}").ends_with("All") => Consistency::All,
             _ => Consistency::Quorum,
         };
         assert_eq!(level, Some(expected), "{text}");

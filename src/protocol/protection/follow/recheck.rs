@@ -1,0 +1,120 @@
+//! Resumes the stopped sequences that a new process would use, without an operator's notice (S20).
+//!
+//! A stop can outlast its cause, for example if `nodetool repair` brings the lost writes back.
+//! Staying stopped then protects nothing, because every client that starts later uses the row.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::check::CHECK_TIMEOUT;
+use crate::error::{Error, StopCause};
+use crate::handle::StoreHandle;
+use crate::protocol::protection::publish::publish;
+use crate::protocol::{Protocol, Verify, stop_all_if_restored};
+use crate::runtime::concurrent::join_all;
+use crate::runtime::{ClientRng, Entropy, boxed};
+use crate::values::SequenceName;
+
+/// The shortest time between two checks of one sequence.
+const INTERVAL: Duration = Duration::from_secs(5);
+/// How many sequences are checked per round, so that they do not delay notices.
+const BATCH: usize = 8;
+
+#[derive(Debug)]
+pub(super) struct Recheck {
+    /// The stopped sequences that have not had their turn yet.
+    queue: VecDeque<SequenceName>,
+    filled: Instant,
+}
+
+impl Recheck {
+    pub(super) fn new() -> Self {
+        Self { queue: VecDeque::new(), filled: Instant::now() }
+    }
+
+    /// Checks this round's sequences. Sends no request unless one has stopped.
+    #[boxed]
+    pub(super) async fn run(&mut self, store: &StoreHandle, entropy: &Arc<dyn Entropy>) {
+        // A restore that is still in progress brings back more sequences to stop (S39).
+        let restore = store.restore().try_lock().ok();
+        if let Some(witness) = restore.and_then(|restore| Some(restore.as_ref()?.witness.clone())) {
+            stop_all_if_restored(store, &witness, Instant::now() + CHECK_TIMEOUT).await;
+        }
+
+        let batch = self.queue.drain(..self.queue.len().min(BATCH));
+        join_all(batch.map(|name| recheck(store, name, entropy.clone()))).await;
+
+        if self.queue.is_empty() && self.filled.elapsed() >= INTERVAL {
+            self.queue = store.tracked_names().into();
+            self.queue.retain(|name| cause_to_recheck(store, name).is_some());
+            self.filled = Instant::now();
+        }
+    }
+}
+
+/// Returns the cause of a sequence's stop, if that can end without an operator's notice.
+fn cause_to_recheck(store: &StoreHandle, name: &SequenceName) -> Option<StopCause> {
+    let stop = store.tracked(name)?.check().err()?;
+    let can_end = match &stop.cause {
+        // This client has marked the parent row, so every new process is refused too (S19).
+        StopCause::KeyRolledBack { .. } => false,
+        StopCause::Corrupt(_) => true,
+        cause => cause.is_loss(),
+    };
+    // An automatic recovery resumes the sequence itself, once its writes are on disk.
+    (can_end && !store.recoveries().is_recovering(name)).then(|| stop.cause.clone())
+}
+
+/// Resumes a sequence if that is possible. After a failure, its next turn tries again.
+async fn recheck(store: &StoreHandle, name: SequenceName, entropy: Arc<dyn Entropy>) {
+    let Some(cause) = cause_to_recheck(store, &name) else { return };
+    let Ok(rng) = ClientRng::draw(entropy) else { return };
+    let protocol = Protocol::new(store, &name, rng, Verify::Always);
+    let deadline = Instant::now() + CHECK_TIMEOUT;
+
+    let checked = protocol.resume_if_usable(&cause, deadline).await;
+    if checked.is_ok() && cause.is_loss() && !protocol.state.is_superseded() {
+        // A restore may have erased the evidence since it was published (S19).
+        drop(publish(store, &protocol.state, deadline).await);
+    }
+}
+
+impl Protocol {
+    /// Resumes the sequence if a new process would accept its row, and that has reached every
+    /// position that this client knows.
+    async fn resume_if_usable(&self, cause: &StopCause, deadline: Instant) -> Result<(), Error> {
+        self.try_all_replicas(deadline).await;
+        let position = self.position(deadline).await?;
+        let Some(row) = position.row.filter(|_| position.stop.is_none()) else { return Ok(()) };
+
+        let creation = self.read_creation(deadline).await?;
+        let is_valid = row.validate().is_ok() && row.matches_creation(creation);
+        // A stop that has vanished from the journal was erased by a restore, not ended.
+        let awaits_recovery = *cause == StopCause::AwaitingRecovery;
+        let is_stop_lost = awaits_recovery && position.evidence.decisions.margin().is_none();
+        if !is_valid || is_stop_lost || !self.is_recovered(&row, cause, &position.evidence) {
+            return Ok(());
+        }
+
+        // If the lost write itself is back, nobody has reserved from the row that lacked it.
+        let known = self.state.furthest_known(position.evidence.instance);
+        let is_back = known.iter().any(|seen| seen.row.timestamp == row.timestamp);
+        let consequence = if is_back || awaits_recovery {
+            "nothing suggests that IDs were repeated"
+        } else {
+            "others have moved its row since it stopped, so IDs may have been repeated"
+        };
+
+        let sequence = self.name();
+        self.handle.resume(&self.state, row);
+        self.handle.recoveries().add_recovered(sequence, 0);
+        tracing::warn!(
+            %sequence, value = row.timestamp.value, %cause,
+            "the sequence has resumed by itself; {consequence}"
+        );
+        Ok(())
+    }
+}

@@ -1,0 +1,262 @@
+//! Stops every sequence when one of them proves that the store was restored (S39).
+//!
+//! A restore sets all rows back, but a client has evidence only for the sequences that it or its
+//! host has used. Such a sequence is the *witness* if all replicas lack one of its writes, both in
+//! the row and in the store's own table of watermarks. An edit of the row leaves that table intact.
+//!
+//! Publishing the witness's loss (S19) raises the watermark again, and so removes the proof. This
+//! file's work therefore comes first, and a client that is killed during it leaves the proof for
+//! the next one.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use tokio::time::{Instant, timeout_at};
+
+use crate::error::Suggestion;
+use crate::evidence::{Declaration, Entry, Guard, Kind, MARGIN_IDS, MIN_IDS_TO_SKIP};
+use crate::handle::{Restore, SequenceState, StoreHandle};
+use crate::runtime::concurrent::try_join_all;
+use crate::runtime::{Tag, boxed};
+use crate::store::pages::Pages;
+use crate::store::watermark::OWN_SCOPE;
+use crate::store::{DurableWatermark, Notice, NoticeKind, Row, Store, StoreError};
+use crate::values::SequenceName;
+
+/// How many sequences are stopped at a time.
+const CONCURRENCY: usize = 32;
+const PAGE_SIZE: u32 = 1000;
+
+/// A write that both a row and the store's own watermarks have lost.
+struct Loss {
+    watermark: DurableWatermark,
+    row: Option<Row>,
+    /// Whether the watermark is still missing, rather than published since.
+    is_unpublished: bool,
+}
+
+/// What a sequence shows about the whole store.
+enum Finding {
+    Restored(Loss),
+    NotRestored,
+    /// A skip may yet cover the loss.
+    Undecided,
+}
+
+/// Stops the other sequences for all clients if that of `state` proves a restore. Calling this
+/// again continues after a failure, and covers the sequences that the restore has added since.
+#[boxed]
+pub(crate) async fn stop_all_if_restored(
+    handle: &StoreHandle,
+    state: &Arc<SequenceState>,
+    deadline: Instant,
+) {
+    // A watermark store has evidence for every sequence, so each one detects its own loss.
+    let skips = matches!(handle.declaration(), Declaration::Skip { .. });
+    if state.parent.is_some() || (handle.has_independent_store() && !skips) {
+        return;
+    }
+
+    let Ok(mut current) = timeout_at(deadline, handle.restore().lock()).await else { return };
+    current.take_if(|restore| restore.is_outdated());
+    if current.as_ref().is_some_and(|restore| !Arc::ptr_eq(&restore.witness, state)) {
+        // A second witness would stop the sequences again after the first has been recovered.
+        return state.watermarks.set_erased(None);
+    }
+
+    let loss = match examine(handle, state, deadline).await {
+        Ok(Finding::Restored(loss)) => loss,
+        Ok(Finding::NotRestored) => {
+            *current = None;
+            return state.watermarks.set_erased(None);
+        }
+        Ok(Finding::Undecided) => return,
+        Err(error) => return tracing::debug!(%error, "cannot tell whether the store was restored"),
+    };
+
+    let sequence = &state.sequence;
+    let hint = format!("run {} and follow docs/guides/recovery.md", Suggestion::Recover);
+    let restore = current.get_or_insert_with(|| {
+        tracing::warn!(
+            target: "lamport_seq::watermarks", %sequence, hint,
+            "the whole store has lost writes, as in a restore, so every sequence is being stopped"
+        );
+        Restore::new(state.clone())
+    });
+    restore.proven = Instant::now();
+
+    // The published watermark will stop the witness, unless its row has reached the same value.
+    if loss.watermark.is_missed_by(loss.row.as_ref()) {
+        if loss.is_unpublished {
+            // Whatever has erased the watermark has erased any earlier stops too.
+            restore.stopped.clear();
+        }
+        restore.stopped.insert(sequence.clone());
+    }
+
+    if let Err(error) = stop_remaining(handle, &mut restore.stopped, deadline).await {
+        tracing::warn!(
+            target: "lamport_seq::watermarks", hint,
+            "some sequences are not stopped yet, and can repeat IDs: {error}"
+        );
+    }
+}
+
+async fn examine(
+    handle: &StoreHandle,
+    state: &SequenceState,
+    deadline: Instant,
+) -> Result<Finding, StoreError> {
+    let guard = handle.guard();
+    let name = &state.sequence;
+
+    // Ask before reading the row, or a skip could end unnoticed in between.
+    let has_skipped = guard.is_released(name);
+    let Some(loss) = find_loss(&**handle.store(), state, deadline).await? else {
+        return Ok(Finding::NotRestored);
+    };
+
+    // Tables that were created since the sequence was opened may belong to an unrelated store.
+    let opened_in = handle.locations().identity_of(&state.watermarks, deadline).await?.instance;
+    let identity = loss.row.and_then(|row| row.created);
+    let is_same_store = (identity.is_some() && identity == loss.watermark.row.created)
+        || handle.store().identity(deadline).await?.instance == opened_in;
+
+    let margin = handle.locations().journal(deadline).read(Kind::Margin, name).await?;
+    let stop = margin.filter(|entry| entry.is_open);
+    let is_being_recovered = stop.and_then(Entry::recovery).is_some();
+    if !is_same_store || is_being_recovered {
+        return Ok(Finding::NotRestored);
+    }
+
+    if guard.watches() && !loss.exceeds_any_crash(guard) {
+        guard.await_view(deadline).await;
+        if !has_skipped || guard.admit(Some(name)).is_err() {
+            return Ok(Finding::Undecided);
+        }
+        if loss.is_left_by_skip(guard, stop) {
+            return Ok(Finding::NotRestored);
+        }
+    }
+    Ok(Finding::Restored(loss))
+}
+
+/// Looks for a write that all replicas lack, both in the row and in the store's own watermarks.
+async fn find_loss(
+    store: &dyn Store,
+    state: &SequenceState,
+    deadline: Instant,
+) -> Result<Option<Loss>, StoreError> {
+    let Some(table) = store.watermarks() else { return Ok(None) };
+    let name = &state.sequence;
+
+    // Take these before the reads, or a concurrent reservation would look like a loss (S17).
+    let stored = state.watermarks.stored();
+    let evidence = state.watermarks.evidence();
+    let earlier = state.watermarks.erased();
+
+    let compare = |own: Vec<DurableWatermark>, row: Option<Row>| {
+        let is_ahead = |seen: &DurableWatermark| seen.contradicts(row.as_ref());
+        // The table can lag behind a host's watermark (S18), so that counts only if the table shows
+        // no loss at all.
+        let from_hosts = evidence.iter().filter(|_| !own.iter().any(is_ahead));
+        let erased = (stored.iter().chain(from_hosts).copied())
+            // Without a node, the watermark is that of a creation, which a crash can undo.
+            .filter(|seen| is_ahead(seen) && !seen.row.timestamp.node.is_nil())
+            .filter(|seen| own.iter().all(|kept| seen.contradicts(Some(&kept.row))))
+            .max_by_key(DurableWatermark::position);
+
+        let watermark = erased.or(earlier.filter(is_ahead));
+        state.watermarks.set_erased(watermark);
+        Some(Loss { watermark: watermark?, row, is_unpublished: erased.is_some() })
+    };
+
+    // The quorum's result is remembered, because the loss is published even if a replica is down.
+    let own = table.read_watermarks(OWN_SCOPE, name, deadline).await?;
+    let loss = compare(own, store.read_quorum(name, deadline).await?);
+    let Some(replicas) = store.replicas().filter(|_| loss.is_some()) else { return Ok(loss) };
+
+    let own = replicas.read_watermarks_from_all(OWN_SCOPE, name, deadline).await?;
+    Ok(compare(own, replicas.read_row_from_all(name, deadline).await?))
+}
+
+impl Loss {
+    /// Returns how far the row is behind, or `None` if it is missing.
+    fn ids(&self) -> Option<u64> {
+        let row = self.row?;
+        Some(row.definition().ids_between(row.timestamp.value, self.watermark.row.timestamp.value))
+    }
+
+    fn is_skip(&self) -> bool {
+        Tag::of(self.watermark.row.timestamp.node).recovery_time().is_some()
+    }
+
+    /// Returns whether the row has lost IDs that were issued only once they were on disk (S33).
+    fn exceeds_any_crash(&self, guard: &Guard) -> bool {
+        guard.is_declared() && !self.is_skip() && self.ids().is_some_and(|ids| ids > MARGIN_IDS)
+    }
+
+    /// Returns whether a crash can leave this loss behind, although the other sequences have
+    /// skipped (S25). `stop` is the sequence's open margin entry.
+    fn is_left_by_skip(&self, guard: &Guard, stop: Option<Entry>) -> bool {
+        // Without a declaration, nothing waits for the disks, and the margin is an estimate.
+        let is_undeclared = guard.skips_without_waiting();
+        let Some((row, ids)) = self.row.zip(self.ids()) else { return is_undeclared };
+
+        let is_too_small = row.definition().remaining(row.timestamp.value) < MIN_IDS_TO_SKIP;
+        let was_refused =
+            (is_too_small || is_undeclared) && stop.is_some_and(|entry| entry.tag.is_nil());
+        (was_refused && ids <= MARGIN_IDS) || (self.is_skip() && ids < MARGIN_IDS)
+    }
+}
+
+/// Stops the sequences that are not among the `stopped` ones, and adds them there.
+async fn stop_remaining(
+    handle: &StoreHandle,
+    stopped: &mut BTreeSet<SequenceName>,
+    deadline: Instant,
+) -> Result<(), StoreError> {
+    let store = &**handle.store();
+    let journal = handle.locations().journal(deadline);
+    let remaining = Vec::from_iter(&list_names(store, deadline).await? - stopped);
+
+    for names in remaining.chunks(CONCURRENCY) {
+        try_join_all(names.iter().map(|name| journal.stop_after_restore(name))).await?;
+        stopped.extend(names.iter().cloned());
+    }
+
+    // The notices come last, because without one a client still stops at its next reservation.
+    for names in remaining.chunks(CONCURRENCY) {
+        let post = |name| Notice::post(store, NoticeKind::Rollback, name, deadline);
+        if let Err(error) = try_join_all(names.iter().map(post)).await {
+            tracing::debug!(%error, "cannot tell running clients of the restore");
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// Lists the sequences in any of the store's tables, which a restore fills one after another.
+async fn list_names(
+    store: &dyn Store,
+    deadline: Instant,
+) -> Result<BTreeSet<SequenceName>, StoreError> {
+    let creations = |after: Option<_>| async move {
+        store.list_creations(after.as_ref(), PAGE_SIZE, deadline).await
+    };
+    let mut names = BTreeSet::from_iter(Pages::new(creations, |name| name).all().await?);
+
+    let rows = |after: Option<_>| async move {
+        store.list_sequences(after.as_ref(), PAGE_SIZE, deadline).await
+    };
+    for listed in Pages::new(rows, |listed| &listed.name).all().await? {
+        if listed.row.is_ok_and(|row| row.created.is_some()) {
+            names.insert(listed.name);
+        }
+    }
+
+    if let Some(table) = store.watermarks() {
+        names.extend(table.list_watermarks(OWN_SCOPE, deadline).await?);
+    }
+    Ok(names)
+}

@@ -1,0 +1,91 @@
+//! Reads at consistency `ALL`, which also repair the replicas that have missed writes (S37).
+//!
+//! Paxos gives a new replica only the columns of a row's last commit. After a drop, a widening or a
+//! lease's renewal, that leaves a *partial* row which cannot be decoded, and this file deals with
+//! it. After a reservation, the row looks like an adopted one, which `protocol/partial.rs` handles.
+
+use scylla::value::CqlValue;
+use tokio::time::Instant;
+
+use super::rows::{Creation, CreationFromAll, Lease, OwnedRow};
+use super::schema::check::read_format;
+use super::statements::Action;
+use super::{CqlStore, list};
+use crate::store::{DurableWatermark, Replicas, Row, StoreError, StoreFuture, Swapped};
+use crate::values::SequenceName;
+
+impl CqlStore {
+    /// Like [`select_row`](Self::select_row), but a serial read of a partial row is repeated after
+    /// a read from every replica.
+    pub(super) async fn select_whole_row<T: OwnedRow>(
+        &self,
+        action: Action,
+        name: &SequenceName,
+        is_partial: fn(&T) -> bool,
+        deadline: Instant,
+    ) -> Result<Option<T>, StoreError> {
+        let found = self.select_row(action, name, deadline).await?;
+        let from_all = match action {
+            _ if !found.as_ref().is_some_and(is_partial) => return Ok(found),
+            Action::Read => Action::ReadAll,
+            Action::ReadCreation => Action::ReadCreationAll,
+            Action::ReadLease => Action::ReadLeaseAll,
+            _ => return Ok(found),
+        };
+
+        self.select_row::<T>(from_all, name, deadline).await?;
+        self.select_row(action, name, deadline).await
+    }
+
+    /// Grants a lease that appears to have no row. `values` are those of [`Action::GrantFirst`].
+    pub(super) async fn grant_first(
+        &self,
+        name: &SequenceName,
+        values: &[CqlValue],
+        deadline: Instant,
+    ) -> Result<Swapped, StoreError> {
+        let swapped = self.executor.write(Action::GrantFirst, Some(name), values, deadline).await?;
+        if swapped == Swapped::Applied {
+            return Ok(swapped);
+        }
+
+        // A renewal that overlaps a TRUNCATE leaves a partial row on every replica, which must not
+        // block the lease forever. The peek spares an ordinary conflict the read from all of them.
+        for action in [Action::PeekLease, Action::ReadLeaseAll] {
+            let found = self.select_row::<Lease>(action, name, deadline).await;
+            if !matches!(found, Ok(Some(lease)) if lease.is_partial()) {
+                return Ok(swapped);
+            }
+        }
+        self.executor.write(Action::GrantPartial, Some(name), values, deadline).await
+    }
+}
+
+impl Replicas for CqlStore {
+    fn read_row_from_all<'a>(
+        &'a self,
+        name: &'a SequenceName,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Option<Row>> {
+        Box::pin(async move {
+            self.select_row::<Creation>(Action::ReadCreationAll, name, deadline).await?;
+            self.select_counter(Action::ReadAll, name, deadline).await
+        })
+    }
+
+    fn read_watermarks_from_all<'a>(
+        &'a self,
+        scope: &'a str,
+        name: &'a SequenceName,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<DurableWatermark>> {
+        Box::pin(self.read_lineages(Action::ReadWatermarkAll, scope, name, deadline))
+    }
+
+    fn list_from_all(&self, deadline: Instant) -> StoreFuture<'_, Vec<SequenceName>> {
+        Box::pin(async move {
+            read_format(&self.executor, Action::ReadFormatAll, deadline).await?;
+            list::list::<CreationFromAll>(&self.executor, None, u32::MAX, deadline).await
+        })
+    }
+}

@@ -1,0 +1,356 @@
+//! Three replicas that each have their own copy of the tables, so that a quorum can be stale.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+
+use lamport_seq::__private::BoxFuture;
+use lamport_seq::store::{
+    Change, DurableWatermark, Listed, NodeStatus, Nodes, Notices, Replicas, Row, Store, StoreError,
+    StoreErrorKind, StoreFuture, StoreIdentity, Swapped, WatermarkStore,
+};
+use lamport_seq::testing::MemoryStore;
+use lamport_seq::{LamportTimestamp, SequenceName};
+use test_support::{Interceptor, StoreResult};
+use tokio::time::{Instant, sleep};
+use uuid::Uuid;
+
+const ROUND_TRIP: Duration = Duration::from_millis(5);
+
+/// A value with its write time. As in Cassandra, the latest one of any replica counts.
+type Cell<T> = (u64, T);
+
+/// The data of one replica.
+#[derive(Clone, Default)]
+pub(super) struct Tables {
+    /// The columns that a reservation writes.
+    pub(super) timestamps: BTreeMap<SequenceName, Cell<LamportTimestamp>>,
+    /// The other columns.
+    pub(super) definitions: BTreeMap<SequenceName, Cell<Row>>,
+    pub(super) creations: BTreeMap<SequenceName, Cell<Uuid>>,
+    pub(super) watermarks: BTreeMap<(String, SequenceName), Vec<DurableWatermark>>,
+}
+
+pub(super) struct State {
+    pub(super) tables: [Tables; 3],
+    /// The start time of each node that is up.
+    pub(super) started: [Option<i64>; 3],
+    /// The node that a quorum leaves out while all are up. It receives no writes either.
+    pub(super) slowest: Option<usize>,
+    /// Makes the next reservation reach only the slowest node.
+    pub(super) loses_next_swap: bool,
+    pub(super) instance: Uuid,
+    pub(super) reads_from_all: u32,
+    clock: u64,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Level {
+    Quorum,
+    All,
+}
+
+/// The replicas that take part in one request.
+struct Request<'a> {
+    state: MutexGuard<'a, State>,
+    nodes: Vec<usize>,
+}
+
+type Column<T> = fn(&mut Tables) -> &mut BTreeMap<SequenceName, Cell<T>>;
+
+impl Request<'_> {
+    /// Returns the latest cell, and repairs the replicas that were read.
+    fn read<T: Copy>(&mut self, column: Column<T>, name: &SequenceName) -> Option<T> {
+        let tables = &mut self.state.tables;
+        let cells =
+            self.nodes.iter().filter_map(|node| column(&mut tables[*node]).get(name).copied());
+        let latest = cells.max_by_key(|(time, _)| *time)?;
+        for node in &self.nodes {
+            column(&mut tables[*node]).insert(name.clone(), latest);
+        }
+        Some(latest.1)
+    }
+
+    fn write<T: Copy>(&mut self, column: Column<T>, name: &SequenceName, value: T) {
+        self.state.clock += 1;
+        let cell = (self.state.clock, value);
+        for node in &self.nodes {
+            column(&mut self.state.tables[*node]).insert(name.clone(), cell);
+        }
+    }
+
+    fn names<T>(&mut self, column: Column<T>, after: Option<&SequenceName>) -> Vec<SequenceName> {
+        let mut names = BTreeSet::new();
+        for node in &self.nodes {
+            names.extend(column(&mut self.state.tables[*node]).keys().cloned());
+        }
+        names.into_iter().filter(|name| Some(name) > after).collect()
+    }
+
+    fn row(&mut self, name: &SequenceName) -> Option<Row> {
+        let timestamp = self.read(|tables| &mut tables.timestamps, name)?;
+        let bare =
+            Row { timestamp, created: None, definition: None, retired: false, written: None };
+        Some(Row { timestamp, ..self.read(|tables| &mut tables.definitions, name).unwrap_or(bare) })
+    }
+
+    fn creation(&mut self, name: &SequenceName) -> Option<Uuid> {
+        self.read(|tables| &mut tables.creations, name)
+    }
+
+    /// Merges the replicas' watermarks into `merged`, and gives each replica the result.
+    fn watermarks(
+        &mut self,
+        scope: &str,
+        name: &SequenceName,
+        mut merged: Vec<DurableWatermark>,
+    ) -> Vec<DurableWatermark> {
+        let key = (scope.to_owned(), name.clone());
+        for node in &self.nodes {
+            for watermark in self.state.tables[*node].watermarks.get(&key).into_iter().flatten() {
+                watermark.merge_into(&mut merged);
+            }
+        }
+        for node in self.nodes.iter().filter(|_| !merged.is_empty()) {
+            self.state.tables[*node].watermarks.insert(key.clone(), merged.clone());
+        }
+        merged
+    }
+}
+
+#[derive(Clone)]
+pub(super) struct Cluster {
+    state: Arc<Mutex<State>>,
+    /// Holds the notices, which are not replicated.
+    notices: MemoryStore,
+    epoch: Instant,
+}
+
+impl Cluster {
+    pub(super) fn new() -> Self {
+        let state = State {
+            tables: Default::default(),
+            started: [Some(1); 3],
+            slowest: None,
+            loses_next_swap: false,
+            instance: Uuid::from_u128(1),
+            reads_from_all: 0,
+            clock: 0,
+        };
+        Self {
+            state: Arc::new(Mutex::new(state)),
+            notices: MemoryStore::new(),
+            epoch: Instant::now(),
+        }
+    }
+
+    pub(super) fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap()
+    }
+
+    pub(super) fn now(&self) -> i64 {
+        1000 + self.epoch.elapsed().as_secs().cast_signed()
+    }
+
+    async fn request(&self, level: Level) -> StoreResult<Request<'_>> {
+        sleep(ROUND_TRIP).await;
+        let mut state = self.state();
+        state.reads_from_all += u32::from(level == Level::All);
+
+        let mut nodes: Vec<_> = (0..3).filter(|node| state.started[*node].is_some()).collect();
+        match (level, nodes.len()) {
+            (Level::Quorum, 3) => nodes.retain(|node| Some(*node) != state.slowest),
+            (Level::Quorum, 2) | (Level::All, 3) => {}
+            _ => return Err(StoreError::new(StoreErrorKind::NotApplied, "a replica is down")),
+        }
+        Ok(Request { state, nodes })
+    }
+}
+
+const CONFLICT: Swapped = Swapped::NotApplied { found: None };
+
+impl Interceptor for Cluster {
+    fn inner(&self) -> &dyn Store {
+        &self.notices
+    }
+
+    fn identity(&self, _: Instant) -> StoreFuture<'_, StoreIdentity> {
+        Box::pin(async { Ok(StoreIdentity::new("cluster", self.state().instance)) })
+    }
+
+    fn notices(&self) -> Option<&dyn Notices> {
+        Some(&self.notices)
+    }
+
+    fn watermarks(&self) -> Option<Arc<dyn WatermarkStore>> {
+        Some(Arc::new(self.clone()))
+    }
+
+    fn replicas(&self) -> Option<&dyn Replicas> {
+        Some(self)
+    }
+
+    fn nodes(&self) -> Option<BoxFuture<'_, Nodes>> {
+        Some(Box::pin(async {
+            let status =
+                |started| NodeStatus::new(started, self.now(), NodeStatus::DEFAULT_SYNC_PERIOD);
+            let statuses = self.state().started.map(|started| started.map(status));
+            let all = (1..).map(Uuid::from_u128).zip(statuses).collect();
+            Nodes { replicas: 3, all, ..Nodes::default() }
+        }))
+    }
+
+    async fn read(&self, name: &SequenceName, _: Instant) -> StoreResult<Option<Row>> {
+        Ok(self.request(Level::Quorum).await?.row(name))
+    }
+
+    async fn read_birth(&self, name: &SequenceName, _: Instant) -> StoreResult<Option<Uuid>> {
+        Ok(self.request(Level::Quorum).await?.creation(name))
+    }
+
+    async fn confirm_absent(&self, name: &SequenceName, _: Instant) -> StoreResult<bool> {
+        let mut request = self.request(Level::All).await?;
+        Ok(request.row(name).is_none() && request.creation(name).is_none())
+    }
+
+    async fn write_birth(
+        &self,
+        name: &SequenceName,
+        created: Uuid,
+        replaces: Option<Uuid>,
+        _: Instant,
+    ) -> StoreResult<Swapped> {
+        let mut request = self.request(Level::Quorum).await?;
+        if request.creation(name) != replaces {
+            return Ok(CONFLICT);
+        }
+        request.write(|tables| &mut tables.creations, name, created);
+        Ok(Swapped::Applied)
+    }
+
+    async fn insert(&self, name: &SequenceName, row: &Row, _: Instant) -> StoreResult<Swapped> {
+        let mut request = self.request(Level::Quorum).await?;
+        if request.row(name).is_some() {
+            return Ok(CONFLICT);
+        }
+        request.write(|tables| &mut tables.timestamps, name, row.timestamp);
+        request.write(|tables| &mut tables.definitions, name, *row);
+        Ok(Swapped::Applied)
+    }
+
+    async fn swap(
+        &self,
+        name: &SequenceName,
+        expected: &Row,
+        change: Change,
+        _: Instant,
+    ) -> StoreResult<Swapped> {
+        let mut request = self.request(Level::Quorum).await?;
+        let Some(old) = request.row(name).filter(|row| row.admits(change, expected)) else {
+            return Ok(CONFLICT);
+        };
+        if std::mem::take(&mut request.state.loses_next_swap) {
+            request.nodes = Vec::from_iter(request.state.slowest);
+        }
+
+        let new = Row { definition: expected.definition, ..old }.changed(change);
+        request.write(|tables| &mut tables.timestamps, name, new.timestamp);
+        if !matches!(change, Change::Move { .. }) {
+            request.write(|tables| &mut tables.definitions, name, new);
+        }
+        Ok(Swapped::Applied)
+    }
+
+    async fn list(
+        &self,
+        after: Option<&SequenceName>,
+        _: u32,
+        _: Instant,
+    ) -> StoreResult<Vec<Listed>> {
+        let mut request = self.request(Level::Quorum).await?;
+        let names = request.names(|tables| &mut tables.timestamps, after).into_iter();
+        Ok(names.map(|name| Listed { row: Ok(request.row(&name).unwrap()), name }).collect())
+    }
+
+    async fn list_creations(
+        &self,
+        after: Option<&SequenceName>,
+        _: u32,
+        _: Instant,
+    ) -> StoreResult<Vec<SequenceName>> {
+        Ok(self.request(Level::Quorum).await?.names(|tables| &mut tables.creations, after))
+    }
+}
+
+impl Replicas for Cluster {
+    fn read_row_from_all<'a>(
+        &'a self,
+        name: &'a SequenceName,
+        _: Instant,
+    ) -> StoreFuture<'a, Option<Row>> {
+        Box::pin(async {
+            let mut request = self.request(Level::All).await?;
+            request.creation(name);
+            Ok(request.row(name))
+        })
+    }
+
+    fn read_watermarks_from_all<'a>(
+        &'a self,
+        scope: &'a str,
+        name: &'a SequenceName,
+        _: Instant,
+    ) -> StoreFuture<'a, Vec<DurableWatermark>> {
+        Box::pin(async { Ok(self.request(Level::All).await?.watermarks(scope, name, Vec::new())) })
+    }
+
+    fn list_from_all(&self, _: Instant) -> StoreFuture<'_, Vec<SequenceName>> {
+        Box::pin(async {
+            Ok(self.request(Level::All).await?.names(|tables| &mut tables.creations, None))
+        })
+    }
+}
+
+impl WatermarkStore for Cluster {
+    fn watermark_location(&self) -> String {
+        "cluster".to_owned()
+    }
+
+    fn read_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        name: &'a SequenceName,
+        _: Instant,
+    ) -> StoreFuture<'a, Vec<DurableWatermark>> {
+        Box::pin(async {
+            Ok(self.request(Level::Quorum).await?.watermarks(scope, name, Vec::new()))
+        })
+    }
+
+    fn raise_watermark<'a>(
+        &'a self,
+        scope: &'a str,
+        name: &'a SequenceName,
+        watermark: DurableWatermark,
+        _: Instant,
+    ) -> StoreFuture<'a, ()> {
+        Box::pin(async move {
+            self.request(Level::Quorum).await?.watermarks(scope, name, vec![watermark]);
+            Ok(())
+        })
+    }
+
+    fn list_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        _: Instant,
+    ) -> StoreFuture<'a, Vec<SequenceName>> {
+        Box::pin(async move {
+            let Request { state, nodes } = self.request(Level::Quorum).await?;
+            let keys = nodes.iter().flat_map(|node| state.tables[*node].watermarks.keys());
+            let names: BTreeSet<_> =
+                keys.filter(|key| key.0 == scope).map(|key| key.1.clone()).collect();
+            Ok(Vec::from_iter(names))
+        })
+    }
+}

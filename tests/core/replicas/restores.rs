@@ -1,0 +1,204 @@
+//! What does and what does not stop every sequence (S39).
+
+use lamport_seq::StopCause;
+use test_support::{assert_contains, assert_matches, stop_cause};
+use tokio::time::timeout;
+use uuid::Uuid;
+
+use super::*;
+
+async fn assert_stopped_for_restore(cluster: &Cluster, name: &str) {
+    let error = cluster.alloc(name).await.unwrap_err();
+    assert_contains!(error.hint().unwrap(), "the whole store has lost writes");
+}
+
+/// Restores the store, after the returned host has taken an ID from `witness`.
+async fn restore_behind_host(cluster: &Cluster, witness: &str) -> MemoryStore {
+    let (snapshot, host) = (cluster.snapshot(0), MemoryStore::new());
+    alloc(cluster.connect_from(&host), witness).await.unwrap();
+    cluster.restore(&snapshot);
+    host
+}
+
+async fn restart_all(cluster: &Cluster) {
+    cluster.state().started = [None; 3];
+    cluster.start_nodes().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn s39_two_commands_at_once_stop_every_sequence_until_the_recovery() {
+    let cluster = Cluster::start().await;
+    let (_server, refunds) = cluster.serve("refunds").await;
+    refunds.warm_up().await.unwrap();
+    let host = restore_behind_host(&cluster, "orders").await;
+
+    let command = || alloc(cluster.connect_from(&host), "orders");
+    let (first, second) = tokio::join!(command(), command());
+    for result in [first, second] {
+        assert_matches!(stop_cause(result), StopCause::RolledBack { .. });
+    }
+    sleep(MINUTE).await;
+    assert_eq!(stop_cause(refunds.next_id().await), StopCause::AwaitingRecovery);
+    assert_stopped_for_restore(&cluster, "pins").await;
+
+    cluster.recover(RecoveryOptions::default().margin(1000)).await.unwrap();
+    assert!(refunds.next_id().await.unwrap() < -1000);
+    assert!(command().await.unwrap() > 1000);
+}
+
+#[test]
+fn s39_the_next_command_finishes_the_work_of_a_killed_one() {
+    // Dropping a runtime ends its tasks too, as killing a process does.
+    let runtime = || {
+        tokio::runtime::Builder::new_current_thread()
+            .enable_time()
+            .start_paused(true)
+            .build()
+            .unwrap()
+    };
+    let (cluster, host, names) = runtime().block_on(async {
+        let cluster = Cluster::start().await;
+        let names = cluster.create_many(70).await;
+        let host = restore_behind_host(&cluster, "orders").await;
+        let stops = || {
+            let entries = cluster.snapshot(0).watermarks.into_keys();
+            entries.filter(|(scope, _)| scope == "journal/margins").count()
+        };
+
+        let mut command = Box::pin(alloc(cluster.connect_from(&host), "orders"));
+        while stops() == 0 {
+            timeout(Duration::from_millis(2), &mut command).await.unwrap_err();
+        }
+        assert!(stops() < names.len());
+        (cluster, host, names)
+    });
+
+    runtime().block_on(async {
+        alloc(cluster.connect_from(&host), "orders").await.unwrap_err();
+        for name in &names {
+            assert_stopped_for_restore(&cluster, name).await;
+        }
+    });
+}
+
+#[tokio::test(start_paused = true)]
+async fn s39_a_server_follows_a_restore_that_empties_and_fills_one_table_at_a_time() {
+    let cluster = Cluster::start().await;
+    let snapshot = cluster.snapshot(0);
+    let (_server, orders) = cluster.serve("orders").await;
+    reserve(&orders).await.unwrap();
+
+    let steps: [fn(&mut Tables, &Tables); 4] = [
+        |tables, _| tables.timestamps.clear(),
+        |tables, _| tables.creations.clear(),
+        |tables, _| tables.watermarks.clear(),
+        |tables, old| tables.timestamps.clone_from(&old.timestamps),
+    ];
+    for step in steps {
+        cluster.damage_all(|tables| step(tables, &snapshot));
+        sleep(10 * SECOND).await;
+    }
+    cluster.damage_all(|tables| tables.creations.clone_from(&snapshot.creations));
+    assert_stopped_for_restore(&cluster, "refunds").await;
+
+    // A second restore erases those stops.
+    cluster.restore(&snapshot);
+    sleep(3 * SECOND).await;
+    assert_stopped_for_restore(&cluster, "refunds").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn s39_a_server_keeps_the_proof_until_all_replicas_can_confirm_it() {
+    let cluster = Cluster::start().await;
+    let snapshot = cluster.snapshot(0);
+    let (_server, orders) = cluster.serve("orders").await;
+    reserve(&orders).await.unwrap();
+
+    cluster.stop_node(0);
+    cluster.restore(&snapshot);
+    assert!(reserve(&orders).await.unwrap_err().is_retryable());
+    cluster.start_nodes().await;
+    sleep(10 * SECOND).await;
+    assert_stopped_for_restore(&cluster, "refunds").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn s39_a_loss_beyond_the_skip_stops_every_sequence() {
+    let (cluster, host) = (Cluster::start().await, MemoryStore::new());
+    let snapshot = cluster.snapshot(0);
+    let orders = Sequence::open(&cluster.connect_from(&host), "orders").await.unwrap();
+    orders.reserve(1_200_000).await.unwrap();
+    drop(orders);
+
+    cluster.restore(&snapshot);
+    restart_all(&cluster).await;
+    alloc(cluster.connect_from(&host), "orders").await.unwrap_err();
+    assert_stopped_for_restore(&cluster, "refunds").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn s39_a_crash_stops_only_the_sequence_that_cannot_skip() {
+    let cluster = Cluster::start().await;
+    let host = restore_behind_host(&cluster, "pins").await;
+    restart_all(&cluster).await;
+
+    assert_eq!(cluster.alloc("orders").await.unwrap(), 1_000_002);
+    assert_eq!(
+        stop_cause(alloc(cluster.connect_from(&host), "pins").await),
+        StopCause::AwaitingRecovery
+    );
+    assert_eq!(cluster.alloc("orders").await.unwrap(), 1_000_003);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s39_an_edited_row_stops_only_its_own_sequence() {
+    let (cluster, host) = (Cluster::start().await, MemoryStore::new());
+    let old = cluster.snapshot(0);
+    let (_server, orders) = cluster.serve("orders").await;
+    reserve(&orders).await.unwrap();
+    let lagging = cluster.snapshot(0);
+    alloc(cluster.connect_from(&host), "orders").await.unwrap();
+
+    cluster.damage_all(|tables| {
+        tables.timestamps.clone_from(&old.timestamps);
+        // The command was killed before its delayed write to the store's own watermarks.
+        tables.watermarks.clone_from(&lagging.watermarks);
+    });
+    assert_matches!(alloc(cluster.connect_from(&host), "orders").await, Err(Error::Stopped(_)));
+    sleep(MINUTE).await;
+    assert_eq!(cluster.alloc("refunds").await.unwrap(), -2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s39_the_evidence_of_another_store_stops_nothing() {
+    let (cluster, host) = (Cluster::start().await, MemoryStore::new());
+    let (_server, orders) = cluster.serve("orders").await;
+    alloc(cluster.connect_from(&host), "pins").await.unwrap();
+    reserve(&orders).await.unwrap();
+
+    cluster.restore(&Tables::default());
+    cluster.state().instance = Uuid::from_u128(2);
+    cluster.initialize().await;
+    sleep(MINUTE).await;
+    assert_eq!(alloc(cluster.connect_from(&host), "pins").await.unwrap(), 2);
+    assert_eq!(cluster.alloc("refunds").await.unwrap(), -2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s39_a_gap_still_needs_consent_and_complete_evidence_avoids_it() {
+    let cluster = Cluster::start().await;
+    let catalog = Catalog::new(&cluster.connect());
+    catalog.create("invoices", Definition::builder().strict(true).build().unwrap()).await.unwrap();
+    let host = restore_behind_host(&cluster, "orders").await;
+    alloc(cluster.connect_from(&host), "orders").await.unwrap_err();
+
+    assert_matches!(
+        cluster.recover(RecoveryOptions::default()).await,
+        Err(Error::RecoveryBlocked { .. })
+    );
+    assert_stopped_for_restore(&cluster, "invoices").await;
+
+    let recovery = Recovery::new(&catalog, RecoveryOptions::default().complete(true));
+    recovery.only([name("orders")]).execute().await.unwrap();
+    assert_eq!(cluster.alloc("invoices").await.unwrap(), 1);
+}

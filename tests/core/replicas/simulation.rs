@@ -1,0 +1,134 @@
+//! A server and short commands meet random incidents. No ID may repeat, and no stop may last.
+
+use std::collections::BTreeSet;
+
+use super::lagging::keep_last_commits;
+use super::*;
+
+#[derive(Clone, Copy, Debug)]
+enum Incident {
+    /// One replica misses writes, and a second is replaced from it. Later, the third restarts.
+    Replacement,
+    /// A quorum has only the columns of the last commit.
+    PartialRows,
+    /// A quorum lacks writes to the rows, but has their watermarks.
+    LaggingRows,
+    /// All replicas lack writes to the rows, which later return.
+    LateRebuild,
+    Restore,
+}
+
+struct Run {
+    cluster: Cluster,
+    /// The only sequence that the server uses.
+    orders: Sequence,
+    rng: fastrand::Rng,
+    issued: BTreeSet<(&'static str, i64)>,
+}
+
+impl Run {
+    /// Asks the server and one command per sequence for an ID, all at once. Returns the errors.
+    async fn take(&mut self) -> Vec<Error> {
+        let commands = futures::future::join_all(NAMES.map(|name| self.cluster.alloc(name)));
+        let (commands, served) = tokio::join!(commands, reserve(&self.orders));
+
+        let mut errors = Vec::new();
+        for (name, result) in NAMES.into_iter().zip(commands).chain([("orders", served)]) {
+            match result {
+                Ok(id) => assert!(self.issued.insert((name, id)), "{name} has repeated {id}"),
+                Err(error) => errors.push(error),
+            }
+        }
+        errors
+    }
+
+    async fn take_without_errors(&mut self) {
+        let errors = self.take().await;
+        assert!(errors.is_empty(), "{errors:?}");
+    }
+
+    /// Takes IDs while `node` is up or down. Calls may have to be retried, but nothing may stop.
+    async fn take_with_or_without(&mut self, node: usize) {
+        if self.rng.bool() {
+            return self.take_without_errors().await;
+        }
+        self.cluster.stop_node(node);
+        let errors = self.take().await;
+        assert!(errors.iter().all(Error::is_retryable), "{errors:?}");
+        self.cluster.start_nodes().await;
+    }
+
+    async fn meet(&mut self, incident: Incident) {
+        let cluster = self.cluster.clone();
+        let intact = self.rng.usize(..3);
+        let old = cluster.snapshot(intact);
+        for _ in 0..self.rng.usize(1..4) {
+            self.take_without_errors().await;
+        }
+        let new = cluster.snapshot(intact);
+        let set_rows_back = |tables: &mut Tables| tables.timestamps.clone_from(&old.timestamps);
+
+        match incident {
+            Incident::Replacement => {
+                cluster.stop_node((intact + 1) % 3);
+                cluster.start_nodes().await;
+                cluster.damage_all_but(intact, |tables| tables.clone_from(&old));
+                sleep(MINUTE).await;
+                self.take_with_or_without(intact).await;
+            }
+            Incident::PartialRows => {
+                cluster.damage_all_but(intact, keep_last_commits);
+                self.take_with_or_without(intact).await;
+            }
+            Incident::LaggingRows => {
+                cluster.damage_all_but(intact, set_rows_back);
+                self.take_with_or_without(intact).await;
+            }
+            Incident::LateRebuild => {
+                cluster.damage_all(set_rows_back);
+                self.take().await;
+                sleep(self.rng.u32(1..20) * SECOND).await;
+                cluster.damage_all(|tables| tables.timestamps.clone_from(&new.timestamps));
+            }
+            Incident::Restore => {
+                cluster.restore(&old);
+                sleep(self.rng.u32(6..20) * SECOND).await;
+                self.take().await;
+                cluster.recover(RecoveryOptions::default().margin(1000)).await.unwrap();
+            }
+        }
+
+        sleep(15 * SECOND).await;
+        cluster.state().slowest = None;
+        self.take_without_errors().await;
+    }
+}
+
+async fn simulate(seeds: std::ops::Range<u64>) {
+    use Incident::{LaggingRows, LateRebuild, PartialRows, Replacement, Restore};
+
+    for seed in seeds {
+        let cluster = Cluster::start().await;
+        let (_server, orders) = cluster.serve("orders").await;
+        let mut run =
+            Run { cluster, orders, rng: fastrand::Rng::with_seed(seed), issued: BTreeSet::new() };
+
+        let mut incidents = [Replacement, PartialRows, LaggingRows, LateRebuild, Restore].repeat(2);
+        run.rng.shuffle(&mut incidents);
+        for incident in incidents {
+            println!("seed {seed}: {incident:?}");
+            run.meet(incident).await;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_incident_repeats_an_id_or_leaves_a_stop() {
+    simulate(0..4).await;
+}
+
+#[tokio::test(start_paused = true)]
+#[ignore = "exhaustive: repeats the simulation with more seeds"]
+async fn exhaustive_no_incident_repeats_an_id_or_leaves_a_stop() {
+    simulate(4..50).await;
+}
