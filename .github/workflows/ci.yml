@@ -35,7 +35,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        suite: [features, optimized-all, exhaustive, operator, secured, crashes, data-loss, moving-rows, compat, long]
+        suite: [features, optimized-all, exhaustive, operator, secured, crashes, data-loss, node-changes, moving-rows, compat, long]
         # The gate runs only one case of each kind in these.
         include:
           - suite: simulation sources

@@ -64,7 +64,13 @@ pub(crate) enum Command {
     /// Restart a killed node with its data and wait until it is ready
     Start(Node),
     /// Add a fourth node, which streams its data from the others
-    Add,
+    Add {
+        /// Put the node in the datacenter dc2
+        #[arg(long)]
+        new_datacenter: bool,
+    },
+    /// Remove the fourth node, which streams its data to the others
+    Decommission,
     /// Replace one of three nodes by an empty one at the same address
     Replace(Node),
     /// Run nodetool on a node, for example `nodetool 2 repair --full shop`
@@ -154,7 +160,8 @@ pub(crate) fn run(command: Command) -> anyhow::Result<()> {
         Command::Pause(Node { node }) => fault(node, Fault::Pause),
         Command::Resume(Node { node }) => fault(node, Fault::Resume),
         Command::Start(Node { node }) => start(node),
-        Command::Add => join::add(),
+        Command::Add { new_datacenter } => join::add(new_datacenter),
+        Command::Decommission => join::decommission(),
         Command::Replace(Node { node }) => join::replace(node),
         Command::Nodetool(Nodetool { node: Node { node }, arguments }) => {
             running(node)?.nodetool(&current()?.0, node, &arguments)

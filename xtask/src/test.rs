@@ -96,6 +96,8 @@ enum Suite {
     Crashes,
     /// Restores and node changes of three such nodes, with a watermark store in SQL
     DataLoss,
+    /// Changes of such nodes, their replication and their datacenters, without a watermark store
+    NodeChanges,
     /// The guides' move from PostgreSQL and MySQL to three such nodes, and a recovery from the rows
     MovingRows,
     /// Basic tests on one Cassandra 4.1 node with default durability settings
@@ -113,7 +115,7 @@ enum Suite {
 }
 
 /// The suites that are too slow for the gate. The `long` job of .github/workflows/ci.yml runs them.
-const LONG: [Suite; 10] = [
+const LONG: [Suite; 11] = [
     Suite::Features,
     Suite::OptimizedAll,
     Suite::Exhaustive,
@@ -121,6 +123,7 @@ const LONG: [Suite; 10] = [
     Suite::Secured,
     Suite::Crashes,
     Suite::DataLoss,
+    Suite::NodeChanges,
     Suite::MovingRows,
     Suite::Compat,
     Suite::Long,
@@ -291,6 +294,7 @@ impl<'a> Runner<'a> {
             Suite::PowerLoss => live::power_loss(cluster),
             Suite::Crashes => live::crashes(cluster),
             Suite::DataLoss => live::data_loss(cluster),
+            Suite::NodeChanges => live::node_changes(cluster),
             Suite::MovingRows => live::moving_rows(cluster),
             Suite::Compat => matrix::single_node(cluster),
             Suite::Nodes => live::with_node_faults(cluster, "live_nodes", coverage, skipped),

@@ -93,7 +93,6 @@ pub(super) fn configure(
     let dir = paths::node_dir(node);
     let files = [
         ("cassandra.yaml", cassandra_yaml(spec, node, &dir) + &settings::yaml(spec, node)),
-        ("cassandra-rackdc.properties", format!("dc={}\nrack=rack1\n", spec.datacenter(node))),
         ("logback.xml", LOGBACK.to_owned()),
         ("jvm.args", jvm_args(spec, node, &dir, &installation.jars)),
         ("java.path", installation.java.display().to_string()),
@@ -102,10 +101,17 @@ pub(super) fn configure(
         let path = dir.join(name);
         std::fs::write(&path, text).with_context(|| format!("cannot write {}", path.display()))?;
     }
+    set_datacenter(node, &spec.datacenter(node))?;
     if spec.clocks {
         clock::set(node, Duration::ZERO)?;
     }
     Ok(())
+}
+
+/// Assigns a node to a datacenter, which cannot change after the node's first start.
+pub(super) fn set_datacenter(node: u8, datacenter: &str) -> anyhow::Result<()> {
+    let path = paths::node_dir(node).join("cassandra-rackdc.properties");
+    paths::write_atomically(&path, &format!("dc={datacenter}\nrack=rack1\n"))
 }
 
 /// Returns a `java` command with the node's runtime and options.

@@ -124,6 +124,15 @@ pub(super) fn data_loss(cluster: &mut Guard) -> anyhow::Result<usize> {
     step::run_tests(command.arg("--nocapture").env(CONTACT_POINTS, spec.contact_points()))
 }
 
+/// Runs the test in which an operator changes the cluster under running clients.
+pub(super) fn node_changes(cluster: &mut Guard) -> anyhow::Result<usize> {
+    let spec = ClusterSpec { kind: BackendKind::Maven, stock: true, ..cluster.plain };
+    cluster.up(&spec)?;
+    let mut command = cargo::ignored_tests("serve::node_changes::", 1);
+    command.env(XTASK, std::env::current_exe()?).env(CONTACT_POINTS, spec.contact_points());
+    step::run_tests(command.arg("--nocapture"))
+}
+
 /// Follows the guides from each SQL server to the cluster. The tests mostly wait, so they run at once.
 pub(super) fn moving_rows(cluster: &mut Guard) -> anyhow::Result<usize> {
     let databases = Databases::find()?;
