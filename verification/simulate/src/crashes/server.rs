@@ -11,7 +11,7 @@ use lamport_seq::__private::simulation::{
 use lamport_seq::store::{Upkeep, WatermarkOptions};
 use lamport_seq::testing::simulation::SimulatedConnection;
 use lamport_seq::testing::{MemoryStore, SimulatedClock};
-use lamport_seq::{Error, PerKeySequence, Sequence, StoreHandle};
+use lamport_seq::{Error, PerKeySequence, Sequence, SequenceName, StoreHandle};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
@@ -140,12 +140,28 @@ impl Caller<'_> {
                 Err(Error::Stopped(_)) if self.name == BOUNDED => {
                     return self.scenario.count("skip refused");
                 }
+                Err(Error::Stopped(_))
+                    if healed.elapsed() > RECOVERY_TIME && self.has_unused_key() =>
+                {
+                    return self.scenario.count("key without a watermark");
+                }
                 Err(error) if healed.elapsed() > RECOVERY_TIME => {
                     return monitor.report(format!("{} did not recover: {error}", self.name));
                 }
                 _ => sleep(rng.millis(500..=1_500)).await,
             }
         }
+    }
+
+    /// Returns whether a key has a row, although none of its reservations has completed. The
+    /// watermark store can then lack the key, and a recovery needs an operator, because it cannot
+    /// rule out a client that does not use that store.
+    fn has_unused_key(&self) -> bool {
+        let Scenario { store, monitor, .. } = self.scenario;
+        (1..=KEYS).any(|key| {
+            let row = SequenceName::new(format!("{}:{key}", self.name)).expect("the name is valid");
+            store.servers().current(&row).is_some() && !monitor.has_issued(self.name, key)
+        })
     }
 
     /// Obtains one ID. Like `lseq serve`, reopens a stopped sequence as soon as that is allowed.
