@@ -30,7 +30,7 @@ use self::record_queue::RecordQueue;
 pub(crate) use self::record_writer::{RecordFields, RecordWriter};
 pub use self::recoveries::AutoRecovered;
 pub(crate) use self::recoveries::Recoveries;
-pub(crate) use self::restore::Restore;
+pub(crate) use self::restore::{Restore, Witness};
 pub(crate) use self::sequence_state::{SequenceState, WriteOrder};
 pub(crate) use self::task::Recover;
 use self::task::Task;
@@ -72,7 +72,7 @@ struct Inner {
     locations: Arc<Locations>,
     guard: Guard,
     recoveries: Recoveries,
-    restore: Mutex<Option<Restore>>,
+    restore: Mutex<Restore>,
     recover: Recover,
     tasks: Tasks,
     health: sync::Mutex<Health>,
@@ -294,7 +294,7 @@ impl StoreHandle {
         &self.0.recoveries
     }
 
-    pub(crate) fn restore(&self) -> &Mutex<Option<Restore>> {
+    pub(crate) fn restore(&self) -> &Mutex<Restore> {
         &self.0.restore
     }
 

@@ -7,28 +7,33 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::SequenceState;
+use crate::store::DurableWatermark;
 use crate::values::SequenceName;
 
 /// How long a proof counts unless it is repeated, as a follower does in every round.
 const PROOF_LIFETIME: Duration = Duration::from_secs(30);
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Restore {
-    /// The sequence that shows the restore.
-    pub(crate) witness: Arc<SequenceState>,
-    /// When it last did so.
-    pub(crate) proven: Instant,
+    pub(crate) witness: Option<Witness>,
+    /// The lost writes that this restore explains. Any other shows a new restore.
+    pub(crate) losses: Vec<DurableWatermark>,
     /// Each sequence is stopped only once, because an operator may have recovered it since.
     pub(crate) stopped: BTreeSet<SequenceName>,
 }
 
-impl Restore {
-    pub(crate) fn new(witness: Arc<SequenceState>) -> Self {
-        Self { witness, proven: Instant::now(), stopped: BTreeSet::new() }
-    }
+/// The sequence on whose evidence the others are stopped.
+#[derive(Debug)]
+pub(crate) struct Witness {
+    pub(crate) state: Arc<SequenceState>,
+    pub(crate) lost: DurableWatermark,
+    /// When it last showed the restore.
+    pub(crate) proven: Instant,
+}
 
-    /// Returns whether the store may have been recovered, so that a further loss is a new one.
-    pub(crate) fn is_outdated(&self) -> bool {
-        self.witness.is_superseded() || self.proven.elapsed() > PROOF_LIFETIME
+impl Witness {
+    /// Returns whether the sequence presumably still shows the restore.
+    pub(crate) fn is_current(&self) -> bool {
+        !self.state.is_superseded() && self.proven.elapsed() < PROOF_LIFETIME
     }
 }

@@ -43,6 +43,8 @@ struct Progress {
     floor: Option<i64>,
     /// What the follower last saw in the row, which is only a hint (S4).
     sampled: Option<LamportTimestamp>,
+    /// The last known position when a quorum was found behind it, until the row is usable (S37).
+    missed: Option<LamportTimestamp>,
 }
 
 impl Progress {
@@ -148,6 +150,30 @@ impl SequenceState {
         progress.floor = Some(progress.floor.map_or(floor, |old| definition.furthest(old, floor)));
         drop(progress);
         self.begin_generation();
+    }
+
+    /// Notes that a quorum is behind the last known position.
+    pub(crate) fn begin_lag(&self) {
+        let mut progress = lock(&self.progress);
+        progress.missed = progress.known.map(|known| known.timestamp);
+    }
+
+    /// Burns the buffered IDs if `row` has passed a position that a quorum had missed. Another
+    /// client may have got it there by reserving those IDs again (S37).
+    fn end_lag(&self, row: &Row) {
+        let Some(missed) = lock(&self.progress).missed.take() else { return };
+        if missed == row.timestamp {
+            return;
+        }
+
+        if !row.definition().is_strict() {
+            self.raise_floor(missed.value, row);
+        }
+        tracing::warn!(
+            sequence = %self.sequence, through = missed.value,
+            "a quorum of replicas had missed writes, and others have moved the row too, so IDs may \
+             have been repeated; buffered IDs are burned"
+        );
     }
 
     /// Fails if the sequence has stopped (S5).
@@ -271,6 +297,7 @@ impl SequenceState {
 
         let found = found.checked().map_err(|problem| self.stop(StopCause::Corrupt(problem)))?;
         self.raise(found);
+        self.end_lag(&found);
         Ok(found)
     }
 
@@ -304,6 +331,7 @@ impl SequenceState {
         progress.raise(new);
         drop(progress);
         self.watermarks.note_row(&new);
+        self.end_lag(old);
 
         let Some(Row { timestamp: seen, .. }) = known else { return Ok(WriteOrder::Latest) };
         let has_passed = |row: &Row| old.definition().is_beyond(seen.value, row.timestamp.value);

@@ -34,7 +34,7 @@ impl Protocol {
                 && let Completion::ReadAgain(next) = self.complete(row, reach, retry).await?
             {
                 reach = next;
-                retry.check(&self.state)?;
+                retry.wait(&self.rng, &self.state).await?;
             } else if self.needs_skip(found.as_ref()) {
                 self.await_skip(retry).await?;
             } else {
@@ -81,6 +81,7 @@ impl Protocol {
         retry: &mut Retry,
     ) -> Result<Row, Error> {
         if self.may_lag(known, found.as_ref()) {
+            self.state.begin_lag();
             self.seek_missing_writes(retry).await?;
             found = self.read_and_complete(retry).await?;
         }

@@ -90,7 +90,8 @@ async fn live_s4_regressed_row_stops_the_sequence() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "live: needs a Cassandra cluster"]
 async fn live_s4_row_regressed_and_advanced_to_the_same_value_stops_the_sequence() {
-    let keyspace = Keyspace::shared().await;
+    // This looks like a restore, which stops every sequence in the keyspace (S39).
+    let keyspace = Keyspace::create(replicas()).await;
     let cause = stop_after(&keyspace, "same value", async |keyspace, name| {
         let (value, _) = row(keyspace, name).await;
         let node = uuid::Uuid::new_v4();

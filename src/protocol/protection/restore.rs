@@ -15,7 +15,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::error::Suggestion;
 use crate::evidence::{Declaration, Entry, Guard, Kind, MARGIN_IDS, MIN_IDS_TO_SKIP};
-use crate::handle::{Restore, SequenceState, StoreHandle};
+use crate::handle::{Restore, SequenceState, StoreHandle, Witness};
 use crate::runtime::concurrent::try_join_all;
 use crate::runtime::{Tag, boxed};
 use crate::store::pages::Pages;
@@ -57,49 +57,93 @@ pub(crate) async fn stop_all_if_restored(
         return;
     }
 
-    let Ok(mut current) = timeout_at(deadline, handle.restore().lock()).await else { return };
-    current.take_if(|restore| restore.is_outdated());
-    if current.as_ref().is_some_and(|restore| !Arc::ptr_eq(&restore.witness, state)) {
-        // A second witness would stop the sequences again after the first has been recovered.
-        return state.watermarks.set_erased(None);
-    }
-
-    let loss = match examine(handle, state, deadline).await {
-        Ok(Finding::Restored(loss)) => loss,
-        Ok(Finding::NotRestored) => {
-            *current = None;
-            return state.watermarks.set_erased(None);
-        }
-        Ok(Finding::Undecided) => return,
+    let finding = match examine(handle, state, deadline).await {
+        Ok(finding) => finding,
         Err(error) => return tracing::debug!(%error, "cannot tell whether the store was restored"),
     };
+    let Ok(mut restore) = timeout_at(deadline, handle.restore().lock()).await else { return };
 
-    let sequence = &state.sequence;
-    let hint = format!("run {} and follow docs/guides/recovery.md", Suggestion::Recover);
-    let restore = current.get_or_insert_with(|| {
+    let stopped = match finding {
+        Finding::Restored(loss) => stop_others(handle, &mut restore, state, loss, deadline).await,
+        Finding::NotRestored => dismiss(handle, &mut restore, state, deadline).await,
+        Finding::Undecided => Ok(()),
+    };
+    if let Err(error) = stopped {
         tracing::warn!(
-            target: "lamport_seq::watermarks", %sequence, hint,
-            "the whole store has lost writes, as in a restore, so every sequence is being stopped"
-        );
-        Restore::new(state.clone())
-    });
-    restore.proven = Instant::now();
-
-    // The published watermark will stop the witness, unless its row has reached the same value.
-    if loss.watermark.is_missed_by(loss.row.as_ref()) {
-        if loss.is_unpublished {
-            // Whatever has erased the watermark has erased any earlier stops too.
-            restore.stopped.clear();
-        }
-        restore.stopped.insert(sequence.clone());
-    }
-
-    if let Err(error) = stop_remaining(handle, &mut restore.stopped, deadline).await {
-        tracing::warn!(
-            target: "lamport_seq::watermarks", hint,
+            target: "lamport_seq::watermarks", hint = recovery_hint(),
             "some sequences are not stopped yet, and can repeat IDs: {error}"
         );
     }
+}
+
+fn recovery_hint() -> String {
+    format!("run {} and follow docs/guides/recovery.md", Suggestion::Recover)
+}
+
+/// Makes the sequence of `state` the witness unless there is one, and stops the others.
+async fn stop_others(
+    handle: &StoreHandle,
+    restore: &mut Restore,
+    state: &Arc<SequenceState>,
+    loss: Loss,
+    deadline: Instant,
+) -> Result<(), StoreError> {
+    let sequence = &state.sequence;
+    let is_new = !restore.losses.contains(&loss.watermark);
+    if is_new {
+        restore.losses.push(loss.watermark);
+    }
+
+    let witness = restore.witness.as_ref().filter(|witness| witness.is_current());
+    if let Some(first) = witness.filter(|witness| !Arc::ptr_eq(&witness.state, state)) {
+        // The first witness stops all others, but the restore may yet bring its own row back.
+        if is_new {
+            handle.locations().journal(deadline).stop_after_restore(&first.state.sequence).await?;
+        }
+        return Ok(());
+    }
+
+    if is_new {
+        tracing::warn!(
+            target: "lamport_seq::watermarks", %sequence, hint = recovery_hint(),
+            "the whole store has lost writes, as in a restore, so every sequence is being stopped"
+        );
+    }
+    restore.witness =
+        Some(Witness { state: state.clone(), lost: loss.watermark, proven: Instant::now() });
+
+    // Whatever has erased the watermark has erased any earlier stops too.
+    let is_behind = loss.watermark.is_missed_by(loss.row.as_ref());
+    if is_new || (is_behind && loss.is_unpublished) {
+        restore.stopped.clear();
+    }
+    // The published watermark will stop the witness, unless its row has reached the same value.
+    if is_behind {
+        restore.stopped.insert(sequence.clone());
+    }
+    stop_remaining(handle, &mut restore.stopped, deadline).await
+}
+
+/// Forgets the loss of a sequence that shows no restore, or no longer does.
+async fn dismiss(
+    handle: &StoreHandle,
+    restore: &mut Restore,
+    state: &Arc<SequenceState>,
+    deadline: Instant,
+) -> Result<(), StoreError> {
+    state.watermarks.set_erased(None);
+    let witness = restore.witness.as_ref().filter(|witness| Arc::ptr_eq(&witness.state, state));
+    let Some(Witness { lost, .. }) = witness else { return Ok(()) };
+
+    // A recovery writes a new node. If the lost write itself is back, the emptied tables have been
+    // filled from a backup, which may lack later writes to any sequence.
+    let row = handle.store().read_quorum(&state.sequence, deadline).await?;
+    if row.is_some_and(|row| row.timestamp == lost.row.timestamp) {
+        restore.stopped.remove(&state.sequence);
+        stop_remaining(handle, &mut restore.stopped, deadline).await?;
+    }
+    restore.witness = None;
+    Ok(())
 }
 
 async fn examine(
@@ -157,9 +201,11 @@ async fn find_loss(
 
     let compare = |own: Vec<DurableWatermark>, row: Option<Row>| {
         let is_ahead = |seen: &DurableWatermark| seen.contradicts(row.as_ref());
-        // The table can lag behind a host's watermark (S18), so that counts only if the table shows
-        // no loss at all.
-        let from_hosts = evidence.iter().filter(|_| !own.iter().any(is_ahead));
+        // The table can lag behind a host's watermark (S18), so that counts only if the table is
+        // exactly as far as the row. A missing row may also be left from a restore long recovered.
+        let is_level =
+            row.is_some_and(|row| own.is_empty() || own.iter().any(|kept| kept.has_reached(&row)));
+        let from_hosts = evidence.iter().filter(|_| is_level && !own.iter().any(is_ahead));
         let erased = (stored.iter().chain(from_hosts).copied())
             // Without a node, the watermark is that of a creation, which a crash can undo.
             .filter(|seen| is_ahead(seen) && !seen.row.timestamp.node.is_nil())
@@ -222,15 +268,12 @@ async fn stop_remaining(
 
     for names in remaining.chunks(CONCURRENCY) {
         try_join_all(names.iter().map(|name| journal.stop_after_restore(name))).await?;
-        stopped.extend(names.iter().cloned());
-    }
 
-    // The notices come last, because without one a client still stops at its next reservation.
-    for names in remaining.chunks(CONCURRENCY) {
         let post = |name| Notice::post(store, NoticeKind::Rollback, name, deadline);
-        if let Err(error) = try_join_all(names.iter().map(post)).await {
-            tracing::debug!(%error, "cannot tell running clients of the restore");
-            break;
+        match try_join_all(names.iter().map(post)).await {
+            Err(error) if error.is_transient() => return Err(error),
+            // Notices are optional, so a missing table or privilege is not a failure.
+            _ => stopped.extend(names.iter().cloned()),
         }
     }
     Ok(())

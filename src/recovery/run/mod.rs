@@ -211,6 +211,8 @@ impl<I: Input> Recovery<I> {
                         "its drop is unfinished; wait for the drop, then run this command again. If \
                          this error remains, the drop was interrupted or lost, so run {command}"
                     )
+                } else if self.margins.shows_restore(&candidate.name) {
+                    format!("the whole store has lost writes, as in a restore; run {command}")
                 } else {
                     format!("it has lost writes; run {command}")
                 };

@@ -128,6 +128,25 @@ async fn s37_a_client_that_waits_for_a_replica_holds_back_the_others() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn s37_the_buffer_lasts_through_the_wait_unless_another_client_may_have_its_ids() {
+    let cluster = Cluster::start().await;
+    let old = cluster.snapshot(0);
+    let store = cluster.connect();
+    let orders = Sequence::open(&store, "orders").block_size(10).prefetch(false).await.unwrap();
+    orders.warm_up().await.unwrap();
+    cluster.damage_all_but(0, |tables| tables.clone_from(&old));
+    cluster.stop_node(0);
+    assert_retryable(alloc(store.clone(), "orders").await);
+    assert_eq!(orders.next_id().await.unwrap(), 2);
+
+    // A client that had read the watermarks before they were raised takes the same IDs.
+    cluster.damage_all_but(0, |tables| tables.clone_from(&old));
+    Sequence::open(&cluster.connect(), "orders").await.unwrap().reserve(20).await.unwrap();
+    Sequence::open(&store, "orders").await.unwrap();
+    assert_eq!(orders.next_id().await.unwrap(), 22);
+}
+
+#[tokio::test(start_paused = true)]
 async fn s37_a_write_that_a_quorum_lacks_is_burned() {
     let cluster = Cluster::start().await;
     cluster.state().slowest = Some(0);

@@ -202,3 +202,38 @@ async fn s39_a_gap_still_needs_consent_and_complete_evidence_avoids_it() {
     recovery.only([name("orders")]).execute().await.unwrap();
     assert_eq!(cluster.alloc("invoices").await.unwrap(), 1);
 }
+
+#[tokio::test(start_paused = true)]
+async fn s39_a_sequence_that_the_backup_brings_back_intact_still_stops_the_others() {
+    let cluster = Cluster::start().await;
+    let _server = cluster.serve("orders").await;
+    let snapshot = cluster.snapshot(0);
+
+    cluster.restore(&Tables::default());
+    sleep(10 * SECOND).await;
+    cluster.restore(&snapshot);
+    sleep(3 * SECOND).await;
+    for name in NAMES {
+        assert_stopped_for_restore(&cluster, name).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn s39_a_second_witness_does_not_stop_the_recovered_sequences_again() {
+    let cluster = Cluster::start().await;
+    let snapshot = cluster.snapshot(0);
+    let (client, orders) = cluster.serve("orders").await;
+    let refunds = client.sequence("refunds").await.unwrap();
+    reserve(&refunds).await.unwrap();
+    reserve(&orders).await.unwrap();
+    cluster.restore(&snapshot);
+    sleep(MINUTE).await;
+
+    let options = RecoveryOptions::default().complete(true);
+    let recovery = Recovery::new(&Catalog::new(&cluster.connect()), options);
+    recovery.only([name("orders")]).execute().await.unwrap();
+    sleep(MINUTE).await;
+    assert_eq!(cluster.alloc("pins").await.unwrap(), 2);
+    assert!(reserve(&orders).await.unwrap() > 2);
+    assert_matches!(reserve(&refunds).await, Err(Error::Stopped(_)));
+}

@@ -40,7 +40,9 @@ impl Recheck {
     pub(super) async fn run(&mut self, store: &StoreHandle, entropy: &Arc<dyn Entropy>) {
         // A restore that is still in progress brings back more sequences to stop (S39).
         let restore = store.restore().try_lock().ok();
-        if let Some(witness) = restore.and_then(|restore| Some(restore.as_ref()?.witness.clone())) {
+        if let Some(witness) =
+            restore.and_then(|restore| Some(restore.witness.as_ref()?.state.clone()))
+        {
             stop_all_if_restored(store, &witness, Instant::now() + CHECK_TIMEOUT).await;
         }
 
@@ -92,9 +94,11 @@ impl Protocol {
 
         let creation = self.read_creation(deadline).await?;
         let is_valid = row.validate().is_ok() && row.matches_creation(creation);
-        // A stop that has vanished from the journal was erased by a restore, not ended.
+        // Only a later entry ends a stop in the journal. An earlier one has come from a restore.
+        let stop = self.state.watermarks.last_decisions().and_then(|decisions| decisions.margin());
+        let is_ended = stop.is_some_and(|stop| position.evidence.decisions.margin() > Some(stop));
         let awaits_recovery = *cause == StopCause::AwaitingRecovery;
-        let is_stop_lost = awaits_recovery && position.evidence.decisions.margin().is_none();
+        let is_stop_lost = awaits_recovery && !is_ended;
         if !is_valid || is_stop_lost || !self.is_recovered(&row, cause, &position.evidence) {
             return Ok(());
         }
