@@ -36,6 +36,7 @@ struct Loss {
 }
 
 /// What a sequence shows about the whole store.
+#[expect(clippy::large_enum_variant, reason = "it is returned once, and never stored")]
 enum Finding {
     Restored(Loss),
     NotRestored,

@@ -15,7 +15,8 @@ pub(super) fn keep_last_commits(tables: &mut Tables) {
 
 #[track_caller]
 fn assert_retryable(result: Result<i64, Error>) {
-    assert!(result.as_ref().is_err_and(Error::is_retryable), "{result:?}");
+    let error = result.unwrap_err();
+    assert!(error.is_retryable(), "{error:?}");
 }
 
 #[tokio::test(start_paused = true)]

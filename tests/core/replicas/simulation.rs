@@ -104,6 +104,7 @@ impl Run {
     }
 }
 
+#[expect(clippy::print_stdout, reason = "a failure shows the seed and its incidents")]
 async fn simulate(seeds: std::ops::Range<u64>) {
     use Incident::{LaggingRows, LateRebuild, PartialRows, Replacement, Restore};
 
