@@ -20,6 +20,8 @@ pub(crate) struct Restore {
     pub(crate) losses: Vec<DurableWatermark>,
     /// Each sequence is stopped only once, because an operator may have recovered it since.
     pub(crate) stopped: BTreeSet<SequenceName>,
+    /// The stopped sequences whose followers have yet to be notified.
+    pub(crate) unannounced: BTreeSet<SequenceName>,
 }
 
 /// The sequence on whose evidence the others are stopped.

@@ -122,7 +122,7 @@ async fn stop_others(
     if is_behind {
         restore.stopped.insert(sequence.clone());
     }
-    stop_remaining(handle, &mut restore.stopped, deadline).await
+    stop_remaining(handle, restore, deadline).await
 }
 
 /// Forgets the loss of a sequence that shows no restore, or no longer does.
@@ -141,7 +141,7 @@ async fn dismiss(
     let row = handle.store().read_quorum(&state.sequence, deadline).await?;
     if row.is_some_and(|row| row.timestamp == lost.row.timestamp) {
         restore.stopped.remove(&state.sequence);
-        stop_remaining(handle, &mut restore.stopped, deadline).await?;
+        stop_remaining(handle, restore, deadline).await?;
     }
     restore.witness = None;
     Ok(())
@@ -257,24 +257,31 @@ impl Loss {
     }
 }
 
-/// Stops the sequences that are not among the `stopped` ones, and adds them there.
+/// Stops the sequences that have not been stopped for this restore, and notifies their followers.
 async fn stop_remaining(
     handle: &StoreHandle,
-    stopped: &mut BTreeSet<SequenceName>,
+    restore: &mut Restore,
     deadline: Instant,
 ) -> Result<(), StoreError> {
     let store = &**handle.store();
     let journal = handle.locations().journal(deadline);
-    let remaining = Vec::from_iter(&list_names(store, deadline).await? - stopped);
+    let Restore { stopped, unannounced, .. } = restore;
 
+    let remaining = Vec::from_iter(&list_names(store, deadline).await? - stopped);
     for names in remaining.chunks(CONCURRENCY) {
         try_join_all(names.iter().map(|name| journal.stop_after_restore(name))).await?;
+        stopped.extend(names.iter().cloned());
+        unannounced.extend(names.iter().cloned());
+    }
 
+    // The notices come last. They cost more than the stops, and without one, a client still stops
+    // at its next reservation.
+    for names in Vec::from_iter(unannounced.clone()).chunks(CONCURRENCY) {
         let post = |name| Notice::post(store, NoticeKind::Rollback, name, deadline);
         match try_join_all(names.iter().map(post)).await {
             Err(error) if error.is_transient() => return Err(error),
             // Notices are optional, so a missing table or privilege is not a failure.
-            _ => stopped.extend(names.iter().cloned()),
+            _ => unannounced.retain(|name| !names.contains(name)),
         }
     }
     Ok(())
