@@ -115,7 +115,8 @@ async fn s37_empty_replicas_hide_no_sequence_and_an_unknown_name_needs_only_a_qu
 
 #[tokio::test(start_paused = true)]
 async fn s37_a_client_that_waits_for_a_replica_holds_back_the_others() {
-    let (cluster, host) = (Cluster::start().await, MemoryStore::new());
+    let cluster = Cluster::start().await;
+    let host = MemoryStore::new();
     let old = cluster.snapshot(0);
     assert_eq!(alloc(cluster.connect_from(&host), "orders").await.unwrap(), 2);
     cluster.damage_all_but(0, |tables| tables.clone_from(&old));

@@ -14,7 +14,8 @@ async fn assert_stopped_for_restore(cluster: &Cluster, name: &str) {
 
 /// Restores the store, after the returned host has taken an ID from `witness`.
 async fn restore_behind_host(cluster: &Cluster, witness: &str) -> MemoryStore {
-    let (snapshot, host) = (cluster.snapshot(0), MemoryStore::new());
+    let snapshot = cluster.snapshot(0);
+    let host = MemoryStore::new();
     alloc(cluster.connect_from(&host), witness).await.unwrap();
     cluster.restore(&snapshot);
     host
@@ -124,7 +125,8 @@ async fn s39_a_server_keeps_the_proof_until_all_replicas_can_confirm_it() {
 
 #[tokio::test(start_paused = true)]
 async fn s39_a_loss_beyond_the_skip_stops_every_sequence() {
-    let (cluster, host) = (Cluster::start().await, MemoryStore::new());
+    let cluster = Cluster::start().await;
+    let host = MemoryStore::new();
     let snapshot = cluster.snapshot(0);
     let orders = Sequence::open(&cluster.connect_from(&host), "orders").await.unwrap();
     orders.reserve(1_200_000).await.unwrap();
@@ -152,7 +154,8 @@ async fn s39_a_crash_stops_only_the_sequence_that_cannot_skip() {
 
 #[tokio::test(start_paused = true)]
 async fn s39_an_edited_row_stops_only_its_own_sequence() {
-    let (cluster, host) = (Cluster::start().await, MemoryStore::new());
+    let cluster = Cluster::start().await;
+    let host = MemoryStore::new();
     let old = cluster.snapshot(0);
     let (_server, orders) = cluster.serve("orders").await;
     reserve(&orders).await.unwrap();
@@ -171,7 +174,8 @@ async fn s39_an_edited_row_stops_only_its_own_sequence() {
 
 #[tokio::test(start_paused = true)]
 async fn s39_the_evidence_of_another_store_stops_nothing() {
-    let (cluster, host) = (Cluster::start().await, MemoryStore::new());
+    let cluster = Cluster::start().await;
+    let host = MemoryStore::new();
     let (_server, orders) = cluster.serve("orders").await;
     alloc(cluster.connect_from(&host), "pins").await.unwrap();
     reserve(&orders).await.unwrap();
