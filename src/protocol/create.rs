@@ -11,6 +11,7 @@ use uuid::Uuid;
 use super::Protocol;
 use super::protection::Opened;
 use super::retry::Retry;
+use super::retry::halfway_to;
 use crate::error::{Error, StopCause};
 use crate::evidence::{Urgency, Verdict};
 use crate::runtime::{Backoff, boxed};
@@ -33,8 +34,7 @@ impl Protocol {
     #[boxed]
     pub(crate) async fn find(&self, deadline: Instant) -> Result<Option<Row>, Error> {
         let mut backoff = Backoff::default();
-        let missing_row_deadline =
-            Instant::now() + deadline.saturating_duration_since(Instant::now()) / 2;
+        let missing_row_deadline = halfway_to(deadline);
         let creation_grace = creation_grace(deadline);
         let mut may_lag = self.asks_all_replicas();
 

@@ -9,6 +9,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use uuid::Uuid;
 
+use super::retry::halfway_to;
 use super::{Protocol, Retry};
 use crate::error::Error;
 use crate::evidence::Method;
@@ -83,6 +84,5 @@ impl Protocol {
 
 /// Returns the deadline of an optional read, which leaves the caller at least half of its time.
 fn soon(deadline: Instant) -> Instant {
-    let now = Instant::now();
-    now + OPTIONAL_READ_TIMEOUT.min(deadline.saturating_duration_since(now) / 2)
+    halfway_to(deadline).min(Instant::now() + OPTIONAL_READ_TIMEOUT)
 }

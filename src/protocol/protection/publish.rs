@@ -13,6 +13,7 @@ use super::restore::stop_all_if_restored;
 use crate::error::{Error, StopCause};
 use crate::evidence::Announcement;
 use crate::handle::{SequenceState, StoreHandle};
+use crate::protocol::retry::halfway_to;
 use crate::protocol::{Protocol, Retry};
 use crate::runtime::boxed;
 use crate::runtime::concurrent::join_all;
@@ -65,10 +66,6 @@ impl Protocol {
             );
         }
     }
-}
-
-fn halfway_to(deadline: Instant) -> Instant {
-    Instant::now() + deadline.saturating_duration_since(Instant::now()) / 2
 }
 
 /// Tells the other clients that a sequence has lost writes, and perhaps the whole store.
