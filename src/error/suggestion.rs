@@ -54,6 +54,9 @@ pub enum Suggestion<'a> {
     RecoverColumn { name: &'a str, column: &'a str },
     Revive(&'a str),
 
+    // Not a dry run, whose exit code 0 could be taken for a finished recovery.
+    RecoverRestored,
+
     Discover,
     WritePlan,
     AddToPlan { plan: &'a Path, has_table_fence: bool, headroom: Option<u64> },
@@ -124,6 +127,7 @@ impl Suggestion<'_> {
                 on(&format!("recover --column={}", shell_word(&format!("{name}={column}"))), name)
             }
             Self::Revive(name) => on("recover --revive", name),
+            Self::RecoverRestored => "recover --incomplete --execute".to_owned(),
 
             Self::Discover => "migrate discover".to_owned(),
             Self::WritePlan => "migrate discover -o FILE".to_owned(),
